@@ -1,6 +1,7 @@
 package seeded
 
 import (
+	"bytes"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -12,53 +13,79 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
 // ErrUnsupported is returned by Build if this package does not know the runtime of the installed Go.
-var ErrUnsupported = errors.New("seeded programs need Go 1.26 on Linux")
+var ErrUnsupported = errors.New("seeded programs need Go 1.26, and Linux or WebAssembly")
 
 //go:embed _runtime/seeded.go
 var addition []byte
 
 // Build compiles the main package pkg (an import path, or a directory that begins with ./) with the seeded runtime and
 // writes the program to the file out. The first build compiles the standard library too, which can take a minute; then Go's
-// build cache has it. The build tags are faketime and tags.
+// build cache has it. The build tags are faketime, noasm and tags.
 func Build(ctx context.Context, out, pkg string, tags ...string) error {
-	root, err := goRoot(ctx)
-	if err != nil {
-		return err
+	if runtime.GOOS != "linux" {
+		return fmt.Errorf("%w, not %s", ErrUnsupported, runtime.GOOS)
 	}
+	return build(ctx, nil, tags, "-o", out, pkg)
+}
+
+// BuildWasm is like Build, but writes WebAssembly for the system interface WASI (preview 1), and works on every system. The program
+// gets its seed from Restart. It needs a host for its arguments and its output only.
+func BuildWasm(ctx context.Context, out, pkg string, tags ...string) error {
+	// -l turns inlining off, which makes the compressed code smaller.
+	return build(ctx, []string{"GOOS=wasip1", "GOARCH=wasm"}, tags, "-gcflags=all=-l", "-ldflags=-s -w", "-o", out, pkg)
+}
+
+func build(ctx context.Context, env, tags []string, args ...string) error {
 	dir, err := os.MkdirTemp("", "seeded")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	root, err := goRoot(ctx, dir)
+	if err != nil {
+		return err
+	}
 	overlay, err := writeOverlay(filepath.Join(root, "src"), dir)
 	if err != nil {
 		return err
 	}
-	tags = append([]string{"faketime"}, tags...)
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", out, "-overlay", overlay, "-tags", strings.Join(tags, ","),
-		"-trimpath", "-buildmode=exe", "-race=false", "-cover=false", pkg) // whatever GOFLAGS has
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	tags = append([]string{"faketime", "noasm"}, tags...) // the assembly of package s2 compresses to other bytes than its Go code
+	cmd := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"), "build", "-overlay", overlay, "-tags", strings.Join(tags, ","),
+		"-trimpath", "-buildmode=exe", "-race=false", "-cover=false", "-buildvcs=false") // whatever GOFLAGS has
+	cmd.Args = append(cmd.Args, args...)
+	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+root), env...)
 	if text, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", pkg, err, text)
+		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", args[len(args)-1], err, text)
 	}
 	return nil
 }
 
-// goRoot returns the directory of the Go installation.
-func goRoot(ctx context.Context) (string, error) {
-	text, err := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOOS", "GOVERSION").Output()
-	if err != nil {
+// goRoot returns the directory of the Go installation. A version that the go command has downloaded itself is in the module
+// cache, where overlays are not allowed. goRoot then returns a link to it in dir, or a copy on a system without links.
+func goRoot(ctx context.Context, dir string) (string, error) {
+	var env struct{ GOROOT, GOVERSION, GOMODCACHE string }
+	text, err := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE").Output()
+	if err == nil {
+		err = json.Unmarshal(text, &env)
+	}
+	switch {
+	case err != nil:
 		return "", fmt.Errorf("go env: %w", err)
+	case !strings.HasPrefix(env.GOVERSION, "go1.26"):
+		return "", fmt.Errorf("%w, not %s (GOTOOLCHAIN=go1.26.8 in the environment selects it)", ErrUnsupported, env.GOVERSION)
+	case !strings.HasPrefix(env.GOROOT, env.GOMODCACHE):
+		return env.GOROOT, nil
 	}
-	root, installed, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
-	if !strings.HasPrefix(installed, "linux\ngo1.26") {
-		return "", fmt.Errorf("%w, not %s", ErrUnsupported, strings.Join(strings.Fields(installed), " "))
+	root := filepath.Join(dir, "go")
+	if os.Symlink(env.GOROOT, root) == nil {
+		return root, nil
 	}
-	return root, nil
+	return root, os.CopyFS(root, os.DirFS(env.GOROOT))
 }
 
 // writeOverlay writes edited copies of the files below src to dir, and a file for go build's flag -overlay that names them.
@@ -73,6 +100,9 @@ func writeOverlay(src, dir string) (string, error) {
 		return "", err
 	}
 	byFile := map[string][]edit{}
+	for _, r := range replacements {
+		byFile[r.file] = nil
+	}
 	for _, e := range edits {
 		byFile[e.file] = append(byFile[e.file], e)
 	}
@@ -81,7 +111,10 @@ func writeOverlay(src, dir string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("%w: %w", ErrUnsupported, err)
 		}
-		if text, err = insert(text, edits); err != nil {
+		if text, err = insert(text, edits); err == nil {
+			text, err = substitute(name, text)
+		}
+		if err != nil {
 			return "", fmt.Errorf("%w: %s: %w", ErrUnsupported, name, err)
 		}
 		if err := add(name, text); err != nil {
@@ -94,6 +127,20 @@ func writeOverlay(src, dir string) (string, error) {
 	}
 	file := filepath.Join(dir, "overlay.json")
 	return file, os.WriteFile(file, text, 0o600)
+}
+
+// substitute makes the replacements in a file of Go's.
+func substitute(name string, text []byte) ([]byte, error) {
+	for _, r := range replacements {
+		if r.file != name {
+			continue
+		}
+		if n := bytes.Count(text, []byte(r.old)); n != 1 {
+			return nil, fmt.Errorf("%q occurs %d times", r.old, n)
+		}
+		text = bytes.Replace(text, []byte(r.old), []byte(r.new), 1)
+	}
+	return text, nil
 }
 
 // insert makes edits in a file of Go's. Lines keep their numbers.

@@ -32,5 +32,10 @@
 // A [Machine] is a group of goroutines that can be stopped and resumed, or stopped for ever like a process after kill -9.
 // It exists in programs built by Build only (build tag faketime).
 //
-// Build needs Linux and Go 1.26.
+// # WebAssembly
+//
+// [BuildWasm] builds the same for browsers. After [Restart] with the same seed, the run is the same as on Linux, unless it depends on addresses (the order of a
+// large map with pointers as keys), on the moments of garbage collections (finalizers), or on code that differs between systems.
+//
+// Both need Go 1.26, and Build needs Linux.
 package seeded

@@ -12,13 +12,18 @@ var edits = []edit{
 	// Random numbers follow the seed.
 	{"runtime/rand.go", "randinit", "seededInit()"},
 	{"runtime/rand.go", "mrandinit", "return"},
-	{"runtime/rand.go", "bootstrapRand", "return seededNext(&seeded.maps)"},
-	{"runtime/rand.go", "rand", "return seededNext(&seeded.user)"},
-	{"runtime/rand.go", "rand32", "return uint32(seededNext(&seeded.maps))"},
-	{"runtime/rand.go", "maps_rand", "return seededNext(&seeded.maps)"},
+	{"runtime/rand.go", "bootstrapRand", "return seededNext(&seeded.cheap)"},
+	{"runtime/rand.go", "rand", "return seeded.maps"},
 	{"runtime/rand.go", "cheaprand", "return uint32(seededNext(&seeded.cheap))"},
 	{"runtime/select.go", "selectgo", "seeded.cheap = seededNext(&seeded.order)"},
 	{"runtime/vgetrandom_linux.go", "vgetrandom", "return seededFill(p), true"},
+	{"crypto/internal/sysrand/rand_wasip1.go", "", "//go:linkname seededFill runtime.seededFill\nfunc seededFill([]byte) int"},
+	{"crypto/internal/sysrand/rand_wasip1.go", "read", "seededFill(b); return nil"},
+
+	// The variables of a package do not depend on the other packages of the program, nor hashes on the processor.
+	{"runtime/proc.go", "doInit1", "seededStreams(0); defer seededStreams(seeded.seed)"},
+	{"runtime/alg.go", "alginit", "seededHashes(); return"},
+	{"runtime/alg.go", "trimHash", "return h"},
 
 	// Addresses of mappings are the same each time, whatever the kernel would choose. Maps hash pointers.
 	{"syscall/syscall_linux.go", "", "var seededAddress uintptr = 1 << 45"},
@@ -44,6 +49,7 @@ var edits = []edit{
 	{"runtime/mgc.go", "gcenable", "defer gcBgMarkStartWorkers()"},
 	{"runtime/mgcscavenge.go", "bgscavenge", "c <- 1; gopark(nil, nil, waitReasonZero, traceBlockForever, 1)"},
 	{"runtime/mgc.go", "clearpools", "seededCollect()"},
+	{"sync/pool.go", "poolCleanup", "return"},
 	{"runtime/mfinal.go", "wakefing", "if seeded.interrupted == 0 { return nil }"},
 	{"runtime/mcleanup.go", "needsWake", "if seeded.interrupted == 0 { return false }"},
 	{"runtime/proc.go", "schedEnableUser", "if !enable { seeded.interrupted.set(getg().m.curg) }"},
@@ -53,6 +59,7 @@ var edits = []edit{
 	{"runtime/time_fake.go", "time_now", "seededClock()"},
 	{"runtime/time.go", "time_runtimeNano", "seededClock()"},
 	{"runtime/lock_futex.go", "beforeIdle", "return nil, seededIdle()"},
+	{"runtime/lock_wasip1.go", "beforeIdle", "return nil, seededIdle()"},
 	{"runtime/time_fake.go", "write", "return write1(fd, p, n)"},
 
 	// Machines.
@@ -63,4 +70,27 @@ var edits = []edit{
 	{"runtime/runtime1.go", "goenvs_unix", "envs = seededEnvironment(); return"},
 	{"os/exec.go", "Getpid", "return 1"},
 	{"os/sys_linux.go", "hostname", `return "seeded", nil`},
+	{"os/sys_bsd.go", "hostname", `return "seeded", nil`}, // WebAssembly too
+
+	// Errors have the same texts in WebAssembly as on Linux. Programs log them, and send them to each other.
+	{"syscall/syscall_wasip1.go", "Error", `if e == EIO { return "input/output error" }; ` +
+		`if int(e) < len(errorstr) && errorstr[e] != "" { return string(errorstr[e][0]|0x20) + errorstr[e][1:] }`},
+}
+
+// A replacement changes a text outside of functions.
+type replacement struct{ file, old, new string }
+
+var replacements = []replacement{
+	// Only maps use runtime.rand.
+	{"math/rand/rand.go", " runtime.rand\n", " runtime.seededRand\n"},
+	{"math/rand/v2/rand.go", " runtime.rand\n", " runtime.seededRand\n"},
+	{"hash/maphash/maphash_runtime.go", " runtime.rand\n", " runtime.seededRand\n"},
+	{"os/tempfile.go", " runtime.rand\n", " runtime.seededRand\n"},
+	{"crypto/internal/sysrand/rand_wasip1.go", `import "syscall"`, `import ("syscall"; _ "unsafe")`},
+
+	// Hashes have 64 bits in WebAssembly too, so that maps have the same order.
+	{"runtime/hash32.go", " || wasm", ""},
+	{"runtime/hash64.go", "go:build amd64", "go:build wasm || amd64"},
+	{"runtime/alg.go", "(1-goarch.IsWasm)*goarch.PtrSize + goarch.IsWasm*4", "goarch.PtrSize"},
+	{"internal/runtime/maps/map.go", " && goarch.IsWasm == 0", ""},
 }

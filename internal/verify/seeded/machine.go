@@ -11,6 +11,9 @@ type Machine struct{ p unsafe.Pointer }
 // NewMachine returns a machine that runs.
 func NewMachine() Machine { return Machine{newMachine()} }
 
+// Current returns the machine of the calling goroutine, or the zero Machine.
+func Current() Machine { return Machine{current()} }
+
 // Go starts f on the machine. Goroutines and functions of time.AfterFunc belong to the machine that started them.
 func (m Machine) Go(f func()) {
 	go func() {
@@ -29,6 +32,9 @@ func (m Machine) Resume() { resume(m.p) }
 
 //go:linkname newMachine runtime.seededNewMachine
 func newMachine() unsafe.Pointer
+
+//go:linkname current runtime/pprof.runtime_getProfLabel
+func current() unsafe.Pointer
 
 //go:linkname enter runtime.seededEnter
 func enter(m unsafe.Pointer)

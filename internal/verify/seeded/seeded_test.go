@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -67,17 +68,14 @@ func TestASeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 }
 
 func TestSeedsDiffer(t *testing.T) {
-	run(t, 1, "clock")
 	for _, task := range []string{"everything", "memory", "surroundings"} {
 		seen := map[string]uint64{}
-		for r := range seeded.Runs(t.Context(), 10, 5, 3, program, task) {
-			if other, ok := seen[string(r.Output)]; ok || r.Err != nil {
-				t.Errorf("%s with seeds %d and %d: %s %v", task, other, r.Seed, r.Output, r.Err)
+		for seed := range uint64(5) {
+			output := run(t, seed, task)
+			if other, ok := seen[output]; ok {
+				t.Errorf("%s with seeds %d and %d: %s", task, other, seed, output)
 			}
-			seen[string(r.Output)] = r.Seed
-		}
-		if len(seen) != 5 {
-			t.Errorf("%d runs, want 5", len(seen))
+			seen[output] = seed
 		}
 	}
 }
@@ -125,9 +123,33 @@ func TestTheUsersFlagsDoNotMatter(t *testing.T) {
 	}
 }
 
+func TestAfterARestartThePastDoesNotMatter(t *testing.T) {
+	if a, b := run(t, 1, "restart"), run(t, 2, "restart"); a != b {
+		t.Errorf("%s, and after another past: %s", a, b)
+	}
+}
+
+// An older go command downloads the version that go.mod names into the module cache.
+func TestGoMayBeInTheModuleCache(t *testing.T) {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache := t.TempDir()
+	link := filepath.Join(cache, "toolchain")
+	if err := os.Symlink(strings.TrimSpace(string(root)), link); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOMODCACHE", cache)
+	t.Setenv("GOROOT", link)
+	if err := seeded.Build(t.Context(), filepath.Join(t.TempDir(), "program"), "./testdata/program"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAnotherGoVersionIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '/\\nlinux\\ngo1.99'\n"), 0o700); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '{\"GOVERSION\":\"go1.99\"}'\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir)

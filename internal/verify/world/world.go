@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
 
@@ -33,6 +34,7 @@ type World struct {
 
 // Run executes a run.
 func Run(cfg Config) *Result {
+	seeded.Restart(cfg.Seed)
 	cfg = cfg.withDefaults()
 	w := &World{cfg: cfg, began: time.Now(), fate: cfg.stream(streamFate), net: simnet.New(cfg.Seed), result: &Result{Config: cfg}}
 	w.net.SetDefault(normal)

@@ -11,10 +11,14 @@ import "unsafe"
 var seeded struct {
 	pick  uint64 // which goroutine runs next, and how long it takes
 	order uint64 // the order in which select looks at its cases
-	maps  uint64 // hash seeds and the order of iteration
 	user  uint64 // math/rand, crypto/rand, hash/maphash
 	cheap uint64 // everything else in package runtime: samples of profiles, caches
 
+	// maps is the hash seed of new maps, and decides where iterations begin. It changes only with the choice of a goroutine, so
+	// that it does not matter how many maps a goroutine uses, or which of them the compiler puts on the stack.
+	maps uint64
+
+	seed     uint64
 	variable string // SEED=n
 
 	reads int // readings of the clock since the last choice
@@ -28,19 +32,41 @@ var seeded struct {
 // seededInit reads the seed from the environment variable SEED. It runs before the first random number is drawn.
 func seededInit() {
 	const name = "SEED="
-	var seed uint64
-	for i := argc + 1; argv_index(argv, i) != nil; i++ {
+	for i := argc + 1; GOARCH != "wasm" && argv_index(argv, i) != nil; i++ {
 		if s := gostringnocopy(argv_index(argv, i)); len(s) > len(name) && s[:len(name)] == name {
 			seeded.variable = s
 			for _, digit := range []byte(s[len(name):]) {
-				seed = seed*10 + uint64(digit-'0')
+				seeded.seed = seeded.seed*10 + uint64(digit-'0')
 			}
 		}
 	}
+	seededStreams(0)
+	faketime = 1767225600e9 // 2026-01-01
+}
+
+// seededStreams sets all streams of random numbers to their beginning.
+func seededStreams(seed uint64) {
 	for _, stream := range []*uint64{&seeded.pick, &seeded.order, &seeded.maps, &seeded.user, &seeded.cheap} {
 		*stream = seededNext(&seed)
 	}
-	faketime = 1767225600e9 // 2026-01-01
+}
+
+//go:linkname seededRestart
+func seededRestart(seed uint64) {
+	timeSleep(1e6) // the runtime's own goroutines come to rest
+	faketime += 1e9 - faketime%1e9
+	seededStreams(seed)
+}
+
+//go:linkname seededRand
+func seededRand() uint64 { return seededNext(&seeded.user) }
+
+// seededHashes chooses the hash function that all processors have.
+func seededHashes() {
+	var stream uint64
+	for i := range hashkey {
+		hashkey[i] = uintptr(seededNext(&stream))
+	}
 }
 
 // seededEnvironment returns the environment that the program sees.
@@ -60,6 +86,8 @@ func seededNext(stream *uint64) uint64 {
 }
 
 // seededFill is the source of crypto/rand.
+//
+//go:linkname seededFill
 func seededFill(b []byte) int {
 	for i := range b {
 		b[i] = byte(seededNext(&seeded.user) >> 56)
@@ -79,7 +107,7 @@ func seededPick(pp *p) {
 		seededToHead(pp, uint32(r>>32*uint64(n)>>32))
 		if !seededHold(seededQueue(pp, 0).ptr()) {
 			faketime += int64(r & 2047)
-			seeded.reads = 0
+			seeded.reads, seeded.maps = 0, seededNext(&r)
 			return
 		}
 		pp.runqhead++
