@@ -21,6 +21,12 @@ func (w *World) conclude() {
 		r.Figures.count(&r.Figures.Outcomes, string(h[i].Outcome), 1)
 	}
 	r.History = history.Check(h, history.Options{Slack: boundedSlack})
+	for _, name := range featureNames() {
+		if w.cfg.uses(name) {
+			r.Figures.count(&r.Figures.Features, name, 1)
+		}
+	}
+	r.Figures.Hash = r.Hash
 	if r.Figures.Seeds = 1; r.Failed() {
 		r.Figures.Failed = 1
 	}

@@ -2,7 +2,12 @@ package world
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // Config configures a run. Every field except Seed has a default if it is zero; most defaults depend on the seed.
@@ -17,7 +22,10 @@ type Config struct {
 	// Faults are the kinds of faults, separated by commas; "none": none; "": the seed chooses.
 	Faults  string
 	EveryMs int // average time between two faults; 100 to 1,100
-	Verbose bool
+	// Features are the optional parts of the run, separated by commas; "none": none; "": the seed chooses.
+	Features string
+	Mutant   string // the name of a known bug to switch on; needs the build tag mutants
+	Verbose  bool
 }
 
 // Bind defines a flag in fs for each field of c except the seed.
@@ -30,11 +38,36 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.LivenessMs, "liveness-ms", c.LivenessMs, "how long recovery may take when they have ended; 0: 15000")
 	fs.StringVar(&c.Faults, "faults", c.Faults, "`kinds` of faults, with commas; none; empty: by the seed. "+kindNames())
 	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average time between two faults, in simulated ms; 0: by the seed")
+	fs.StringVar(&c.Features, "features", c.Features, "optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
+	fs.StringVar(&c.Mutant, "mutant", c.Mutant, "put a known bug into the product")
 	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
+}
+
+// Check returns an error if c names something that does not exist.
+func (c *Config) Check() error {
+	if _, known := mutant.Named(c.Mutant); !known && c.Mutant != "" {
+		return fmt.Errorf("there is no mutant %q: %v", c.Mutant, mutant.All())
+	}
+	if err := checkNames("kind of faults", c.Faults, kinds); err != nil {
+		return err
+	}
+	return checkNames("feature", c.Features, featureNames())
+}
+
+func checkNames(what, list string, known []string) error {
+	for name := range strings.SplitSeq(list, ",") {
+		if name != "" && name != "none" && !slices.Contains(known, name) {
+			return fmt.Errorf("there is no %s %q: %v", what, name, known)
+		}
+	}
+	return nil
 }
 
 // withDefaults draws what is not set. It always draws everything, so setting one field does not change the others.
 func (c Config) withDefaults() Config {
+	if c.Features == "" {
+		c.Features = c.drawFeatures()
+	}
 	draw := rand.New(rand.NewPCG(c.Seed, streamConfig))
 	for _, field := range []struct{ at, otherwise *int }{
 		{&c.Nodes, new(3 + 2*(draw.IntN(4)/3))}, {&c.Partitions, new(1 + draw.IntN(4))}, {&c.Clients, new(3 + draw.IntN(6))}, {&c.Keys, new(1 + draw.IntN(8))},

@@ -1,12 +1,23 @@
 package world
 
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
 // Figures are the sums of what one or more runs did.
 type Figures struct {
 	Seeds       int            `json:"seeds"`
 	Failed      int            `json:"failed"`
+	Hash        uint64         `json:"hash"` // the sum of [Result.Hash]
 	SimulatedMs int64          `json:"simulated_ms"`
-	Lives       int            `json:"lives"` // starts of nodes
+	Lives       int            `json:"lives"`    // starts of nodes
+	Features    map[string]int `json:"features"` // runs with each
 	Faults      map[string]int `json:"faults"`
+	Events      map[string]int `json:"events"` // elections, joins, backups and the like
 	Operations  map[string]int `json:"operations"`
 	Outcomes    map[string]int `json:"outcomes"` // of operations: ok, failed, unknown
 }
@@ -16,4 +27,49 @@ func (f *Figures) count(m *map[string]int, what string, n int) {
 		*m = make(map[string]int)
 	}
 	(*m)[what] += n
+}
+
+// tally is one of the maps of Figures.
+type tally struct {
+	name   string
+	counts *map[string]int
+}
+
+func (f *Figures) tallies() []tally {
+	return []tally{{"features", &f.Features}, {"faults", &f.Faults}, {"events", &f.Events}, {"operations", &f.Operations}, {"outcomes", &f.Outcomes}}
+}
+
+// Add adds the figures of other runs.
+func (f *Figures) Add(o *Figures) {
+	f.Seeds, f.Failed, f.Hash = f.Seeds+o.Seeds, f.Failed+o.Failed, f.Hash+o.Hash
+	f.SimulatedMs, f.Lives = f.SimulatedMs+o.SimulatedMs, f.Lives+o.Lives
+	sums := f.tallies()
+	for i, t := range o.tallies() {
+		for what, n := range *t.counts {
+			f.count(sums[i].counts, what, n)
+		}
+	}
+}
+
+// String returns the figures as text for people.
+func (f *Figures) String() string {
+	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n", "seeds",
+		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.Lives, f.Hash)
+	for _, t := range f.tallies() {
+		if len(*t.counts) > 0 {
+			text += t.String() + "\n"
+		}
+	}
+	return text
+}
+
+// String lists the counts, highest first.
+func (t tally) String() string {
+	counts, total := *t.counts, 0
+	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
+	for i, name := range names {
+		total += counts[name]
+		names[i] = fmt.Sprintf("%s %d", name, counts[name])
+	}
+	return fmt.Sprintf("%-11s %d: %s", t.name, total, strings.Join(names, ", "))
 }

@@ -40,7 +40,7 @@ func (r *Result) String() string {
 	if r.History.Verdict != history.Legal {
 		b.WriteString(r.History.String())
 	}
-	fmt.Fprintf(&b, "faults: %s\n", c.Faults)
+	fmt.Fprintf(&b, "faults: %s; features: %s\n", c.Faults, c.Features)
 	return b.String()
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
@@ -36,6 +37,8 @@ type World struct {
 func Run(cfg Config) *Result {
 	seeded.Restart(cfg.Seed)
 	cfg = cfg.withDefaults()
+	bug, _ := mutant.Named(cfg.Mutant)
+	mutant.Switch(bug)
 	w := &World{cfg: cfg, began: time.Now(), fate: cfg.stream(streamFate), net: simnet.New(cfg.Seed), result: &Result{Config: cfg}}
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logs{w: w})
@@ -125,6 +128,9 @@ func (w *World) phase(name string) { w.log.Info("PHASE " + name) }
 func (w *World) liveness() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), time.Duration(w.cfg.LivenessMs)*time.Millisecond)
 }
+
+// happened counts an event for the figures.
+func (w *World) happened(what string) { w.result.Figures.count(&w.result.Figures.Events, what, 1) }
 
 // fail records a broken promise.
 func (w *World) fail(format string, args ...any) {
