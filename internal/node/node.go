@@ -32,6 +32,18 @@ type Machine struct {
 	// Elapsed returns a monotonic time since any fixed moment. By default, it uses the monotonic part of
 	// Clock's times, which time.Now provides.
 	Elapsed func() time.Duration
+	// Adjust changes the options before Open uses them. Simulations set sizes that a server has no setting for.
+	Adjust func(*Options)
+}
+
+// stopwatch returns a function for the monotonic time since this call.
+func (m *Machine) stopwatch() func() time.Duration {
+	if elapsed := m.Elapsed; elapsed != nil {
+		began := elapsed()
+		return func() time.Duration { return elapsed() - began }
+	}
+	began := time.Now()
+	return func() time.Duration { return time.Since(began) }
 }
 
 // Options configure a node. A zero value means the default, if there is one.
@@ -117,6 +129,9 @@ type Node struct {
 // Open opens the data directory and creates empty partitions. The node can execute requests only after
 // Load. If Open returns an error, it has changed nothing.
 func Open(o Options) (*Node, error) {
+	if o.Adjust != nil {
+		o.Adjust(&o)
+	}
 	n := newNode(withDefaults(o))
 	if err := n.claim(); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -15,11 +16,11 @@ import (
 // worker runs the node's Raft groups on one goroutine. It executes the turns of a raftloop.Driver, which
 // explains what a turn is. All other goroutines put their requests into the worker's inbox.
 type worker struct {
-	n      *Node
-	host   *replica.Host
-	driver *raftloop.Driver // set by setUpGroups
-	began  time.Time
-	done   chan struct{} // closed when the worker has ended
+	n       *Node
+	host    *replica.Host
+	driver  *raftloop.Driver     // set by setUpGroups
+	elapsed func() time.Duration // since the worker was created
+	done    chan struct{}        // closed when the worker has ended
 
 	mu     sync.Mutex
 	in     inbox      // guarded by mu
@@ -53,7 +54,7 @@ const (
 	tickMs         = 50
 	electionTicks  = 12 // 600 ms to 1.2 s without a message from the leader
 	heartbeatTicks = 2
-	keepBytes      = 256 << 10 // log of each group in memory, for slow followers
+	keepBytes      = 256 << 10 // default of ClusterOptions.KeepBytes
 	keepBytesTotal = 256 << 20
 	// inboxBytes limits the size of waiting frames. If a peer sends more, the node stops reading from it
 	// (backpressure).
@@ -63,11 +64,11 @@ const (
 )
 
 func newWorker(n *Node, seed uint64) *worker {
-	w := &worker{n: n, began: time.Now(), done: make(chan struct{}), wake: make(chan struct{}, 1)}
+	w := &worker{n: n, elapsed: n.opts.stopwatch(), done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	w.room = sync.NewCond(&w.mu)
 	w.host = replica.NewHost(replica.Options{
 		TickMs: tickMs, ElectionTicks: electionTicks, HeartbeatTicks: heartbeatTicks,
-		KeepBytes: keepBytes, TotalKeepBytes: n.opts.keepTotal(), Seed: seed, Logger: raftLogger{n.logger},
+		KeepBytes: cmp.Or(n.opts.Cluster.KeepBytes, keepBytes), TotalKeepBytes: n.opts.keepTotal(), Seed: seed, Logger: raftLogger{n.logger},
 	}, 0)
 	w.host.ReadByHeartbeat(true) // until the protocol versions of the peers are known
 	return w
@@ -78,7 +79,7 @@ func newWorker(n *Node, seed uint64) *worker {
 func (o *Options) keepTotal() int64 { return max(keepBytesTotal, 2*o.MaxRecordBytes) }
 
 // nowMs returns the worker's clock: monotonic, from its creation.
-func (w *worker) nowMs() int64 { return time.Since(w.began).Milliseconds() }
+func (w *worker) nowMs() int64 { return w.elapsed().Milliseconds() }
 
 func (w *worker) poke() {
 	select {

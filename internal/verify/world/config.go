@@ -13,7 +13,7 @@ import (
 // Config configures a run. Every field except Seed has a default if it is zero; most defaults depend on the seed.
 type Config struct {
 	Seed       uint64
-	Nodes      int // 3 to 5
+	Nodes      int // at the beginning: 1, 3 or 5
 	Partitions int // 1 to 4
 	Clients    int // 3 to 8
 	Keys       int // registers, and as many counters; 1 to 8
@@ -68,6 +68,9 @@ func (c Config) withDefaults() Config {
 	if c.Features == "" {
 		c.Features = c.drawFeatures()
 	}
+	if c.Nodes == 0 && c.uses(featureSingle) {
+		c.Nodes = 1
+	}
 	draw := rand.New(rand.NewPCG(c.Seed, streamConfig))
 	for _, field := range []struct{ at, otherwise *int }{
 		{&c.Nodes, new(3 + 2*(draw.IntN(4)/3))}, {&c.Partitions, new(1 + draw.IntN(4))}, {&c.Clients, new(3 + draw.IntN(6))}, {&c.Keys, new(1 + draw.IntN(8))},
@@ -77,7 +80,7 @@ func (c Config) withDefaults() Config {
 			*field.at = *field.otherwise
 		}
 	}
-	if drawn := drawKinds(draw); c.Faults == "" {
+	if drawn := c.drawKinds(draw); c.Faults == "" {
 		c.Faults = drawn
 	}
 	return c

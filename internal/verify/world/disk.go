@@ -30,6 +30,9 @@ type disk struct {
 	failed bool          // an operation has failed; the process may end
 	cutAt  int           // the power is cut at the cutAt-th change from now; 0: never
 	cut    func()        // does it
+
+	shortage bool // the process has no descriptors left
+	damaged  bool // a file was damaged; the node may refuse to start
 }
 
 func newDisk(w *World, number int) *disk {
@@ -38,7 +41,7 @@ func newDisk(w *World, number int) *disk {
 
 // use returns the disk for a new process.
 func (d *disk) use() vfs.FS {
-	d.failed = false
+	d.failed, d.shortage = false, false
 	return process{vfs.Inject(d.mem, d.before), d}
 }
 
@@ -74,6 +77,9 @@ func (d *disk) cutPower() {
 
 // before runs before each operation.
 func (d *disk) before(op vfs.Op) error {
+	if d.shortage && (op.Kind == vfs.OpCreate || op.Kind == vfs.OpOpen || op.Kind == vfs.OpList || op.Kind == vfs.OpSyncDir) {
+		return syscall.EMFILE
+	}
 	if !op.Kind.Changes() {
 		return nil
 	}

@@ -2,10 +2,71 @@ package world
 
 import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
+// Features of the cluster.
+const (
+	featureSingle    = "single"    // the cluster begins with one node
+	featureMembers   = "members"   // nodes join, are drained, removed, lost and replaced
+	featureSettings  = "settings"  // the number of replicas changes, moves are paused and resumed
+	featureZones     = "zones"     // nodes are in three zones, and have different capacities
+	featureAddresses = "addresses" // nodes come back at other addresses
+	featureTransfers = "transfers" // leader transfers
+	featureSplits    = "splits"    // partitions are split
+	featureVersions  = "versions"  // nodes begin with an older peer protocol, and are upgraded one by one
+	featureLimits    = "limits"    // nodes have different limits for values, and a client writes values between them
+	featureEverySec  = "everysec"  // fsync everysec
+	featureNever     = "never"     // fsync never
+
+	// Drills: see drills.go.
+	featureWiped      = "wiped"
+	featureWrongClock = "wrong-clock"
+	featureLarge      = "large"
+	featureBlackHole  = "black-hole"
+)
+
 // clusterFeatures are settings of the nodes, and things that an operator does.
-var clusterFeatures = []feature{}
+var clusterFeatures = []feature{
+	{featureSingle, 10, ""},
+	{featureMembers, 3, ""},
+	{featureSettings, 6, ""},
+	{featureZones, 5, ""},
+	{featureAddresses, 6, "single"},
+	{featureTransfers, 2, ""},
+	{featureSplits, 6, ""},
+	{featureVersions, 10, "single,splits"},
+	{featureLimits, 10, "single"},
+	{featureEverySec, 20, ""},
+	{featureNever, 20, "everysec"},
+	{featureWiped, 30, "single,versions"},
+	{featureWrongClock, 30, "versions"},
+	{featureLarge, 60, "single,versions,limits"},
+	{featureBlackHole, 30, "single,versions"},
+}
+
+// crowd are many clients of one key. They find stale reads.
+const crowd = "-nodes 3 -partitions 1 -keys 1 -clients 8 "
 
 // clusterMutants are the flags of the runs that find a bug of the nodes fastest.
 var clusterMutants = map[mutant.Bug]string{
-	mutant.EarlyAck: "-faults power -every-ms 400",
+	mutant.EarlyAck:            "-faults power,stalls -every-ms 400",
+	mutant.SkippedFsync:        "-faults power -every-ms 400",
+	mutant.LocalRead:           crowd + "-faults links,pauses -every-ms 400",
+	mutant.LeaseInHandover:     crowd + "-faults links -features transfers",
+	mutant.NaiveSwap:           "-faults none -features members",
+	mutant.RetryWithoutSession: "-faults kill,links -every-ms 400",
+	mutant.UnsyncedSnapshot:    "-faults power -every-ms 400",
+	mutant.LogTruncatedFirst:   "-faults power,kill",
+	mutant.NoChecksum:          "-faults damage",
+	mutant.LongLease:           crowd + "-faults links,pauses -every-ms 400",
+	mutant.RepeatAsNew:         "-faults kill,links -every-ms 400",
+	mutant.EarlyRead:           "-faults power,stalls -features single -keys 1 -clients 8 -every-ms 400",
+	mutant.MovedWrite:          "-faults stalls -features splits -clients 8",
+	mutant.MovedRead:           "-faults links,stalls -features splits -clients 8",
+	mutant.SecondCluster:       "-faults none -features wiped",
+	mutant.StuckClock:          "-faults none -features wrong-clock",
+	mutant.FollowerLimit:       "-faults none -features limits",
+	mutant.FatalShortage:       "-faults descriptors",
+	mutant.QueuedHeartbeats:    "-faults none -features large",
+	mutant.LeaderAgain:         "-faults none -features black-hole",
+	mutant.UntoldDamage:        "-faults damage",
+	mutant.EarlyVersion:        "-faults none -features versions",
 }

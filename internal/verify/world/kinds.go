@@ -7,29 +7,32 @@ import (
 
 // Kinds of faults.
 const (
-	kindPower  = "power"  // power cuts of one machine or all
-	kindKill   = "kill"   // kill -9
-	kindLinks  = "links"  // cut, slow and lossy links, resets
-	kindDisk   = "disk"   // EIO
-	kindFull   = "full"   // full disks
-	kindStalls = "stalls" // slow disks, and disks that stop for a while
-	kindPauses = "pauses" // machines that stand still
-	kindClocks = "clocks" // clocks that drift and jump
+	kindPower       = "power"       // power cuts of one machine or all
+	kindKill        = "kill"        // kill -9, and stops in order
+	kindLinks       = "links"       // cut, slow and lossy links, resets
+	kindDisk        = "disk"        // EIO
+	kindFull        = "full"        // full disks
+	kindStalls      = "stalls"      // slow disks, and disks that stop for a while
+	kindPauses      = "pauses"      // machines that stand still
+	kindClocks      = "clocks"      // clocks that drift and jump
+	kindDamage      = "damage"      // flipped bits and misplaced sectors
+	kindDescriptors = "descriptors" // too many open files
 )
 
-var kinds = []string{kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks}
+var kinds = []string{kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindDamage, kindDescriptors}
 
 func kindNames() string { return strings.Join(kinds, " ") }
 
-// drawKinds draws the kinds of faults. Each is in three of four runs, and one run in ten has none.
-func drawKinds(rng *rand.Rand) string {
+// drawKinds draws the kinds of faults. Each is in every second run, and one run in twenty has none. Without fsync always, no disk loses data.
+func (c *Config) drawKinds(rng *rand.Rand) string {
 	var drawn []string
 	for _, kind := range kinds {
-		if rng.IntN(4) > 0 {
+		losesData := kind == kindPower || kind == kindDisk || kind == kindDamage
+		if rng.IntN(2) > 0 && !(losesData && (c.uses(featureEverySec) || c.uses(featureNever))) {
 			drawn = append(drawn, kind)
 		}
 	}
-	if rng.IntN(10) == 0 || len(drawn) == 0 {
+	if rng.IntN(20) == 0 || len(drawn) == 0 {
 		return "none"
 	}
 	return strings.Join(drawn, ",")

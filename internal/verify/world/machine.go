@@ -6,14 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand"
 	"net"
 	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
@@ -32,17 +32,29 @@ type machine struct {
 	disk    *disk
 	clock   *clock
 	life    *life // nil: no process is running
+
+	id          string // of the node; "": it has never started
+	version     uint8  // newest peer protocol of its program
+	withoutJoin bool   // the node starts without --join
+	joined      bool   // the node has been ready
+	joinedAt    uint64 // an epoch of the cluster from that time
+	leaving     bool   // the operator has tried to drain or remove it
+	gone        bool   // it never starts again
 }
 
 // life is a process.
 type life struct {
 	goroutines seeded.Machine
 	network    *simnet.Process
-	ready      bool // the node has its data
+	node       *vegadb.Node // nil: not launched yet
+	ready      bool         // the node has its data
 }
 
 func newMachine(w *World, number int) *machine {
-	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number)}
+	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number), version: transport.NewestVersion}
+	if w.cfg.uses(featureVersions) && number <= w.cfg.Nodes {
+		m.version = uint8(transport.OldestVersion + w.cfg.random("version").IntN(transport.NewestVersion-transport.OldestVersion))
+	}
 	m.disk, m.clock = newDisk(w, number), newClock(w, number)
 	return m
 }
@@ -51,7 +63,7 @@ func (m *machine) at(port string) string { return net.JoinHostPort(m.address, po
 
 // start starts the node, if it is not running.
 func (m *machine) start() {
-	if m.life != nil {
+	if m.life != nil || m.gone {
 		return
 	}
 	m.w.result.Figures.Lives++
@@ -63,38 +75,71 @@ func (m *machine) start() {
 			m.fatal(l, fmt.Errorf("start: %w", err))
 			return
 		}
+		l.node, m.id = n, n.Facts().Node.NodeID
 		if err := n.WaitReady(context.Background()); err != nil {
 			m.fatal(l, fmt.Errorf("load: %w", err))
 			return
 		}
 		l.ready = true
+		if !m.joined {
+			m.joined, m.joinedAt = true, n.Facts().Cluster.Epoch
+		}
 	})
 }
 
-// config returns the settings of the node. The sizes are small, so that short runs have snapshots and remove parts of the log.
-func (m *machine) config(l *life) vegadb.Config {
-	c := vegadb.DefaultConfig()
-	c.Addr, c.PeerAddr, c.AdminAddr, c.ProxyAddr = m.at(dataPort), m.at(peerPort), "", "none"
-	c.AllowNoAuth = true
-	c.DataDir, c.Join, c.Partitions = dataDir, m.w.seeds(), m.w.cfg.Partitions
-	c.LogSegmentBytes, c.LogQueueBytes, c.SnapshotLogBytes, c.MaxValueBytes = 64<<10, 256<<10, 64<<10, 8<<10
-	c.Logger = m.w.log.With(slog.Int("node", m.number))
-	c.OnFatal = func(err error) { m.fatal(l, err) }
-	c.Machine = &node.Machine{FS: m.disk.use(), Network: l.network, Clock: m.clock.now, Elapsed: m.clock.elapsed}
-	return c
-}
+// ready reports whether the node runs and has its data.
+func (m *machine) ready() bool { return m.life != nil && m.life.ready }
 
-// fatal ends a process that must not continue. That is right only if its disk has failed, or if it is full when the node starts.
+// fatal ends a process that must not continue, and starts it again as a service manager would. A node that refuses its damaged disk stays off.
 func (m *machine) fatal(l *life, err error) {
 	if m.life != l {
 		return
 	}
-	if !m.disk.failed && (l.ready || !errors.Is(err, syscall.ENOSPC)) {
-		m.w.fail("node %d ends: %v", m.number, err)
-	}
 	m.w.log.Warn("the process ends", "node", m.number, "err", err)
-	m.w.later(m.w.short(), m.start)
+	switch {
+	case m.disk.failed, !l.ready && errors.Is(err, syscall.ENOSPC), vfs.OutOfDescriptors(err) && !l.ready:
+	case m.disk.damaged && !l.ready:
+		m.w.happened("damaged disk refused")
+		m.gone = true
+	default:
+		m.w.fail("node %d ends: %v", m.number, err)
+		m.gone = len(m.w.present()) > 1
+	}
+	m.startSoon()
 	m.kill()
+}
+
+// startSoon starts the node again after a moment, also when the faults have ended.
+func (m *machine) startSoon() {
+	pause := m.w.short()
+	m.w.outside.Go(func() {
+		time.Sleep(pause)
+		m.start()
+	})
+}
+
+// restart stops a ready node in order, as SIGTERM does, and starts it again.
+func (m *machine) restart() {
+	l := m.life
+	if !m.ready() {
+		return
+	}
+	l.ready = false
+	l.goroutines.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		if err := l.node.Close(ctx); err != nil {
+			m.w.log.Warn("the node has not stopped in order", "node", m.number, "err", err)
+		}
+		m.startSoon()
+		m.kill()
+	})
+}
+
+// scrap switches the machine off for good.
+func (m *machine) scrap() {
+	m.gone = true
+	m.cutPower()
 }
 
 // kill ends the process at once. What it has written stays in the page cache. Called by a goroutine of the machine, it does not return.

@@ -4,8 +4,9 @@ package world
 
 import (
 	"context"
+	"fmt"
+	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -27,7 +28,7 @@ var faults = []fault{
 		m.disk.cutAt = 1 + w.fate.IntN(60)
 	}},
 	{kindPower, "power cut of all", func(w *World, _ *machine) {
-		for _, m := range w.machines {
+		for _, m := range w.present() {
 			w.cutPower(m)
 		}
 	}},
@@ -35,6 +36,7 @@ var faults = []fault{
 		w.later(w.short(), m.start)
 		m.kill()
 	}},
+	{kindKill, "restart", func(_ *World, m *machine) { m.restart() }},
 	{kindLinks, "link cut", func(w *World, m *machine) {
 		w.link(m, w.other(m), simnet.Path{Cut: true})
 	}},
@@ -63,6 +65,16 @@ var faults = []fault{
 		w.link(m, w.other(m), simnet.Path{Latency: time.Millisecond, Loss: w.fate.Float64() / 4})
 	}},
 	{kindLinks, "connections reset", func(w *World, m *machine) { w.net.Reset(m.address, w.other(m).address) }},
+	{kindLinks, "large packets dropped", func(w *World, m *machine) { w.link(m, w.other(m), blackHole) }},
+	{kindLinks, "replies lost", func(w *World, m *machine) {
+		from, to := m.address, w.anyClient()
+		w.route(from, to, simnet.Path{Cut: true})
+		w.later(w.short(), func() { w.net.Reset(from, to) })
+	}},
+	{kindLinks, "client cut off", func(w *World, m *machine) { w.route(w.anyClient(), m.address, simnet.Path{Cut: true}) }},
+	{kindDamage, "damage", func(w *World, m *machine) { w.damage(m, (*disk).anyFile) }},
+	{kindDamage, "damage of snapshots", func(w *World, m *machine) { w.damage(m, (*disk).snapshotsOfOne) }},
+	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}
 		m.disk.fails, m.disk.failAt = kinds[w.fate.IntN(len(kinds))], 1+w.fate.IntN(20)
@@ -80,7 +92,7 @@ var faults = []fault{
 }
 
 // has reports whether the run has faults of a kind.
-func (w *World) has(kind string) bool { return slices.Contains(strings.Split(w.cfg.Faults, ","), kind) }
+func (w *World) has(kind string) bool { return listed(w.cfg.Faults, kind) }
 
 // short and long draw durations of up to 0.3 s and 3 s.
 func (w *World) short() time.Duration {
@@ -90,7 +102,8 @@ func (w *World) long() time.Duration { return 10 * w.short() }
 
 // later calls do after d, unless the faults have ended by then.
 func (w *World) later(d time.Duration, do func()) {
-	time.AfterFunc(d, func() {
+	w.outside.Go(func() {
+		time.Sleep(d)
 		if !w.calm {
 			do()
 		}
@@ -106,13 +119,8 @@ func (w *World) plague(ctx context.Context) {
 	if len(possible) == 0 {
 		return
 	}
-	for {
-		select {
-		case <-time.After(time.Duration(w.fate.Int64N(2*int64(w.cfg.EveryMs)*int64(time.Millisecond)) + 1)):
-		case <-ctx.Done():
-			return
-		}
-		m, f := w.machines[w.fate.IntN(len(w.machines))], possible[w.fate.IntN(len(possible))]
+	for sleepAbout(ctx, w.fate, int64(w.cfg.EveryMs)) {
+		m, f := pick(w.fate, w.present()), pick(w.fate, possible)
 		w.log.Info("FAULT "+f.name, "machine", m.number)
 		w.strikes(f.name)
 		f.strike(w, m)
@@ -122,32 +130,69 @@ func (w *World) plague(ctx context.Context) {
 // heal ends all faults. Clocks keep their rates and errors.
 func (w *World) heal() {
 	w.calm = true
-	for _, a := range w.machines {
-		for _, b := range w.machines {
-			if a != b {
-				w.net.SetPath(a.address, b.address, normal)
-			}
-		}
-		a.disk.heal()
-		a.resume()
-		a.start()
+	for _, end := range w.lasting {
+		end()
+	}
+	for _, m := range w.present() {
+		m.disk.heal()
+		m.resume()
+		m.start()
 	}
 }
+
+// lasts calls end after up to 3 s, and when the faults end.
+func (w *World) lasts(end func()) {
+	w.later(w.long(), end)
+	w.lasting = append(w.lasting, end)
+}
+
+// sleepAbout sleeps for a random time with an average in ms. It returns false if ctx ends first.
+func sleepAbout(ctx context.Context, rng *rand.Rand, ms int64) bool {
+	select {
+	case <-time.After(time.Duration(1 + rng.Int64N(2*ms*int64(time.Millisecond)))):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+func pick[T any](rng *rand.Rand, all []T) T { return all[rng.IntN(len(all))] }
 
 func (w *World) cutPower(m *machine) {
 	w.later(w.long(), m.start)
 	m.cutPower()
 }
 
-// other returns another machine.
-func (w *World) other(m *machine) *machine {
-	return w.machines[(m.number+w.fate.IntN(len(w.machines)-1))%len(w.machines)]
+// exhaustDescriptors lets a running node open no file and no socket for some time.
+func (w *World) exhaustDescriptors(m *machine) {
+	if l := m.life; m.ready() {
+		m.disk.shortage = true
+		l.network.SetDescriptors(1)
+		w.lasts(func() {
+			m.disk.shortage = false
+			l.network.SetDescriptors(0)
+		})
+	}
 }
 
+// other returns another machine, if there is one.
+func (w *World) other(m *machine) *machine {
+	others := slices.DeleteFunc(w.present(), func(o *machine) bool { return o == m })
+	if len(others) == 0 {
+		return m
+	}
+	return pick(w.fate, others)
+}
+
+// anyClient returns the address of a client.
+func (w *World) anyClient() string { return fmt.Sprintf("10.0.1.%d", 1+w.fate.IntN(w.cfg.Clients)) }
+
 // link changes the network from one machine to another for some time.
-func (w *World) link(from, to *machine, p simnet.Path) {
-	w.net.SetPath(from.address, to.address, p)
-	w.later(w.long(), func() { w.net.SetPath(from.address, to.address, normal) })
+func (w *World) link(from, to *machine, p simnet.Path) { w.route(from.address, to.address, p) }
+
+// route is link for addresses.
+func (w *World) route(from, to string, p simnet.Path) {
+	w.net.SetPath(from, to, p)
+	w.lasts(func() { w.net.SetPath(from, to, normal) })
 }
 
 // cut cuts the network between two machines for some time.

@@ -30,6 +30,7 @@ type applied struct{ entries map[uint64]*seenEntry }
 type seenEntry struct {
 	term, entry uint64 // hash of the entry
 	results     uint64 // hash of the results; 0: not known yet
+	early       bool   // a single node applies an entry before it is durable, so a crash can undo it
 }
 
 // writeID identifies a client's write.
@@ -69,8 +70,9 @@ func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
 		v.groups[g.ID()] = log
 	}
 	e := log.entries[index]
-	if e == nil {
-		e = &seenEntry{term: term, entry: hash}
+	if e == nil || e.early {
+		conf := g.Configuration()
+		e = &seenEntry{term: term, entry: hash, early: conf == nil || len(conf.Voters)+len(conf.Learners) < 2}
 		log.entries[index] = e
 	}
 	if e.entry != hash || e.term != term {
@@ -80,7 +82,10 @@ func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
 }
 
 // Advances implements replica.Witness.
-func (v *witness) Advances(g *replica.Group, index, _ uint64, _ *replica.Configuration) {
+func (v *witness) Advances(g *replica.Group, index, _ uint64, conf *replica.Configuration) {
+	if conf != nil {
+		v.w.reconfigures(g.ID(), conf)
+	}
 	o := v.open[g]
 	if o == nil {
 		return
@@ -123,30 +128,32 @@ func (v *witness) newest(group uint32) (tables []*store.Table) {
 	return tables
 }
 
-// compare waits until two replicas of each partition have applied everything, and checks that they hold the same data.
+// compare waits until all replicas of each partition have applied everything, and checks that they hold the same data.
 func (v *witness) compare() {
 	ctx, cancel := v.w.liveness()
 	defer cancel()
-	for group := uint32(1); group <= uint32(v.w.cfg.Partitions); group++ {
+	for _, p := range v.w.placed.Partitions {
+		group := uint32(p.Number) + 1
 		tables := v.newest(group)
-		for ; len(tables) < 2; tables = v.newest(group) {
+		for ; len(tables) < len(p.Replicas); tables = v.newest(group) {
 			if ctx.Err() != nil {
-				v.w.fail("group %d: no second replica has applied the newest entry within %d ms", group, v.w.cfg.LivenessMs)
+				v.w.fail("group %d: not all replicas have applied the newest entry within %d ms", group, v.w.cfg.LivenessMs)
 				return
 			}
 			time.Sleep(time.Millisecond)
 		}
-		first := contents(tables[0], v.replicas[tables[0]].State().Stamp)
+		first := contents(tables[0], v.replicas[tables[0]])
 		for _, t := range tables[1:] {
-			if g := v.replicas[t]; contents(t, g.State().Stamp) != first {
+			if g := v.replicas[t]; contents(t, g) != first {
 				v.w.fail("two replicas of group %d have different data at index %d", group, g.State().Index)
 			}
 		}
 	}
 }
 
-// contents returns a hash of the entries in a table that have not expired at a time.
-func contents(t *store.Table, now int64) uint64 {
+// contents returns a hash of the entries in a table that have neither expired nor gone to another partition.
+func contents(t *store.Table, g *replica.Group) uint64 {
+	now, moved := g.State().Stamp, g.Moved()
 	type entry struct {
 		key  string
 		hash uint64
@@ -154,7 +161,7 @@ func contents(t *store.Table, now int64) uint64 {
 	var all []entry
 	for cursor := uint64(0); ; {
 		cursor = t.Scan(cursor, 256, func(e *store.Entry) {
-			if command.Expired(e.ExpireAt, now) { // may be deleted at any time
+			if command.Expired(e.ExpireAt, now) || moved(e.Key) { // may be deleted at any time
 				return
 			}
 			value := e.Value

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -54,15 +53,9 @@ func (w *World) serves() bool {
 			return false
 		}
 	}
-	for p, slots := 0, ring.Even(w.cfg.Partitions); p < w.cfg.Partitions; p++ {
-		key := ""
-		for i := 0; key == "" || slots.Of([]byte(key)) != p; i++ {
-			key = fmt.Sprintf("alive-%d", i)
-		}
-		if _, err := w.clients[0].client.Put(ctx, key, []byte("yes")); err != nil {
-			w.fail("partition %d takes no writes within %d ms: %v", p, w.cfg.LivenessMs, err)
-			return false
-		}
+	if err := w.writeEverywhere(ctx, w.clients[0].client, []byte("yes")); err != nil {
+		w.fail("within %d ms: %v", w.cfg.LivenessMs, err)
+		return false
 	}
 	return true
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
@@ -31,6 +32,13 @@ type World struct {
 	result   *Result
 	witness  *witness
 	calm     bool // the faults have ended
+
+	operator *operator
+	outside  seeded.Machine      // runs what a node begins and must not end with it, such as its restart
+	lasting  []func()            // each ends a fault
+	victim   *machine            // see mayLose
+	placed   *wire.ClusterStatus // when the cluster last settled
+	lineages map[uint32]*lineage // by group
 }
 
 // Run executes a run.
@@ -43,10 +51,11 @@ func Run(cfg Config) *Result {
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logs{w: w})
 	w.rec = history.NewRecorder(w.unique())
+	w.operator, w.outside, w.lineages = newOperator(w), seeded.NewMachine(), map[uint32]*lineage{}
 	w.witness = newWitness(w)
 	replica.TheWitness = w.witness
-	for i := range cfg.Nodes {
-		w.machines = append(w.machines, newMachine(w, i+1))
+	for range cfg.Nodes {
+		w.addMachine()
 	}
 	w.live()
 	w.stop()
@@ -74,17 +83,23 @@ func (w *World) live() {
 	for i := range w.cfg.Clients {
 		w.clients = append(w.clients, newWorker(w, i+1))
 	}
-	if !w.ready() || !w.serves() {
+	if !w.ready() || !w.settles() || !w.drill() || !w.serves() {
 		return
 	}
 	w.phase("safety")
 	safety, cancel := context.WithTimeout(context.Background(), time.Duration(w.cfg.SafetyMs)*time.Millisecond)
 	defer cancel()
 	go w.plague(safety)
+	w.operator.operate(safety)
 	w.work(safety)
 	w.phase("liveness")
 	w.heal()
 	if !w.serves() {
+		return
+	}
+	w.phase("placement")
+	w.operator.busy.Wait()
+	if !w.settles() || !w.serves() {
 		return
 	}
 	w.phase("end")
@@ -96,13 +111,13 @@ func (w *World) live() {
 func (w *World) ready() bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	for _, m := range w.machines {
-		for m.life == nil || !m.life.ready {
+	for _, m := range w.present() {
+		for !m.ready() {
 			if ctx.Err() != nil {
 				w.fail("node %d is not ready within %d ms", m.number, w.cfg.LivenessMs)
 				return false
 			}
-			time.Sleep(time.Millisecond)
+			time.Sleep(20 * time.Millisecond)
 		}
 	}
 	return true
@@ -117,6 +132,7 @@ func (w *World) stop() {
 		}
 	}
 	for _, m := range w.machines {
+		m.gone = true
 		m.kill()
 	}
 	w.net.Close()
@@ -132,8 +148,14 @@ func (w *World) liveness() (context.Context, context.CancelFunc) {
 // happened counts an event for the figures.
 func (w *World) happened(what string) { w.result.Figures.count(&w.result.Figures.Events, what, 1) }
 
+// mostBroken limits the length of a report. Later failures mostly follow from the first.
+const mostBroken = 5
+
 // fail records a broken promise.
 func (w *World) fail(format string, args ...any) {
+	if len(w.result.Broken) >= mostBroken {
+		return
+	}
 	text := fmt.Sprintf("at %v: ", time.Since(w.began)) + fmt.Sprintf(format, args...)
 	w.log.Error("BROKEN " + text)
 	w.result.Broken = append(w.result.Broken, text)
@@ -141,7 +163,7 @@ func (w *World) fail(format string, args ...any) {
 
 // addresses returns the data addresses of all machines.
 func (w *World) addresses(port string) (all []string) {
-	for _, m := range w.machines {
+	for _, m := range w.present() {
 		all = append(all, m.at(port))
 	}
 	return all

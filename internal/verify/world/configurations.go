@@ -1,0 +1,66 @@
+//go:build faketime
+
+package world
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// lineage is the history of a group's configurations.
+type lineage struct {
+	last  *replica.Configuration
+	nodes map[uint64]ring.NodeID // of every replica that the group has had
+}
+
+// reconfigures checks a configuration when the first replica applies it.
+func (w *World) reconfigures(group uint32, next *replica.Configuration) {
+	l := w.lineages[group]
+	if l == nil {
+		l = &lineage{nodes: map[uint64]ring.NodeID{}}
+		w.lineages[group] = l
+	} else if next.Index <= l.last.Index {
+		return
+	} else if wrong := l.objection(next); wrong != "" {
+		w.fail("group %d, index %d: %s: %v after %v", group, next.Index, wrong, next.Replicas(), l.last.Replicas())
+	}
+	w.happened("configuration")
+	l.last = next
+	for _, r := range next.Replicas() {
+		l.nodes[r.ID] = r.Node
+	}
+}
+
+// objection returns the rule that the next configuration breaks, or "".
+func (l *lineage) objection(next *replica.Configuration) string {
+	if len(next.Voters) == 0 || !majoritiesOverlap(l.last, next) {
+		return "two majorities need not have a replica in common"
+	}
+	if len(except(next.Voters, slices.Concat(l.last.Voters, l.last.Learners, l.last.Outgoing))) > 0 {
+		return "a new voter was no learner"
+	}
+	for _, r := range next.Replicas() {
+		if node, known := l.nodes[r.ID]; known && (node != r.Node || !l.last.Has(r.ID)) {
+			return "the id of a replica is used again"
+		}
+	}
+	return ""
+}
+
+func majoritiesOverlap(last, next *replica.Configuration) bool {
+	differences := func(ids []uint64) int { return len(except(ids, last.Voters)) + len(except(last.Voters, ids)) }
+	switch {
+	case last.Joint():
+		return !next.Joint() && differences(next.Voters) == 0
+	case next.Joint():
+		return differences(next.Outgoing) == 0
+	}
+	return differences(next.Voters) <= 1
+}
+
+// except returns the ids that are not among others.
+func except(ids, others []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return slices.Contains(others, id) })
+}

@@ -1,0 +1,104 @@
+//go:build faketime
+
+package world
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+const (
+	logDir      = dataDir + "/log"
+	snapshotDir = dataDir + "/snapshots"
+	sectorBytes = 512
+)
+
+// damage cuts the power of a machine and damages files on its disk, if the cluster can survive its loss.
+func (w *World) damage(m *machine, choose func(*disk) []string) {
+	if !m.joined || !w.mayLose(m) {
+		return
+	}
+	w.cutPower(m)
+	for _, name := range choose(m.disk) {
+		if err := m.disk.damage(name); err != nil {
+			w.fail("the simulator cannot damage %s: %v", name, err)
+		}
+	}
+}
+
+// anyFile chooses one file.
+func (d *disk) anyFile() []string {
+	return []string{pick(d.rng, slices.Concat(d.filesIn(dataDir), d.filesIn(logDir), d.filesIn(snapshotDir)))}
+}
+
+// snapshotsOfOne chooses all snapshots of one partition.
+func (d *disk) snapshotsOfOne() []string {
+	name := snapshot.FileName(uint32(1+d.rng.IntN(d.w.cfg.Partitions)), 0)
+	prefix := name[:strings.LastIndex(name, "-")+1]
+	return slices.DeleteFunc(d.filesIn(snapshotDir), func(file string) bool { return !strings.HasPrefix(path.Base(file), prefix) })
+}
+
+// filesIn returns the files of a directory that are not empty.
+func (d *disk) filesIn(dir string) (files []string) {
+	names, _ := d.mem.List(dir) // a missing directory has none
+	for _, name := range names {
+		if info, err := d.mem.Stat(path.Join(dir, name)); err == nil && info.Size > 0 {
+			files = append(files, path.Join(dir, name))
+		}
+	}
+	return files
+}
+
+// damage flips a bit of a file, or copies a sector to a wrong place. It spares the last batch of the log: see "Not in the model".
+func (d *disk) damage(name string) error {
+	f, err := d.mem.OpenReadWrite(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	size, _ := f.Size() // an open file in memory has one
+	content := make([]byte, size)
+	if _, err := f.ReadAt(content, 0); err != nil {
+		return err
+	}
+	before := d.batches()
+	spoiled, how := d.spoil(slices.Clone(content))
+	if _, err := f.WriteAt(spoiled, 0); err != nil {
+		return err
+	}
+	if after := d.batches(); after >= 0 && after < before {
+		if _, err := f.WriteAt(content, 0); err != nil {
+			return err
+		}
+		return f.Sync()
+	}
+	d.damaged = true
+	d.w.log.Info("FAULT "+how, "file", name)
+	d.w.happened("file damaged")
+	return f.Sync()
+}
+
+func (d *disk) spoil(b []byte) (spoiled []byte, how string) {
+	if sectors := len(b) / sectorBytes; sectors > 1 && d.rng.IntN(3) == 0 {
+		from, to := d.rng.IntN(sectors)*sectorBytes, d.rng.IntN(sectors)*sectorBytes
+		copy(b[to:], b[from:from+sectorBytes])
+		return b, fmt.Sprintf("sector copied from offset %d to %d", from, to)
+	}
+	at := d.rng.IntN(len(b))
+	b[at] ^= 1 << d.rng.IntN(8)
+	return b, fmt.Sprintf("bit flipped at offset %d", at)
+}
+
+// batches returns the number of batches in the log; -1: the log has damage that a node notices.
+func (d *disk) batches() int {
+	report, err := wal.Check(d.mem, logDir)
+	if err != nil || report.Damage != nil {
+		return -1
+	}
+	return int(report.Batches)
+}

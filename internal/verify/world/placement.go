@@ -1,0 +1,120 @@
+//go:build faketime
+
+package world
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// placementPatience limits the time until a cluster without faults reaches its target. A silent learner is given up after 15 s, and a lost node
+// must first be detected and removed.
+const placementPatience = 90 * time.Second
+
+// settles waits until the status shows a whole cluster at its target, and stores that status in w.placed.
+func (w *World) settles() bool {
+	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(250*time.Millisecond + time.Since(began)/4) {
+		st, err := w.operator.status()
+		wrong := fmt.Sprint("no status: ", err)
+		if err == nil {
+			w.operator.tidy(st)
+			wrong = w.misplaced(st)
+		}
+		if wrong == "" {
+			w.placed = st
+			return true
+		}
+		w.log.Debug("not settled: " + wrong)
+		if time.Since(began) > placementPatience {
+			w.fail("the cluster has not settled within %v: %s\n%+v", placementPatience, wrong, *st)
+		}
+	}
+	return false
+}
+
+// misplaced describes a difference between the cluster and its target; "": there is none.
+func (w *World) misplaced(st *wire.ClusterStatus) string {
+	if h := status.Judge(st); h.Verdict != status.Whole || st.Paused || len(st.Moves)+st.MovesWaiting > 0 {
+		return h.Line()
+	}
+	v := status.New(st)
+	wrong := cmp.Or(w.wrongMembers(v), w.wrongVersion(st), wrongMetaVoters(v))
+	for i := range st.Partitions {
+		wrong = cmp.Or(wrong, wrongReplicas(v, &st.Partitions[i]))
+	}
+	return wrong
+}
+
+// wrongMembers compares the members with the machines.
+func (w *World) wrongMembers(v *status.View) string {
+	present := w.present()
+	if len(present) != len(v.Status.Nodes) {
+		return fmt.Sprintf("%d members on %d machines", len(v.Status.Nodes), len(present))
+	}
+	for _, m := range present {
+		switch n := v.Node(m.id); {
+		case !m.ready():
+			return fmt.Sprintf("node %d is not ready", m.number)
+		case n == nil || n.Leaving:
+			return fmt.Sprintf("node %d has not joined or not left", m.number)
+		case n.Addr != m.at(dataPort) || n.PeerAddr != m.at(peerPort):
+			return fmt.Sprintf("node %d is at %s, not at %s", m.number, m.address, n.PeerAddr)
+		case n.Replicas != n.Target:
+			return fmt.Sprintf("node %d has %d replicas instead of %d", m.number, n.Replicas, n.Target)
+		}
+	}
+	return ""
+}
+
+// wrongVersion checks that the cluster uses the newest peer protocol that all nodes know.
+func (w *World) wrongVersion(st *wire.ClusterStatus) string {
+	known := transport.NewestVersion
+	for _, m := range w.present() {
+		known = min(known, int(m.version))
+	}
+	if st.PeerProtocol != known {
+		return fmt.Sprintf("the cluster uses peer protocol %d instead of %d", st.PeerProtocol, known)
+	}
+	return ""
+}
+
+func wrongMetaVoters(v *status.View) string {
+	want := min(v.Members(), 5)
+	if want == 4 {
+		want = 3
+	}
+	if have := len(v.Status.Meta.Voters); have != want {
+		return fmt.Sprintf("the meta group has %d voters instead of %d", have, want)
+	}
+	return ""
+}
+
+// wrongReplicas checks that a partition has the wanted number of voters, on active nodes in as many zones as possible.
+func wrongReplicas(v *status.View, p *wire.PartitionStatus) string {
+	if p.Moving || p.Splitting != 0 || len(p.Replicas) != min(v.Status.Replicas, v.Members()) {
+		return fmt.Sprintf("partition %d is moving or splitting, with %d replicas", p.Number, len(p.Replicas))
+	}
+	all, used := map[string]bool{}, map[string]bool{}
+	for _, n := range v.Status.Nodes {
+		if status.MayHold(&n) {
+			all[n.Zone] = true
+		}
+	}
+	for _, r := range p.Replicas {
+		n := v.Node(r.Node)
+		if n == nil || !status.MayHold(n) || r.Role != wire.ReplicaVoter || !slices.Contains(p.Target, r.Node) {
+			return fmt.Sprintf("partition %d has a %s on node %s", p.Number, r.Role, v.Name(r.Node))
+		}
+		used[n.Zone] = true
+	}
+	if len(used) < min(len(all), len(p.Replicas)) {
+		return fmt.Sprintf("partition %d has replicas in %d of %d zones", p.Number, len(used), len(all))
+	}
+	return ""
+}

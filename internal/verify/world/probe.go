@@ -1,0 +1,38 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// keyIn returns a key of a partition that no workload uses.
+func keyIn(p *wire.PartitionStatus) string {
+	for i := 0; ; i++ {
+		key := fmt.Sprintf("alive-%d", i)
+		if slot := int(ring.Slot([]byte(key))); p.Slots[0] <= slot && slot <= p.Slots[1] {
+			return key
+		}
+	}
+}
+
+// writeEverywhere writes a value to each partition. It tries again until ctx ends.
+func (w *World) writeEverywhere(ctx context.Context, db *client.Client, value []byte) error {
+	for _, p := range w.placed.Partitions {
+		for {
+			_, err := db.Put(ctx, keyIn(&p), value)
+			if err == nil {
+				break
+			}
+			if !sleepAbout(ctx, w.operator.rng, 50) {
+				return fmt.Errorf("partition %d takes no writes: %w", p.Number, err)
+			}
+		}
+	}
+	return nil
+}

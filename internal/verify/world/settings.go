@@ -1,0 +1,60 @@
+//go:build faketime
+
+package world
+
+import (
+	"fmt"
+	"log/slog"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/node"
+)
+
+// Sizes of values in bytes.
+const (
+	usualLimit  = 8 << 10
+	higherLimit = 24 << 10 // of every second node, with featureLimits
+	largeValue  = 2 << 20  // with featureLarge
+)
+
+// config returns the settings of the node. The sizes are small, so that short runs write snapshots, truncate the log, and send snapshots to
+// followers.
+func (m *machine) config(l *life) vegadb.Config {
+	run := &m.w.cfg
+	c := vegadb.DefaultConfig()
+	c.Addr, c.PeerAddr, c.AdminAddr, c.ProxyAddr = m.at(dataPort), m.at(peerPort), "", "none"
+	c.AllowNoAuth = true
+	c.DataDir, c.Join, c.Partitions = dataDir, m.w.seeds(), run.Partitions
+	if m.withoutJoin {
+		c.Join = ""
+	}
+	c.LogSegmentBytes, c.LogQueueBytes, c.SnapshotLogBytes, c.MaxValueBytes = 32<<10, 256<<10, 32<<10, m.valueLimit()
+	for _, policy := range []string{featureEverySec, featureNever} {
+		if run.uses(policy) {
+			c.Fsync = policy
+		}
+	}
+	if run.uses(featureZones) {
+		c.Zone, c.Capacity = fmt.Sprint("zone-", m.number%3), 1+m.number%2
+	}
+	c.Logger = m.w.log.With(slog.Int("node", m.number))
+	c.OnFatal = func(err error) { m.fatal(l, err) }
+	c.Machine = &node.Machine{FS: m.disk.use(), Network: l.network, Clock: m.clock.now, Elapsed: m.clock.elapsed, Adjust: m.adjust}
+	return c
+}
+
+// adjust sets the options that a server has no setting for.
+func (m *machine) adjust(o *node.Options) {
+	o.MaxRecordBytes = m.valueLimit() + 6<<10
+	o.Cluster.KeepBytes, o.Cluster.NewestVersion = 8<<10, m.version
+}
+
+func (m *machine) valueLimit() int64 {
+	switch {
+	case m.w.cfg.uses(featureLarge):
+		return largeValue
+	case m.w.cfg.uses(featureLimits) && m.number%2 == 1:
+		return higherLimit
+	}
+	return usualLimit
+}
