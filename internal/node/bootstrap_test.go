@@ -162,3 +162,19 @@ func TestALoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
 	c.nodes[2].Close()
 	eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.Detached() == "" })
 }
+
+func TestANodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
+	member := startPeers(t, 1, wal.Always).nodes[0]
+	addrs := freeAddrs(t, 2)
+	seeds := append(addrs, member.PeerAddr())
+	startSearch(t, addrs[0], seeds)
+	n, err := Open(seeded(addrs[1], seeds))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	n.Advertise(addrs[1], "")
+	if err := n.Load(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -136,7 +136,8 @@ func (s *membership) askToJoin(ctx context.Context, body []byte, conflictEnds ti
 		b, err := call(ctx, s.transport, addr, callJoin, body)
 		if err != nil {
 			s.logger.Warn("cannot join yet", "seed", addr, "err", err)
-			if refused := (*transport.RefusedError)(nil); errors.As(err, &refused) {
+			// A seed that is new itself has no cluster yet. Seeds of another cluster were noticed by findCluster.
+			if refused := (*transport.RefusedError)(nil); errors.As(err, &refused) && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
 				return nil, err
 			}
 			continue

@@ -16,6 +16,8 @@ func Current() Machine { return Machine{current()} }
 
 // Go starts f on the machine. Goroutines and functions of time.AfterFunc belong to the machine that started them.
 func (m Machine) Go(f func()) {
+	defer enter(Current().p)
+	enter(nil) // f begins also if the caller's machine stops first
 	go func() {
 		enter(m.p)
 		f()

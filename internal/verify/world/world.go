@@ -90,10 +90,10 @@ func (w *World) live() {
 	safety, cancel := context.WithTimeout(context.Background(), time.Duration(w.cfg.SafetyMs)*time.Millisecond)
 	defer cancel()
 	go w.plague(safety)
+	context.AfterFunc(safety, w.heal)
 	w.operator.operate(safety)
 	w.work(safety)
-	w.phase("liveness")
-	w.heal()
+	<-safety.Done()
 	if !w.serves() {
 		return
 	}

@@ -7,11 +7,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 
 	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func main() {
+	debug.SetGCPercent(400) // a run is short, and needs little memory
 	var c world.Config
 	c.Bind(flag.CommandLine)
 	flag.Uint64Var(&c.Seed, "seed", 0, "the seed")
