@@ -72,7 +72,7 @@ func (c *Client) attempt(ctx context.Context, cl *call, deadline time.Time) erro
 // launch sends the call on an open connection and returns the connection. It returns nil if the call could
 // not be sent.
 func (c *Client) launch(cl *call) *conn {
-	n := c.route(cl)
+	n := c.first(c.route(cl))
 	cl.node = n.address
 	cn := n.linkOf(cl).conn.Load()
 	if cn == nil || cl.pin != nil && cn != cl.pin || !c.send(cl, cn) {

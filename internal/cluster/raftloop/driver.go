@@ -207,6 +207,7 @@ func (d *Driver) Turn() error {
 		if err := d.host.Work(&d.fx); err != nil {
 			return err
 		}
+		witnessWork(d)
 		again, err := d.carryOut()
 		if err != nil || !again {
 			return err
@@ -231,6 +232,7 @@ func (d *Driver) durable() bool {
 // receive passes the content of the inbox to the host.
 func (d *Driver) receive(in *Inbox) {
 	for _, f := range in.Frames {
+		witnessReceive(f)
 		err := replica.DecodeMessages(f.Data, func(m *replica.Message) {
 			if d.deaf(m) {
 				return
@@ -355,6 +357,7 @@ func (d *Driver) sendTo(node ring.NodeID) bool {
 func (d *Driver) sendFrames(node ring.NodeID, messages []byte) bool {
 	for len(messages) > 0 {
 		n, urgent := replica.CutMessages(messages, SendBytes)
+		witnessSend(node, messages[:n])
 		if !d.node.Send(node, urgent, messages[:n]) {
 			return false
 		}

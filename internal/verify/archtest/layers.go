@@ -77,7 +77,7 @@ var aside = map[string][]string{
 	"internal/verify/differential": {},
 	"internal/verify/simnet":       {"internal/base/network"},
 	// Whole clusters of the product's own nodes and clients.
-	"internal/verify/world": {".", "client", "internal/node", "internal/base/mutant", "internal/cluster/status", "internal/cluster/transport", "internal/protocol/wire", "internal/storage/snapshot", "internal/storage/wal",
+	"internal/verify/world": {".", "client", "internal/cluster/raftloop", "internal/node", "internal/base/mutant", "internal/cluster/status", "internal/cluster/transport", "internal/protocol/wire", "internal/storage/snapshot", "internal/storage/wal",
 		"internal/cluster/replica", "internal/command", "internal/storage/store", "internal/base/vfs", "internal/cluster/ring", "internal/tools/checker", "internal/tools/history", "internal/verify/seeded", "internal/verify/simnet"},
 	"internal/verify/world/runner": {"internal/verify/world", "internal/verify/seeded"},
 	"internal/verify/world/cmd":    {"internal/verify/world", "internal/verify/world/runner", "internal/base/mutant"},

@@ -20,7 +20,8 @@ type Network struct {
 	random *rand.Rand
 	hosts  map[netip.Addr]*host // machines that are on
 	paths  map[route]*path
-	usual  Path // of the routes without a path of their own
+	usual  Path          // of the routes without a path of their own
+	tap    func(Segment) // nil: none
 	events events
 	number uint64 // of the last event
 }

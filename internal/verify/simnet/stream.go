@@ -60,6 +60,7 @@ func (s *stream) back() route { return route{s.way.to, s.way.from} }
 
 // send adds a segment. mu is held, as in all methods.
 func (s *stream) send(data []byte) {
+	s.tap(data, false)
 	leaves := s.net.leave(s.way, len(data)+packetHeader)
 	s.last = max(s.last, leaves+s.net.latency(s.way))
 	s.queue = append(s.queue, segment{data, leaves, s.last})
@@ -127,6 +128,7 @@ func (s *stream) refuse() {
 }
 
 func (s *stream) deliver(g segment) {
+	s.tap(g.data, true)
 	s.to.hear()
 	if g.data == nil {
 		s.ended = true

@@ -26,6 +26,10 @@ type Config struct {
 	Features string
 	Mutant   string // the name of a known bug to switch on; needs the build tag mutants
 	Verbose  bool
+
+	// These have no flags.
+	Observe  bool      // record Result.Events
+	Scenario *Scenario // replaces the drawn operations and faults, and implies Observe
 }
 
 // Bind defines a flag in fs for each field of c except the seed.

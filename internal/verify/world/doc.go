@@ -17,6 +17,11 @@
 //	liveness  the faults have ended: every partition must take writes again within [Config.LivenessMs]
 //	end       the clients read every key once more, and package history checks their replies
 //
+// # Scenarios and events
+//
+// A [Scenario] lists operations and faults instead of drawing them (scenario*.go). With [Config.Observe], the result has an [Event] for each message, log entry
+// and change of a replica (observe*.go); the run is the same without. Package lab draws both.
+//
 // # How to add a fault
 //
 // Write a function that strikes and heals a machine or a link, and add it to the table in plague.go. Draw numbers from World.fate only. A fault that lasts

@@ -70,7 +70,7 @@ func (m *machine) start() {
 	l := &life{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
 	m.life = l
 	l.goroutines.Go(func() {
-		n, err := vegadb.Launch(m.config(l))
+		n, err := vegadb.Launch(m.w.stage.configure(m, m.config(l)))
 		if err != nil {
 			m.fatal(l, fmt.Errorf("start: %w", err))
 			return
@@ -96,6 +96,10 @@ func (m *machine) fatal(l *life, err error) {
 		return
 	}
 	m.w.log.Warn("the process ends", "node", m.number, "err", err)
+	if m.w.stage != nil {
+		m.w.stage.fatal(m, err)
+		return
+	}
 	switch {
 	case m.disk.failed, !l.ready && errors.Is(err, syscall.ENOSPC), vfs.OutOfDescriptors(err) && !l.ready:
 	case m.disk.damaged && !l.ready:

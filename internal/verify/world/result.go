@@ -14,6 +14,7 @@ type Result struct {
 	History history.Report
 	Hash    uint64 // of everything that the nodes have logged and the clients have seen
 	Figures Figures
+	Events  []Event // see Config.Observe
 
 	lines []string // the last of the nodes' logs
 }

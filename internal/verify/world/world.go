@@ -39,6 +39,9 @@ type World struct {
 	victim   *machine            // see mayLose
 	placed   *wire.ClusterStatus // when the cluster last settled
 	lineages map[uint32]*lineage // by group
+
+	observer *observer // nil: no events are recorded
+	stage    *stage    // nil: the run has no scenario
 }
 
 // Run executes a run.
@@ -57,7 +60,12 @@ func Run(cfg Config) *Result {
 	for range cfg.Nodes {
 		w.addMachine()
 	}
-	w.live()
+	if w.observe(); cfg.Scenario != nil {
+		w.play()
+	} else {
+		w.live()
+	}
+	w.result.Events = w.observer.all()
 	w.stop()
 	w.conclude()
 	return w.result
@@ -182,6 +190,7 @@ func (l *logs) Enabled(_ context.Context, level slog.Level) bool {
 }
 
 func (l *logs) Handle(_ context.Context, r slog.Record) error {
+	l.w.observer.logged(&r)
 	var b strings.Builder
 	fmt.Fprintf(&b, "%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
 	r.Attrs(func(a slog.Attr) bool { fmt.Fprintf(&b, " %s=%v", a.Key, a.Value); return true })

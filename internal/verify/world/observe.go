@@ -1,0 +1,126 @@
+//go:build faketime
+
+package world
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/verify/seeded"
+)
+
+// mostEvents limits the events of a run. Later ones are left out.
+const mostEvents = 1 << 20
+
+// observer records the events of a run. It never waits, starts no goroutine and draws no random number, so the run is the same without it.
+type observer struct {
+	replica.Witness // the world's own
+
+	w       *World
+	events  []Event
+	nodes   []*observed          // index: that of World.machines
+	places  map[ring.NodeID]int  // of the nodes
+	frames  map[frameID][]*Frame // those that have not arrived
+	members map[uint32]uint64    // index of the newest configuration, by group
+	talks   map[talkID]*talk
+	keys    map[Write]string
+}
+
+// observe begins to record events, if the run needs them.
+func (w *World) observe() {
+	if !w.cfg.Observe && w.cfg.Scenario == nil {
+		return
+	}
+	o := &observer{
+		Witness: replica.TheWitness, w: w, places: map[ring.NodeID]int{}, frames: map[frameID][]*Frame{}, members: map[uint32]uint64{},
+		talks: map[talkID]*talk{}, keys: map[Write]string{},
+	}
+	w.observer, replica.TheWitness, raftloop.TheWitness = o, o, o
+	w.net.Tap(o.segment)
+}
+
+func (o *observer) now() time.Duration { return time.Since(o.w.began) }
+
+func (o *observer) add(place int, what any) {
+	if len(o.events) < mostEvents {
+		o.events = append(o.events, Event{o.now(), place, what})
+	}
+}
+
+// processes records the processes that have started or ended since the last call.
+func (o *observer) processes() {
+	for i, m := range o.w.machines {
+		if i == len(o.nodes) {
+			o.nodes = append(o.nodes, &observed{})
+		}
+		n := o.nodes[i]
+		if n.life == m.life {
+			continue
+		}
+		if n.life != nil {
+			o.add(m.number, Process{})
+		}
+		if m.life != nil {
+			o.add(m.number, Process{Up: true})
+		}
+		*n = observed{place: m.number, life: m.life}
+	}
+}
+
+// caller returns the node of the calling goroutine, or nil.
+func (o *observer) caller() *observed {
+	o.processes()
+	for _, n := range o.nodes {
+		if n.life != nil && n.life.goroutines == seeded.Current() {
+			return n
+		}
+	}
+	return nil
+}
+
+// logged records the phases and the drawn faults from the world's log. o may be nil.
+func (o *observer) logged(r *slog.Record) {
+	if o == nil {
+		return
+	}
+	switch kind, name, _ := strings.Cut(r.Message, " "); kind {
+	case "PHASE":
+		o.add(0, Phase(name))
+	case "FAULT":
+		r.Attrs(func(a slog.Attr) bool {
+			if a.Key == "machine" {
+				o.add(int(a.Value.Int64()), Fault{Name: name})
+			}
+			return true
+		})
+	}
+}
+
+// all returns the events after the run. o may be nil.
+func (o *observer) all() []Event {
+	if o == nil {
+		return nil
+	}
+	if o.w.cfg.Scenario != nil { // its clients have recorded their operations
+		return o.events
+	}
+	for _, op := range o.w.rec.History() {
+		if op.Client < 0 || op.Client >= o.w.cfg.Clients {
+			continue
+		}
+		place := FirstClient + op.Client
+		o.events = append(o.events, Event{time.Duration(op.Call), place, Call(op)})
+		if op.Return != history.Open {
+			o.events = append(o.events, Event{time.Duration(op.Return), place, Return(op)})
+		}
+	}
+	slices.SortStableFunc(o.events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
+	return o.events
+}

@@ -1,0 +1,174 @@
+//go:build faketime
+
+package world
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// observed is the observer's knowledge of one process.
+type observed struct {
+	place    int
+	life     *life
+	replicas []Replica  // index: group
+	unsynced []unsynced // oldest first
+	applying Applied
+	table    *store.Table // of applying; nil: no entry is being applied
+}
+
+// unsynced is an entry that is not known to be on disk.
+type unsynced struct {
+	Entry
+	end uint64 // position in the log; 0: not appended yet
+}
+
+type frameID struct {
+	from, to int
+	data     string
+}
+
+// Sends implements raftloop.Witness.
+func (o *observer) Sends(to ring.NodeID, messages []byte) {
+	n := o.caller()
+	if n == nil || o.places[to] == 0 {
+		return
+	}
+	f := &Frame{Message{To: o.places[to]}, slices.Clone(messages)}
+	id := frameID{n.place, f.To, string(messages)}
+	o.frames[id] = append(o.frames[id], f)
+	o.add(n.place, f)
+}
+
+// Receives implements raftloop.Witness. Of equal frames, such as heartbeats, the newest counts as the one that has arrived.
+func (o *observer) Receives(f raftloop.Frame) {
+	n := o.caller()
+	if n == nil {
+		return
+	}
+	id := frameID{o.places[f.From], n.place, string(f.Data)}
+	if sent := o.frames[id]; len(sent) > 0 {
+		sent[len(sent)-1].Arrived = o.now()
+		o.frames[id] = sent[:len(sent)-1]
+	}
+}
+
+// Worked implements raftloop.Witness.
+func (o *observer) Worked(h *replica.Host, records []wal.Record, log raftloop.Log) {
+	n := o.caller()
+	if n == nil {
+		return
+	}
+	if entries := n.append(records, log); len(entries) > 0 {
+		o.add(n.place, entries)
+	}
+	h.Groups(func(group uint32) {
+		for int(group) >= len(n.replicas) {
+			n.replicas = append(n.replicas, Replica{Group: uint32(len(n.replicas))})
+		}
+	})
+	for group, was := range n.replicas {
+		st, here := h.Status(was.Group)
+		if here {
+			if id, ok := st.Conf.Node(st.Replica); ok {
+				o.places[id] = n.place
+			}
+		}
+		if n.replicas[group] = n.state(was.Group, &st); n.replicas[group] != was && group > 0 {
+			o.add(n.place, n.replicas[group])
+		}
+	}
+}
+
+// append returns the partitions' entries among records, and updates the list of those that are not on disk.
+func (n *observed) append(records []wal.Record, log raftloop.Log) (entries Appended) {
+	for i := range n.unsynced {
+		if n.unsynced[i].end == 0 {
+			n.unsynced[i].end = log.AppendedPos()
+		}
+	}
+	n.unsynced = slices.DeleteFunc(n.unsynced, func(u unsynced) bool { return u.end <= log.DurablePos() })
+	for _, r := range records {
+		if r.Group == 0 || !replica.IsEntry(r.Type) {
+			continue
+		}
+		e := Entry{Group: r.Group, Index: r.Index}
+		if r.Type == replica.RecordEntry {
+			e.Write = writeOf(r.Payload)
+		}
+		entries, n.unsynced = append(entries, e), append(n.unsynced, unsynced{Entry: e})
+	}
+	return entries
+}
+
+func (n *observed) state(group uint32, st *replica.Status) Replica {
+	r := Replica{Group: group, Leads: st.Leads, HasLeader: st.Leader != 0, Term: st.Term, Last: st.Last, Synced: st.Last, Commit: st.Commit, Applied: st.Applied}
+	for _, u := range n.unsynced {
+		if u.Group == group {
+			r.Synced = min(r.Synced, u.Index-1)
+		}
+	}
+	return r
+}
+
+// Applies implements replica.Witness.
+func (o *observer) Applies(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
+	if n := o.caller(); n != nil {
+		write := writeOf(entry)
+		n.table, n.applying = t, Applied{Entry: Entry{g.ID(), index, write}, Key: o.keys[write]}
+	}
+	return o.Witness.Applies(g, t, index, term, entry, sink)
+}
+
+// Advances implements replica.Witness.
+func (o *observer) Advances(g *replica.Group, index, term uint64, conf *replica.Configuration) {
+	o.Witness.Advances(g, index, term, conf)
+	n := o.caller()
+	if n == nil || g.ID() == 0 {
+		return
+	}
+	if a := n.applying; n.table != nil && a.Group == g.ID() && a.Index == index {
+		a.Value, n.table = peek(n.table, []byte(a.Key)), nil
+		o.add(n.place, a)
+	}
+	if conf != nil && index > o.members[g.ID()] {
+		o.members[g.ID()] = index
+		m := Members{g.ID(), o.placesOf(conf, conf.Voters), o.placesOf(conf, conf.Learners), o.placesOf(conf, conf.Outgoing)}
+		o.add(n.place, m)
+		if o.w.stage != nil {
+			o.w.stage.reconfigured(m.Voters)
+		}
+	}
+}
+
+func (o *observer) placesOf(conf *replica.Configuration, replicas []uint64) (places []int) {
+	for _, id := range replicas {
+		node, _ := conf.Node(id)
+		places = append(places, o.places[node])
+	}
+	slices.Sort(places)
+	return places
+}
+
+func writeOf(entry []byte) Write {
+	s, _ := command.EntrySession(entry)
+	return Write{s.ID, s.Seq}
+}
+
+// peek returns the value of a key. It takes no lock, because it must not wait, and no other goroutine runs meanwhile.
+func peek(t *store.Table, key []byte) string {
+	var e store.Entry
+	if h := t.Hash(key); len(key) == 0 || !t.Stripe(h).Find(h, key, &e) || e.Kind != store.KindString {
+		return ""
+	}
+	return excerpt(e.Value)
+}
+
+// excerpt returns as much of a value as events keep.
+func excerpt(value []byte) string { return string(value[:min(len(value), 128)]) }

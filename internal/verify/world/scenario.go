@@ -1,0 +1,123 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// Scenario lists the operations and faults of a run with their times. They replace the random ones. The seed still decides how
+// long messages and disk operations take. Times are in ms, and begin when the cluster is complete. It has one partition with a replica on each node, and node 1 leads.
+//
+// A run with a scenario continues after a broken promise, so that its events also show the consequences. The checks see only what happens until its end:
+// nothing is healed or read afterwards.
+type Scenario struct {
+	Clients [][]Step         `json:"clients"`
+	Faults  []ScheduledFault `json:"faults,omitempty"`
+	EndMs   int64            `json:"endMs"`
+	// NoRetry: a client does not retry a write without an answer. It reports an unknown outcome.
+	NoRetry bool `json:"noRetry,omitempty"`
+
+	// Package lab has fields of its own for these in its links.
+	Spares int    `json:"-"` // machines that may join later
+	Fsync  string `json:"-"` // always (the default), everysec or never
+}
+
+// Step is one operation of a client. It begins at its time, or later if the operation before it has not ended.
+type Step struct {
+	AtMs   int64         `json:"at"`
+	Do     string        `json:"do"` // one of Operations
+	Key    string        `json:"key"`
+	Value  string        `json:"value,omitempty"`
+	Level  history.Level `json:"level,omitempty"` // get
+	AgeMs  int64         `json:"age,omitempty"`   // get with level bounded: maximum age of the value; 0: 1 s
+	Node   string        `json:"node,omitempty"`  // first node to ask: a number, "leader" or "follower"; "": the client chooses
+	TTLMs  int64         `json:"ttl,omitempty"`   // lock: its duration; 0: 1 s
+	Times  int           `json:"times,omitempty"` // number of repetitions; 0: once
+	EachMs int64         `json:"each,omitempty"`  // minimum time between the starts of two repetitions
+}
+
+// ScheduledFault is a fault of a scenario. It begins at a given time and ends after a given duration.
+type ScheduledFault struct {
+	AtMs  int64  `json:"at"`
+	Swap  bool   `json:"swap,omitempty"` // the fault begins when a node uses a new list of voters for the first time after AtMs
+	ForMs int64  `json:"for,omitempty"`  // 0: until the end of the scenario
+	What  string `json:"what"`           // one of FaultKinds
+	Node  string `json:"node,omitempty"` // a number, "leader", "follower" or "all"
+	Peer  string `json:"peer,omitempty"` // link: the other node; split: the node on the same side
+	Text  string `json:"text,omitempty"` // flip: a text in the node's log; the fault flips the lowest bit of its last byte
+}
+
+// Patience is how long a client of a scenario waits for an answer before its connection is reset.
+const Patience = 400 * time.Millisecond
+
+// placeOf returns the number of the node that a name means, or 0. The roles are those at the beginning.
+func placeOf(name string) int {
+	switch name {
+	case "leader":
+		return 1
+	case "follower":
+		return 2
+	}
+	i, _ := strconv.Atoi(name)
+	return i
+}
+
+// Script returns the operations of a client. A Step with repetitions becomes several.
+func (sc *Scenario) Script(client int) (all []Step) {
+	for _, st := range sc.Clients[client] {
+		for range max(st.Times, 1) {
+			all = append(all, st)
+			st.AtMs += st.EachMs
+		}
+	}
+	return all
+}
+
+// FaultKinds returns the kinds of faults that a scenario can have.
+func FaultKinds() []string {
+	return []string{
+		"replies", "requests", // between a node and all clients, in one direction
+		"link", "isolate", "split", // between nodes, in both directions
+		"power", "kill", "pause", "stall", "flip", // of a node
+		"join", "remove", // commands of an operator; they have no end
+	}
+}
+
+// Operations returns the operations that a Step can have. "swap" is a put with the condition that the entry still has the version
+// that the client saw last. "lock" is a put with the condition that the key does not exist.
+func Operations() []string { return []string{"get", "put", "incr", "delete", "swap", "lock"} }
+
+// Check returns an error if the scenario is not valid for this number of nodes.
+func (sc *Scenario) Check(nodes int) error {
+	if !slices.Contains([]string{"", "always", "everysec", "never"}, sc.Fsync) {
+		return fmt.Errorf("%q is no policy for fsync: always, everysec or never", sc.Fsync)
+	}
+	known := func(name string) bool { return placeOf(name) >= 1 && placeOf(name) <= nodes+sc.Spares }
+	for _, steps := range sc.Clients {
+		for _, st := range steps {
+			switch {
+			case !slices.Contains(Operations(), st.Do):
+				return fmt.Errorf("%q is no operation: %v", st.Do, Operations())
+			case st.Node != "" && !known(st.Node):
+				return fmt.Errorf("there is no node %q", st.Node)
+			case st.AtMs < 0 || st.EachMs < 0 || st.AgeMs < 0:
+				return fmt.Errorf("an operation before the beginning: %+v", st)
+			}
+		}
+	}
+	for _, f := range sc.Faults {
+		switch {
+		case !slices.Contains(FaultKinds(), f.What):
+			return fmt.Errorf("%q is no fault: %v", f.What, FaultKinds())
+		case f.AtMs < 0 || f.ForMs < 0:
+			return fmt.Errorf("a fault before the beginning: %+v", f)
+		case !known(f.Node) && f.Node != "all", (f.What == "link" || f.What == "split" || f.Peer != "") && !known(f.Peer):
+			return fmt.Errorf("a fault needs its node: %+v", f)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+//go:build faketime
+
+package world
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// person is a client that executes the steps of a scenario.
+type person struct {
+	s        *stage
+	index    int
+	address  string
+	client   *client.Client
+	versions map[string]uint64 // the last that it has seen, by key
+
+	step    Step               // the current one
+	attempt *Request           // its last attempt; nil: none
+	giveUp  context.CancelFunc // ends it
+}
+
+func newPerson(ctx context.Context, s *stage, index int) (p *person, err error) {
+	p = &person{s: s, index: index, address: fmt.Sprintf("10.0.1.%d", index+1), versions: map[string]uint64{}}
+	p.client, err = client.Open(ctx, client.Options{Addresses: s.w.addresses(dataPort), Dial: s.w.net.Start(p.address).DialContext, Observer: p, Timeout: -1})
+	return p, err
+}
+
+// Begin implements client.Observer. The client asks its observer for FirstAddress.
+func (p *person) Begin(context.Context, string, string) func(client.Outcome) { return nil }
+
+// FirstAddress returns the node for the first attempt of the current step; "": the client chooses.
+func (p *person) FirstAddress() string {
+	if m := p.s.machines(p.step.Node); m != nil && p.attempt == nil {
+		return m[0].at(dataPort)
+	}
+	return ""
+}
+
+// act executes all steps. A person who does not get a lock skips the rest.
+func (p *person) act() {
+	for _, st := range p.s.Script(p.index) {
+		if time.Sleep(p.s.until(st.AtMs)); p.s.until(p.s.EndMs) <= 0 {
+			return
+		}
+		p.step = st
+		op := p.operation()
+		p.s.w.observer.add(FirstClient+p.index, Call(op))
+		op.Reply = p.execute(op)
+		p.s.w.observer.add(FirstClient+p.index, Return(op))
+		if p.step, p.attempt = (Step{}), nil; st.Do == "lock" && !op.Found {
+			return
+		}
+		if op.Outcome == history.OK {
+			p.versions[op.Key] = op.Version
+		}
+	}
+}
+
+func (p *person) operation() history.Op {
+	st := &p.step
+	op := history.Op{Client: p.index, Key: st.Key}
+	switch st.Do {
+	case "get":
+		if op.Kind, op.Level = history.Get, st.Level; st.Level == history.Bounded {
+			op.MaxAge = milliseconds(cmp.Or(st.AgeMs, 1000))
+		}
+	case "put":
+		op.Kind, op.Value = history.Put, st.Value
+	case "delete":
+		op.Kind = history.Delete
+	case "incr":
+		op.Kind, op.Delta = history.Increment, 1
+	case "swap", "lock":
+		op.Kind, op.Value, op.Expect = history.CompareAndPut, st.Value, p.versions[st.Key]
+	}
+	return op
+}
+
+func (p *person) execute(op history.Op) history.Reply {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	p.giveUp = cancel
+	store := checker.Store(p.client)
+	switch {
+	case p.step.Do == "lock":
+		return p.lock(ctx)
+	case p.s.isLock(op.Key): // package history knows no expiry
+		return store.Do(ctx, op)
+	}
+	call := p.s.w.rec.Begin(op)
+	reply := store.Do(ctx, op)
+	call.End(reply)
+	return reply
+}
+
+func (s *stage) isLock(key string) bool {
+	return slices.ContainsFunc(slices.Concat(s.Clients...), func(st Step) bool { return st.Do == "lock" && st.Key == key })
+}
+
+func (p *person) lock(ctx context.Context) history.Reply {
+	version, err := p.client.Put(ctx, p.step.Key, []byte(p.step.Value), client.IfAbsent(), client.WithTTL(milliseconds(cmp.Or(p.step.TTLMs, 1000))))
+	if err != nil && !errors.Is(err, client.ErrAlreadyExists) {
+		return history.Reply{Outcome: history.Unknown}
+	}
+	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
+}
+
+// asks is called when the client sends an attempt. If nothing follows within Patience, the connection is reset, as a proxy with a time-out does.
+// The client decides what happens next.
+func (p *person) asks(r *Request) {
+	p.attempt = r
+	time.AfterFunc(Patience, func() {
+		if p.attempt != r {
+			return
+		}
+		w := p.s.w
+		w.observer.add(FirstClient+p.index, Timeout(r.To))
+		if p.s.NoRetry && p.step.Do != "get" {
+			p.giveUp()
+		}
+		w.net.Reset(p.address, w.machines[r.To-1].address)
+	})
+}
