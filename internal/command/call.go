@@ -40,6 +40,7 @@ type Call struct {
 	open     []*openKey
 	used     int // keys in open; the others are kept for reuse
 	wrote    bool
+	steps    *[]Step // nil: not recorded
 	restorer rdb.Restorer
 	elements store.StreamElements // of a stream that is restored
 }
@@ -84,7 +85,8 @@ type openKey struct {
 	expireAt int64
 	store.Collection
 	deleted  bool
-	replaces bool // the key's value, even if it is empty
+	replaces bool    // the key's value, even if it is empty
+	stream   *stream // kept for its buffers
 }
 
 // Read executes a command that only reads. seed decides its random choices.

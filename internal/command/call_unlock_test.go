@@ -53,13 +53,12 @@ func (d *overwritten) fill(word string) {
 			case store.KindList:
 				c.Insert(i, e)
 			case store.KindStream:
-				(&stream{Collection: &c}).add(streamID{ms: uint64(i + 1)}, [][]byte{e, nil})
+				x := streamOf(&c)
+				x.add(streamID{ms: uint64(i + 1)}, [][]byte{e, nil})
+				x.save()
 			default:
 				c.Set(e, nil)
 			}
-		}
-		if kind == store.KindStream {
-			(&stream{side: c.Side()}).save()
 		}
 		c.Close(store.Meta{Version: 1})
 		s.Unlock()

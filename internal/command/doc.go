@@ -36,7 +36,8 @@
 //	1       1    flags: bit 0, a session follows the header;
 //	             bit 1, the log time goes back to the stamp (StepBack);
 //	             bit 2, calls write their replies in RESP3;
-//	             bit 3, there are ops with the code 14
+//	             bit 3, there are ops with the code 14;
+//	             bit 4, there may be ops with the codes 18 and 19
 //	2       2    the largest value an op may build by appending: the lower 11 bits
 //	             shifted left by the upper 5; 0: MaxValueBytes
 //	4       4    number of ops
@@ -71,6 +72,9 @@
 //	14 once         no key; session id, sequence, acked as in the header; length uvarint, reply
 //	15 watch        [flag 1: all keys that begin with key] expire at i64
 //	16 swap         no key; must be the only op of its entry. The flags are the numbers of two databases, four bits each
+//	17 split        no key; new partition << 16 | its first slot, i64
+//	18 lend         number of a sideloaded value u64
+//	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //
 // # Adding a command
 //

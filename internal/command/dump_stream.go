@@ -1,8 +1,6 @@
 package command
 
 import (
-	"encoding/binary"
-
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -14,10 +12,9 @@ func idOfDump(id rdb.StreamID) streamID { return streamID{id.Ms, id.Seq} }
 func (s *stream) dump() *rdb.Stream {
 	out := &rdb.Stream{First: rdbID(s.first()), Last: rdbID(s.last), MaxDeleted: rdbID(s.deleted), Added: uint64(s.added)}
 	for _, e := range s.From(0) {
-		_, size := binary.Uvarint(e.Value)
-		entry := rdb.StreamEntry{ID: rdbID(streamIDOf(e.Key))}
-		for field := range streamFields(e.Value[size:]) {
-			entry.Fields = append(entry.Fields, field)
+		entry := rdb.StreamEntry{ID: rdbID(s.idOf(e.Key))}
+		for r := s.readEntry(e.Value); r.left > 0; {
+			entry.Fields = append(entry.Fields, r.next(nil))
 		}
 		out.Entries = append(out.Entries, entry)
 	}

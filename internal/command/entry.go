@@ -23,6 +23,7 @@ const (
 	entryStepsBack  = 2
 	entryRESP3      = 4
 	entryOnce       = 8
+	entrySideload   = 16
 
 	offFlags = 1
 	offLimit = 2
@@ -210,7 +211,7 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 			entry[0], EncodingVersion)
 	}
 	flags := entry[offFlags]
-	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce) != 0 {
+	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce|entrySideload) != 0 {
 		return nil, fmt.Errorf("entry has flags %#x unknown to this version: run the version that wrote it, or a newer one", flags)
 	}
 	ops = entry[HeaderBytes:]

@@ -88,7 +88,7 @@ func (a *Applier) tell(o store.Observer) {
 		c.Event, c.Class, c.Kind = "incrby", '$', KindString
 	case opAppend:
 		c.Event, c.Class, c.Kind = "append", '$', KindString
-	case opStore:
+	case opStore, opTake:
 		c.Event, c.Class, c.Kind = events[a.op.kind], classes[a.op.kind], a.op.kind
 	case opDelete:
 		c.Event, gone = "del", true

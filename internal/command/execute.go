@@ -65,6 +65,10 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 		a.emit(i)
 	case opStore:
 		a.replace(s, h, i, found)
+	case opTake:
+		a.take(s, h, i)
+	case opLend:
+		a.emit(i)
 	case opWatch: // package replica does the rest
 		r.Version, r.ExpireAt = a.index, 0
 		a.emit(i)

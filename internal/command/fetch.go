@@ -70,7 +70,7 @@ func Grows(entry []byte) bool {
 		}
 		ops, err = o.decode(ops)
 		switch o.code {
-		case opPut, opAppend, opIncr, opStore:
+		case opPut, opAppend, opIncr, opStore, opTake:
 			return true
 		case opCall:
 			if o.spec.Flags&FlagDenyOOM != 0 {

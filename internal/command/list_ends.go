@@ -140,6 +140,7 @@ func popFirstList(c *Call, keys [][]byte, end listEnd, count int64) (replied boo
 	c.ReplyKey(key)
 	c.W.Array(n)
 	end.pop(c.W, list, n)
+	c.stepCount(end.command("pop"), key, int64(n))
 	return true
 }
 
@@ -175,6 +176,8 @@ func moveElement(c *Call, source, destination []byte, from, to listEnd) (replied
 	value := bytes.Clone(s.At(i).Value) // the change of the lists may overwrite it
 	s.Cut(i, i+1)
 	to.push(d, value)
+	c.stepCount(from.command("pop"), source, 1)
+	c.step(to.command("push"), destination, value)
 	c.W.Bulk(value)
 	return true
 }

@@ -65,6 +65,7 @@ func popWaited(c *Call, end listEnd) {
 		c.W.Array(2)
 		c.ReplyKey(key)
 		end.pop(c.W, list, 1)
+		c.stepCount(end.command("pop"), key, 1)
 	}
 }
 

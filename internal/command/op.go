@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Op codes are part of the log's format: the meaning of a number never changes.
@@ -27,6 +28,8 @@ const (
 	opWatch   = 15
 	opSwap    = 16
 	opSplit   = 17
+	opLend    = 18
+	opTake    = 19
 )
 
 // OpFlags are the options of an op. They are part of the log's format.
@@ -55,6 +58,9 @@ const (
 
 // onceCut is the option of once: the reply is too long to be stored.
 const onceCut OpFlags = 1
+
+// storeCompact is the option of store: the value may be a compact stream. Versions that would misread it refuse the flag.
+const storeCompact OpFlags = 1
 
 // watchPrefix is the option of watch: all keys that begin with the key.
 const watchPrefix OpFlags = 1
@@ -102,11 +108,13 @@ var formats = [...]struct {
 	opCheck:   {IfVersion, hasKey | mayCompare},
 	opCall:    {0, hasArgs},
 	opTime:    {0, hasTime},
-	opStore:   {hasExpiry, hasKey | mayExpire | hasKind | hasValue},
+	opStore:   {hasExpiry | storeCompact, hasKey | mayExpire | hasKind | hasValue},
 	opOnce:    {onceCut, hasSession | hasValue},
 	opWatch:   {watchPrefix, hasKey | hasTime},
 	opSwap:    {swapBits, 0},
 	opSplit:   {0, hasDelta},
+	opLend:    {0, hasKey | hasDelta},
+	opTake:    {hasExpiry, hasKey | mayExpire | hasKind | hasDelta},
 }
 
 // PutOp are the options of AppendPut.
@@ -227,6 +235,9 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 	flags := OpFlags(0)
 	if expireAt != 0 {
 		flags = hasExpiry
+	}
+	if kind == store.KindStream {
+		flags |= storeCompact
 	}
 	dst = appendKey(dst, opStore, flags, key)
 	dst = append(appendExpiry(dst, expireAt), kind)

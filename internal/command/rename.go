@@ -23,7 +23,7 @@ func renameCommands() []*Spec {
 		},
 		{
 			Name: "copy", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
-			Since: "6.2.0", Complexity: "O(N), N being the number of elements", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
+			Since: "6.2.0", Complexity: "O(1) for collections, O(N) for a string of N bytes", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
 			Summary: "Copies the value of a key to another key.",
 			Do:      doCopy,
 		},

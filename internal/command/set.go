@@ -118,6 +118,8 @@ func doSMove(c *Call) {
 	if found && from != to {
 		from.Delete(member)
 		to.Set(member, nil)
+		c.step("srem", c.Args[1], member)
+		c.step("sadd", c.Args[2], member)
 	}
 	c.W.Int(oneIf(found))
 }

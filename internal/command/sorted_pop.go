@@ -108,5 +108,6 @@ func popFirstSorted(c *Call, keys [][]byte, end sortedEnd, count int64) (replied
 	c.W.Array(2)
 	c.ReplyKey(key)
 	end.pop(c.W, z, count, pairedScore)
+	c.stepCount(end.popCommand(), key, count)
 	return true
 }

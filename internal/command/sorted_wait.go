@@ -52,5 +52,6 @@ func popSortedWaited(c *Call, end sortedEnd) {
 		c.W.Bulk(e.Key)
 		c.W.Double(e.Score)
 		z.Cut(i, i+1)
+		c.stepCount(end.popCommand(), key, 1)
 	}
 }

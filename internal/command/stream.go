@@ -2,9 +2,8 @@ package command
 
 import (
 	"encoding/binary"
-	"iter"
+	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -12,7 +11,8 @@ import (
 // are big-endian:
 //
 //	key                                          value
-//	0                                            the stream: last ID 16, greatest deleted ID 16, entries ever added 8, newest group 4
+//	0                                            the stream: last ID 16, greatest deleted ID 16, entries ever added 8, newest group 4;
+//	                                             if it is compact: base 8, shapes
 //	1 | name                                     a group: number 4, last delivered ID 16, entries read 8 (-1: unknown), newest consumer 4
 //	2 | group 4 | name                           a consumer: number 4, last seen at 8, last active at 8 (-1: never)
 //	3 | group 4                                  the group's name
@@ -23,7 +23,7 @@ import (
 // Because the Side can count keys below another, there are no counters for groups, consumers and pending entries. So each operation on an entry
 // takes logarithmic time. Times are in unix ms.
 //
-// The value of an entry has the number of its strings, and each string after its length. All these numbers are uvarints.
+// stream_entry.go describes the entries.
 const (
 	sideStream = iota
 	sideGroup
@@ -33,17 +33,22 @@ const (
 	sideOwned
 )
 
+// streamBytes is the size of the value of sideStream, if the stream is not compact.
+const streamBytes = 44
+
 type stream struct {
 	*store.Collection
-	side     *store.Collection
-	exists   bool
-	last     streamID              // generated or set last
-	deleted  streamID              // the greatest one that XDEL has deleted
-	added    int64                 // entries ever added
-	newest   uint32                // number of the newest group
-	room     []byte                // for keys; at first keyRoom
-	restored *store.StreamElements // collects all elements of a new stream; nil: they are stored at once
-	keyRoom  [32]byte
+	side      *store.Collection
+	exists    bool
+	last      streamID              // generated or set last
+	deleted   streamID              // the greatest one that XDEL has deleted
+	added     int64                 // entries ever added
+	newest    uint32                // number of the newest group
+	room      []byte                // for keys; at first keyRoom
+	restored  *store.StreamElements // collects all elements of a new stream; nil: they are stored at once
+	keyRoom   [32]byte
+	valueRoom [streamBytes + 8 + maxShapeBytes]byte
+	entryFormat
 }
 
 // stream opens the stream at key. If the key holds another type, it replies with that error and returns nil.
@@ -52,27 +57,40 @@ func (c *Call) stream(key []byte) *stream {
 	if col == nil {
 		return nil
 	}
-	return streamOf(col)
+	k := c.open[slices.IndexFunc(c.open, func(k *openKey) bool { return &k.Collection == col })]
+	if k.stream == nil {
+		k.stream = new(stream)
+	}
+	return k.stream.open(col)
 }
 
 // streamOf returns the stream in a collection.
-func streamOf(col *store.Collection) *stream {
-	s := &stream{Collection: col, side: col.Side()}
+func streamOf(col *store.Collection) *stream { return new(stream).open(col) }
+
+func (s *stream) open(col *store.Collection) *stream {
+	shapes := s.shapes[:0]
+	*s = stream{}
+	s.Collection, s.side, s.shapes = col, col.Side(), shapes
 	s.room = s.keyRoom[:0]
 	if e, ok := s.side.Get([]byte{sideStream}); ok {
 		v := e.Value
 		s.exists, s.last, s.deleted = true, streamIDOf(v), streamIDOf(v[16:])
 		s.added, s.newest = int64(binary.BigEndian.Uint64(v[32:])), binary.BigEndian.Uint32(v[40:])
+		if v = v[streamBytes:]; len(v) > 0 {
+			s.compact, s.base, s.shapes = true, binary.BigEndian.Uint64(v), append(shapes, v[8:]...)
+		}
 	}
 	return s
 }
 
 // save stores the stream's own numbers. It creates the stream if it is absent.
 func (s *stream) save() {
-	var room [44]byte
-	v := s.deleted.append(s.last.append(room[:0]))
+	v := s.deleted.append(s.last.append(s.valueRoom[:0]))
 	v = binary.BigEndian.AppendUint64(v, uint64(s.added))
-	s.put([]byte{sideStream}, binary.BigEndian.AppendUint32(v, s.newest))
+	if v = binary.BigEndian.AppendUint32(v, s.newest); s.compact {
+		v = append(binary.BigEndian.AppendUint64(v, s.base), s.shapes...)
+	}
+	s.put([]byte{sideStream}, v)
 	s.exists = true
 }
 
@@ -127,7 +145,7 @@ func (s *stream) first() streamID {
 	if s.Len() == 0 {
 		return streamID{}
 	}
-	return streamIDOf(s.At(0).Key)
+	return s.idOf(s.At(0).Key)
 }
 
 // top returns the highest ID of the present entries, or 0-0.
@@ -135,26 +153,22 @@ func (s *stream) top() streamID {
 	if s.Len() == 0 {
 		return streamID{}
 	}
-	return streamIDOf(s.At(s.Len() - 1).Key)
+	return s.idOf(s.At(s.Len() - 1).Key)
 }
 
 // has reports whether an entry exists.
 func (s *stream) has(id streamID) bool {
-	_, ok := s.Get(id.append(s.room[:0]))
+	_, ok := s.Get(s.entryKey(id))
 	return ok
 }
 
 // add appends an entry, whose ID must be above s.last. The caller calls save.
 func (s *stream) add(id streamID, fields [][]byte) {
-	size := binary.MaxVarintLen32
-	for _, field := range fields {
-		size += binary.MaxVarintLen32 + len(field)
+	if !s.compact && s.Len() == 0 {
+		s.compact, s.base = true, max(id.ms, 1)-1
 	}
-	value := binary.AppendUvarint(make([]byte, 0, size), uint64(len(fields)))
-	for _, field := range fields {
-		value = append(binary.AppendUvarint(value, uint64(len(field))), field...)
-	}
-	if key := id.append(s.room[:0]); s.restored != nil {
+	value := s.appendEntry(s.valueRoom[:0], fields)
+	if key := s.entryKey(id); s.restored != nil {
 		s.restored.Add(false, key, value)
 	} else {
 		s.Set(key, value)
@@ -165,7 +179,7 @@ func (s *stream) add(id streamID, fields [][]byte) {
 
 // remove deletes an entry as XDEL does. The caller calls save.
 func (s *stream) remove(id streamID) bool {
-	if !s.Delete(id.append(s.room[:0])) {
+	if !s.Delete(s.entryKey(id)) {
 		return false
 	}
 	if s.deleted.less(id) {
@@ -179,7 +193,7 @@ func (s *stream) between(first, last streamID) (from, to int) {
 	if last.less(first) {
 		return 0, 0
 	}
-	return s.BelowKey(first.append(s.room[:0]), false), s.BelowKey(last.append(s.room[:0]), true)
+	return s.BelowKey(s.entryKey(first), false), s.BelowKey(s.entryKey(last), true)
 }
 
 // writeEntries writes an array of entries, and returns their number. limit is the greatest number; -1: all.
@@ -195,31 +209,7 @@ func (c *Call) writeEntries(s *stream, first, last streamID, limit int64, backwa
 	c.Unlock(to - from)
 	c.W.Array(to - from)
 	for e := range elements(s.Collection, from, to, backwards) {
-		writeEntry(c.W, e)
+		s.writeEntry(c.W, e)
 	}
 	return to - from
-}
-
-func writeEntry(w *resp.Writer, e store.Element) {
-	w.Array(2)
-	writeStreamID(w, streamIDOf(e.Key))
-	n, size := binary.Uvarint(e.Value)
-	w.Array(int(n))
-	for field := range streamFields(e.Value[size:]) {
-		w.Bulk(field)
-	}
-}
-
-// streamFields returns the strings of an entry: fields and values in turns.
-func streamFields(b []byte) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		for len(b) > 0 {
-			n, size := binary.Uvarint(b)
-			end := size + int(n)
-			if !yield(b[size:end]) {
-				return
-			}
-			b = b[end:]
-		}
-	}
 }

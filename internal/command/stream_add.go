@@ -128,7 +128,7 @@ func (t *trimming) surplus(s *stream) int {
 	case 'l':
 		n = max(int64(s.Len())-t.length, 0)
 	case 'i':
-		n = int64(s.BelowKey(t.lowest.append(s.room[:0]), false))
+		n = int64(s.BelowKey(s.entryKey(t.lowest), false))
 	}
 	if !t.rough {
 		return int(n)
@@ -166,7 +166,7 @@ func (s *stream) trim(t *trimming) int64 {
 		if len(remove) == n || t.by == 'i' && i == n {
 			break
 		}
-		id := streamIDOf(e.Key)
+		id := s.idOf(e.Key)
 		if t.references == deleteReferences || !referenced(groups, id) {
 			remove = append(remove, id)
 		} else if unread(groups, id) {
@@ -175,7 +175,7 @@ func (s *stream) trim(t *trimming) int64 {
 	}
 	for _, id := range remove {
 		s.forget(groups, id, t.references)
-		s.Delete(id.append(s.room[:0]))
+		s.Delete(s.entryKey(id))
 	}
 	return int64(len(remove))
 }

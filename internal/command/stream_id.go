@@ -51,7 +51,7 @@ func (a streamID) previous() (b streamID, ok bool) {
 	return a, true
 }
 
-// append appends the 16 bytes that store.Collection has as a key.
+// append appends the ID as 16 bytes, which have the order of IDs.
 func (a streamID) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, a.ms), a.seq)
 }

@@ -269,7 +269,7 @@ func doXInfoStream(c *Call) {
 		if s.Len() == 0 {
 			c.W.Null()
 		} else {
-			writeEntry(c.W, s.At(end.place))
+			s.writeEntry(c.W, s.At(end.place))
 		}
 	}
 }

@@ -156,8 +156,8 @@ func (t *claim) take(w *resp.Writer, p pending, now int64) {
 		writeStreamID(w, p.id)
 		return
 	}
-	e, _ := t.group.Get(p.id.append(t.group.room[:0]))
-	writeEntry(w, e)
+	e, _ := t.group.Get(t.group.entryKey(p.id))
+	t.group.writeEntry(w, e)
 }
 
 func doXClaim(c *Call) {

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -197,6 +199,12 @@ func doXRead(c *Call) {
 	if !ok {
 		return
 	}
+	if c.steps != nil {
+		options := slices.Clip(c.Args[:len(c.Args)-2*len(r.keys)])
+		for i, key := range r.keys {
+			c.stepOf(key, append(options, key, r.ids[i]))
+		}
+	}
 	counted(c.W, func(n int) {
 		switch {
 		case n == 0:
@@ -251,7 +259,7 @@ func (r *consumer) read(c *Call, first streamID, count int64, noAck bool) {
 	n := c.writeEntries(g.stream, first, maxStreamID, count, false)
 	lowest := g.first()
 	for i := from; i < from+n; i++ {
-		id := streamIDOf(g.At(i).Key)
+		id := g.idOf(g.At(i).Key)
 		g.advance(id, lowest)
 		if noAck {
 			continue
@@ -276,14 +284,14 @@ func (r *consumer) reread(c *Call, first streamID, count int64) {
 	c.W.Array(to - from)
 	for i := from; i < to; i++ {
 		p := g.pendingAt(i)
-		e, ok := g.Get(p.id.append(g.room[:0]))
+		e, ok := g.Get(g.entryKey(p.id))
 		if !ok { // deleted in the meantime
 			c.W.Array(2)
 			writeStreamID(c.W, p.id)
 			c.W.NullArray()
 			continue
 		}
-		writeEntry(c.W, e)
+		g.writeEntry(c.W, e)
 		p.at, p.times = c.Now, p.times+1
 		g.assign(p, p.consumer)
 	}

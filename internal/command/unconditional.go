@@ -27,7 +27,7 @@ func MayRemove(entry []byte) bool {
 		switch o.code {
 		case opDelete, opExpire, opFlush, opSwap, opCall:
 			return true
-		case opPut, opIncr, opStore:
+		case opPut, opIncr, opStore, opTake:
 			if Expired(o.expireAt, h.stamp) {
 				return true
 			}

@@ -106,6 +106,8 @@
 //	              wait for it, and closes backups that no client reads
 //	snapshotter   writes snapshots when the log has grown or on request, and truncates
 //	              the log                                       (with a disk)
+//	sideloader    writes large collections that have moved between partitions to
+//	              files: see package sideload                   (with a disk)
 //	worker        the only goroutine that uses replica.Host. It also executes the next step
 //	              of each move, transfers leadership to preferred replicas, and removes
 //	              replicas that are no longer wanted
@@ -190,6 +192,7 @@
 //	replayer, whole
 //	importer                           a new node begins with a snapshot of Redis
 //	partition, submit, solo, positions writes without a cluster
+//	sideloads                          large collections that move between partitions, with package sideload
 //	worker, shell, requests, propose,  writes and reads in Raft groups, with package raftloop
 //	reads, memory
 //	lastcopy                           a new cluster from one node's data, after an emergency

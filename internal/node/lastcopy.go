@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/replay"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/splits"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -52,7 +53,10 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 			p.Table.Close()
 		}
 	}()
-	report, err := n.restorer.readLastCopy(ctx)
+	sideloaded := sideload.New() // not the node's, which would write missing files
+	defer sideloaded.Close()
+	sideloaded.FS, sideloaded.Dir = files, dir.SideloadDir()
+	report, err := n.restorer.readLastCopy(ctx, sideloaded)
 	if err != nil || to == "" {
 		return report, err
 	}
@@ -70,13 +74,13 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 }
 
 // readLastCopy loads the snapshots and the whole log, with the entries that may not have been committed.
-func (r *restorer) readLastCopy(ctx context.Context) (*LastCopy, error) {
+func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files) (*LastCopy, error) {
 	loaded, err := r.loadSnapshots(ctx)
 	if err != nil {
 		return nil, err
 	}
 	groups := r.recovering(loaded)
-	replayer := newReplayer(groups, runtime.GOMAXPROCS(0))
+	replayer := newReplayer(groups, r.partitions, sideloaded, runtime.GOMAXPROCS(0))
 	_, err = wal.Open(wal.Options{FS: r.fs, Dir: r.dir.LogDir()}, func(rec wal.Record) error { return replayer.add(&rec) })
 	if replayErr := replayer.finish(); replayErr != nil {
 		return nil, replayErr

@@ -205,6 +205,9 @@ func (w *worker) convert(p *Partition, pl *meta.Placement) {
 		return
 	}
 	n.clustered.Store(true)
+	if n.files.sideloaded.Unwritten() {
+		return // recovery still needs this partition's log for another one; try again later
+	}
 	p.mu.Lock()
 	p.mode.Store(modeConverting)
 	pos := p.Latest()

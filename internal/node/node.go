@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/replay"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -185,6 +186,7 @@ func (n *Node) makeParts() {
 	}
 	n.files = &snapshotFiles{
 		disk: &n.disk, opts: &n.opts, partitions: n.partitions, meta: n.meta, pacer: snapshot.NewPacer(n.opts.SnapshotRate, n.opts.Clock),
+		sideloaded: sideload.New(),
 	}
 	n.snapshots.init(n)
 	n.backups = backups{files: n.files, clusterID: n.clusterID, ctx: n.snapshots.ctx, awaitRead: n.awaitRead}
@@ -308,6 +310,7 @@ func (n *Node) close() error {
 	}
 	n.wg.Wait()
 	n.snapshots.close()
+	n.files.sideloaded.Close()
 	for _, p := range n.partitions {
 		p.mu.Lock() // so that Submit sees that the node is not ready, before the table is removed
 		p.Table.Close()

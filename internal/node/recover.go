@@ -73,6 +73,7 @@ func (n *Node) start() {
 	n.wg.Go(n.evictor.run)
 	if n.dir != nil {
 		n.wg.Go(func() { n.snapshots.run(n.stop) })
+		n.wg.Go(n.snapshots.writeSideloaded)
 	}
 }
 
@@ -121,7 +122,8 @@ func (n *Node) load(ctx context.Context) error {
 func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	groups := n.restorer.recovering(loaded)
 	n.recovered = groups
-	r := newReplayer(groups, runtime.GOMAXPROCS(0))
+	n.snapshots.openSideloaded()
+	r := newReplayer(groups, n.partitions, n.files.sideloaded, runtime.GOMAXPROCS(0))
 	var applied int64
 	log, err := wal.Open(wal.Options{
 		FS: n.fs, Dir: n.dir.LogDir(),
@@ -164,7 +166,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	}
 	n.log = log
 	n.snapshots.keeper.Begin(log, applied) // the part of the log that no snapshot includes counts as growth
-	return nil
+	return n.files.sideloaded.Clean()
 }
 
 // recordOverhead is the approximate size of a record without its payload.

@@ -5,7 +5,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/replay"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -16,6 +19,9 @@ type replayer struct {
 	workers []*replayWorker
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
+
+	partitions []*Partition
+	sideloads  *sideload.Replay
 }
 
 // replayBatch is a series of records. Their payloads are copied into one buffer, because the log reuses its
@@ -36,8 +42,8 @@ const (
 	replayBatches    = 4 // per worker
 )
 
-func newReplayer(groups []*replay.Group, workers int) *replayer {
-	r := &replayer{groups: groups}
+func newReplayer(groups []*replay.Group, partitions []*Partition, sideloaded *sideload.Files, workers int) *replayer {
+	r := &replayer{groups: groups, partitions: partitions, sideloads: sideloaded.Replay()}
 	for range min(workers, len(groups)) {
 		w := &replayWorker{in: make(chan *replayBatch, replayBatches), free: make(chan *replayBatch, replayBatches)}
 		for range replayBatches - 1 {
@@ -62,10 +68,14 @@ func (r *replayer) add(rec *wal.Record) error {
 		return fmt.Errorf("log record of group %d, but this data directory has %d partitions", rec.Group, len(r.groups)-1)
 	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
-	if len(rec.Payload) > replayBatchBytes {
+	ops := replica.Sideloads(rec)
+	if len(rec.Payload) > replayBatchBytes || ops != nil {
 		w.drain()
 		if failed := r.failed.Load(); failed != nil {
 			return *failed
+		}
+		if ops != nil {
+			return r.addSideloads(rec, ops)
 		}
 		return r.groups[rec.Group].Add(rec)
 	}
@@ -81,6 +91,13 @@ func (r *replayer) add(rec *wal.Record) error {
 	copied.Payload = b.buf[start:len(b.buf):len(b.buf)]
 	b.recs = append(b.recs, copied)
 	return nil
+}
+
+// addSideloads adds an entry that lends or takes values. It depends on entries of other groups, so no worker applies it.
+func (r *replayer) addSideloads(rec *wal.Record, ops []command.Sideload) error {
+	t := r.partitions[rec.Group-1].Table
+	defer r.sideloads.After(rec.Group, rec.Index, t, ops)
+	return r.groups[rec.Group].AddWith(rec, func() error { return r.sideloads.Before(rec.Group, t, ops) })
 }
 
 func (w *replayWorker) send() {
@@ -124,6 +141,7 @@ func (r *replayer) finish() error {
 		close(w.in)
 	}
 	r.wg.Wait()
+	r.sideloads.Close()
 	if failed := r.failed.Load(); failed != nil {
 		return *failed
 	}

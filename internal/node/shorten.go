@@ -60,7 +60,12 @@ func (k *keeperNode) Snapshots() ([]snapshot.Info, error) {
 	return infos, err
 }
 
-func (k *keeperNode) SetFloors(floors map[uint32]uint64) error { return k.dir.SetFloors(floors) }
+func (k *keeperNode) SetFloors(floors map[uint32]uint64) error {
+	if err := k.dir.SetFloors(floors); err != nil {
+		return err
+	}
+	return k.files.sideloaded.Release(floors)
+}
 
 func (k *keeperNode) Shortening() (release func()) {
 	k.files.shortening.Lock()

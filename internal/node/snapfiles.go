@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -32,6 +33,7 @@ type snapshotFiles struct {
 	meta       *metaReplica
 	pacer      *snapshot.Pacer
 	sizes      snapshotSizes
+	sideloaded *sideload.Files
 
 	// shortening is held while snapshots are checked and the log's floors are updated. It is also held
 	// while the snapshots and floors of a removed replica are deleted.
@@ -48,6 +50,9 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 		return 0, nil
 	}
 	defer img.Close()
+	if err := f.sideloaded.Flush(ctx); err != nil { // the image may lack a value that it has lent
+		return 0, err
+	}
 	pacer, duty := f.pacer, snapshot.NewDuty(time.Now)
 	if p.mode.Load() == modeForming { // clients wait for it
 		pacer, duty = nil, nil
@@ -118,6 +123,9 @@ type nothing struct{}
 // Len returns 0.
 func (nothing) Len() int { return 0 }
 
+// HasStreams returns false.
+func (nothing) HasStreams() bool { return false }
+
 // Next returns no entries.
 func (nothing) Next([]store.Entry) []store.Entry { return nil }
 
@@ -186,7 +194,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 		return err
 	}
 	f.log.Forget(group)
-	return nil
+	return f.sideloaded.Release(map[uint32]uint64{group: math.MaxUint64})
 }
 
 // keepDamaged moves a group's damaged files to damaged/, where they are never deleted. The log already records

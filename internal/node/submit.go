@@ -63,6 +63,11 @@ var ErrCheckFailed = errors.New("a key has changed")
 // parts or none. If a check (command.AppendCheck) in any part does not hold, nothing is executed, and the error is ErrCheckFailed. If
 // the node is Clustered, each part is a write of its own.
 func (n *Node) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
+	return n.submitAll(now, parts, false)
+}
+
+// submitAll is SubmitAll. With alone, it refuses the write if the node is Clustered.
+func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err error) {
 	for i := range parts {
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number, "parts are in the order of their partitions")
 		parts[i].Partition.mu.Lock()
@@ -78,6 +83,9 @@ func (n *Node) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 		return 0, err
 	}
 	if n.clustered.Load() {
+		if alone {
+			return 0, ErrClustered
+		}
 		return n.submitEach(now, parts, &due)
 	}
 	return n.solo.writeAll(parts, now, &due)

@@ -32,6 +32,8 @@ type dataNode interface {
 	OverMemoryLimit() bool
 	SetEviction(policy string)
 	Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (pos uint64, err error)
+	SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (pos uint64, err error)
+	NewSideload(to *node.Partition, e *store.Entry) *node.Sideload
 	SubmitAll(now int64, parts []node.Part) (pos uint64, err error)
 	Settle(pos uint64) error
 	Safe(pos uint64) bool

@@ -21,6 +21,7 @@ var errConflict = errors.New("a key has changed")
 // commit writes what the jobs have written, if no other client has changed any of the keys that they have used. Afterwards, until is the log
 // position that the replies depend on.
 func (d *scriptData) commit(ctx context.Context) (err error) {
+	d.dropCopies(true)
 	switch {
 	case d.writes == 0 && !d.remembers() && (len(d.messages) == 0 || d.home == nil): // a message must not be sent again by a repeated job
 		err = d.confirmReads()
@@ -95,9 +96,11 @@ func (d *scriptData) entries() []node.Part {
 // commitHere writes to the partitions of a single node, all at once.
 func (d *scriptData) commitHere(ctx context.Context) error {
 	for {
-		pos, err := d.srv.node.SubmitAll(d.srv.node.Now(), d.entries())
+		pos, err := d.srv.node.SubmitAlone(ctx, d.entries(), d.sideloads)
 		d.until = max(d.until, pos)
 		switch {
+		case errors.Is(err, node.ErrClustered):
+			return errJoinedMeanwhile
 		case errors.Is(err, node.ErrCheckFailed):
 			return errConflict
 		case !errors.Is(err, wal.ErrBusy) || ctx.Err() != nil:
@@ -109,6 +112,9 @@ func (d *scriptData) commitHere(ctx context.Context) error {
 
 // commitHome writes to the partition of a cluster that has all keys, and waits until the write is committed.
 func (d *scriptData) commitHome(ctx context.Context) error {
+	if len(d.sideloads) > 0 {
+		return errJoinedMeanwhile
+	}
 	d.findPlaces()
 	for {
 		outcome := &commitOutcome{done: make(chan error, 1)}

@@ -41,6 +41,8 @@ type scriptData struct {
 	counts []int               // of operations in each part
 	bytes  int                 // of the values in copies and parts, roughly
 	until  uint64              // log position that the script's result depends on
+	// sideloads are the large collections that the writes take.
+	sideloads []*node.Sideload
 	// messages are published after commit.
 	messages []scriptMessage
 
@@ -62,6 +64,7 @@ type usedKey struct {
 	p       *node.Partition
 	hash    uint64
 	version uint64 // 0: absent or expired
+	large   bool   // a collection with trees
 }
 
 type scriptMessage struct {
@@ -70,8 +73,10 @@ type scriptMessage struct {
 }
 
 func newScriptData(s *Server) *scriptData {
-	return &scriptData{srv: s, copies: store.New(store.Options{Stripes: 1, ShareNodes: true}), places: map[string]struct{}{}}
+	return &scriptData{srv: s, copies: newCopies(), places: map[string]struct{}{}}
 }
+
+func newCopies() *store.Table { return store.New(store.Options{Stripes: 1}) }
 
 // begin prepares a run. home is the partition of all keys, in a cluster.
 func (d *scriptData) begin(home *node.Partition) {
@@ -79,14 +84,32 @@ func (d *scriptData) begin(home *node.Partition) {
 	d.home, d.now, d.time = home, d.srv.node.Now(), d.srv.opts.Clock()
 }
 
-// forget frees the copies and writes of the last run.
-func (d *scriptData) forget() {
+// dropCopies frees the copies, or only those of large collections. While these exist, a write to the original has to copy nodes.
+func (d *scriptData) dropCopies(onlyLarge bool) {
 	for _, k := range d.used {
+		if onlyLarge && !k.large {
+			continue
+		}
 		h := d.copies.Hash([]byte(k.key))
 		stripe := d.copies.Stripe(h)
 		stripe.Lock()
 		stripe.Delete(h, []byte(k.key))
 		stripe.Unlock()
+	}
+}
+
+// keepCopiesBytes is how much memory an empty table of copies may keep. Nothing sweeps it.
+const keepCopiesBytes = 4 << 20
+
+// forget frees the copies and writes of the last run.
+func (d *scriptData) forget() {
+	d.dropCopies(false)
+	for _, s := range d.sideloads {
+		s.Close()
+	}
+	if d.sideloads = nil; d.writes > 0 && d.copies.Stats().Mapped > keepCopiesBytes {
+		d.copies.Close()
+		d.copies = newCopies()
 	}
 	clear(d.places)
 	clear(d.parts)
@@ -272,6 +295,7 @@ func (d *scriptData) copy(key []byte) error {
 	stripe.Lock()
 	if k.version = k.live(stripe, &d.entry, d.now); k.version != 0 {
 		e := &d.entry
+		k.large = e.Large()
 		if err := d.reserve(len(e.Value)); err != nil {
 			stripe.Unlock()
 			return err
@@ -478,25 +502,36 @@ func (d *scriptData) apply(spec *command.Spec, args [][]byte, sink command.SinkF
 }
 
 // writeCall executes a write of Spec.Do. If its keys are in several partitions, none of them can execute it alone. Then the log gets
-// the new value of each key instead of the command.
+// the command's steps, or the new value of each key.
 func (d *scriptData) writeCall(spec *command.Spec, args [][]byte) error {
 	keys := spec.KeysOf(args)
 	if len(spec.PatternsOf(args)) > 0 {
 		return d.writeFound(spec, args, &keys)
 	}
-	entry, err := d.apply(spec, args, func(_ int, r *command.Result) { spec.Reply(&d.w, r, 0) }, func() error { return d.copyKeys(spec, args) })
-	if err != nil {
-		return err
-	}
 	p, together := d.srv.partition(keys.At(0)), true
-	for i := range keys.Len() {
+	for i := 1; i < keys.Len(); i++ {
 		together = together && d.srv.partition(keys.At(i)) == p
 	}
-	if together {
+	var steps *[]command.Step
+	if !together {
+		steps = new([]command.Step)
+	}
+	d.applier.RecordSteps(steps)
+	entry, err := d.apply(spec, args, func(_ int, r *command.Result) { spec.Reply(&d.w, r, 0) }, func() error { return d.copyKeys(spec, args) })
+	switch {
+	case err != nil:
+		return err
+	case together:
 		d.note(p, entry)
 		return nil
+	case len(*steps) == 0:
+		return d.noteValues(&keys)
 	}
-	return d.noteValues(&keys)
+	for _, step := range *steps {
+		d.note(d.srv.partition(step.Key), step.Entry)
+		d.bytes += len(step.Entry)
+	}
+	return nil
 }
 
 // writeFound executes a write that finds keys by patterns. Another partition could not find them, so the log gets the result.
@@ -535,7 +570,11 @@ func (d *scriptData) noteValue(key []byte) error {
 	case e.Version != d.writes:
 		return nil // it has not changed
 	default:
-		entry = command.AppendStore(entry, key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
+		if load := d.sideload(key, e); load != nil {
+			entry = command.AppendTake(entry, key, e.Kind, load.Number, e.ExpireAt)
+		} else {
+			entry = command.AppendStore(entry, key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
+		}
 	}
 	d.note(d.srv.partition(key), entry)
 	return d.reserve(len(entry))

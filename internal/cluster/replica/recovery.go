@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -252,6 +253,19 @@ func (r *Recovery) Group() uint32 { return r.group }
 
 // Gap returns the error of the first record that does not fit, or nil. Finish returns the same error.
 func (r *Recovery) Gap() error { return r.gap }
+
+// Sideloads returns the ops of a record that lend or take sideloaded values.
+func Sideloads(rec *wal.Record) []command.Sideload {
+	if rec.Group == 0 || rec.Type != RecordEntry {
+		return nil
+	}
+	return command.Sideloads(rec.Payload)
+}
+
+// Lacks records that the entry which Add has just returned cannot be applied, because its data is in a file that cannot be read. That is a gap.
+func (r *Recovery) Lacks(err error) {
+	r.gap = r.fault("index %d needs a file: %v; %s", r.last, err, advice)
+}
 
 // Raft returns the hard state of the group's replica, and whether there is one.
 func (r *Recovery) Raft() (HardState, bool) { return r.hard, r.raft && r.hard.Replica != 0 }

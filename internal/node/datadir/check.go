@@ -198,7 +198,7 @@ func (in *inspection) strangers() error {
 	if err != nil {
 		return err
 	}
-	ours := []string{manifestFile, lockFile, floorsFile, logDir, snapshotsDir, damagedDir, manifestFile + ".tmp", floorsFile + ".tmp"}
+	ours := []string{manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir, damagedDir, manifestFile + ".tmp", floorsFile + ".tmp"}
 	for _, name := range names {
 		if !slices.Contains(ours, name) {
 			in.add(Finding{Severity: Note, File: in.file(name), What: "not a file of VegaDB; ignored"})

@@ -183,10 +183,10 @@ func (in *inspection) startRecovery() {
 // feed runs the log's own recovery, so the check sees the same as a start. Recovery stops at its first
 // attempt to change something, which comes after the last record, or at the damage already reported.
 func (in *inspection) feed(dir string) error {
-	strays := make(map[uint32]int)
+	strays, lent := make(map[uint32]int), make(map[uint64]bool)
 	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
 		if g := in.group(r.Group); g != nil {
-			g.add(&r)
+			g.add(&r, func() error { return in.sideloads(&r, lent) })
 		} else {
 			strays[r.Group]++
 		}
@@ -206,8 +206,20 @@ func (in *inspection) feed(dir string) error {
 	return err
 }
 
-// add adds the next record of the group.
-func (g *groupCheck) add(r *wal.Record) {
+// sideloads returns an error if an entry takes a value that no earlier entry has lent, and that has no valid file.
+func (in *inspection) sideloads(r *wal.Record, lent map[uint64]bool) error {
+	for _, op := range replica.Sideloads(r) {
+		if op.Lend || lent[op.Number] {
+			lent[op.Number] = true
+		} else if _, err := snapshot.Verify(in.fs, in.file(sideloadDir, snapshot.FileName(r.Group, op.Number))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add adds the next record of the group. If a start would apply it at once, add checks its files.
+func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	g.records++
 	if g.unreadable != nil {
 		return
@@ -216,8 +228,14 @@ func (g *groupCheck) add(r *wal.Record) {
 	if g.damage != nil {
 		g.damage.Add(r)
 	}
-	if _, g.unreadable = g.recovery.Add(r); g.unreadable != nil {
+	var applied bool
+	if applied, g.unreadable = g.recovery.Add(r); g.unreadable != nil {
 		return
+	}
+	if applied {
+		if err := checkFiles(); err != nil {
+			g.recovery.Lacks(err)
+		}
 	}
 	for g.recovery.Next() != nil { // a check applies nothing
 	}

@@ -22,6 +22,7 @@ const (
 	floorsFile   = "FLOORS"
 	logDir       = "log"
 	snapshotsDir = "snapshots"
+	sideloadDir  = "sideloaded"
 	damagedDir   = "damaged"
 )
 
@@ -302,6 +303,9 @@ func (d *Dir) LogDir() string { return d.file(logDir) }
 
 // SnapshotDir returns the directory for package snapshot.
 func (d *Dir) SnapshotDir() string { return d.file(snapshotsDir) }
+
+// SideloadDir returns the directory for package sideload. It may not exist.
+func (d *Dir) SideloadDir() string { return d.file(sideloadDir) }
 
 // Floors returns, for each group, the index up to which the log may be truncated.
 func (d *Dir) Floors() map[uint32]uint64 {

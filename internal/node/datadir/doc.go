@@ -8,6 +8,7 @@
 //	              the log has been used
 //	log/          the log's segments (package wal)
 //	snapshots/    snapshot files (package snapshot)
+//	sideloaded/   large collections that entries of the log refer to (package sideload)
 //	IMPORT        exists while the directory is filled with the data of a Redis
 //	damaged/      files moved aside by repair, or by a server after peers replaced a damaged replica
 //	              ([Dir.KeepDamaged]); VegaDB never deletes them

@@ -59,7 +59,11 @@ func New(l *snapshot.Loaded, floor uint64, alone bool) *Group {
 }
 
 // Add adds the next record of the group, and applies the entries that are now known to be committed.
-func (g *Group) Add(rec *wal.Record) error {
+func (g *Group) Add(rec *wal.Record) error { return g.AddWith(rec, nil) }
+
+// AddWith is Add for an entry of a single node that needs data from outside the log. It calls fetch if it is about to apply the entry. An error of
+// fetch is a gap in the group's history.
+func (g *Group) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Damage != nil {
 		g.Damage.Add(rec)
 	}
@@ -69,6 +73,12 @@ func (g *Group) Add(rec *wal.Record) error {
 	now, err := g.Recovery.Add(rec)
 	if err != nil {
 		return err
+	}
+	if now && fetch != nil {
+		if err := fetch(); err != nil {
+			g.Lacks(err)
+			return nil
+		}
 	}
 	if now {
 		return g.Apply(replica.Entry{Type: rec.Type, Index: rec.Index, Term: rec.Term, Payload: rec.Payload})

@@ -59,15 +59,16 @@ type Options struct {
 	RetryMs, CrampedMs int64
 }
 
-// Keeper writes the snapshots of a node and truncates its log. Only Grown is safe for concurrent use.
+// Keeper writes the snapshots of a node and truncates its log. Only Grown and Sideloaded are safe for concurrent use.
 type Keeper struct {
 	node Node
 	log  Log
 	o    Options
 	// mark is the value of RecordBytes of the log at the last successful round: snapshots contain
 	// everything before it. After a start it is negative, by the size of the replayed records.
-	mark     atomic.Int64
-	schedule schedule
+	mark       atomic.Int64
+	sideloaded atomic.Int64 // bytes since then
+	schedule   schedule
 }
 
 // New returns the Keeper of a node.
@@ -84,12 +85,17 @@ func (k *Keeper) Begin(log Log, replayed int64) {
 
 // Grown returns by how much the log has grown since the last successful round, if its size is now
 // recordBytes.
-func (k *Keeper) Grown(recordBytes int64) int64 { return recordBytes - k.mark.Load() }
+func (k *Keeper) Grown(recordBytes int64) int64 {
+	return recordBytes - k.mark.Load() + k.sideloaded.Load()
+}
+
+// Sideloaded counts a file that belongs to an entry as growth of the log.
+func (k *Keeper) Sideloaded(bytes int64) { k.sideloaded.Add(bytes) }
 
 // Round writes a snapshot of each group that has changed since its last one, and then truncates the log. It
 // returns the number of bytes written.
 func (k *Keeper) Round() (bytes int64, err error) {
-	mark := int64(k.log.Stats().RecordBytes)
+	mark, sideloaded := int64(k.log.Stats().RecordBytes), k.sideloaded.Load()
 	idle := k.idle()
 	groups := k.node.Groups()
 	for i, group := range groups {
@@ -108,6 +114,7 @@ func (k *Keeper) Round() (bytes int64, err error) {
 		return bytes, err
 	}
 	k.mark.Store(mark)
+	k.sideloaded.Add(-sideloaded)
 	return bytes + size, nil
 }
 

@@ -188,7 +188,7 @@ func TestANewerFormatVersionIsNotCalledDamage(t *testing.T) {
 	file = append(file[:headerBytes], make([]byte, 500)...)
 	writeFileBytes(t, fs, info.Path, file)
 	_, err := Verify(fs, info.Path)
-	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 4; this program reads versions 1 to 3") {
+	if !errors.Is(err, ErrVersion) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 5; this program reads versions 1 to 4") {
 		t.Errorf("error is %v", err)
 	}
 }

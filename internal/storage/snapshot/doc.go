@@ -33,7 +33,7 @@
 // Header:
 //
 //	  0   8  magic "VEGASNAP"
-//	  8   4  format version, 3
+//	  8   4  format version, 3 or 4
 //	 12   4  group
 //	 16   8  term of the entry at index
 //	 24   8  index: the image holds the effect of every log record up to it
@@ -50,8 +50,9 @@
 // newer version can be told from a damaged one.
 //
 // Version 1 had no flags, no state, and no state length at 72. Version 2 had no collections (kinds other than 0
-// in entries, and their parts). Both can still be read. New files always have version 3; a program that knows
-// only older versions refuses them as newer.
+// in entries, and their parts). Version 3 had no compact streams (package command, stream_entry.go). All can still be
+// read. A program that knows only older versions refuses a file as newer. So the image of a table without streams
+// still gets version 3.
 //
 // Block:
 //

@@ -8,8 +8,9 @@ import (
 
 // The layout is drawn in doc.go.
 const (
-	formatVersion  = 3 // version of new files
-	versionNoState = 1 // can still be read: it has no state
+	formatVersion    = 4 // version of new files
+	versionNoStreams = 3 // of new files without streams
+	versionNoState   = 1 // can still be read: it has no state
 
 	metaRaft = 1 << 0 // flag: Meta.Raft
 

@@ -44,7 +44,7 @@ func WriteForSend(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source
 	if err != nil {
 		return fail(err)
 	}
-	info, err := writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, 0)
+	info, err := writeFile(ctx, fs, tmp, newHeader(m, img, &o), img, &o, 0)
 	if err != nil {
 		return fail(discard(fs, tmp, err))
 	}

@@ -218,7 +218,7 @@ func TestWhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 		"too small":             {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
 		"less than nothing":     {size: -5, says: "-5 bytes were announced"},
 		"not a snapshot":        {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
-		"of a newer version":    {file: newer, want: ErrVersion, says: "version 4", read: headerBytes},
+		"of a newer version":    {file: newer, want: ErrVersion, says: "version 5", read: headerBytes},
 		"the other side breaks": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, says: "after 0 of 1000 bytes"},
 		"no random name":        {options: ReceiveOptions{Rand: iotest.ErrReader(no)}, want: no, read: headerBytes},
 	} {

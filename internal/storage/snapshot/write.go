@@ -63,7 +63,7 @@ type Progress struct {
 func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (Info, error) {
 	path := filepath.Join(dir, FileName(m.Group, m.Index))
 	tmp := path + tmpSuffix
-	info, err := writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, syncEveryBytes)
+	info, err := writeFile(ctx, fs, tmp, newHeader(m, img, &o), img, &o, syncEveryBytes)
 	if err == nil && o.BeforePublish != nil {
 		err = o.BeforePublish(ctx)
 	}
@@ -81,8 +81,11 @@ func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o Wri
 }
 
 // newHeader returns the header of a new snapshot.
-func newHeader(m Meta, o *WriteOptions) header {
+func newHeader(m Meta, img Source, o *WriteOptions) header {
 	h := header{Meta: m, version: formatVersion, stateBytes: uint32(min(len(m.State), MaxStateBytes+1))}
+	if s, ok := img.(interface{ HasStreams() bool }); ok && !s.HasStreams() {
+		h.version = versionNoStreams
+	}
 	if o.Now != nil {
 		h.created = o.Now().UnixMilli()
 	}

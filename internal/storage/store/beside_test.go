@@ -103,7 +103,7 @@ func TestCopiesInOtherTablesChangeIndependently(t *testing.T) {
 	change(tab, 0)
 	var copies sync.WaitGroup
 	for round := range 40 {
-		other := New(Options{Stripes: 1, ShareNodes: true, source: heapSource{}})
+		other := New(Options{Stripes: 1, source: heapSource{}})
 		copyLocked(other, tab, "z")
 		copies.Go(func() {
 			defer other.Close()

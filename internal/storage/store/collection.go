@@ -19,7 +19,7 @@ const (
 // Element is an element of a collection. Its slices are views: they are valid until the collection changes or its
 // stripe is unlocked.
 type Element struct {
-	Key   []byte  // hash: the field; set and sorted set: the member; stream: the ID, 16 bytes big-endian
+	Key   []byte  // hash: the field; set and sorted set: the member; stream: the encoded ID
 	Value []byte  // hash: the value; list: the element; stream: the encoded fields
 	Score float64 // sorted set
 	// ExpireAt is when a field of a hash expires, in unix ms; 0: never.

@@ -118,7 +118,7 @@ func (m *collectionModel) copy() {
 	h := t.Hash([]byte(from))
 	t.Stripe(h).Find(h, []byte(from), &e)
 	if m.rng.IntN(2) == 0 {
-		other := New(Options{Stripes: 1, ShareNodes: m.rng.IntN(2) == 0})
+		other := New(Options{Stripes: 1})
 		defer other.Close()
 		put(other, "x", &e)
 		h := other.Hash([]byte("x"))

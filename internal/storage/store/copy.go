@@ -3,7 +3,7 @@ package store
 import "unsafe"
 
 // PutCopy sets key to the value of an entry of any kind, which may be in another stripe or table. from is from Find, and its
-// stripe is locked, too.
+// stripe is locked, too. A large collection shares its nodes with the copy.
 func (s *Stripe) PutCopy(h uint64, key []byte, from *Entry, m Meta) {
 	m.Kind = from.Kind
 	s.noteExpiring(from)
@@ -12,15 +12,13 @@ func (s *Stripe) PutCopy(h uint64, key []byte, from *Entry, m Meta) {
 		s.SetMeta(h, key, m)
 	case from.nodes == nil:
 		s.Put(h, key, from.Value, m)
-	case from.nodes == s.shard.nodes || s.table.shareNodes:
+	default:
 		r := readRoots(from.Value)
 		r.each(from.nodes.retain)
 		r.far = s.shard.useFar(from.nodes)
 		m.tree = true
 		var room [rootsSize]byte
 		s.Put(h, key, r.append(room[:0], from.Kind), m)
-	default:
-		s.putFar(h, key, from, m)
 	}
 }
 
@@ -33,17 +31,4 @@ func (s *Stripe) has(h uint64, key []byte, e *Entry) bool {
 	b := s.shard.block(f.ref)
 	header := b.header()
 	return unsafe.SliceData(b.bytes(header.valueAt(), 0)) == unsafe.SliceData(e.Value)
-}
-
-// putFar copies the elements of a large collection of another table.
-func (s *Stripe) putFar(h uint64, key []byte, from *Entry, m Meta) {
-	e := *from
-	e.Key, e.Version, e.ExpireAt = key, m.Version, m.ExpireAt
-	var f flattener
-	for f.add(&e); len(f.waiting) > 0; {
-		part := f.read()
-		if err := s.load(h, &part); err != nil {
-			panic(err) // this package has written it
-		}
-	}
 }

@@ -1,13 +1,13 @@
 package store
 
-// A table with Options.ShareNodes can have large collections whose nodes lie in the node heaps of other tables. So a copy of
+// A table can have large collections whose nodes lie in the node heaps of other tables. So a copy of
 // an entry of another table takes the same short time, however large it is. Both tables can change their collection: each
 // copies the nodes that it changes, as beside an image.
 
 // farHeap is a node heap of another table.
 type farHeap struct {
 	nodes *nodeHeap
-	uses  int // entries with nodes there
+	uses  int // entries with nodes there, also those that images have saved
 }
 
 // nodesOf returns the node heap of a collection.
@@ -36,7 +36,8 @@ func (s *shard) useFar(nodes *nodeHeap) uint16 {
 	if free == len(s.far) {
 		s.far = append(s.far, farHeap{})
 	}
-	nodes.holds.Add(1)
+	nodes.lend()
+	s.borrowed.Add(1)
 	s.far[free] = farHeap{nodes, 1}
 	return uint16(free + 1)
 }
@@ -48,23 +49,63 @@ func (s *shard) leaveFar(far uint16) {
 	}
 	f := &s.far[far-1]
 	if f.uses--; f.uses == 0 {
-		f.nodes.leave()
+		f.nodes.takeBack()
+		s.borrowed.Add(-1)
 		*f = farHeap{}
 	}
 }
 
-// dropFar gives up all collections with nodes in other heaps, because the shard is freed.
-func (s *shard) dropFar() {
-	for cell := uint64(0); len(s.far) > 0 && cell < 1<<(cellBits-s.bits); {
-		g, at, ok := s.segmentAt(cell)
-		cell = at.end()
-		if ok {
-			s.eachRef(g, func(ref uint32) bool {
-				if r := s.block(ref).roots(); r.far != 0 {
-					s.dropTrees(ref)
-				}
+// retired is a shard without users, whose trees lie in node heaps that stay. Sweep gives up these trees one by one, so that Clear need not.
+type retired struct {
+	*shard
+	cell uint64 // the trees before it are given up
+}
+
+func (t *Table) retire(r retired) {
+	t.graveMu.Lock()
+	defer t.graveMu.Unlock()
+	t.retired = append(t.retired, r)
+}
+
+func (t *Table) nextRetired() (r retired) {
+	t.graveMu.Lock()
+	defer t.graveMu.Unlock()
+	if last := len(t.retired) - 1; last >= 0 {
+		r, t.retired[last] = t.retired[last], r
+		t.retired = t.retired[:last]
+	}
+	return r
+}
+
+// emptyRetired gives up some trees of retired shards. It reports whether there may be more.
+func (t *Table) emptyRetired() bool {
+	for budget := sweepNodes; budget > 0; {
+		r := t.nextRetired()
+		if r.shard == nil {
+			return false
+		}
+		if r.empty(&budget) {
+			t.toGrave(&r.heap)
+			r.nodes.leave()
+		} else {
+			t.retire(r)
+		}
+	}
+	return true
+}
+
+// empty looks at about budget segments and entries, and reports whether no tree is left.
+func (r *retired) empty(budget *int) (done bool) {
+	_, end := r.stripeRange(0)
+	for ; r.cell < end && *budget > 0; *budget-- {
+		g, at, ok := r.segmentAt(r.cell)
+		if r.cell = at.end(); ok && g.header().trees != 0 {
+			*budget -= int(g.header().count)
+			r.eachRef(g, func(ref uint32) bool {
+				r.dropTrees(ref)
 				return true
 			})
 		}
 	}
+	return r.cell >= end
 }

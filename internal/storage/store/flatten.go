@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -77,6 +78,7 @@ func (s *Stripe) load(h uint64, e *Entry) error {
 		return errPart
 	}
 	if !c.large {
+		c.setNodes(cmp.Or(s.table.home, s.shard.nodes))
 		c.grow()
 	}
 	c.take()

@@ -24,10 +24,11 @@ import (
 // An image keeps in memory only the entries that writers have changed and Next has not yet returned: Next
 // empties the queues before it continues the walk.
 type Image struct {
-	table  *Table
-	len    int
-	views  []view
-	queued atomic.Uint64 // stripes whose view has entries in its queue
+	table   *Table
+	len     int
+	streams int
+	views   []view
+	queued  atomic.Uint64 // stripes whose view has entries in its queue
 
 	at     int // stripe that the walk has reached
 	from   *view
@@ -69,9 +70,6 @@ const (
 // Image begins an image. It locks all stripes for an instant. The caller makes sure that no write is half
 // applied at that time.
 func (t *Table) Image() *Image {
-	if t.shareNodes {
-		panic("store: an image of a table with Options.ShareNodes")
-	}
 	t.imageMu.Lock()
 	defer t.imageMu.Unlock()
 	t.LockMask(t.AllStripes())
@@ -88,6 +86,7 @@ func (t *Table) Image() *Image {
 		*v = view{image: i, stripe: s, shard: s.shard, bit: 1 << n, number: t.images, layout: s.shard.layout, pos: uint64(n) * unit, end: uint64(n+1) * unit}
 		s.shard.holds++
 		i.len += s.shard.count
+		i.streams += s.shard.kinds[KindStream]
 		s.views = append(s.views, v)
 		s.newest = t.images
 	}
@@ -97,6 +96,9 @@ func (t *Table) Image() *Image {
 // Len returns the number of entries in the image. Next returns exactly as many, where the parts of a large
 // collection count as one.
 func (i *Image) Len() int { return i.len }
+
+// HasStreams reports whether one of the entries is a stream.
+func (i *Image) HasStreams() bool { return i.streams > 0 }
 
 // Next appends more entries to dst[:0]. An empty result means the end of the image. The entries are valid
 // until the next call of Next or Close. A large collection comes in several parts (Entry.Part).
@@ -246,7 +248,9 @@ func (v *view) put(ref uint32) int {
 	h := b.header()
 	n := h.len()
 	if r := b.roots(); r != (roots{}) {
-		r.each(v.shard.nodes.retain)
+		nodes := v.shard.nodesOf(&r)
+		r.each(nodes.retain)
+		v.shard.useFar(nodes)
 	} else if h.blockClass() >= firstRun {
 		v.shard.pin(ref)
 		n = 0
@@ -296,7 +300,7 @@ func (v *view) decode(b saved, dst []Entry, large *flattener) []Entry {
 		dst = append(dst, Entry{})
 		e := &dst[len(dst)-1]
 		if n := int(ref.n); n > 0 {
-			v.shard.entry(block{unsafe.Add(b.p, at-n)}, e)
+			v.decodeCopy(block{unsafe.Add(b.p, at-n)}, e)
 			if v.layout.show(e); e.nodes != nil {
 				large.add(e)
 				dst = dst[:len(dst)-1]
@@ -306,6 +310,15 @@ func (v *view) decode(b saved, dst []Entry, large *flattener) []Entry {
 		}
 	}
 	return dst
+}
+
+// decodeCopy fills e from the copy of a block. It needs the lock only to find the node heap of a large collection.
+func (v *view) decodeCopy(b block, e *Entry) {
+	if b.u8(0)&flagTree != 0 {
+		v.stripe.Lock()
+		defer v.stripe.Unlock()
+	}
+	v.shard.entry(b, e)
 }
 
 // decodePinned fills e from a pinned block. It needs the lock only for the chunk table: the block itself
@@ -341,7 +354,8 @@ func (v *view) unpin(b saved) {
 			continue
 		}
 		trees := block{unsafe.Add(b.p, at-int(r.n))}.roots()
-		trees.each(v.shard.nodes.drop)
+		trees.each(v.shard.nodesOf(&trees).drop)
+		v.shard.leaveFar(trees.far)
 	}
 }
 

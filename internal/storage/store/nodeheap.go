@@ -18,6 +18,7 @@ type nodeHeap struct {
 	table *Table                     // whose Sweep frees the heap when it has no users
 	bases *[maxChunks]unsafe.Pointer // addresses of the chunks; a reader got its ref after the address was written
 	holds atomic.Int32               // users: shards, also of other tables, and collections that are read without a lock
+	lent  atomic.Int32               // the users that belong to other tables
 
 	mu       sync.Mutex
 	heap     // guarded by mu, like all below
@@ -148,13 +149,23 @@ func (h *nodeHeap) addStats(r *Stats) {
 	r.Mapped += h.mapped
 }
 
-// leave removes one user of the heap, and reports whether it was the last.
-func (h *nodeHeap) leave() bool {
-	if h.holds.Add(-1) > 0 {
-		return false
+// leave removes one user of the heap.
+func (h *nodeHeap) leave() {
+	if h.holds.Add(-1) == 0 {
+		h.table.toGrave(h.close())
+		h.table.buryIfClosed()
 	}
-	h.table.toGrave(h.close())
-	return true
+}
+
+// lend adds a user that belongs to another table, until takeBack.
+func (h *nodeHeap) lend() {
+	h.holds.Add(1)
+	h.lent.Add(1)
+}
+
+func (h *nodeHeap) takeBack() {
+	h.lent.Add(-1)
+	h.leave()
 }
 
 // close gives up the heap's memory, which nobody uses any more. It returns the chunks, for bury to unmap.

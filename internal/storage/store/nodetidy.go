@@ -161,17 +161,17 @@ func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	h := b.header()
 	v := b.bytes(h.valueAt(), h.valueLen)
 	r := readRoots(v)
-	if r.far != 0 || r.main == 0 {
+	if r.main == 0 {
 		return false
 	}
-	total := int(r.count)
+	total, nodes := int(r.count), s.nodesOf(&r)
 	if *place < total {
-		t := tree{nodes: s.nodes, root: r.main, count: r.count}
+		t := tree{nodes: nodes, root: r.main, count: r.count}
 		*place = t.evacuate(*place)
 		r.main = t.root
 	}
 	if r.members != 0 {
-		t := tree{nodes: s.nodes, root: r.members, count: uint32(s.nodes.node(r.members).total())}
+		t := tree{nodes: nodes, root: r.members, count: uint32(nodes.node(r.members).total())}
 		if *place >= total {
 			*place = total + t.evacuate(*place-total)
 			r.members = t.root

@@ -89,12 +89,16 @@ func (o order) numberOf(e []byte) uint64 {
 	return elementHash(o.keyOf(e))
 }
 
-// streamNumber maps the keys of a stream (see stream.go) to numbers of the same order. Only the lowest bit of the
-// milliseconds in an ID is lost.
+// streamNumber maps the keys of a stream (see stream.go) to numbers of the same order.
 func streamNumber(key []byte) uint64 {
-	var first [8]byte
-	copy(first[:], key[1:])
-	return uint64(key[0])<<63 | binary.BigEndian.Uint64(first[:])>>1
+	if len(key) > 8 {
+		return uint64(key[0])<<63 | binary.BigEndian.Uint64(key[1:])>>1
+	}
+	var first uint64
+	for _, b := range key[1:] {
+		first = first<<8 | uint64(b)
+	}
+	return uint64(key[0])<<63 | first<<(8*(9-len(key)))>>1
 }
 
 // compare returns -1 if an element comes before the target, 0 if it is the target, and 1 if it comes after.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math/bits"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -27,7 +28,10 @@ type shard struct {
 	translated []byte                  // see own
 	heap
 	nodes *nodeHeap // of large collections; the stripes of a table share it
-	far   []farHeap // with Options.ShareNodes
+	far   []farHeap // of other tables
+
+	borrowed  *atomic.Int32 // the table's
+	nodesStay bool          // Clear has replaced the shard, but not the node heap
 
 	atDepth  [cellBits + 1]uint32 // segments by depth
 	mem      *Memory

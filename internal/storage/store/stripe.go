@@ -137,6 +137,10 @@ func (s *shard) dropTrees(ref uint32) {
 	if b := s.block(ref); b.u8(0)&flagTree != 0 {
 		r := b.roots()
 		r.each(s.nodesOf(&r).drop)
+		if r.far != 0 && r.main != 0 {
+			// Usually a script's copy ends. Until the path that it has changed is freed, the original's nodes count as shared.
+			s.nodesOf(&r).sweep(2 * innerMost)
+		}
 		s.leaveFar(r.far)
 	}
 }

@@ -80,10 +80,11 @@ func (t *Table) SweepUntil(limit SweepLimit, wall int64, budget int) (r SweepRes
 	if mutant.On(mutant.LocalExpiry) {
 		stamp = wall // bug: entries expire by the wall clock
 	}
+	t.emptyRetired()
 	t.bury(buryChunks)
 	t.useNodes(func(h *nodeHeap) {
 		h.sweep(sweepNodes)
-		if h.tidy() {
+		if h.tidy() || t.borrowed.Load() > 0 {
 			t.Stripe(t.sweep.trees.cell << hashRest).leaveSpans(&t.sweep.trees)
 		}
 	})

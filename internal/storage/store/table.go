@@ -18,9 +18,6 @@ type Options struct {
 	// a function of the key alone, equal histories give equal tables, even in the order of entries. Do not
 	// use it with keys from outside: clients that know the function can choose keys that collide.
 	Hash func(key []byte) uint64
-	// ShareNodes is for tables with copies of entries of other tables: PutCopy then takes the same short time for
-	// every collection. Such a table has no Image. Its memory counts for the other table.
-	ShareNodes bool
 	// Observation tells an observer of changes; nil: there is none.
 	Observation *Observation
 
@@ -41,8 +38,11 @@ type Table struct {
 	src     source
 	shape   shape
 
-	shareNodes bool      // see Options
-	nodes      *nodeHeap // of the present shards; guarded by any stripe, and replaced only while all are locked
+	nodes    *nodeHeap    // of the present shards; guarded by any stripe, and replaced only while all are locked
+	home     *nodeHeap    // where Load puts large collections, if not in nodes; see Held
+	borrowed atomic.Int32 // node heaps of other tables in use, counted for each shard
+	offered  sync.Map     // *Held by number; see Offer
+	closed   atomic.Bool
 
 	observation *Observation
 
@@ -58,6 +58,7 @@ type Table struct {
 	buryMu  sync.Mutex // one goroutine unmaps at a time, without graveMu, for which Clear may wait; taken before graveMu
 	graveMu sync.Mutex // innermost
 	grave   []*heap    // memory without readers, for Sweep to unmap; guarded by graveMu
+	retired []retired  // guarded by graveMu
 }
 
 // Stripe is the part of a table that is guarded by one lock. Every method except Lock and TryLock requires
@@ -82,7 +83,7 @@ func New(o Options) *Table {
 	}
 	t := &Table{
 		seed: maphash.MakeSeed(), hash: o.Hash, shift: 64 - uint(bits.TrailingZeros(uint(n))), stripes: make([]Stripe, n),
-		mem: o.Memory, src: o.source, shape: o.shape, images: o.images, shareNodes: o.ShareNodes,
+		mem: o.Memory, src: o.source, shape: o.shape, images: o.images,
 		observation: o.Observation,
 	}
 	t.time.Store(math.MinInt64)
@@ -114,7 +115,7 @@ const maxHintDepth = 22
 func (t *Table) newShard(src source, depth uint) *shard {
 	s := &shard{
 		dir: make([]uintptr, 1<<depth), depth: depth, bits: 64 - t.shift,
-		shape: t.shape, seed: t.seed, hash: t.hash, mem: t.mem, holds: 1, nodes: t.nodes,
+		shape: t.shape, seed: t.seed, hash: t.hash, mem: t.mem, holds: 1, nodes: t.nodes, borrowed: &t.borrowed,
 	}
 	s.src = src
 	s.bookDir(len(s.dir) - 1) // the first entry is not counted, so that an empty table counts as empty
@@ -230,9 +231,7 @@ func (t *Table) useNodes(fn func(h *nodeHeap)) {
 	h.holds.Add(1)
 	t.stripes[0].Unlock()
 	fn(h)
-	if h.leave() {
-		t.buryIfClosed()
-	}
+	h.leave()
 }
 
 // Clear removes all entries. Its duration does not depend on their number: later calls of Sweep unmap the
@@ -247,10 +246,16 @@ func (t *Table) Clear() {
 func (t *Table) ClearLocked() { t.replaceShards(t.src) }
 
 func (t *Table) replaceShards(src source) {
-	t.nodes = newNodeHeap(t, src)
+	keep := src != nil && t.nodes.lent.Load() > 0 // only this table's Sweep frees nodes in it
+	if keep {
+		t.nodes.holds.Add(int32(len(t.stripes)))
+	} else {
+		t.nodes = newNodeHeap(t, src)
+	}
 	for i := range t.stripes {
 		s := &t.stripes[i]
 		old := s.shard
+		old.nodesStay = keep
 		s.shard = t.newShard(src, 0)
 		s.views, s.newest = nil, 0 // the images hold the old shard, which no longer changes
 		t.drop(old)
@@ -263,15 +268,13 @@ func (t *Table) Close() {
 	t.LockMask(t.AllStripes())
 	t.replaceShards(nil)
 	t.UnlockMask(t.AllStripes())
+	t.closed.Store(true)
 	t.buryIfClosed()
 }
 
 // buryIfClosed unmaps the memory without readers if the table is closed, because no Sweep will do it.
 func (t *Table) buryIfClosed() {
-	t.stripes[0].Lock()
-	closed := t.stripes[0].shard.src == nil
-	t.stripes[0].Unlock()
-	for closed && t.bury(maxChunks) {
+	for t.closed.Load() && (t.emptyRetired() || t.bury(maxChunks)) {
 	}
 }
 
@@ -280,9 +283,12 @@ func (t *Table) drop(s *shard) {
 	if s.holds--; s.holds > 0 {
 		return
 	}
-	s.dropFar()
 	t.mem.add(s.unbooked - s.bytes)
 	s.bytes, s.unbooked = 0, 0
+	if s.nodesStay || len(s.far) > 0 {
+		t.retire(retired{shard: s})
+		return
+	}
 	t.toGrave(&s.heap)
 	s.nodes.leave()
 }

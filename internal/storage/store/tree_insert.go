@@ -34,7 +34,10 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	return to
 }
 
+// newInner returns an empty inner node. It first frees dead nodes with twice as many children: writers can make those much faster than Sweep
+// frees them, for example if each write meets a long read.
 func (t *tree) newInner(children, level int) (uint32, node) {
+	t.nodes.sweep(2 * children)
 	ref, n := t.nodes.newNode(innerSize(children))
 	n.setLevel(level)
 	return ref, n

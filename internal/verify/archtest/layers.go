@@ -13,7 +13,7 @@ var layers = [][]string{
 	{"."},
 	{"internal/server", "internal/server/admin"},
 	{"internal/node"},
-	{"internal/node/datadir", "internal/cluster/transport", "internal/cluster/reconfig", "internal/cluster/raftloop", "internal/cluster/readindex", "internal/node/truncation", "internal/node/replay", "internal/node/splits", "internal/node/backupfiles"},
+	{"internal/node/datadir", "internal/cluster/transport", "internal/cluster/reconfig", "internal/cluster/raftloop", "internal/cluster/readindex", "internal/node/truncation", "internal/node/replay", "internal/node/splits", "internal/node/backupfiles", "internal/node/sideload"},
 	{"internal/cluster/replica", "internal/cluster/meta", "internal/storage/wal", "internal/storage/snapshot"},
 	{"internal/command"},
 	{"internal/storage/store", "internal/storage/hyperloglog", "internal/cluster/ring", "internal/protocol/wire", "internal/protocol/resp", "internal/protocol/rdb"},

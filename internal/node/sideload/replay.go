@@ -1,0 +1,100 @@
+package sideload
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Replay finds the values that the entries of the log take, at a start. One goroutine calls it for all entries with such ops, in the order of the log:
+//
+//	err := r.Before(group, table, ops) // only if the entry is applied
+//	…                                  // apply it
+//	r.After(group, index, table, ops)  // also if a snapshot contains it
+type Replay struct {
+	files *Files
+	held  map[uint64]*store.Held // by number
+}
+
+// Replay begins a replay. Nothing else may use f before its Close.
+func (f *Files) Replay() *Replay { return &Replay{f, map[uint64]*store.Held{}} }
+
+// Before holds the values that an entry lends, and offers t those that it takes. The error means that a value is lost.
+func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) error {
+	for _, op := range ops {
+		if op.Lend {
+			r.lend(t, op)
+			continue
+		}
+		if r.held[op.Number] == nil {
+			v := t.NewHeld()
+			path := r.files.path(&Value{Group: group, Number: op.Number})
+			if _, err := snapshot.Load(r.files.FS, path, func(snapshot.Meta) (snapshot.Sink, error) { return v.Load, nil }); err != nil {
+				v.Close()
+				return err
+			}
+			r.held[op.Number] = v
+		}
+		t.Offer(op.Number, r.held[op.Number])
+	}
+	return nil
+}
+
+func (r *Replay) lend(t *store.Table, op command.Sideload) {
+	h := t.Hash(op.Key)
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	// If another write came first, the key has another value or none. Then no entry takes this number.
+	if e := new(store.Entry); s.Find(h, op.Key, e) && e.Large() && r.held[op.Number] == nil {
+		r.held[op.Number] = store.Hold(e)
+	}
+}
+
+// After notes which files an entry needs, and which of them are still to be written.
+func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command.Sideload) {
+	f := r.files
+	for _, op := range ops {
+		if f.last.Store(max(f.last.Load(), op.Number)); op.Lend {
+			continue
+		}
+		t.Withdraw(op.Number)
+		v := &Value{Number: op.Number, Group: group, Index: index, Held: r.held[op.Number]}
+		delete(r.held, op.Number)
+		if _, err := f.FS.Stat(f.path(v)); err != nil && v.Held != nil {
+			f.queue(v)
+		} else {
+			f.keep(v)
+		}
+	}
+}
+
+// Close frees the values that no entry has taken.
+func (r *Replay) Close() {
+	for _, v := range r.held {
+		v.Close()
+	}
+	clear(r.held)
+}
+
+// Clean removes the files that no entry takes, after the whole log was replayed. It syncs the directory, because a killed process may not have.
+func (f *Files) Clean() error {
+	names, err := f.FS.List(f.Dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	taken := map[string]bool{}
+	for _, v := range f.stored {
+		taken[f.path(&v)] = true
+	}
+	for _, name := range names {
+		if path := filepath.Join(f.Dir, name); !taken[path] {
+			err = errors.Join(err, f.FS.Remove(path))
+		}
+	}
+	return errors.Join(err, f.FS.SyncDir(f.Dir))
+}

@@ -1,0 +1,213 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	mathrand "math/rand" // what vfs takes
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// keyIn returns a key of a partition.
+func keyIn(n *Node, partition int) []byte {
+	for i := 0; ; i++ {
+		if key := fmt.Append(nil, "list", i); n.Partition(key).Number == partition {
+			return key
+		}
+	}
+}
+
+// growList appends so many elements to the list of a partition that it has a tree.
+func growList(t *testing.T, n *Node, partition, element int) {
+	t.Helper()
+	key := keyIn(n, partition)
+	m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
+	m.add(n, string(key), func(d []byte) []byte {
+		return command.AppendCall(d, bytes.Fields(fmt.Appendf(nil, "RPUSH %s %s", key, strings.Repeat(fmt.Sprintf("%020d ", element), 150))))
+	})
+	if err := write(t, n, m); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// moveList renames the list of one partition to that of another, if it exists. Without lent, the file is written first.
+func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
+	p, q, source := n.partitions[from], n.partitions[to], keyIn(n, from)
+	var e store.Entry
+	h := p.Table.Hash(source)
+	s := p.Table.Stripe(h)
+	s.Lock()
+	if !s.Find(h, source, &e) {
+		s.Unlock()
+		return nil
+	}
+	load := n.NewSideload(q, &e)
+	s.Unlock()
+	defer load.Close()
+	if lent {
+		load.CopyOf(p, source)
+	}
+	parts := []Part{
+		{Partition: p, Entry: command.AppendDelete(command.Begin(nil), source, command.DeleteOp{})},
+		{Partition: q, Entry: command.AppendTake(command.Begin(nil), keyIn(n, to), e.Kind, load.Number, 0)},
+	}
+	if from > to {
+		slices.Reverse(parts)
+	}
+	pos, err := n.SubmitAlone(t.Context(), parts, []*Sideload{load})
+	if err != nil {
+		return err
+	}
+	return n.await(t.Context(), pos)
+}
+
+// lists returns the length and the checksum of each list.
+func lists(n *Node) string {
+	all := map[string]string{}
+	visit(n, func(e *store.Entry) {
+		var c store.Collection
+		c.View(e)
+		all[string(e.Key)] = fmt.Sprint(c.Len(), crc32.ChecksumIEEE(c.AppendTo(nil)))
+	})
+	return canonical(all)
+}
+
+func listsOn(t *testing.T, disk vfs.FS) string {
+	t.Helper()
+	n := open(t, smallOptions(disk, wal.Always))
+	defer closeNode(t, n)
+	snapshotNow(t, n)
+	return lists(n)
+}
+
+func refuseSideloaded(op vfs.Op) error {
+	if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "sideloaded") {
+		return syscall.EIO
+	}
+	return nil
+}
+
+// Lists move between partitions while single partitions get snapshots and the log is truncated. At times, their files cannot be written.
+func TestPowerCutsLoseNoSideloadedValue(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	rng, mem := rand.New(rand.NewPCG(seed, 1)), vfs.NewMem()
+	c := &crasher{mem: mem, rng: mathrand.New(mathrand.NewSource(int64(seed))), every: 12}
+	var refusing atomic.Bool
+	o := smallOptions(vfs.Inject(mem, func(op vfs.Op) error {
+		if c.hook(op); refusing.Load() {
+			return refuseSideloaded(op)
+		}
+		return nil
+	}), wal.Always)
+	o.SnapshotKeep = 1 + rng.IntN(2)
+	n := open(t, o)
+	states := []string{""}
+	for step := range 160 {
+		c.mu.Lock()
+		c.enabled, c.safe, c.submitted = true, step, step+1
+		c.mu.Unlock()
+		refusing.Store(step%40 >= 20)
+		var err error
+		switch p := rng.IntN(4); rng.IntN(4) {
+		case 0:
+			growList(t, n, p, step)
+		case 1:
+			if _, err = n.files.writePartition(t.Context(), n.partitions[p]); err == nil {
+				err = n.snapshots.keeper.Truncate()
+			}
+		default:
+			err = moveList(t, n, p, (p+1+rng.IntN(3))%4, rng.IntN(4) > 0)
+		}
+		if err != nil && !(refusing.Load() && errors.Is(err, syscall.EIO)) {
+			t.Fatal(err)
+		}
+		states = append(states, lists(n))
+	}
+	closeNode(t, n)
+	for _, crash := range c.crashes {
+		if report, err := datadir.Check(crash.disk, "data"); err != nil || report.Verdict != datadir.OK {
+			t.Fatalf("before %v: %v, %+v", crash.at, err, report.Findings)
+		}
+		first, second := listsOn(t, crash.disk), listsOn(t, crash.disk)
+		if first != second || !slices.Contains(states[crash.from:crash.to+1], first) {
+			t.Fatalf("before %v: found %q and then %q, want one of %q", crash.at, first, second, states[crash.from:crash.to+1])
+		}
+	}
+}
+
+func TestASideloadedFileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
+	disk := vfs.NewMem()
+	n := open(t, smallOptions(disk, wal.Always))
+	defer closeNode(t, n)
+	growList(t, n, 0, 0)
+	growList(t, n, 1, 1)
+	snapshotNow(t, n)
+	if err := moveList(t, n, 0, 1, true); err != nil {
+		t.Fatal(err)
+	}
+	snapshotNow(t, n)
+
+	damaged := disk.CrashClone(nil)
+	damage(t, damaged, slices.Max(files(t, damaged, "snapshots", ".snap"))) // the newest of partition 1
+	if got := listsOn(t, damaged.CrashClone(nil)); got != lists(n) {
+		t.Errorf("from the older snapshot: %q, want %q", got, lists(n))
+	}
+	file := files(t, damaged, "sideloaded", ".snap")[0]
+	damage(t, damaged, file)
+	if err := refused(t, damaged); !strings.Contains(err.Error(), file) {
+		t.Errorf("the error does not name the file: %v", err)
+	}
+	if report, err := datadir.Repair(damaged, "data", datadir.Options{Apply: true}); err != nil || report.Verdict != datadir.Damaged {
+		t.Fatalf("repair: %v, %+v", err, report)
+	}
+	listsOn(t, damaged)
+
+	growList(t, n, 1, 2)
+	snapshotNow(t, n)
+	if left := files(t, disk, "sideloaded", ""); len(left) > 0 {
+		t.Errorf("no snapshot needs %v", left)
+	}
+}
+
+func TestPeersThatJoinGetSideloadedValues(t *testing.T) {
+	c := startPeers(t, 1, wal.Always)
+	n := c.nodes[0]
+	c.hooks[0].set(refuseSideloaded)
+	growList(t, n, 2, 0)
+	if err := moveList(t, n, 2, 1, true); err != nil {
+		t.Fatal(err)
+	}
+	want := lists(n)
+	c.add(wal.Always)
+	c.add(wal.Always)
+	eventually(t, "the node has peers", n.Clustered)
+	if err := moveList(t, n, 1, 0, true); !errors.Is(err, ErrClustered) {
+		t.Errorf("a move in a cluster: %v", err)
+	}
+	n.worker.ask(func() {}) // its turn is over
+	if n.partitions[2].mode.Load() != modeSolo {
+		t.Error("the partition has peers, although only its log has the list")
+	}
+	c.stop(0)
+	c.hooks[0].clear()
+	c.start(0)
+	c.settled(3)
+	c.stop(0)
+	c.start(0)
+	for i, n := range c.nodes {
+		eventually(t, fmt.Sprintf("node %d has the list", i), func() bool { return lists(n) == want })
+	}
+}

@@ -1,0 +1,128 @@
+package store
+
+import "cmp"
+
+// Held is a large collection on its way into a table. It has no key, and does not change when its original does. Example:
+//
+//	v := store.Hold(&e)             // e's stripe is locked
+//	t.Offer(7, v)
+//	s.PutOffered(h, key, 7, meta)   // s is a stripe of t
+//	t.Withdraw(7)
+//	v.Close()
+//
+// The time of these steps does not depend on the number of elements.
+type Held struct {
+	table *Table // its only entry has the empty key
+}
+
+func newHeld() *Held { return &Held{New(Options{Stripes: 1})} }
+
+// Hold returns the value of an entry that Find has returned.
+func Hold(e *Entry) *Held {
+	v := newHeld()
+	v.table.Stripe(0).PutCopy(v.table.Hash(nil), nil, e, Meta{})
+	return v
+}
+
+// NewHeld returns a value that Load fills. Its memory counts for t.
+func (t *Table) NewHeld() *Held {
+	v := newHeld()
+	t.stripes[0].Lock()
+	defer t.stripes[0].Unlock()
+	v.table.home = t.nodes
+	t.nodes.lend()
+	return v
+}
+
+// HoldFor is Hold for a large collection that t will keep. If the nodes do not count for t's Memory, as those that a script has made, it copies all
+// elements. No stripe of t may be locked.
+func (t *Table) HoldFor(e *Entry) *Held {
+	if e.nodes.mem == t.mem {
+		return Hold(e)
+	}
+	v := t.NewHeld()
+	var f flattener
+	for f.add(e); len(f.waiting) > 0; {
+		part := f.read()
+		if err := v.Load(&part); err != nil {
+			panic(err) // this package has written it
+		}
+	}
+	return v
+}
+
+// Load adds a part that the Image of a Held has returned.
+func (v *Held) Load(e *Entry) error {
+	return v.table.Load(&Entry{Value: e.Value, Kind: e.Kind, Part: e.Part})
+}
+
+// Image returns an image with the value as its only entry.
+func (v *Held) Image() *Image { return v.table.Image() }
+
+// entry fills e with the value, and reports whether there is one.
+func (v *Held) entry(e *Entry) bool {
+	s := v.table.Stripe(0)
+	s.Lock()
+	defer s.Unlock()
+	return s.Find(v.table.Hash(nil), nil, e)
+}
+
+// MaxBytes returns an upper bound of the value's size: that of all collections in its node heap.
+func (v *Held) MaxBytes() int64 {
+	var e Entry
+	var r Stats
+	v.entry(&e)
+	cmp.Or(e.nodes, v.table.nodes).addStats(&r)
+	return r.Bytes + int64(len(e.Value))
+}
+
+// Close gives up the value. Call it once.
+func (v *Held) Close() {
+	v.table.Close()
+	if home := v.table.home; home != nil {
+		home.takeBack()
+	}
+}
+
+// Offer lets PutOffered find a value by a number, until Withdraw.
+func (t *Table) Offer(number uint64, v *Held) { t.offered.Store(number, v) }
+
+// Withdraw ends an Offer.
+func (t *Table) Withdraw(number uint64) { t.offered.Delete(number) }
+
+// PutOffered sets key to the value that the table was offered with this number. It returns false if there is none of the kind in m.
+func (s *Stripe) PutOffered(h uint64, key []byte, number uint64, m Meta) bool {
+	var e Entry
+	if v, ok := s.table.offered.Load(number); !ok || !v.(*Held).entry(&e) || e.Kind != m.Kind {
+		return false
+	}
+	s.PutCopy(h, key, &e, m)
+	return true
+}
+
+// Large reports whether the value is a collection with trees.
+func (e *Entry) Large() bool { return e.nodes != nil }
+
+// Shares reports whether one large collection is an unchanged copy of the other. Both entries must still be valid.
+func (e *Entry) Shares(other *Entry) bool {
+	if e.nodes == nil || e.nodes != other.nodes {
+		return false
+	}
+	a, b := readRoots(e.Value), readRoots(other.Value)
+	return a.main == b.main && a.members == b.members
+}
+
+// Exceeds reports whether the value is a large collection with more than so many elements or bytes.
+func (e *Entry) Exceeds(elements, bytes int) bool {
+	if !e.Large() {
+		return false
+	}
+	var c Collection
+	if c.view(e); c.total() > elements {
+		return true
+	}
+	for i := range c.total() {
+		bytes -= len(c.raw(i, &c.walk))
+	}
+	return bytes < 0
+}

@@ -1,0 +1,57 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+)
+
+// A table keeps a copy and its image although both tables are cleared, and in the end all memory is free.
+func TestNodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
+	mem := NewMemory(0)
+	a, b, loaded := New(Options{Memory: mem}), New(Options{Memory: mem}), New(Options{})
+	defer loaded.Close()
+	for _, key := range []string{"z", "other"} {
+		openLocked(a, key, func(c *Collection) {
+			for i := range 5000 {
+				c.SetScore(fmt.Append(nil, i), 1)
+			}
+		})
+	}
+	sweep := func() {
+		for range 100 {
+			b.Sweep(0, 100)
+			a.Sweep(0, 100)
+		}
+	}
+	both := a.Bytes()
+	copyLocked(b, a, "z")
+	a.Clear()
+	if sweep(); a.Bytes() > both*2/3 || b.Bytes() > both/10 {
+		t.Errorf("%d and %d bytes for one of two collections with %d", a.Bytes(), b.Bytes(), both)
+	}
+	var want []byte
+	openLocked(b, "z", func(c *Collection) { want = c.AppendTo(nil) })
+	img := b.Image()
+	openLocked(b, "z", func(c *Collection) { c.Cut(10, 2000) })
+	b.Clear()
+	sweep()
+	for part := img.Next(nil); len(part) > 0; part = img.Next(nil) {
+		if err := loaded.Load(&part[0]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	img.Close()
+	openLocked(loaded, "z", func(c *Collection) {
+		if c.Len() != 5000 || !bytes.Equal(c.AppendTo(nil), want) {
+			t.Errorf("the image has other members, %d", c.Len())
+		}
+	})
+	if sweep(); a.Bytes() != 0 || a.nodes.lent.Load() != 0 {
+		t.Errorf("%d bytes and %d users are left", a.Bytes(), a.nodes.lent.Load())
+	}
+	a.Close()
+	if b.Close(); mem.Used() != 0 {
+		t.Errorf("%d bytes after Close", mem.Used())
+	}
+}
