@@ -203,6 +203,10 @@ func (a *Applier) stripesOf(t *store.Table, o *op) (mask uint64) {
 		}
 		return mask
 	}
+	if o.spec.OneKey() {
+		a.key, a.hash = o.args[1], t.Hash(o.args[1])
+		return 1 << t.StripeIndex(a.hash)
+	}
 	if len(o.spec.PatternsOf(o.args)) > 0 {
 		return t.AllStripes()
 	}

@@ -23,6 +23,20 @@ func (s *Spec) KeysOf(args [][]byte) KeyList {
 	return KeyList{args: args, first: s.FirstKey, step: s.KeyStep, size: (last-s.FirstKey)/s.KeyStep + 1}
 }
 
+// OneKey reports whether args[1] is the only key of every request. Hot paths then save the call of KeysOf.
+func (s *Spec) OneKey() bool { return s.LastKey == 1 && s.FindKeys == nil && s.FindPatterns == nil }
+
+// ElementOf returns the argument of a request that is probably a field or member in the collection at args[1], or nil. It is a hint for prefetching.
+func (s *Spec) ElementOf(args [][]byte) []byte {
+	switch s.Name {
+	case "hget", "hset", "hsetnx", "hdel", "hexists", "hincrby", "sadd", "srem", "sismember", "zscore", "zrank", "zrevrank", "zrem":
+		return args[2]
+	case "zadd", "zincrby":
+		return args[len(args)-1]
+	}
+	return nil
+}
+
 // Len returns the number of keys.
 func (k *KeyList) Len() int { return k.size }
 

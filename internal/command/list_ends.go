@@ -40,8 +40,11 @@ func (end listEnd) pop(w *resp.Writer, list *store.Collection, n int) {
 	if end == right {
 		from, to = list.Len()-n, list.Len()
 	}
-	for e := range elements(list, from, to, end == right) {
-		w.Bulk(e.Value)
+	for i := range n {
+		if end == right {
+			i = n - 1 - i
+		}
+		w.Bulk(list.At(from + i).Value)
 	}
 	list.Cut(from, to)
 }

@@ -19,6 +19,9 @@ func MayRemove(entry []byte) bool {
 	if h.count == 1 && len(ops) >= 2 && ops[0] == opPut && OpFlags(ops[1])&hasExpiry == 0 {
 		return false // the most frequent write
 	}
+	if len(ops) > 0 && ops[0] == opCall {
+		return true // without decoding its arguments
+	}
 	var o op
 	for range h.count {
 		if ops, err = o.decode(ops); err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Prefetching. Before the session executes a command of a pipeline, it requests the memory that the next
@@ -62,12 +63,12 @@ func (g *keyGroup) fill(s *Session, keys *wire.Keys) error {
 // fetch prefetches the memory for lookups at places. Some places may be empty.
 func fetch(places []place) {
 	for i := range places {
-		if p := places[i].p; p != nil {
+		if p := places[i].p; p != nil && (i == 0 || places[i] != places[i-1]) {
 			p.Table.PrefetchBucket(places[i].hash)
 		}
 	}
 	for i := range places {
-		if p := places[i].p; p != nil {
+		if p := places[i].p; p != nil && (i == 0 || places[i] != places[i-1]) {
 			p.Table.PrefetchEntry(places[i].hash)
 		}
 	}
@@ -129,6 +130,30 @@ func (s *respSession) fetchAhead(a *ahead, n int) {
 		}
 	}
 	fetch(a.places[:n])
+	for from, to := 0, 1; to <= n; to++ {
+		if to == n || a.places[to] != a.places[from] {
+			if to-from > 2 && a.places[from].p != nil {
+				a.fetchElements(from, to)
+			}
+			from = to
+		}
+	}
+}
+
+// fetchElements prefetches within a collection, which is the key of all commands from … to-1.
+func (a *ahead) fetchElements(from, to int) {
+	var room [store.PrefetchAtOnce][]byte
+	var key []byte
+	elements := room[:0]
+	for i := from; i < to && len(elements) < len(room); i++ {
+		c := &a.commands[i]
+		if e := c.spec.ElementOf(a.args[c.arg0:c.arg1]); e != nil {
+			key, elements = a.args[c.arg0+1], append(elements, e)
+		}
+	}
+	if at := a.places[from]; len(elements) > 0 {
+		at.p.Table.PrefetchElements(at.hash, key, elements)
+	}
 }
 
 // executeAhead executes the commands one after another until the session must wait or gets another database. It

@@ -57,9 +57,8 @@ func (d *callData) Unlock() {
 
 // lock locks the stripes of all keys of a read.
 func (d *callData) lock(spec *command.Spec, args [][]byte) {
-	m, keys, patterns := d.keys, spec.KeysOf(args), len(spec.PatternsOf(args)) > 0
-	if keys.Len() == 1 && !patterns {
-		d.key = keys.At(0)
+	if spec.OneKey() {
+		d.key = args[1]
 		if d.at = d.s.place; d.at.p == nil {
 			d.at = d.s.placeOf(d.key)
 		}
@@ -67,6 +66,7 @@ func (d *callData) lock(spec *command.Spec, args [][]byte) {
 		d.locked = true
 		return
 	}
+	m, keys, patterns := d.keys, spec.KeysOf(args), len(spec.PatternsOf(args)) > 0
 	for i := range keys.Len() {
 		m.keys = append(m.keys, keyPlace{d.s.srv.partition(keys.At(i)), keys.Place(i)})
 	}

@@ -66,6 +66,7 @@ func (s *respSession) runTransaction(spec *command.Spec, args [][]byte) {
 	if err != nil {
 		s.dropTransaction()
 	}
+	ended := s.transaction
 	s.transaction.reset()
 	switch {
 	case errors.Is(err, node.ErrCheckFailed):
@@ -75,13 +76,15 @@ func (s *respSession) runTransaction(spec *command.Spec, args [][]byte) {
 		s.w.Error(respError(err, slot))
 	case len(x.results) == 0 || x.results[0].w == nil:
 		x.write(&s.w)
+		ended.recycle()
 	}
 }
 
 // newExecution encodes the transaction.
 func (s *respSession) newExecution() (*execution, error) {
 	t := &s.transaction
-	x := &execution{s: s, now: s.now, commands: make([]transactionReply, len(t.queue))}
+	x := t.emptyExecution()
+	x.s, x.now, x.commands = s, s.now, slices.Grow(x.commands, len(t.queue))[:len(t.queue)]
 	for _, w := range t.watched {
 		part := x.part(w.key)
 		x.parts[part].Entry = command.AppendCheck(x.parts[part].Entry, w.key, w.version)
@@ -89,7 +92,9 @@ func (s *respSession) newExecution() (*execution, error) {
 	}
 	for i, c := range t.queue {
 		reply := &x.commands[i]
-		reply.queuedCommand, reply.reply.Proto = c, s.w.Proto
+		buf := reply.reply.Buf[:0]
+		*reply = transactionReply{}
+		reply.queuedCommand, reply.reply.Buf, reply.reply.Proto = c, buf, s.w.Proto
 		if reply.late = c.spec.Kind == command.KindServer; reply.late {
 			continue
 		}
@@ -120,11 +125,12 @@ func (x *execution) part(key []byte) int {
 			return i
 		}
 	}
-	entry := command.Begin(nil)
+	i := len(x.parts)
+	x.parts, x.results = slices.Grow(x.parts, 1)[:i+1], slices.Grow(x.results, 1)[:i+1]
+	entry := command.Begin(x.parts[i].Entry[:0])
 	command.SetValueLimit(entry, x.s.srv.live.Current().MaxValueBytes)
-	x.parts = append(x.parts, node.Part{Partition: p, Entry: entry})
-	x.results = append(x.results, partResults{x: x})
-	return len(x.parts) - 1
+	x.parts[i], x.results[i] = node.Part{Partition: p, Entry: entry}, partResults{x: x, refs: x.results[i].refs[:0]}
+	return i
 }
 
 // encode appends the operations of a command to the entries of its keys.

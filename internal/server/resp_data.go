@@ -45,7 +45,7 @@ func (s *respSession) writeKey(spec *command.Spec, args [][]byte) {
 	entry := command.Begin(s.enc[:0])
 	command.SetValueLimit(entry, s.srv.live.Current().MaxValueBytes)
 	if spec.Do != nil {
-		if !s.clustered && !s.together(spec, args) {
+		if !s.clustered && !spec.OneKey() && !s.together(spec, args) {
 			s.callApart(spec, args)
 			return
 		}
@@ -63,7 +63,9 @@ func (s *respSession) writeKey(spec *command.Spec, args [][]byte) {
 		mode = spec.Mode(args)
 	}
 	p := s.place.p
-	if p == nil {
+	if p == nil && spec.OneKey() {
+		p = s.srv.partition(args[1])
+	} else if p == nil {
 		keys := spec.KeysOf(args)
 		p = s.srv.partition(keys.At(0))
 	}

@@ -18,6 +18,8 @@ const (
 	maxUnreadMessages = 32 << 20
 	// messageOverhead is about what a message takes in addition to its payload.
 	messageOverhead = 64
+	// keepMessages is the greatest capacity of a list of messages that is used again.
+	keepMessages = 512
 )
 
 // subscriptions are the channels and patterns that a client listens to.
@@ -26,6 +28,7 @@ type subscriptions struct {
 	// names has the channels and patterns of each kind. Only the session's goroutine uses it.
 	names [3]map[string]struct{}
 	count int
+	spare []*pubsub.Message // empty; the next unread
 
 	arrived wait // passes messages to the session's goroutine
 	mu      sync.Mutex
@@ -74,7 +77,7 @@ func (u *subscriptions) deliver() {
 	}
 	u.mu.Lock()
 	unread := u.unread
-	u.unread, u.bytes = nil, 0
+	u.unread, u.spare, u.bytes = u.spare, nil, 0
 	u.mu.Unlock()
 	if u.s.closing {
 		return
@@ -84,11 +87,29 @@ func (u *subscriptions) deliver() {
 		u.s.srv.cutOff(u.s.Session, ClosedOutputLimit, "the client does not read its messages (publish and subscribe)")
 		return
 	}
-	for _, m := range unread {
-		if _, ok := u.names[m.Kind][m.Name]; ok && u.mayHear(m.Channel) {
-			u.s.depend(m.After)
-			writeMessage(&u.s.w, m)
+	u.write(unread)
+	if clear(unread); cap(unread) <= keepMessages {
+		u.spare = unread[:0]
+	}
+}
+
+// write writes the messages that the client may get. Those that follow each other in one channel are checked once, and begin with the same bytes.
+func (u *subscriptions) write(messages []*pubsub.Message) {
+	w := &u.s.w
+	var last *pubsub.Message
+	var head []byte // of last
+	for _, m := range messages {
+		if last != nil && m.Kind == last.Kind && m.Name == last.Name && m.Kind != pubsub.Pattern {
+			w.Buf = append(w.Buf, head...)
+		} else if _, ok := u.names[m.Kind][m.Name]; ok && u.mayHear(m.Channel) {
+			start := len(w.Buf)
+			writeMessageHead(w, m)
+			last, head = m, w.Buf[start:]
+		} else {
+			continue
 		}
+		u.s.depend(m.After)
+		w.Bulk(m.Payload)
 	}
 }
 
@@ -98,7 +119,8 @@ func (u *subscriptions) mayHear(channel []byte) bool {
 	return !l.required || l.user != nil && u.s.currentUser() != nil && l.user.AllowsKey(channel)
 }
 
-func writeMessage(w *resp.Writer, m *pubsub.Message) {
+// writeMessageHead writes a message without its payload.
+func writeMessageHead(w *resp.Writer, m *pubsub.Message) {
 	switch m.Kind {
 	case pubsub.Pattern:
 		w.Push(4)
@@ -112,7 +134,6 @@ func writeMessage(w *resp.Writer, m *pubsub.Message) {
 		w.BulkString("message")
 	}
 	w.Bulk(m.Channel)
-	w.Bulk(m.Payload)
 }
 
 // refuse returns an error for commands whose replies a RESP2 client could not tell from messages.

@@ -24,6 +24,7 @@ type transaction struct {
 	database int  // of the connection at MULTI. It has that one again if nothing is executed
 	bytes    int  // memory of the queued commands and of the watched keys
 	queue    []queuedCommand
+	buffers  *transactionBuffers
 	watched  []watchedKey
 	p        *node.Partition // in a cluster: the partition of all its keys; nil: not known yet
 }
@@ -133,7 +134,7 @@ func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) err
 		}
 	}
 	t.bytes += size
-	t.queue = append(t.queue, queuedCommand{spec, cloneArgs(args)})
+	t.enqueue(queuedCommand{spec, args})
 	return nil
 }
 

@@ -2,6 +2,7 @@ package store
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
@@ -44,6 +45,7 @@ type Collection struct {
 
 	at      found // the entry, if moves is still that of the shard; see touch
 	moves   uint32
+	block   block     // of the entry, until touch is called; see inPlace
 	changes int       // since Open
 	large   bool      // the elements are in trees
 	owns    bool      // the trees belong to c, not to the entry; see take
@@ -62,17 +64,21 @@ type Collection struct {
 	streamPart
 }
 
+// orders has the order of each kind. It never changes.
+var orders = [...]order{KindHash: byField, KindSet: byMember, KindSorted: byScore, KindList: byPlace, KindStream: byKey}
+
 func orderOf(kind uint8) order {
-	return [...]order{KindHash: byField, KindSet: byMember, KindSorted: byScore, KindList: byPlace, KindStream: byKey}[kind]
+	return orders[kind]
 }
 
 // Open opens the collection at key, which is of this kind. If exists is false, the collection is empty at first: the key
 // is absent, or Close replaces what it holds, for example an expired entry. key must stay unchanged until Close.
 func (c *Collection) Open(s *Stripe, h uint64, key []byte, kind uint8, exists bool) {
 	e := Entry{Kind: kind}
-	if exists {
+	if s.shard.found = (block{}); exists {
 		if f, ok := s.shard.find(h, key); ok {
-			s.shard.entry(s.shard.block(f.ref), &e)
+			s.shard.found = s.shard.block(f.ref)
+			s.shard.entry(s.shard.found, &e)
 		}
 	}
 	if invariants.Enabled {
@@ -84,6 +90,7 @@ func (c *Collection) Open(s *Stripe, h uint64, key []byte, kind uint8, exists bo
 // OpenEntry opens the collection in the entry that Find has just returned for key.
 func (c *Collection) OpenEntry(s *Stripe, h uint64, key []byte, e *Entry) {
 	c.stripe, c.hash, c.key, c.at.ref = s, h, key, 0
+	c.block, c.moves = s.shard.found, s.shard.moves
 	c.view(e)
 	if !c.large {
 		c.setNodes(s.shard.nodes)
@@ -92,6 +99,7 @@ func (c *Collection) OpenEntry(s *Stripe, h uint64, key []byte, e *Entry) {
 
 // touch returns the place of the entry, and saves it for images before its first change. It searches again only if entries have moved.
 func (c *Collection) touch() (f *found, ok bool) {
+	c.block.p = nil
 	if d := c.stripe.shard; c.at.ref == 0 || c.moves != d.moves {
 		if c.at, ok = c.stripe.touch(c.hash, c.key); !ok {
 			c.at.ref = 0
@@ -102,6 +110,32 @@ func (c *Collection) touch() (f *found, ok bool) {
 		invariants.Check(f.ref == c.at.ref && f.slot == c.at.slot && f.bucket == c.at.bucket && f.g == c.at.g, "entry %d has moved to %d", c.at.ref, f.ref)
 	}
 	return &c.at, c.at.ref != 0
+}
+
+// inPlace reports whether c.block is short, still has the entry, and may be changed without a look at images. Most writes then need no
+// second search, and no new header.
+func (c *Collection) inPlace() bool {
+	ok := c.block.p != nil && c.stripe.newest == 0 && c.moves == c.stripe.shard.moves && c.block.short()
+	if invariants.Enabled && ok {
+		f, found := c.stripe.shard.find(c.hash, c.key)
+		invariants.Check(found && c.stripe.shard.block(f.ref) == c.block, "the collection at %q has the block of another entry", c.key)
+	}
+	return ok
+}
+
+// overwrite writes a value over one of the same form and length. It returns false if more than the version changes beside it.
+func (c *Collection) overwrite(value []byte, m *Meta) bool {
+	b := c.block
+	if !c.inPlace() || b.u8(1)&kindMask != m.Kind || (b.u8(0)&flagTree != 0) != m.tree || b.expireAt() != m.ExpireAt || m.Version > math.MaxUint32 {
+		return false
+	}
+	old := b.shortValue()
+	if len(old) != len(value) || m.tree && readRoots(old) != (roots{}) {
+		return false
+	}
+	binary.LittleEndian.PutUint32(b.bytes(4, 4), uint32(m.Version))
+	copy(old, value)
+	return true
 }
 
 // View makes c the collection in the value of an entry that Find or Scan has returned, for reading while the entry is valid.
@@ -205,6 +239,9 @@ func (c *Collection) store(m Meta) {
 
 // put writes the entry's value.
 func (c *Collection) put(value []byte, m Meta) {
+	if c.overwrite(value, &m) {
+		return
+	}
 	if f, ok := c.touch(); ok {
 		c.stripe.replace(f, value, m)
 	} else {
@@ -232,10 +269,15 @@ func (c *Collection) take() {
 		return
 	}
 	c.owns = true
-	f, _ := c.touch()
-	b := c.stripe.shard.block(f.ref)
-	h := b.header()
-	v := b.bytes(h.valueAt(), h.valueLen)
+	var v []byte
+	if c.inPlace() {
+		v = c.block.shortValue()
+	} else {
+		f, _ := c.touch()
+		b := c.stripe.shard.block(f.ref)
+		h := b.header()
+		v = b.bytes(h.valueAt(), h.valueLen)
+	}
 	if c.main.nodes != c.stripe.shard.nodes {
 		c.hold()
 		v = v[:len(v)-2] // the number of the heap stays
@@ -276,6 +318,9 @@ func (c *Collection) total() int {
 
 // Len returns the number of elements.
 func (c *Collection) Len() int {
+	if c.kind != KindStream {
+		return c.total()
+	}
 	from, to := c.places()
 	return to - from
 }
@@ -463,6 +508,9 @@ func (c *Collection) Cut(from, to int) {
 	c.take()
 	if c.kind == KindSorted {
 		c.cutMembers(from, to)
+	}
+	if w := &c.walk; w.valid && w.changes == c.changes-1 && w.at == from && c.main.cutLeaf(&w.p, from, to) {
+		return // a pop has just read this element
 	}
 	c.main.cut(from, to)
 }

@@ -51,10 +51,16 @@ func (v packed) start(i int) int {
 		return v.data()
 	case i >= v.len():
 		return len(v)
-	case v.width() == 1:
-		return v.data() + int(v[i])
 	}
-	return v.data() + int(binary.LittleEndian.Uint16(v[2*i-1:]))
+	return v.data() + v.offset(i)
+}
+
+// offset returns where element i ≥ 1 begins among all elements.
+func (v packed) offset(i int) int {
+	if v.width() == 1 {
+		return int(v[i])
+	}
+	return int(binary.LittleEndian.Uint16(v[2*i-1:]))
 }
 
 func (v packed) elem(i int) []byte {
@@ -64,11 +70,17 @@ func (v packed) elem(i int) []byte {
 
 // find returns the place of an element by its key, or the place where a new one belongs.
 func (v packed) find(o order, key []byte) (pos int, ok bool) {
-	n := v.len()
-	for i := range n {
-		if string(o.keyOf(v.elem(i))) == string(key) {
+	n, data := v.len(), v.data()
+	for i, from := 0, data; i < n; i++ {
+		to := len(v)
+		if i+1 < n {
+			to = data + v.offset(i+1)
+		}
+		// Keys with a common prefix are frequent, so the last byte is compared first.
+		if k, last := o.keyOf(v[from:to]), len(key)-1; len(k) == len(key) && (last < 0 || k[last] == key[last] && string(k) == string(key)) {
 			return i, true
 		}
+		from = to
 	}
 	return n, false
 }
@@ -116,16 +128,17 @@ func (v packed) splice(dst []byte, from, to int, e ...[]byte) packed {
 	if n == 0 {
 		return dst[:0]
 	}
-	w := newPackedWriter(dst, n, size)
-	for i := range from {
-		w.add(v.elem(i))
+	if len(e) == 1 && n == v.len() && size == len(v)-v.data() { // all starts stay
+		dst = append(dst[:0], v...)
+		copy(dst[v.start(from):], e[0])
+		return dst
 	}
+	w := newPackedWriter(dst, n, size)
+	w.addAll(v, 0, from)
 	for _, e := range e {
 		w.add(e)
 	}
-	for i := to; i < v.len(); i++ {
-		w.add(v.elem(i))
-	}
+	w.addAll(v, to, v.len())
 	return w.v
 }
 
@@ -149,6 +162,19 @@ func newPackedWriter(dst []byte, n, size int) packedWriter {
 func (w *packedWriter) add(e []byte) {
 	w.start(len(w.v) - w.data)
 	w.v = append(w.v, e...)
+}
+
+// addAll adds the elements from … to-1 of v.
+func (w *packedWriter) addAll(v packed, from, to int) {
+	if from == to {
+		return
+	}
+	first, at := v.start(from), len(w.v)-w.data
+	w.start(at)
+	for i, by := from+1, at+v.data()-first; i < to; i++ {
+		w.start(v.offset(i) + by)
+	}
+	w.v = append(w.v, v[first:v.start(to)]...)
 }
 
 // start writes where the next element begins among all elements.

@@ -44,6 +44,7 @@ type shard struct {
 	holds    int                   // number of users: the stripe, and each image that reads the shard
 	shrunk   bool                  // entries were deleted: segments may be worth merging
 	moves    uint32                // changes when entries may have moved, while the stripe is locked; see Collection.touch
+	found    block                 // of the last collection that Find has returned; see Collection.inPlace
 }
 
 // shape is the size of segments. It is fixed in production, and tiny in tests that need many splits.

@@ -14,7 +14,9 @@ func (s *Stripe) Find(h uint64, key []byte, e *Entry) bool {
 	if s.table.mem.counting.Load() {
 		b.use()
 	}
-	s.shard.entry(b, e)
+	if s.shard.entry(b, e); e.Kind != KindString {
+		s.shard.found = b
+	}
 	if s.shard.layout != nil {
 		s.shard.layout.show(e)
 		e.Key = key

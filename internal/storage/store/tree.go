@@ -99,13 +99,7 @@ func (t *tree) findInLeaf(n node, x *target, p *path, place bool) (found bool) {
 func (t *tree) childFor(n node, x *target, p *path) (i int) {
 	kids, l := n.kids(), n.len()
 	if t.order.hashed() {
-		i = guess(x.key, p.lo, p.hi, l)
-		for i > 0 && kids[i].key > x.key {
-			i--
-		}
-		for i+1 < l && kids[i+1].key <= x.key {
-			i++
-		}
+		i = n.childNear(x.key, p.lo, p.hi)
 	} else {
 		i = lastUpTo(kids, l, x.key)
 	}
@@ -115,10 +109,25 @@ func (t *tree) childFor(n node, x *target, p *path) (i int) {
 	return i
 }
 
+// childNear is lastUpTo for an inner node whose keys are spread evenly from lo to hi.
+func (n node) childNear(key, lo, hi uint64) int {
+	kids, l := n.kids(), n.len()
+	i := guess(key, lo, hi, l)
+	for i > 0 && kids[i].key > key {
+		i--
+	}
+	for i+1 < l && kids[i+1].key <= key {
+		i++
+	}
+	return i
+}
+
 // lastUpTo returns the last child whose key is at most key, or 0.
 func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
 	lo, hi := 1, l
-	if l > 32 {
+	if l > 2 && kids[l-2].key <= key { // streams grow at their end
+		lo = l - 1
+	} else if l > 32 {
 		lo, hi = narrow(kids, l, key)
 	}
 	for lo < hi {
@@ -197,9 +206,16 @@ func (t *tree) seek(place int, p *path) {
 
 // place returns the number of elements before p.
 func (t *tree) place(p *path) int {
-	r := p.pos
+	r, total := p.pos, int(t.count)
 	for _, s := range p.inner[:p.depth] {
-		r += sumOf(t.nodes.node(s.ref).kids()[:s.i])
+		n := t.nodes.node(s.ref)
+		kids := n.kids()[:n.len()]
+		if int(s.i) < len(kids)/2 {
+			r += sumOf(kids[:s.i])
+		} else {
+			r += total - sumOf(kids[s.i:])
+		}
+		total = int(kids[s.i].count)
 	}
 	return r
 }

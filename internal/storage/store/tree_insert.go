@@ -88,6 +88,9 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 		if t.order == byPlace { // elements come mostly at the ends: the leaf will be filled
 			room = min(2*size, leafMost)
 		}
+		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) { // little waste in a tree of this size
+			room = leafMost
+		}
 		ref, to := t.nodes.newNode(room)
 		n.insertInto(to, t.order, p.pos, e, tag)
 		t.nodes.free(p.leaf)

@@ -147,7 +147,8 @@ func (t *tree) shorten() {
 // cut removes the elements at the places from … to-1. It gives up whole subtrees, so its time depends only on the height of
 // the tree.
 func (t *tree) cut(from, to int) {
-	if from >= to || t.cutLeaf(from, to) {
+	var p path
+	if t.seek(from, &p); from >= to || t.cutLeaf(&p, from, to) {
 		return
 	}
 	t.root = t.prune(t.root, from, to)
@@ -155,7 +156,6 @@ func (t *tree) cut(from, to int) {
 	t.shorten()
 	for _, place := range [2]int{from, from - 1} { // on both sides of the gap
 		if place >= 0 && place < int(t.count) {
-			var p path
 			t.seek(place, &p)
 			t.own(&p)
 			t.fit(&p)
@@ -163,18 +163,18 @@ func (t *tree) cut(from, to int) {
 	}
 }
 
-// cutLeaf does the work of cut if a leaf has all these elements, and others.
-func (t *tree) cutLeaf(from, to int) bool {
-	var p path
-	t.seek(from, &p)
+// cutLeaf does the work of cut if a leaf has all these elements, and others. p leads to the first one.
+func (t *tree) cutLeaf(p *path, from, to int) bool {
 	n := t.nodes.node(p.leaf)
 	if end := p.pos + to - from; end > n.len() || to-from == n.len() {
 		return false
 	}
-	t.own(&p)
-	t.add(&p, from-to)
+	t.own(p)
+	t.add(p, from-to)
 	t.nodes.node(p.leaf).remove(t.order, p.pos, p.pos+to-from)
-	t.fit(&p)
+	if atEnd := from == 0 || from == int(t.count); !atEnd || p.depth == 0 { // the leaf at the end of a queue is soon empty
+		t.fit(p)
+	}
 	return true
 }
 

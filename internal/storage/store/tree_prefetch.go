@@ -1,0 +1,75 @@
+package store
+
+import (
+	"bytes"
+	"unsafe"
+)
+
+// PrefetchAtOnce is the greatest number of elements for PrefetchElements.
+const PrefetchAtOnce = 16
+
+// prefetchFrom is the number of elements from which on a tree is probably not in the processor's cache.
+const prefetchFrom = 32 << 10
+
+// descent is one of several searches that go down a tree together.
+type descent struct {
+	at           node
+	hash, lo, hi uint64 // see path
+}
+
+// PrefetchElements loads the memory that searches for these fields or members in the collection at key will read. A single search waits for memory
+// on each level of the tree; here, the waits of all overlap. It takes the lock itself and changes nothing.
+func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	f, ok := s.shard.find(h, key)
+	if !ok {
+		return
+	}
+	b := s.shard.block(f.ref)
+	r, o := b.roots(), orderOf(b.u8(1)&kindMask)
+	if o == byScore {
+		r.main, o = r.members, byField
+	}
+	if r.count < prefetchFrom || !o.hashed() {
+		return
+	}
+	var room [PrefetchAtOnce]descent
+	nodes, all := s.shard.nodesOf(&r), room[:len(elements)]
+	for i := range all {
+		all[i] = descent{at: nodes.node(r.main), hash: elementHash(elements[i]), hi: ^uint64(0)}
+	}
+	for range nodes.node(r.main).level() {
+		for i := range all {
+			d := &all[i]
+			prefetchLines(unsafe.Pointer(&d.at.kids()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
+		}
+		for i := range all {
+			all[i].down(nodes)
+		}
+	}
+	for i := range all {
+		n := all[i].at
+		if pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(all[i].hash)); pos >= 0 {
+			prefetchLines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), 2)
+		}
+	}
+}
+
+// down goes to the child that probably has the element.
+func (d *descent) down(nodes *nodeHeap) {
+	kids, i := d.at.kids(), d.at.childNear(d.hash, d.lo, d.hi)
+	if i > 0 {
+		d.lo = kids[i].key
+	}
+	if i+1 < d.at.len() {
+		d.hi = kids[i+1].key
+	}
+	lines := 1
+	if d.at.level() == 1 {
+		lines = 4 // tags and starts
+	}
+	d.at = nodes.node(kids[i].ref)
+	prefetchLines(d.at.p, lines)
+}

@@ -1,0 +1,31 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestPrefetchingFindsTheLeavesOfElementsAndAllocatesNothing(t *testing.T) {
+	tab := New(Options{})
+	defer tab.Close()
+	elements := [][]byte{[]byte("7"), []byte("31000"), []byte("absent"), {}}
+	openLocked(tab, "z", func(c *Collection) {
+		for i := range 2 * prefetchFrom {
+			c.SetScore(fmt.Append(nil, i), float64(i))
+		}
+		for _, e := range elements {
+			d := descent{at: tab.nodes.node(c.members.root), hash: elementHash(e), hi: ^uint64(0)}
+			for d.at.level() > 0 {
+				d.down(tab.nodes)
+			}
+			if c.scoreOf(e); d.at != tab.nodes.node(c.q.leaf) {
+				t.Errorf("%q is in another leaf", e)
+			}
+		}
+	})
+	for _, key := range [][]byte{[]byte("z"), []byte("absent")} {
+		if n := testing.AllocsPerRun(3, func() { tab.PrefetchElements(tab.Hash(key), key, elements) }); n > 0 {
+			t.Errorf("%s: %v allocations", key, n)
+		}
+	}
+}
