@@ -70,7 +70,7 @@ fmt-check: ## fail when a file is not gofmt-ed
 .PHONY: vet
 vet: ## go vet, of the modules of benchmarks and examples too
 	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,faultfs ./...
+	$(GO) vet -tags invariants,mutants,faultfs,faketime ./...
 	$(GO) build -tags faultfs -o /dev/null ./cmd/server
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
@@ -83,6 +83,7 @@ cross: ## compile for other systems
 .PHONY: staticcheck
 staticcheck: ## staticcheck at the pinned version
 	$(GO) run $(STATICCHECK) ./...
+	$(GO) run $(STATICCHECK) -tags faketime,mutants ./internal/verify/...
 	cd bench && $(GO) run $(STATICCHECK) ./...
 
 .PHONY: test-invariants
@@ -185,15 +186,15 @@ test-upgrade: ## a rolling upgrade from the build of another commit, under load 
 
 .PHONY: sim
 sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS processes; a failure prints how to replay it
-	$(GO) run ./internal/verify/sim/cmd $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
+	$(GO) run ./internal/verify/world/cmd $(if $(SEEDS),-seeds $(SEEDS),-time $(TIME)) $(if $(WORKERS),-workers $(WORKERS)) $(ARGS)
 
 .PHONY: sim-short
 sim-short: ## fresh simulated clusters with assertions for SIMTIME (45s), as CI does it; it prints the first seed
-	$(GO) run -tags invariants ./internal/verify/sim/cmd -time $(SIMTIME)
+	$(GO) run ./internal/verify/world/cmd -tags invariants -time $(SIMTIME)
 
 .PHONY: soak
 soak: ## fresh simulated clusters until one fails, in WORKERS processes
-	$(GO) run ./internal/verify/sim/cmd -time 8760h $(if $(WORKERS),-workers $(WORKERS))
+	$(GO) run ./internal/verify/world/cmd -time 8760h $(if $(WORKERS),-workers $(WORKERS))
 
 .PHONY: mutants
 mutants: ## known bugs put into the product, one by one: what notices each, and after how many seeds (ARGS="-only NAME" or "-update-docs")

@@ -100,7 +100,7 @@ var aside = map[string][]string{
 	"internal/verify/lab/site":        {"internal/base/theme"},
 	"cmd/lab":                         {"internal/verify/lab/site"},
 	// Runs the simulator and the tests of other packages with known bugs.
-	"internal/verify/mutants": {"internal/verify/sim", "internal/base/mutant"},
+	"internal/verify/mutants": {"internal/verify/world", "internal/verify/world/runner", "internal/base/mutant"},
 	"scripts/corpus":          {},
 	"scripts/licenses":        {},
 	"scripts/release":         {"internal/base/version"},

@@ -3,7 +3,7 @@ package main
 import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
 // entry is a mutant with the tests that should find it. Simulated clusters are used for all mutants for
-// which package sim has a configuration.
+// which package world has a configuration.
 type entry struct {
 	bug   mutant.Bug
 	what  string

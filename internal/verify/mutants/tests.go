@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,10 +14,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/verify/world/runner"
 )
 
-// tests are the tests of the packages, built with mutants.
-type tests struct{ dir string }
+// tests are the tests of the packages and the simulator, built with mutants.
+type tests struct {
+	dir   string
+	world *runner.Program
+}
 
 const (
 	// testPatience is the time limit for one test. A mutant also counts as found if the test hangs.
@@ -31,7 +36,11 @@ func buildTests(chosen []entry) (*tests, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tests{dir}
+	t := &tests{dir, &runner.Program{Path: filepath.Join(dir, "world"), Tags: "mutants"}}
+	if err := t.world.Build(context.Background()); err != nil {
+		t.remove()
+		return nil, err
+	}
 	built := make(map[string]bool)
 	for _, pkg := range append([]string{"cluster/replica"}, packagesOf(chosen)...) {
 		if built[pkg] {

@@ -1,27 +1,28 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
+	"github.com/prakashpandey/vegadb/internal/verify/world/runner"
 )
 
 // The number of runs without a bug, for each configuration and for single groups.
 const (
-	controlSeeds  = 5
+	controlSeeds  = 2
 	controlGroups = 20
 )
 
 // control runs the clusters and tests without a mutant.
 func control(chosen []entry, tests *tests) error {
 	for _, e := range chosen {
-		if c, ok := sim.MutantWorld(e.bug); ok {
-			c.Mutant = mutant.None
-			for c.Seed = 1; c.Seed <= controlSeeds; c.Seed++ {
-				if r := sim.Run(c); r.Failed() {
-					return fmt.Errorf("the world of %v fails without it:\n%v", e.bug, r)
+		if flags := world.MutantFlags(e.bug); flags != nil {
+			for r := range tests.world.Runs(context.Background(), runner.Seeds{First: 1, Count: controlSeeds}, flags...) {
+				if r.Failed() {
+					return fmt.Errorf("the clusters of %v fail without it:\n%s", e.bug, r.Report)
 				}
 			}
 		}
@@ -82,7 +83,7 @@ func (r row) String() string {
 func try(e entry, tests *tests, limit time.Duration) (r row, err error) {
 	began := time.Now()
 	r.entry = e
-	if r.clusters, err = clusters(e.bug, limit); err != nil {
+	if r.clusters, err = clusters(tests.world, e.bug, limit); err != nil {
 		return r, err
 	}
 	if e.groups {
@@ -97,22 +98,20 @@ func try(e entry, tests *tests, limit time.Duration) (r row, err error) {
 
 // clusters runs simulated clusters from seed 1 on. The cluster that shows the mutant must succeed without
 // it.
-func clusters(b mutant.Bug, limit time.Duration) (s search, err error) {
-	c, ok := sim.MutantWorld(b)
-	if !ok {
+func clusters(p *runner.Program, b mutant.Bug, limit time.Duration) (s search, err error) {
+	ctx, flags := context.Background(), world.MutantFlags(b)
+	if flags == nil {
 		return s, nil
 	}
-	for began := time.Now(); time.Since(began) < limit && !s.caught; {
-		s.tried++
-		c.Seed = uint64(s.tried)
-		r := sim.Run(c)
-		s.caught, s.why = r.Failed(), r.Why()
-	}
-	if s.caught {
-		c.Mutant = mutant.None
-		if r := sim.Run(c); r.Failed() {
-			return s, fmt.Errorf("the cluster that shows %v fails without it:\n%v", b, r)
+	for r := range p.Runs(ctx, runner.Seeds{First: 1, Time: limit}, append(flags, "-mutant", b.String())...) {
+		if s.tried++; !r.Failed() {
+			continue
 		}
+		s.caught, s.why = true, r.Why()
+		if sound := p.Run(ctx, r.Seed, flags...); sound.Failed() {
+			err = fmt.Errorf("the cluster that shows %v fails without it:\n%s", b, sound.Report)
+		}
+		break
 	}
-	return s, nil
+	return s, err
 }

@@ -39,7 +39,7 @@ func (r *Result) String() string {
 		fmt.Fprintf(&b, "BROKEN %s\n", broken)
 	}
 	if r.History.Verdict != history.Legal {
-		b.WriteString(r.History.String())
+		fmt.Fprintf(&b, "BROKEN the history is %v\n%s\n", r.History.Verdict, r.History.String())
 	}
 	fmt.Fprintf(&b, "faults: %s; features: %s\n", c.Faults, c.Features)
 	return b.String()

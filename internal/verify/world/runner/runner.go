@@ -60,6 +60,16 @@ type Run struct {
 // Failed reports whether a promise was broken.
 func (r *Run) Failed() bool { return r.Figures.Failed > 0 }
 
+// Why returns the first line of the report that names a failure.
+func (r *Run) Why() string {
+for line := range strings.Lines(r.Report) {
+if strings.HasPrefix(line, "BROKEN ") || strings.HasPrefix(line, "panic: ") {
+return strings.TrimSpace(strings.TrimPrefix(line, "BROKEN "))
+}
+}
+return ""
+}
+
 // Run runs one seed with flags of world.Config.
 func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 	ctx, cancel := context.WithTimeout(ctx, patience)

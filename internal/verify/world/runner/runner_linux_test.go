@@ -1,0 +1,89 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
+)
+
+// program is built once for all tests.
+var program *Program
+
+func TestMain(m *testing.M) {
+	var err error
+	if program, err = Build(context.Background(), "mutants"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer program.Remove()
+	m.Run()
+}
+
+// pass runs the first seeds, and returns what they did.
+func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
+	t.Helper()
+	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: seeds, Workers: 2}, strings.Fields(flags)...) {
+		if sum.Add(&r.Figures); r.Failed() {
+			t.Fatal(r.Report)
+		}
+	}
+	if sum.Seeds != seeds {
+		t.Fatalf("%d of %d seeds have run", sum.Seeds, seeds)
+	}
+	return sum
+}
+
+func TestSeeds(t *testing.T) {
+	if sum := pass(t, 20, ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
+		t.Errorf("too little has happened:\n%v", &sum)
+	}
+}
+
+func TestSeedsWithMembership(t *testing.T) {
+	sum := pass(t, 5, "-nodes 5 -faults kill -features members,zones,splits,addresses")
+	for _, event := range []string{"join", "remove", "split", "new address"} {
+		if sum.Events[event] == 0 {
+			t.Errorf("no %s:\n%v", event, &sum)
+		}
+	}
+}
+
+func TestSeedsWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
+
+func TestTheSameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
+	first, again := pass(t, 3, ""), pass(t, 3, "-v")
+	if first.Hash == 0 || first.String() != again.String() {
+		t.Errorf("%v\nand then\n%v", &first, &again)
+	}
+}
+
+func TestFaultsFromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
+	for _, bug := range []mutant.Bug{
+		mutant.SecondCluster, mutant.StuckClock, mutant.FollowerLimit, mutant.FatalShortage,
+		mutant.QueuedHeartbeats, mutant.LeaderAgain, mutant.UntoldDamage, mutant.EarlyVersion,
+	} {
+		t.Run(bug.String(), func(t *testing.T) {
+			flags := world.MutantFlags(bug)
+			for r := range program.Runs(t.Context(), Seeds{First: 1, Count: 200}, append(flags, "-mutant", bug.String())...) {
+				if r.Failed() {
+					if sound := program.Run(t.Context(), r.Seed, flags...); sound.Failed() {
+						t.Fatalf("it fails without the bug too:\n%s", sound.Report)
+					}
+					return
+				}
+			}
+			t.Error("no seed finds it")
+		})
+	}
+}
+
+func TestAProcessWithoutAResultIsAFailedRun(t *testing.T) {
+	if r := program.Run(t.Context(), 7, "-no-such-flag"); !r.Failed() || r.Why() == "" || !strings.Contains(r.Report, "-seed 7 -no-such-flag") {
+		t.Errorf("%+v", r)
+	}
+}
