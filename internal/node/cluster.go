@@ -216,7 +216,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		remover:  &remover{cluster: c, files: n.files},
 		sender:   &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
 	}
-	parts.receiver = &snapshotReceiver{cluster: c, files: n.files, now: &n.now, arrived: make(map[uint32]arrival)}
+	parts.receiver = &snapshotReceiver{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter, arrived: make(map[uint32]arrival)}
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
 	parts.splitter.groups, parts.splitter.requests = parts.groups, parts.requests
 	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps}}

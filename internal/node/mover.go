@@ -50,6 +50,9 @@ func (w *worker) mind() {
 			}
 		}
 		st, here := w.host.Status(group)
+		if here && pl.From != nil {
+			w.n.sender.offer(&st, now)
+		}
 		switch {
 		case !here:
 			if group > 0 {

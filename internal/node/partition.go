@@ -46,9 +46,12 @@ type Partition struct {
 
 	// splitting is the number of splits that are not complete here: see splitter.
 	splitting atomic.Int32
-	forks     []*splits.Fork // splits that recovery has replayed; used by Load
-	ordered   time.Time      // when a split was last proposed; used by the worker
-	reads     readCounters
+	// led is when the replica last had a leader or offered a snapshot; used by the worker. offers counts those on their way. See splitoffer.go.
+	led     time.Time
+	offers  atomic.Int32
+	forks   []*splits.Fork // splits that recovery has replayed; used by Load
+	ordered time.Time      // when a split was last proposed; used by the worker
+	reads   readCounters
 }
 
 // Values of mode.

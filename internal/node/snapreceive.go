@@ -20,8 +20,9 @@ import (
 // snapshotReceiver puts snapshots from leaders in place and loads them into the tables.
 type snapshotReceiver struct {
 	*cluster
-	files *snapshotFiles
-	now   *monoclock.Clock
+	files    *snapshotFiles
+	now      *monoclock.Clock
+	splitter *splitter
 	// arrived holds received snapshots that the group has accepted and that will be installed next. Only
 	// used by the worker.
 	arrived map[uint32]arrival
@@ -44,21 +45,16 @@ func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header
 	}
 	group := binary.LittleEndian.Uint32(header)
 	to, sender, term := binary.LittleEndian.Uint64(header[4:]), binary.LittleEndian.Uint64(header[12:]), binary.LittleEndian.Uint64(header[20:])
+	if term == offerTerm {
+		return t.adopt(ctx, group, to, size, body)
+	}
 	if err := t.wants(group, to, term, math.MaxUint64); err != nil {
 		return err
-	}
-	if free, err := t.fs.Free(t.dir.SnapshotDir()); err == nil && free < uint64(max(size, 0)) {
-		return fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
 	}
 	var conf *replica.Configuration
 	release := func() {}
 	defer func() { release() }()
-	info, err := snapshot.Receive(ctx, t.fs, t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
-		if m.Group != group || m.Cluster != t.dir.Cluster || int(m.Partitions) != t.dir.Partitions {
-			return errors.New("it is another group's or another cluster's")
-		}
-		return nil
-	}, snapshot.ReceiveOptions{Duty: snapshot.NewDuty(time.Now), BeforePublish: func(ctx context.Context, info snapshot.Info) (err error) {
+	info, err := t.store(ctx, group, size, body, func(ctx context.Context, info snapshot.Info) (err error) {
 		if conf, err = configurationOf(group, info.Meta); err != nil {
 			return err
 		}
@@ -73,7 +69,7 @@ func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header
 		// The replica's first hard state was appended before the worker answered. Make it durable now: a
 		// start that finds a snapshot of a Raft group needs a hard state too. See replay.Node.CheckWhole.
 		return t.log.Sync(ctx)
-	}})
+	})
 	if errors.Is(err, errHasIt) {
 		return nil // report success, so that the leader continues after the snapshot; after an error, it would send the same one again
 	}
@@ -94,6 +90,19 @@ func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header
 		return t.noUse(group, to)
 	}
 	return nil
+}
+
+// store writes a snapshot of a group to disk and checks it. It puts the file in place unless beforePublish returns an error.
+func (t *snapshotReceiver) store(ctx context.Context, group uint32, size int64, body io.Reader, beforePublish func(context.Context, snapshot.Info) error) (snapshot.Info, error) {
+	if free, err := t.fs.Free(t.dir.SnapshotDir()); err == nil && free < uint64(max(size, 0)) {
+		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
+	}
+	return snapshot.Receive(ctx, t.fs, t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
+		if m.Group != group || m.Cluster != t.dir.Cluster || int(m.Partitions) != t.dir.Partitions {
+			return errors.New("it is another group's or another cluster's")
+		}
+		return nil
+	}, snapshot.ReceiveOptions{Duty: snapshot.NewDuty(time.Now), BeforePublish: beforePublish})
 }
 
 // errHasIt is the error if the replica already has everything in the snapshot. The leader just did not know

@@ -114,7 +114,7 @@ func (s *splitter) order(into int, from *meta.SplitFrom) {
 func (s *splitter) begin(parent *Partition, f *splits.Fork) {
 	q := s.partitions[f.Into]
 	id := f.Group.Configuration().ReplicaOn(s.self)
-	makes := q.mode.Load() == modeAbsent && id > s.lost.goneUpTo(f.Group.ID()) && s.lost.damagedIn(f.Group.ID()) == nil
+	makes := s.mayForm(q, id)
 	if makes {
 		q.mode.Store(modeForming)
 	}
@@ -130,6 +130,12 @@ func (s *splitter) begin(parent *Partition, f *splits.Fork) {
 			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
 		}
 	})
+}
+
+// mayForm reports whether this node has never had the replica of a new partition with this id. On the worker, or before it runs.
+func (c *cluster) mayForm(q *Partition, id uint64) bool {
+	group := groupID(q.Number)
+	return q.mode.Load() == modeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
 }
 
 // form makes this node's replica of a new partition. It returns false if the node closes.
@@ -156,9 +162,13 @@ func (s *splitter) form(parent, q *Partition, f *splits.Fork, id uint64) bool {
 			return false
 		}
 	}
+	return s.run(q, replica.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}, parent.leads())
+}
+
+// run starts the replica of a new partition, whose first snapshot is durable. It returns false if the node closes.
+func (s *splitter) run(q *Partition, hard replica.HardState, leads bool) bool {
 	return s.worker.do(func() {
-		hard := replica.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}
-		if err := s.groups.addRaft(q, hard, nil, false, parent.leads()); err != nil {
+		if err := s.groups.addRaft(q, hard, nil, false, leads); err != nil {
 			s.fatal("begin a new partition", err)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
 
@@ -21,6 +22,7 @@ var drills = []struct {
 	{featureWrongClock, (*World).drillWrongClock},
 	{featureLarge, (*World).drillLargeValue},
 	{featureWiped, (*World).drillWipedDisk},
+	{featureMissedSplit, (*World).drillMissedSplit},
 	{featureBlackHole, (*World).drillBlackHole},
 }
 
@@ -101,6 +103,30 @@ func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machi
 	}
 	stranger.scrap()
 	w.replace(stranger).start()
+	return nil
+}
+
+// drillMissedSplit splits a partition while one of its nodes is down. Another one is lost during or after the split, and the leader restarts. The
+// two that are left must be enough for both partitions.
+func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader *machine, key string) error {
+	var followers []*machine
+	for _, r := range w.placed.Partitions[0].Replicas {
+		if r.Node != leader.id {
+			followers = append(followers, w.machineOf(r.Node))
+		}
+	}
+	behind, lost := followers[0], followers[1]
+	behind.kill()
+if _, err := db.Put(ctx, key, nil); err != nil {
+return err
+}
+	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true}) // the meta group may be electing
+	time.Sleep(w.short() / 3)
+	lost.scrap()
+	leader.kill()
+	leader.start()
+	behind.start()
+	w.replace(lost).start()
 	return nil
 }
 

@@ -17,10 +17,11 @@ const (
 	featureNever     = "never"     // fsync never
 
 	// Drills: see drills.go.
-	featureWiped      = "wiped"
-	featureWrongClock = "wrong-clock"
-	featureLarge      = "large"
-	featureBlackHole  = "black-hole"
+	featureWiped       = "wiped"
+	featureWrongClock  = "wrong-clock"
+	featureLarge       = "large"
+	featureBlackHole   = "black-hole"
+	featureMissedSplit = "missed-split"
 )
 
 // clusterFeatures are settings of the nodes, and things that an operator does.
@@ -39,6 +40,7 @@ var clusterFeatures = []feature{
 	{featureWiped, 30, "single,versions"},
 	{featureWrongClock, 30, "versions"},
 	{featureLarge, 60, "single,versions,limits"},
+	{featureMissedSplit, 30, "single,versions"},
 	{featureBlackHole, 30, "single,versions"},
 }
 

@@ -62,12 +62,12 @@ func (r *Run) Failed() bool { return r.Figures.Failed > 0 }
 
 // Why returns the first line of the report that names a failure.
 func (r *Run) Why() string {
-for line := range strings.Lines(r.Report) {
-if strings.HasPrefix(line, "BROKEN ") || strings.HasPrefix(line, "panic: ") {
-return strings.TrimSpace(strings.TrimPrefix(line, "BROKEN "))
-}
-}
-return ""
+	for line := range strings.Lines(r.Report) {
+		if strings.HasPrefix(line, "BROKEN ") || strings.HasPrefix(line, "panic: ") {
+			return strings.TrimSpace(strings.TrimPrefix(line, "BROKEN "))
+		}
+	}
+	return ""
 }
 
 // Run runs one seed with flags of world.Config.

@@ -53,6 +53,12 @@ func TestSeedsWithMembership(t *testing.T) {
 	}
 }
 
+func TestTwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
+	if sum := pass(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100"); sum.Events["split"] == 0 {
+		t.Errorf("no split:\n%v", &sum)
+	}
+}
+
 func TestSeedsWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
 
 func TestTheSameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {

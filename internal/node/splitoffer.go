@@ -1,0 +1,101 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no replica of it. Usually the new partition's leader
+// sends it a snapshot. But if another of three nodes is lost first, no leader can be elected. So a replica without a leader offers its newest
+// snapshot to the other voters, and a node that never had its replica begins with that. A snapshot has only committed entries, so the result is the
+// same as if the node had applied the split and these entries itself.
+
+const (
+	// offerTerm in the header of a snapshot marks it as offered. No leader has this term, so older versions refuse the snapshot.
+	offerTerm = 0
+	// offerAfter is the time without a leader before each offer: more than an election takes.
+	offerAfter = 2 * time.Second
+)
+
+// offer offers a snapshot of a partition that was split off, if it has had no leader for offerAfter. On the worker.
+func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
+	p := t.partitions[st.Group-1]
+	if st.Leader != 0 || p.led.IsZero() || p.offers.Load() > 0 || p.snapshotIndex.Load() == 0 {
+		p.led = now
+	}
+	if now.Sub(p.led) < offerAfter {
+		return
+	}
+	p.led = now
+	for _, r := range st.Conf.Replicas() {
+		if r.Node == t.self || r.Role != replica.Voter || t.peers.silent(r.Node) {
+			continue
+		}
+		s := replica.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
+		p.offers.Add(1)
+		t.wg.Go(func() {
+			defer p.offers.Add(-1)
+			if err := t.send(t.ctx, s); err != nil { // usual: the node has its replica
+				t.logger.Debug("an offered snapshot was not taken", "group", s.Group, "to", s.Node, "err", err)
+			}
+		})
+	}
+}
+
+// lacks reports whether this node should have a replica of a partition that was split off, and has never begun it. On the worker.
+func (t *snapshotReceiver) lacks(group uint32, id uint64) bool {
+	view := t.meta.view.Load()
+	if view == nil || group == 0 || uint64(group) > uint64(len(t.partitions)) {
+		return false
+	}
+	pl := view.Group(uint64(group))
+	mine := func(r meta.Replica) bool { return r.Node == t.self && r.ID == id }
+	return pl != nil && pl.From != nil && t.mayForm(t.partitions[group-1], id) && (pl.Splitting() || slices.ContainsFunc(pl.Actual, mine))
+}
+
+// adopt begins a replica with an offered snapshot, if this node lacks it.
+func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
+	lacks, reserved := false, false
+	if !t.worker.ask(func() { lacks = t.lacks(group, id) }) || !lacks {
+		return t.noUse(group, id)
+	}
+	info, err := t.store(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
+		if conf, err := configurationOf(group, info.Meta); err == nil && conf.ReplicaOn(t.self) == id {
+			reserved = t.reserve(group, id)
+		}
+		if !reserved {
+			return t.noUse(group, id)
+		}
+		return nil
+	})
+	if !reserved {
+		return err
+	}
+	if err == nil {
+		err = t.load(arrival{info.Path, info.Meta})
+	}
+	if err != nil { // the parent may already rely on the reservation; a restart undoes it
+		t.fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", group-1, err))
+		return err
+	}
+	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split", "partition", group-1, "index", info.Index)
+	t.splitter.run(t.partitions[group-1], replica.HardState{Replica: id, Term: info.Term, Commit: info.Index}, false)
+	return nil
+}
+
+// reserve ensures that neither the split nor a leader makes the replica too. It returns false if one of them was first.
+func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
+	lacks := false
+	return t.worker.ask(func() {
+		if lacks = t.lacks(group, id); lacks {
+			t.partitions[group-1].mode.Store(modeForming)
+		}
+	}) && lacks
+}
