@@ -117,11 +117,14 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 	}
 	behind, lost := followers[0], followers[1]
 	behind.kill()
-if _, err := db.Put(ctx, key, nil); err != nil {
-return err
-}
+	if _, err := db.Put(ctx, key, nil); err != nil {
+		return err
+	}
 	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true}) // the meta group may be electing
-	time.Sleep(w.short() / 3)
+	time.Sleep(w.short() / 15)
+	if _, err := db.Put(ctx, key, nil); err != nil { // with it, the log records that the split is committed
+		return err
+	}
 	lost.scrap()
 	leader.kill()
 	leader.start()
