@@ -36,6 +36,7 @@ type ClusterOptions struct {
 	Secret        []byte   // secret of the cluster, see transport.Options; nil: none
 	NewestVersion uint8    // highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it lower
 	KeepBytes     int64    // log of each group in memory, for slow followers; 0: 256 KiB
+	Crowd         int      // see raftloop.Options
 	SecretCreated bool     // Secret was created at this start, so no other node can have it
 	TLS           *tls.Config
 	Settings      func() map[string]string // that should be the same on all nodes, for the status; nil: none

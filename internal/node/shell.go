@@ -18,7 +18,7 @@ type shell worker
 func (w *worker) begin() {
 	n := w.n
 	w.driver = raftloop.New(w.host, workerLog{n.log, w}, (*shell)(w), raftloop.Options{
-		TickMs: tickMs, SegmentBytes: n.opts.LogSegmentBytes, Partitions: n.opts.Partitions, Policy: n.opts.Durability,
+		TickMs: tickMs, Crowd: w.n.opts.Cluster.Crowd, SegmentBytes: n.opts.LogSegmentBytes, Partitions: n.opts.Partitions, Policy: n.opts.Durability,
 	})
 }
 

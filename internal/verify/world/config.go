@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
@@ -17,11 +18,12 @@ type Config struct {
 	Partitions int // 1 to 4
 	Clients    int // 3 to 8
 	Keys       int // registers, and as many counters; 1 to 8
-	// SafetyMs is the duration of the faults, LivenessMs the time limit to recover after they have ended. Simulated time; defaults 8,000 and 15,000.
+	// SafetyMs is the duration of the faults, LivenessMs the time limit to recover after they have ended. Simulated time; defaults 6,000 and 15,000.
 	SafetyMs, LivenessMs int
 	// Faults are the kinds of faults, separated by commas; "none": none; "": the seed chooses.
 	Faults  string
-	EveryMs int // average time between two faults; 100 to 1,100
+	EveryMs int // average time between two faults; 100 to 900
+	Rate    int // operations on single keys per second, of all clients together; 60, and in one run of 16 300
 	// Features are the optional parts of the run, separated by commas; "none": none; "": the seed chooses.
 	Features string
 	Mutant   string // the name of a known bug to switch on; needs the build tag mutants
@@ -38,10 +40,11 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.Partitions, "partitions", c.Partitions, "partitions; 0: by the seed")
 	fs.IntVar(&c.Clients, "clients", c.Clients, "clients; 0: by the seed")
 	fs.IntVar(&c.Keys, "keys", c.Keys, "registers, and as many counters; 0: by the seed")
-	fs.IntVar(&c.SafetyMs, "safety-ms", c.SafetyMs, "how long faults come, in simulated ms; 0: 8000")
+	fs.IntVar(&c.SafetyMs, "safety-ms", c.SafetyMs, "how long faults come, in simulated ms; 0: 6000")
 	fs.IntVar(&c.LivenessMs, "liveness-ms", c.LivenessMs, "how long recovery may take when they have ended; 0: 15000")
 	fs.StringVar(&c.Faults, "faults", c.Faults, "`kinds` of faults, with commas; none; empty: by the seed. "+kindNames())
 	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average time between two faults, in simulated ms; 0: by the seed")
+	fs.IntVar(&c.Rate, "rate", c.Rate, "operations on single keys per simulated second; 0: by the seed")
 	fs.StringVar(&c.Features, "features", c.Features, "optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
 	fs.StringVar(&c.Mutant, "mutant", c.Mutant, "put a known bug into the product")
 	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
@@ -78,7 +81,7 @@ func (c Config) withDefaults() Config {
 	draw := rand.New(rand.NewPCG(c.Seed, streamConfig))
 	for _, field := range []struct{ at, otherwise *int }{
 		{&c.Nodes, new(3 + 2*(draw.IntN(4)/3))}, {&c.Partitions, new(1 + draw.IntN(4))}, {&c.Clients, new(3 + draw.IntN(6))}, {&c.Keys, new(1 + draw.IntN(8))},
-		{&c.EveryMs, new(100 + draw.IntN(1000))}, {&c.SafetyMs, new(8000)}, {&c.LivenessMs, new(15000)},
+		{&c.EveryMs, new(100 + draw.IntN(800))}, {&c.SafetyMs, new(6000)}, {&c.LivenessMs, new(15000)}, {&c.Rate, new(60 + 240*(draw.IntN(16)/15))},
 	} {
 		if *field.at == 0 {
 			*field.at = *field.otherwise
@@ -88,6 +91,11 @@ func (c Config) withDefaults() Config {
 		c.Faults = drawn
 	}
 	return c
+}
+
+// pause returns the average time between two operations of a client. Operations take most of the processor time of a run.
+func (c *Config) pause() time.Duration {
+	return time.Second * time.Duration(c.Clients) / time.Duration(c.Rate)
 }
 
 // Each purpose has its own random numbers, so that more draws for one do not change the others.

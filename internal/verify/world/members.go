@@ -80,9 +80,9 @@ func (w *World) replace(gone *machine) *machine {
 	return m
 }
 
-// readdress restarts a node at another address. One of the first three keeps its address, because clients need one that they know.
+// readdress restarts a node at another address. The first two keep their addresses, because clients need one that they know.
 func (o *operator) readdress(m *machine) {
-	if m.number == 1 || m.number > o.w.cfg.Nodes {
+	if m.number <= 2 || m.number > o.w.cfg.Nodes {
 		return
 	}
 	o.moves++

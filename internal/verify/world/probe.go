@@ -11,11 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// keyIn returns a key of a partition that no workload uses.
+// keyIn returns a key of a partition that no workload uses. It stays there after a split.
 func keyIn(p *wire.PartitionStatus) string {
 	for i := 0; ; i++ {
 		key := fmt.Sprintf("alive-%d", i)
-		if slot := int(ring.Slot([]byte(key))); p.Slots[0] <= slot && slot <= p.Slots[1] {
+		if slot := int(ring.Slot([]byte(key))); p.Slots[0] <= slot && slot <= (p.Slots[0]+p.Slots[1])/2 {
 			return key
 		}
 	}
