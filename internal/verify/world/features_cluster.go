@@ -4,17 +4,18 @@ import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
 // Features of the cluster.
 const (
-	featureSingle    = "single"    // the cluster begins with one node
-	featureMembers   = "members"   // nodes join, are drained, removed, lost and replaced
-	featureSettings  = "settings"  // the number of replicas changes, moves are paused and resumed
-	featureZones     = "zones"     // nodes are in three zones, and have different capacities
-	featureAddresses = "addresses" // nodes come back at other addresses
-	featureTransfers = "transfers" // leader transfers
-	featureSplits    = "splits"    // partitions are split
-	featureVersions  = "versions"  // nodes begin with an older peer protocol, and are upgraded one by one
-	featureLimits    = "limits"    // nodes have different limits for values, and a client writes values between them
-	featureEverySec  = "everysec"  // fsync everysec
-	featureNever     = "never"     // fsync never
+	featureSingle     = "single"     // the cluster begins with one node
+	featureMembers    = "members"    // nodes join, are drained, removed, lost and replaced
+	featureSettings   = "settings"   // the number of replicas changes, moves are paused and resumed
+	featureZones      = "zones"      // nodes are in three zones, and have different capacities
+	featureAddresses  = "addresses"  // nodes come back at other addresses
+	featureTransfers  = "transfers"  // leader transfers
+	featureSplits     = "splits"     // partitions are split
+	featureVersions   = "versions"   // nodes begin with an older peer protocol, and are upgraded one by one
+	featureLimits     = "limits"     // nodes have different limits for values, and a client writes values between them
+	featureNeighbours = "neighbours" // clients that reach only one node each look for stale reads
+	featureEverySec   = "everysec"   // fsync everysec
+	featureNever      = "never"      // fsync never
 
 	// Drills: see drills.go.
 	featureWiped       = "wiped"
@@ -35,6 +36,7 @@ var clusterFeatures = []feature{
 	{featureSplits, 6, ""},
 	{featureVersions, 10, "single,splits"},
 	{featureLimits, 10, "single"},
+	{featureNeighbours, 12, ""},
 	{featureEverySec, 20, ""},
 	{featureNever, 20, "everysec"},
 	{featureWiped, 30, "single,versions"},
@@ -44,31 +46,31 @@ var clusterFeatures = []feature{
 	{featureBlackHole, 30, "single,versions"},
 }
 
-// crowd are many clients of one key. They find stale reads.
-const crowd = "-nodes 3 -partitions 1 -keys 1 -clients 8 "
+// onePartition leaves the work to the neighbours.
+const onePartition = "-partitions 1 -clients 1 -rate 1 "
 
 // clusterMutants are the flags of the runs that find a bug of the nodes fastest.
 var clusterMutants = map[mutant.Bug]string{
 	mutant.EarlyAck:            "-faults power,stalls -every-ms 400",
 	mutant.SkippedFsync:        "-faults power -every-ms 400",
-	mutant.LocalRead:           crowd + "-faults links,pauses -every-ms 400",
-	mutant.LeaseInHandover:     crowd + "-faults links -features transfers",
+	mutant.LocalRead:           onePartition + "-nodes 3 -faults none -features neighbours",
+	mutant.LeaseInHandover:     onePartition + "-nodes 3 -faults none -features neighbours",
 	mutant.NaiveSwap:           "-faults none -features members",
 	mutant.RetryWithoutSession: "-faults kill,links -every-ms 400",
 	mutant.UnsyncedSnapshot:    "-faults power -every-ms 400",
 	mutant.LogTruncatedFirst:   "-faults power,kill",
 	mutant.NoChecksum:          "-faults damage",
-	mutant.LongLease:           crowd + "-faults links,pauses -every-ms 400",
+	mutant.LongLease:           onePartition + "-nodes 3 -faults none -features neighbours",
 	mutant.RepeatAsNew:         "-faults kill,links -every-ms 400",
-	mutant.EarlyRead:           "-faults power,stalls -features single -keys 1 -clients 8 -every-ms 400",
-	mutant.MovedWrite:          "-faults stalls -features splits -clients 8",
-	mutant.MovedRead:           "-faults links,stalls -features splits -clients 8",
+	mutant.EarlyRead:           onePartition + "-faults power,stalls -features neighbours,single -every-ms 400",
+	mutant.MovedWrite:          onePartition + "-nodes 3 -faults stalls -features neighbours,splits",
+	mutant.MovedRead:           onePartition + "-nodes 3 -faults none -features neighbours,splits",
 	mutant.SecondCluster:       "-faults none -features wiped",
 	mutant.StuckClock:          "-faults none -features wrong-clock",
 	mutant.FollowerLimit:       "-faults none -features limits",
 	mutant.FatalShortage:       "-faults descriptors",
 	mutant.QueuedHeartbeats:    "-faults none -features large",
 	mutant.LeaderAgain:         "-faults none -features black-hole",
-	mutant.UntoldDamage:        "-faults damage",
-	mutant.EarlyVersion:        "-faults none -features versions",
+	mutant.UntoldDamage:        "-nodes 3 -partitions 1 -every-ms 1500 -faults damage",
+	mutant.EarlyVersion:        "-faults kill -features versions",
 }

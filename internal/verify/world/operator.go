@@ -50,6 +50,9 @@ var actions = []struct {
 
 // operate starts actions at random times until ctx ends.
 func (o *operator) operate(ctx context.Context) {
+	if o.w.cfg.uses(featureNeighbours) {
+		o.w.startNeighbours(ctx)
+	}
 	for _, a := range actions {
 		if o.w.cfg.uses(a.feature) {
 			o.busy.Go(func() {
@@ -119,11 +122,8 @@ func (o *operator) changeSetting(*machine) {
 	}))
 }
 
-// transfer makes m the leader of a partition. In runs with faults of links, some other node may hear of it late.
+// transfer makes m the leader of a partition.
 func (o *operator) transfer(m *machine) {
-	if o.w.has(kindLinks) && o.rng.IntN(4) == 0 {
-		o.w.later(time.Duration(o.rng.Int64N(int64(4*time.Millisecond))), func() { o.w.cut(m, o.w.other(m), true, false) })
-	}
 	_ = o.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: m.id, Partition: new(o.rng.IntN(o.w.cfg.Partitions))})
 }
 

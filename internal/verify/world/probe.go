@@ -13,9 +13,14 @@ import (
 
 // keyIn returns a key of a partition that no workload uses. It stays there after a split.
 func keyIn(p *wire.PartitionStatus) string {
+	return keyBetween("alive", p.Slots[0], (p.Slots[0]+p.Slots[1])/2)
+}
+
+// keyBetween returns a key in a range of slots.
+func keyBetween(prefix string, first, last int) string {
 	for i := 0; ; i++ {
-		key := fmt.Sprintf("alive-%d", i)
-		if slot := int(ring.Slot([]byte(key))); p.Slots[0] <= slot && slot <= (p.Slots[0]+p.Slots[1])/2 {
+		key := fmt.Sprintf("%s-%d", prefix, i)
+		if slot := int(ring.Slot([]byte(key))); first <= slot && slot <= last {
 			return key
 		}
 	}
