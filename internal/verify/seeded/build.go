@@ -23,6 +23,9 @@ var ErrUnsupported = errors.New("seeded programs need Go 1.26, and Linux or WebA
 //go:embed _runtime/seeded.go
 var addition []byte
 
+//go:embed _maps/seeded.go
+var mapsAddition []byte
+
 // Build compiles the main package pkg (an import path, or a directory that begins with ./) with the seeded runtime and
 // writes the program to the file out. The first build compiles the standard library too, which can take a minute; then Go's
 // build cache has it. The build tags are faketime, noasm and tags.
@@ -96,7 +99,7 @@ func writeOverlay(src, dir string) (string, error) {
 		replace[filepath.Join(src, filepath.FromSlash(name))] = copied
 		return os.WriteFile(copied, text, 0o600)
 	}
-	if err := add("runtime/seeded.go", addition); err != nil {
+	if err := errors.Join(add("runtime/seeded.go", addition), add("internal/runtime/maps/seeded.go", mapsAddition)); err != nil {
 		return "", err
 	}
 	byFile := map[string][]edit{}
@@ -135,10 +138,10 @@ func substitute(name string, text []byte) ([]byte, error) {
 		if r.file != name {
 			continue
 		}
-		if n := bytes.Count(text, []byte(r.old)); n != 1 {
-			return nil, fmt.Errorf("%q occurs %d times", r.old, n)
+		if !bytes.Contains(text, []byte(r.old)) {
+			return nil, fmt.Errorf("there is no %q", r.old)
 		}
-		text = bytes.Replace(text, []byte(r.old), []byte(r.new), 1)
+		text = bytes.ReplaceAll(text, []byte(r.old), []byte(r.new))
 	}
 	return text, nil
 }

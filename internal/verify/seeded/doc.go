@@ -25,7 +25,7 @@
 //
 // It must not wait for anything outside of it: sockets, child processes, signals (signal.Notify does nothing). Files work; their content
 // is an input of the run, like the arguments. A goroutine that never waits stops the program: a loop that waits for another goroutine has to call
-// runtime.Gosched. CPU profiles need a second thread; perf works.
+// runtime.Gosched. CPU profiles need a second thread; perf works. A map with pointers as keys is slow, and holds at most 7,000.
 //
 // # Machines
 //
@@ -35,7 +35,7 @@
 // # WebAssembly
 //
 // [BuildWasm] builds the same for browsers. After [Restart] with the same seed, the run is the same as on Linux, unless it depends on addresses (the order of a
-// large map with pointers as keys), on the moments of garbage collections (finalizers), or on code that differs between systems.
+// large map whose keys are structs with pointers), on the moments of garbage collections (finalizers), or on code that differs between systems.
 //
 // Both need Go 1.26, and Build needs Linux.
 package seeded

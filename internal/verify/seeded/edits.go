@@ -24,8 +24,9 @@ var edits = []edit{
 	{"runtime/proc.go", "doInit1", "seededStreams(0); defer seededStreams(seeded.seed)"},
 	{"runtime/alg.go", "alginit", "seededHashes(); return"},
 	{"runtime/alg.go", "trimHash", "return h"},
+	{"internal/runtime/maps/table.go", "split", `if t.localDepth > 20 { fatal("a seeded program has a map with more than 7,000 pointers as keys") }`},
 
-	// Addresses of mappings are the same each time, whatever the kernel would choose. Maps hash pointers.
+	// Addresses of mappings are the same each time, whatever the kernel would choose.
 	{"syscall/syscall_linux.go", "", "var seededAddress uintptr = 1 << 45"},
 	{"syscall/syscall_linux.go", "Syscall6", "if trap == SYS_MMAP && a1 == 0 { a1 = seededAddress; seededAddress += (a2 + 1<<21) &^ (1<<21 - 1) }"},
 
@@ -77,7 +78,7 @@ var edits = []edit{
 		`if int(e) < len(errorstr) && errorstr[e] != "" { return string(errorstr[e][0]|0x20) + errorstr[e][1:] }`},
 }
 
-// A replacement changes a text outside of functions.
+// A replacement changes each occurrence of a text in a file.
 type replacement struct{ file, old, new string }
 
 var replacements = []replacement{
@@ -87,6 +88,14 @@ var replacements = []replacement{
 	{"hash/maphash/maphash_runtime.go", " runtime.rand\n", " runtime.seededRand\n"},
 	{"os/tempfile.go", " runtime.rand\n", " runtime.seededRand\n"},
 	{"crypto/internal/sysrand/rand_wasip1.go", `import "syscall"`, `import ("syscall"; _ "unsafe")`},
+
+	// The order of a map does not depend on addresses. Keys with the same hash must fit into one table.
+	{"internal/runtime/maps/map.go", "typ.Hasher(", "seededHash(typ, "},
+	{"internal/runtime/maps/runtime.go", "typ.Hasher(", "seededHash(typ, "},
+	{"internal/runtime/maps/runtime_fast32.go", "typ.Hasher(", "seededHash(typ, "},
+	{"internal/runtime/maps/runtime_fast64.go", "typ.Hasher(", "seededHash(typ, "},
+	{"internal/runtime/maps/table.go", "typ.Hasher(", "seededHash(typ, "},
+	{"internal/runtime/maps/table.go", "maxTableCapacity = 1024", "maxTableCapacity = 8192"},
 
 	// Hashes have 64 bits in WebAssembly too, so that maps have the same order.
 	{"runtime/hash32.go", " || wasm", ""},

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"hash"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -63,6 +65,11 @@ func run(step func()) {
 					r.add(i, "key", k)
 					break
 				}
+				pointers, children := map[*int]int{}, map[fmt.Stringer]int{}
+				for k := range 10 {
+					pointers[new(int)], children[new(time.Duration)] = k, k
+				}
+				r.add(slices.Collect(maps.Values(pointers))[0], slices.Collect(maps.Values(children))[0])
 				timer := time.NewTimer(time.Duration(rand.IntN(100)) * time.Millisecond)
 				select {
 				case channels[(i+1)%n] <- i:
