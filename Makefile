@@ -133,8 +133,8 @@ $(OLD_SERVERS)/node:
 	npm install --silent --no-audit --no-fund --prefix $@ ioredis@6.2.0
 
 .PHONY: test-migrate
-test-migrate: old-servers $(OLD_SERVERS)/node ## VegaDB follows real servers of Redis and Valkey (OLD) while connections break and clients write, and replaces them (CHECKS, SEED; micromamba, npm)
-	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(WITH_OLD) -run 'Follow|Switch' -sequences $(CHECKS) -seed $(SEED)
+test-migrate: old-servers $(OLD_SERVERS)/node ## VegaDB exchanges files with real servers of Redis and Valkey (OLD), follows them while connections break and clients write, and replaces them (CHECKS, SEED; micromamba, npm)
+	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(WITH_OLD) -run 'Follow|Switch|Files' -sequences $(CHECKS) -seed $(SEED)
 
 .PHONY: test-move
 test-move: old-servers ## KEYS keys of all types from Redis 8 and Valkey 9 into VegaDB and back, by files; all are compared (KEYS=5000000 OLD=valkey-server=9: 15 GB of memory)

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -167,5 +168,5 @@ func expiryTime(ms uint64) time.Time {
 	if ms == 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(int64(min(ms, 1<<62)))
+	return time.UnixMilli(int64(min(ms, math.MaxInt64)))
 }

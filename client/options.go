@@ -201,7 +201,7 @@ func WithPrevious(p *Previous) Option { return Option{kind: optPrevious, before:
 // WithPrefix limits Scan to keys with this prefix.
 func WithPrefix(prefix string) Option { return Option{kind: optPrefix, text: prefix} }
 
-// WithKeysOnly lets Scan return keys without values.
+// WithKeysOnly lets Scan return keys without values, versions and expiries.
 func WithKeysOnly() Option { return Option{kind: optKeysOnly} }
 
 // WithAllTypes lets Scan return hashes, lists and values of other types too: Entry.Typed is then set. Without it, Scan ends with ErrWrongType at such a value.

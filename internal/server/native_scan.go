@@ -13,7 +13,7 @@ import (
 const scanPageBytes = 1 << 20
 
 // errScanFrame refuses a page whose entries do not fit into a frame. Never change it.
-var errScanFrame = &wire.Error{Status: wire.TooLarge, Text: "the entries at this cursor exceed the maximum frame size: scan only the keys and get the values one by one"}
+var errScanFrame = &wire.Error{Status: wire.TooLarge, Text: "the entries at this cursor exceed the maximum frame size: raise max-value-bytes and output-limit of the server, or scan only the keys and get the values one by one"}
 
 // errScanType refuses a page with a value that the native protocol cannot show. Without an error, a copy of the data
 // would silently lack the entry. Never change it.

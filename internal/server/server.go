@@ -340,7 +340,8 @@ func (s *Server) newSession(l link, from, to netip.AddrPort) *Session {
 // nativeLimits returns the limits that the native handshake announces.
 func nativeLimits(c *config.Server) wire.Limits {
 	l := wire.DefaultLimits()
-	l.MaxValue = uint32(min(c.MaxValueBytes, int64(l.MaxFrame)))
+	l.MaxValue = uint32(c.MaxValueBytes)
+	l.MaxFrame = max(l.MaxFrame, l.MaxValue+1<<20) // with room for its key
 	return l
 }
 

@@ -169,7 +169,7 @@ func explain(err error, address string) explanation {
 func plainMessage(err error) string {
 	var bad *loader.LineError
 	if errors.As(err, &bad) {
-		return fmt.Sprintf("%s:%d: %s", bad.File, bad.Line, plainMessage(bad.Err))
+		return bad.Place() + ": " + plainMessage(bad.Err)
 	}
 	text := err.Error()
 	var failed *client.Error

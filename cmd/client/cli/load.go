@@ -163,6 +163,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		return fmt.Errorf("%w; to continue there: --skip %d", err, sure)
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
+		for _, what := range snapshot.LeftOut() {
+			fmt.Fprintln(a.env.Err, "left out:", what)
+		}
 		err = a.loadFunctions(ctx, snapshot.Libraries(), !l.ifAbsent)
 	}
 	return errors.Join(err, sumErr)

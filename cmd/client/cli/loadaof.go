@@ -21,6 +21,9 @@ func isAppendOnly(name string) bool {
 
 // loadAppendOnly executes the commands of append-only files. They build on each other, so VegaDB must be empty.
 func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) error {
+	if l.load.Prefix != "" || l.load.TTL != 0 || l.load.Skip != 0 {
+		return usagef("--prefix, --ttl and --skip do not work with append-only files, because their commands build on each other: load a snapshot (BGSAVE) instead")
+	}
 	files := []string{name}
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		if files, err = follow.AppendOnlyFiles(name); err != nil {
@@ -41,7 +44,8 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 	line, begin := a.statusLine(), a.env.Now()
 	o := l.load
 	o.Store, o.Retry, o.Now = loader.StoreIn(db, false), loader.Retry, a.env.Now
-	r := follow.Replay{Target: target, Load: o, Tell: func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) }}
+	o.OnBad = a.badLines(line, name)
+	r := follow.Replay{Target: target, Client: db, Load: o, Tell: func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) }}
 	var read, size atomic.Int64
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil {
@@ -64,8 +68,11 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 	if err != nil {
 		return fmt.Errorf("%w; VegaDB has a part of the data now: delete it before you try again", err)
 	}
-	n := r.Progress.Loaded.Load()
-	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
+	n, bad := r.Progress.Loaded.Load(), r.Progress.Bad.Load()
+	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
+		if bad > 0 {
+			rate += fmt.Sprintf("; %s bad", thousands(bad))
+		}
 		return fmt.Sprintf("%s: loaded %s and %s%s", name, countOf(int(n), "record"), countOf(int(r.Commands), "command"), rate)
 	})
 }

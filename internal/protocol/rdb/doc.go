@@ -16,6 +16,9 @@
 //	0xFC expiry i64 | 0xFD expiry i32 of the next key: unix ms or s
 //	0xF8 idle time | 0xF9 frequency   of the next key, for eviction
 //	0xF5 library                      functions
+//	0xF7 module ID, items             data of a module outside of keys; skipped
+//	0xF4 slot, keys, expiring keys    sizes of a slot in a cluster
+//	0xF3 …                            Redis: metadata of the next key, skipped; Valkey: slots are moving, refused
 //	type u8, key, value
 //	0xFF, CRC-64 u64                  the end
 //
@@ -36,8 +39,9 @@
 //
 // # Versions
 //
-// This package reads all types that Redis 4 to 8 and Valkey 7.2 to 9 write, except those of modules, and writes only types that Redis 7.0 and later
-// can read (hashes with fields that expire: Redis 7.4). The meaning of type 22 depends on the program: see Reader.
+// This package reads all types that Redis 4 to 8 and Valkey 7.2 to 9 write, except arrays and those of modules, and writes only types that Redis 7.0 and later
+// can read (hashes with fields that expire: Redis 7.4). From type 22 on, the meaning depends on the program, which the signature names.
+// A Reader goes on after the value of a module; only decoding it fails.
 //
 // # Left out
 //

@@ -67,6 +67,11 @@ func Seal(raw []byte, version uint16) []byte {
 // Restore decodes a payload of DUMP. Its strings may be views of the payload.
 func Restore(payload []byte) (*Value, error) { return new(Restorer).Restore(payload) }
 
+// FieldsExpire reports whether a payload of DUMP has the type of a hash whose fields expire.
+func FieldsExpire(payload []byte) bool {
+	return len(payload) > 0 && (payload[0] == codeHashValkey || payload[0] == codeHashTimes || payload[0] == codeHashPackTime)
+}
+
 // Restorer decodes payloads and uses its memory again.
 type Restorer struct {
 	d decoder

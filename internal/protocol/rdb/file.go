@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 )
@@ -27,8 +28,11 @@ const (
 	opEnd          = 0xff
 )
 
-// newestVersion is the newest version of Redis's files that this package knows.
-const newestVersion = 14
+// The newest versions of files that this package knows.
+const (
+	newestRedis  = 14
+	newestValkey = 80
+)
 
 // Reader reads a snapshot file.
 //
@@ -49,6 +53,8 @@ type Reader struct {
 	Keys uint64
 	// Libraries are the sources of the functions that were read so far.
 	Libraries [][]byte
+	// LeftOut describes the data of modules outside of keys that was skipped so far, such as the definitions of a search index.
+	LeftOut []string
 	// Facts are what the file says about itself, such as "redis-ver".
 	Facts map[string]string
 
@@ -76,11 +82,15 @@ func NewReader(in io.Reader) (*Reader, error) {
 		digits = head[6:]
 	}
 	version, err := strconv.Atoi(string(digits))
+	newest := newestRedis
+	if valkey {
+		newest = newestValkey
+	}
 	switch {
 	case !redis && !valkey || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
-	case redis && version > newestVersion:
-		return nil, fmt.Errorf("the file has version %d of the format, and this program knows them up to %d: use a newer vega-client", version, newestVersion)
+	case version > newest:
+		return nil, fmt.Errorf("the file has version %d of the format, and this program knows them up to %d: use a newer VegaDB", version, newest)
 	}
 	r.Version, r.Valkey = version, valkey
 	return r, nil
@@ -161,6 +171,9 @@ func (r *Reader) entry(code uint8) bool {
 	r.d.skipText()
 	value := len(r.buf) - len(r.d.b) - r.begin
 	shape := shapeOf(code)
+	if code >= codeHashValkey && r.Valkey != (code == codeHashValkey) { // from here on, each program has its own meanings
+		shape = ""
+	}
 	if r.d.skip(shape); r.d.err == nil && shape == "" {
 		r.d.err = UnsupportedError{code}
 	}
@@ -191,8 +204,7 @@ func (r *Reader) Text() ([]byte, error) {
 
 // Soonest returns when the present key, or the first field of it, expires, in unix ms; 0: never, or the value is damaged.
 func (r *Reader) Soonest() int64 {
-	switch r.Raw[0] {
-	case codeHashValkey, codeHashTimes, codeHashPackTime:
+	if FieldsExpire(r.Raw) {
 		if v, err := r.Value(); err == nil {
 			return v.Soonest(r.ExpireAt)
 		}
@@ -222,7 +234,7 @@ func (r *Reader) between(code uint8) error {
 		name := string(d.text())
 		r.Facts[name] = string(d.text())
 	case opDatabase:
-		r.Database = int(d.length())
+		r.Database = int(min(d.length(), math.MaxInt32))
 	case opSizes:
 		r.Keys += d.length()
 		d.length()
@@ -239,13 +251,27 @@ func (r *Reader) between(code uint8) error {
 	case opLibrary:
 		r.Libraries = append(r.Libraries, bytes.Clone(d.text()))
 	case opSlotInfo:
-		d.length()
-		d.length()
-		d.length()
+		d.skip("lll")
+	case opModule:
+		r.leaveOut("data of the module " + moduleName(d.length()))
+		d.skip("m")
+	case opSlotImport:
+		if r.Valkey {
+			return errors.New("the server was importing slots, so the file has only some of their keys: save again when the slots have moved")
+		}
+		r.leaveOut("metadata that modules have added to keys")
+		d.skip("(4m)")
 	default:
 		return fmt.Errorf("section %#x is unknown to this version", code)
 	}
 	return d.err
+}
+
+func (r *Reader) leaveOut(what string) {
+	const most = 100
+	if len(r.LeftOut) < most && !slices.Contains(r.LeftOut, what) {
+		r.LeftOut = append(r.LeftOut, what)
+	}
 }
 
 // end checks the checksum, which is 0 if the server does not write any.

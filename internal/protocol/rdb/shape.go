@@ -6,6 +6,7 @@ import "strings"
 //
 //	t   a string          l   a length      i   16 bytes, the ID of a stream's entry
 //	8   8 bytes           s   a score as text, with its length in one byte
+//	4   4 bytes           m   data of a module: items, each after a length that names its kind, up to the kind 0
 //	()  a length, and then so many times what is in the parentheses
 var shapes = [...]string{
 	codeString: "t", codeListZip: "t", codeSetInts: "t", codeSetPack: "t", codeSortedZip: "t", codeSortedPack: "t", codeHashZip: "t", codeHashPack: "t",
@@ -13,6 +14,7 @@ var shapes = [...]string{
 	codeSet:        "(t)",
 	codeSortedText: "(ts)", codeSorted: "(t8)",
 	codeHash: "(tt)", codeHashValkey: "(tt8)", codeHashTimes: "8(ltt)", codeHashPackTime: "8t",
+	codeModule:  "lm",
 	codeStream:  "(tt)lll(tll(i8l)(t8(i)))",
 	codeStream2: "(tt)llllllll(tlll(i8l)(t8(i)))",
 	codeStream3: "(tt)llllllll(tlll(i8l)(t88(i)))",
@@ -40,6 +42,10 @@ func (d *decoder) skip(shape string) {
 			d.take(16)
 		case '8':
 			d.take(8)
+		case '4':
+			d.take(4)
+		case 'm':
+			d.skipModuleData()
 		case 's':
 			if n := d.u8(); n < 253 { // the others are special values
 				d.take(uint64(n))
@@ -52,6 +58,29 @@ func (d *decoder) skip(shape string) {
 			i = end
 		}
 	}
+}
+
+// moduleItems has the shape of each kind of item that a module can write: signed and unsigned integer, float, double, string.
+const moduleItems = "ll48t"
+
+func (d *decoder) skipModuleData() {
+	for kind := d.length(); kind != 0; kind = d.length() {
+		if kind > uint64(len(moduleItems)) {
+			d.fail(errBad)
+			return
+		}
+		d.skip(moduleItems[kind-1 : kind])
+	}
+}
+
+// moduleName returns the name in the ID of a module's type: nine letters of 6 bits, before 10 bits of version.
+func moduleName(id uint64) string {
+	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	var name [9]byte
+	for i := range name {
+		name[i] = letters[id>>(58-6*i)&63]
+	}
+	return string(name[:])
 }
 
 // closing returns the place of the parenthesis that closes the first one.

@@ -57,6 +57,8 @@ const (
 	codeSortedText   = 3 // scores as text
 	codeHash         = 4
 	codeSorted       = 5
+	codeOldModule    = 6 // before the release of Redis 4
+	codeModule       = 7
 	codeListZip      = 10
 	codeSetInts      = 11
 	codeSortedZip    = 12
@@ -74,6 +76,7 @@ const (
 	codeHashPackTime = 25
 	codeStream4      = 26 // Redis 8.6
 	codeStream5      = 27 // Redis 8.8
+	codeArray        = 28 // Redis 8.8
 )
 
 var (
@@ -86,11 +89,16 @@ type UnsupportedError struct{ Code uint8 }
 
 func (e UnsupportedError) Error() string {
 	switch e.Code {
-	case 6, 7:
+	case codeOldModule, codeModule:
 		return "the value belongs to a module"
+	case codeArray:
+		return "the value is an array of Redis 8.8, a type that VegaDB does not have"
 	}
 	return fmt.Sprintf("the value has type %d, which is unknown to this version", e.Code)
 }
+
+// Skippable reports whether a Reader finds the keys behind such a value.
+func (e UnsupportedError) Skippable() bool { return e.Code == codeModule }
 
 // value reads a value of a type.
 func (d *decoder) value(code uint8) (*Value, error) {

@@ -5,9 +5,8 @@ import "github.com/prakashpandey/vegadb/internal/base/database"
 // Bytes is the type constraint for keys and values.
 type Bytes interface{ ~string | ~[]byte }
 
-// maxExpireAt is the latest expiry time, in unix ms: 2^62-1, which is 146 million years away. So the sum of
-// two times cannot overflow.
-const maxExpireAt = 1<<62 - 1
+// maxTTL is the longest time to live, in ms: 146 million years. So its sum with the present time cannot overflow.
+const maxTTL = 1<<62 - 1
 
 // CheckKey returns ErrKeyTooLarge if key is above the limit. The bodies of GET and PERSIST consist only of
 // the key.
@@ -272,7 +271,7 @@ func takeExpiry(flags uint8, b []byte) (uint64, []byte, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if expiry == 0 || expiry > maxExpireAt {
+	if expiry == 0 || int64(expiry) < 0 || flags&WriteTTL != 0 && expiry > maxTTL {
 		return 0, nil, ErrBadExpiry
 	}
 	return expiry, b, nil

@@ -416,7 +416,7 @@ func TestWriteBodiesRoundTrip(t *testing.T) {
 		var want PutBody
 		want.Key, want.Value = key, value
 		if flags&(WriteTTL|WriteExpireAt) != 0 {
-			want.Expiry = rapid.Uint64Range(1, maxExpireAt).Draw(t, "expiry")
+			want.Expiry = rapid.Uint64Range(1, maxTTL).Draw(t, "expiry")
 		}
 		if flags&WriteIfVersion != 0 {
 			want.IfVersion = rapid.Uint64().Draw(t, "version")

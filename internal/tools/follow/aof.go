@@ -2,7 +2,6 @@ package follow
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -23,6 +22,7 @@ import (
 // AppendOnlyFiles returns the files of an append-only directory in the order in which they must be loaded. Its manifest has a line for each:
 //
 //	file appendonly.aof.1.base.rdb seq 1 type b        b: a snapshot; i: the commands since; h: no longer needed
+//	file appendonly.aof.1.incr.aof seq 1 type i startoffset 0        Redis 8 has more fields
 func AppendOnlyFiles(dir string) (files []string, err error) {
 	manifests, err := filepath.Glob(filepath.Join(dir, "*.manifest"))
 	if err != nil {
@@ -50,11 +50,15 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 			name = unquoted
 		}
 		name = filepath.Join(dir, filepath.Base(name))
-		switch kind := line[strings.LastIndexByte(line, ' ')+1:]; kind {
+		_, kind, _ := strings.Cut(line[at:], " type ")
+		switch kind, _, _ = strings.Cut(kind, " "); kind {
 		case "b":
 			base = append(base, name)
 		case "i":
 			later = append(later, name) // in order
+		case "h":
+		default:
+			return nil, fmt.Errorf("%s: the type of file in the line %.100q is unknown to this version", manifests[0], line)
 		}
 	}
 	return slices.Concat(base, later), nil
@@ -62,44 +66,37 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 
 // Replay loads append-only files, which may begin with a snapshot. A command that is incomplete at the end, as after a crash, is reported and left out.
 //
-// In such a file, a key can outlive its time to live, because a later command extends it. So keys that expire soon get their expiry at the end:
-// call Finish after the last file.
+// Nothing expires while the files are loaded (postpone.go): call Finish after the last one.
 type Replay struct {
 	Target redis.Server
+	Client *client.Client // of the same VegaDB
 	Load   loader.LoadOptions
 	Tell   func(format string, args ...any)
 
 	Progress loader.Progress
 	Commands int64
-
-	late map[place]int64 // when keys expire that have no expiry in VegaDB yet, unix ms
 }
-
-// lateWithin is how long loading may take.
-const lateWithin = 6 * time.Hour
 
 // File loads one file.
 func (r *Replay) File(ctx context.Context, name string, in io.Reader) error {
-	if r.late == nil {
-		r.late = map[place]int64{}
-	}
-	all := bufio.NewReader(in)
-	commands := fileInput{all}
-	if head, _ := all.Peek(5); string(head) == "REDIS" || string(head) == "VALKE" {
-		o := r.Load
-		o.Name = name
-		snapshot := loader.NewRDBReader(all)
-		if err := loader.Load(ctx, &postponing{snapshot, r}, o, &r.Progress); err != nil {
-			return err
-		}
-		commands.Reader = snapshot.Rest()
-	}
 	f := &Follower{}
 	t, err := openTarget(ctx, &r.Target, &f.status.applied)
 	if err != nil {
 		return err
 	}
 	defer t.close()
+	all := bufio.NewReader(in)
+	commands := fileInput{all}
+	if head, _ := all.Peek(5); string(head) == "REDIS" || string(head) == "VALKE" {
+		o := r.Load
+		o.Name = name
+		snapshot := loader.NewRDBReader(all)
+		if err := loader.Load(ctx, &postponing{snapshot}, o, &r.Progress); err != nil {
+			return err
+		}
+		finishSnapshot(snapshot, t, r.Tell)
+		commands.Reader = snapshot.Rest()
+	}
 	c := newCommands(commands, nil, 0, 0)
 	for n := 0; ; n++ {
 		u, ok, err := c.next(0)
@@ -110,8 +107,8 @@ func (r *Replay) File(ctx context.Context, name string, in io.Reader) error {
 			if errors.Is(err, io.EOF) {
 				t.drain()
 			}
-			if failed := t.takeFailed(); len(failed) > 0 {
-				return fmt.Errorf("%s at byte %d: %.100q: %w", name, failed[0].end, failed[0].requests[0].raw, failed[0].err)
+			if err := r.report(name, t.takeFailed()); err != nil {
+				return err
 			}
 		}
 		switch {
@@ -128,6 +125,23 @@ func (r *Replay) File(ctx context.Context, name string, in io.Reader) error {
 	}
 }
 
+// report returns the error of the first failed command, unless the load may skip commands that VegaDB refuses.
+func (r *Replay) report(name string, failed []failure) error {
+	for _, f := range failed {
+		err := fmt.Errorf("%s before byte %d: %.40q: %w", name, f.end, f.requests[0].start(), f.err)
+		if _, refused := errors.AsType[resp.ServerError](f.err); !refused {
+			return err
+		}
+		if !r.Load.SkipBad {
+			return fmt.Errorf("%w (--on-error skip goes on after such commands)", err)
+		}
+		if r.Progress.Bad.Add(1); r.Load.OnBad != nil {
+			r.Load.OnBad(err)
+		}
+	}
+	return nil
+}
+
 // fileInput reads a file where commands expects a spool.
 type fileInput struct{ io.Reader }
 
@@ -139,18 +153,21 @@ func (f fileInput) readWithin(p []byte, _ time.Duration) (int, error) {
 	return n, err
 }
 
-// execute sends a unit, without the expiry of keys that expire soon.
+// execute sends a unit, with its expiries postponed.
 func (r *Replay) execute(t *target, u *unit) error {
 	u.requests = apart(u.requests)
 	s := sent{unit: *u}
-	soon := time.Now().Add(lateWithin).UnixMilli()
 	var changed [][][]byte // commands instead of requests
 	for i := range u.requests {
 		q := &u.requests[i]
-		if q.args[0][0] == '#' || q.is("select") && len(u.requests) == 1 {
-			continue // a time stamp; send chooses the database
+		if q.args[0][0] == '#' {
+			continue // a time stamp
 		}
-		changed = append(changed, r.postpone(q, soon))
+		args, err := postponeCommand(q)
+		if err != nil {
+			return fmt.Errorf("before byte %d: %w", u.end, err)
+		}
+		changed = append(changed, args)
 		r.Commands++
 	}
 	s.replies = len(changed)
@@ -160,105 +177,5 @@ func (r *Replay) execute(t *target, u *unit) error {
 		}
 	})
 	t.database = u.after
-	return nil
-}
-
-// postpone returns the command as VegaDB should execute it.
-func (r *Replay) postpone(q *request, soon int64) [][]byte {
-	spec, err := command.Resolve(q.args)
-	if err != nil || !spec.Keyed() {
-		if q.flushes() {
-			clear(r.late)
-		}
-		return q.args // an unknown command gets an error
-	}
-	keys := spec.KeysOf(q.args)
-	if keys.Len() == 0 {
-		return q.args
-	}
-	first := place{q.db, string(keys.At(0))}
-	switch {
-	case q.is("del"), q.is("unlink"), q.is("mset"):
-		for i := range keys.Len() {
-			delete(r.late, place{q.db, string(keys.At(i))})
-		}
-		return q.args
-	case q.is("rename"), q.is("renamenx"), q.is("copy"):
-		to := place{q.db, string(keys.At(1))}
-		if delete(r.late, to); r.late[first] != 0 {
-			r.late[to] = r.late[first]
-		}
-		if !q.is("copy") {
-			delete(r.late, first)
-		}
-		return q.args
-	}
-	at, _ := expiryOf(q)
-	if at < 0 { // no change of the key's expiry, or fields
-		return q.args
-	}
-	delete(r.late, first)
-	if at == 0 || at > soon {
-		return q.args
-	}
-	r.late[first] = at
-	switch {
-	case q.is("set"):
-		return withoutExpiry(q.args)
-	case q.is("setex"), q.is("psetex"):
-		return [][]byte{[]byte("SET"), q.args[1], q.args[3]}
-	case q.is("restore"):
-		args := slices.Clone(q.args)
-		args[2] = []byte("0")
-		return args
-	}
-	return [][]byte{[]byte("PERSIST"), q.args[1]}
-}
-
-// withoutExpiry removes the options for the expiry from a SET.
-func withoutExpiry(args [][]byte) (out [][]byte) {
-	for i := 0; i < len(args); i++ {
-		if option := bytes.ToLower(args[i]); i > 2 && (string(option) == "pxat" || string(option) == "exat" || string(option) == "px" || string(option) == "ex") {
-			i++
-			continue
-		}
-		out = append(out, args[i])
-	}
-	return out
-}
-
-// Finish sets the expiry of the keys that have none yet.
-func (r *Replay) Finish(ctx context.Context) error {
-	var f Follower
-	t, err := openTarget(ctx, &r.Target, &f.status.applied)
-	if err != nil {
-		return err
-	}
-	defer t.close()
-	for p, at := range r.late {
-		t.send(sent{replies: 1}, p.db, func(c *redis.Conn) { c.Send("PEXPIREAT", p.key, strconv.FormatInt(at, 10)) })
-	}
-	t.drain()
-	if failed := t.takeFailed(); len(failed) > 0 {
-		return failed[0].err
-	}
-	return nil
-}
-
-// postponing removes the expiry of a snapshot's records that expire soon.
-type postponing struct {
-	*loader.RDBReader
-	r *Replay
-}
-
-func (p *postponing) Read(out *loader.Record) error {
-	if err := p.RDBReader.Read(out); err != nil {
-		return err
-	}
-	if at := out.ExpireAt; at != 0 && at <= time.Now().Add(lateWithin).UnixMilli() {
-		db, key := database.Split(out.Key)
-		p.r.late[place{db, string(key)}] = at
-		out.ExpireAt = 0
-	}
 	return nil
 }

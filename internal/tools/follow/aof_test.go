@@ -38,9 +38,12 @@ func TestAnAppendOnlyDirectory(t *testing.T) {
 	}
 	write("a.1.aof", "SELECT 2", "SET x 1", "SELECT 0", "SET gone 1", "#TS:1700000000",
 		fmt.Sprintf("SET extended 1 PXAT %d", past), "INCR extended", fmt.Sprintf("PEXPIREAT extended %d", future),
-		fmt.Sprintf("SET expired 1 PXAT %d", past), "INCR expired", "RENAME expired expired2")
-	write("a.2.aof", "MULTI", "RPUSH l a b", "DEL gone", "EXEC", "SET last cut")
-	if err := os.WriteFile(filepath.Join(dir, "a.manifest"), []byte("file a.1.aof seq 1 type i\nfile a.0.aof seq 0 type h\nfile a.2.aof seq 2 type i\n"), 0o600); err != nil {
+		fmt.Sprintf("SET expired 1 PXAT %d", past), "INCR expired", "RENAME expired expired2",
+		"RPUSH again a", fmt.Sprintf("PEXPIREAT again %d", past), "LPOP again", "RPUSH again b", // a new list, without expiry
+		"HSET h extended 1 expired 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 2 extended expired", past), fmt.Sprintf("HPEXPIREAT h %d GT FIELDS 1 extended", future),
+		"SELECT 2", fmt.Sprintf("SET moved 1 PXAT %d", future), "MOVE moved 0", "FLUSHDB", "SELECT 0")
+	write("a.2.aof", "MULTI", "RPUSH l a b", "DEL gone", "EXEC", "XADD s MAXLEN = 1 LIMIT 9 1-1 limit 2", "SET last cut")
+	if err := os.WriteFile(filepath.Join(dir, "a.manifest"), []byte("file a.1.aof seq 1 type i\nfile a.0.aof seq 0 type h\nfile a.2.aof seq 2 type i startoffset 7\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
@@ -51,7 +54,7 @@ func TestAnAppendOnlyDirectory(t *testing.T) {
 	}
 	defer db.Close()
 	told := 0
-	r := follow.Replay{Target: redis.Server{Address: address}, Load: loader.LoadOptions{Store: loader.StoreIn(db, false)}, Tell: func(string, ...any) { told++ }}
+	r := follow.Replay{Target: redis.Server{Address: address}, Client: db, Load: loader.LoadOptions{Store: loader.StoreIn(db, false)}, Tell: func(string, ...any) { told++ }}
 	files, err := follow.AppendOnlyFiles(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +79,7 @@ func TestAnAppendOnlyDirectory(t *testing.T) {
 	defer c.Close()
 	for command, want := range map[string]string{
 		"GET extended": `$"2"`, "PEXPIRETIME extended": fmt.Sprintf(":%d", future), "EXISTS expired expired2 gone last": ":0",
-		"LLEN l": ":2",
+		"LLEN l": ":2", "XLEN s": ":1", "PTTL again": ":-1", "HGET h extended": `$"1"`, "HEXISTS h expired": ":0", "PEXPIRETIME moved": fmt.Sprintf(":%d", future),
 	} {
 		if got, err := c.Do(strings.Fields(command)...); err != nil || got.Describe() != want {
 			t.Errorf("%s: %s, %v; not %s", command, got.Describe(), err, want)

@@ -2,7 +2,9 @@ package follow
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -19,6 +21,37 @@ type request struct {
 func (r *request) is(name string) bool { return resp.EqualFold(r.args[0], name) }
 
 func (r *request) flushes() bool { return r.is("flushall") || r.is("flushdb") }
+
+// start returns the first words, for messages.
+func (r *request) start() [][]byte { return r.args[:min(len(r.args), 10)] }
+
+// dropLimit removes the option LIMIT from XADD and XTRIM. Servers log "MAXLEN ~ 5 LIMIT 10" as "MAXLEN = 7 LIMIT 10". Replicas ignore this limit,
+// but a client may not send it.
+func (r *request) dropLimit() {
+	if !r.is("xadd") && !r.is("xtrim") {
+		return
+	}
+	for i := 2; i+1 < len(r.args); i++ {
+		switch strings.ToLower(string(r.args[i])) {
+		case "nomkstream", "keepref", "delref", "acked":
+		case "maxlen", "minid":
+			if i++; string(r.args[i]) == "=" {
+				i++
+			}
+		case "limit":
+			r.args = slices.Concat(r.args[:i], r.args[i+2:])
+			var w resp.Writer
+			w.Array(len(r.args))
+			for _, arg := range r.args {
+				w.Bulk(arg)
+			}
+			r.raw = w.Buf
+			i--
+		default: // the ID; fields follow
+			return
+		}
+	}
+}
 
 // unit is what VegaDB has to execute as a whole: a command, or a transaction with MULTI and EXEC.
 type unit struct {
@@ -104,6 +137,7 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 			}
 			c.database = db
 		}
+		r.dropLimit()
 		return r, true, nil
 	}
 }

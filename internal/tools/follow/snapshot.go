@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -43,15 +44,23 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 		}
 		rest = rest[n:]
 	}
-	for _, library := range snapshot.Libraries() {
-		f.target.send(sent{unit: unit{requests: []request{{args: [][]byte{[]byte("FUNCTION")}}}}, replies: 1}, 0, func(c *redis.Conn) {
-			c.SendBytes([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library)
-		})
-	}
+	finishSnapshot(snapshot, f.target, f.o.Tell)
 	f.id, f.saved = link.ID, link.Offset
 	f.state = stateText(f.id, link.Offset, 0)
 	f.createState()
 	return rest, nil
+}
+
+// finishSnapshot handles the parts of a snapshot that are not keys: it sends the functions, and reports the data of modules.
+func finishSnapshot(snapshot *loader.RDBReader, t *target, tell func(format string, args ...any)) {
+	for _, library := range snapshot.Libraries() {
+		t.send(sent{unit: unit{requests: []request{{args: [][]byte{[]byte("FUNCTION")}}}}, replies: 1}, 0, func(c *redis.Conn) {
+			c.SendBytes([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library)
+		})
+	}
+	for _, what := range snapshot.LeftOut() {
+		tell("left out: %s", what)
+	}
 }
 
 // makeRoom deletes what VegaDB has, if that is allowed.
@@ -100,14 +109,19 @@ func (f *Follower) deleteSlots() error {
 
 // scanExpiries finds when VegaDB's keys expire, after an earlier Follower.
 func (f *Follower) scanExpiries() error {
-	for e, err := range f.o.Client.Scan(f.ctx, client.WithKeysOnly(), client.WithAllTypes()) {
+	for e, err := range f.o.Client.Scan(f.ctx, client.WithAllTypes()) {
 		if err != nil {
 			return err
 		}
-		if !e.ExpiresAt.IsZero() {
-			db, key := database.Split([]byte(e.Key))
-			f.expiries.set(f.expiries.place(db, key), e.ExpiresAt.UnixMilli())
+		at := max(e.ExpiresAt.UnixMilli(), 0) // the zero time is before 1970
+		if e.Typed && rdb.FieldsExpire(e.Value) {
+			v, err := rdb.Restore(e.Value)
+			if err != nil {
+				return err
+			}
+			at = v.Soonest(at)
 		}
+		f.expiries.set(f.expiries.place(database.Split([]byte(e.Key))), at)
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // Store stores the records of one batch. It calls fail for each record that the server refuses because of
@@ -139,8 +141,12 @@ type batch struct {
 func (b *batch) reset() { b.records, b.bytes, b.ends = b.records[:0], b.bytes[:0], b.ends[:0] }
 
 func (b *batch) add(prefix string, r *Record) {
-	b.bytes = append(b.bytes, prefix...)
-	b.bytes = append(b.bytes, r.Key...)
+	if prefix == "" {
+		b.bytes = append(b.bytes, r.Key...)
+	} else { // the key stays in its database
+		db, key := database.Split(r.Key)
+		b.bytes = database.AppendKey(b.bytes, db, append([]byte(prefix), key...))
+	}
 	b.ends = append(b.ends, len(b.bytes))
 	b.bytes = append(b.bytes, r.Value...)
 	b.ends = append(b.ends, len(b.bytes))

@@ -24,6 +24,9 @@ func NewRDBReader(in io.Reader) *RDBReader { return &RDBReader{in: in} }
 // Libraries returns the sources of the functions that were read so far.
 func (r *RDBReader) Libraries() [][]byte { return r.file.Libraries }
 
+// LeftOut describes the data of modules that was skipped so far.
+func (r *RDBReader) LeftOut() []string { return r.file.LeftOut }
+
 // Rest returns everything that follows the snapshot, after Read has returned io.EOF.
 func (r *RDBReader) Rest() io.Reader { return io.MultiReader(bytes.NewReader(r.file.Rest()), r.in) }
 

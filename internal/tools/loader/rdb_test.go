@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
 // Redis does not start on a file that has a key twice.
@@ -29,5 +31,14 @@ func TestASnapshotForRedisHasEachKeyOnce(t *testing.T) {
 	}
 	if got != "abc" || err != io.EOF {
 		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestAPrefixLeavesAKeyInItsDatabase(t *testing.T) {
+	var b batch
+	b.add("old:", &Record{Key: database.AppendKey(nil, 3, []byte("a"))})
+	b.seal()
+	if db, key := database.Split(b.records[0].Key); db != 3 || string(key) != "old:a" {
+		t.Errorf("database %d, key %q", db, key)
 	}
 }

@@ -99,11 +99,14 @@ type LineError struct {
 	Err    error
 }
 
-func (e *LineError) Error() string {
+func (e *LineError) Error() string { return fmt.Sprintf("%s: %v", e.Place(), e.Err) }
+
+// Place names the file, and the line or the key.
+func (e *LineError) Place() string {
 	if e.Line == 0 {
-		return fmt.Sprintf("%s: at byte %d: key %.64q: %v", e.File, e.Offset, e.Key, e.Err)
+		return fmt.Sprintf("%s: at byte %d: key %.64q", e.File, e.Offset, e.Key)
 	}
-	return fmt.Sprintf("%s:%d: %v", e.File, e.Line, e.Err)
+	return fmt.Sprintf("%s:%d", e.File, e.Line)
 }
 
 // Unwrap returns the cause.

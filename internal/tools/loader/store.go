@@ -120,6 +120,10 @@ func (e replyError) Error() string { return string(e) }
 // restore stores a value of any type.
 func restore(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) error {
 	args := [][]byte{[]byte("RESTORE"), r.Key, strconv.AppendInt(nil, r.TTL, 10), r.Value}
+	if r.ExpireAt > 0 {
+		args[2] = strconv.AppendInt(nil, r.ExpireAt, 10)
+		args = append(args, []byte("ABSTTL"))
+	}
 	if !ifAbsent {
 		args = append(args, []byte("REPLACE"))
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,9 +26,7 @@ func servers() []string {
 }
 
 func TestAFollowerHasWhatTheOldServerHas(t *testing.T) {
-	for _, program := range servers() {
-		t.Run(strings.ReplaceAll(strings.Trim(filepath.Dir(filepath.Dir(program)), "/"), "/", "-"), func(t *testing.T) { followGenerated(t, program) })
-	}
+	eachServer(t, followGenerated)
 }
 
 // followGenerated follows a server while it executes generated commands and connections break.

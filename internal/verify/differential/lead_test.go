@@ -5,7 +5,6 @@ package differential
 import (
 	"context"
 	"net"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,9 +21,7 @@ import (
 
 // TestRealReplicasFollowVegaDB lets an old server follow VegaDB (REPLICAOF) while VegaDB executes generated commands, and compares both.
 func TestRealReplicasFollowVegaDB(t *testing.T) {
-	for _, program := range servers() {
-		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) { leadGenerated(t, program) })
-	}
+	eachServer(t, leadGenerated)
 }
 
 func leadGenerated(t *testing.T, program string) {

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,8 +14,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/tools/follow"
-	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -35,9 +32,7 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 // TestEveryKeyMovesInAndOut moves keys of all types by files: from an old server to VegaDB (--import), and from there to a new server of the old
 // kind. Then it compares all keys of the first server and of the last one.
 func TestEveryKeyMovesInAndOut(t *testing.T) {
-	for _, program := range servers() {
-		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) { moveAll(t, program) })
-	}
+	eachServer(t, moveAll)
 }
 
 func moveAll(t *testing.T, program string) {
@@ -74,38 +69,18 @@ func moveAll(t *testing.T, program string) {
 	}
 	done("VegaDB started on it")
 
-	dir, format := t.TempDir(), "rdb"
-	if strings.Contains(program, "valkey-server") {
-		format = "valkey"
-	}
-	dump := exec.Command(clustertest.Client(t), "dump", "--addr", node.Addr(), "--format", format, filepath.Join(dir, "dump.rdb"))
-	if out, err := dump.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	dir := dumpFor(t, program, node.Addr())
 	done("dumped by VegaDB")
 	if err := node.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	free(t, data)
 
-	port := freePort(t)
-	realredis.StartProgram(t, program, "--port", port, "--dir", dir, "--dbfilename", "dump.rdb")
-	loaded := ""
-	for !strings.HasPrefix(loaded, ":") { // a server that loads may not answer for a long time
-		time.Sleep(100 * time.Millisecond)
-		loaded = realredis.Dial(t, "127.0.0.1:"+port).Do("DBSIZE")
-	}
+	back := startOld(t, program, dir)
+	loaded := back.Do("DBSIZE")
 	done("loaded by a new server")
 
-	server := func(address string) redis.Server { return redis.Server{Address: address, Timeout: time.Minute} }
-	result, err := follow.Compare(t.Context(), []follow.Shard{{Server: server(from)}}, server("127.0.0.1:"+port), 0, func(int64) {})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, d := range result.Differences {
-		t.Errorf("database %d, %q: %s", d.Database, d.Key, d.What)
-	}
-	done("compared: %+v", result)
+	done("%d keys compared", compareAll(t, "there and back", from, back.address))
 	if loaded != size {
 		t.Errorf("the new server has %s keys, want %s", strings.TrimSpace(loaded), strings.TrimSpace(size))
 	}

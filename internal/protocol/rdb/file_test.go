@@ -1,0 +1,67 @@
+package rdb
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+// describe reads a file and returns its keys, their errors, the skipped sections, and the error of the file.
+func describe(in io.Reader) string {
+	r, err := NewReader(in)
+	if err != nil {
+		return err.Error()
+	}
+	var parts []string
+	for r.Next() {
+		if _, err := r.Value(); err != nil {
+			parts = append(parts, err.Error())
+		} else {
+			parts = append(parts, fmt.Sprintf("%d/%s", r.Database, r.Key))
+		}
+	}
+	if parts = append(parts, r.LeftOut...); r.Err() != nil {
+		parts = append(parts, r.Err().Error())
+	}
+	return strings.Join(parts, "; ")
+}
+
+const (
+	lastKey   = "\x00\x01z\x01v" + "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // and the end, without a checksum
+	vectorset = "\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00"                    // the ID of that module's type
+	allItems  = "\x01\x07" + "\x02\x07" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02ab" + "\x00"
+)
+
+var dialects = []struct{ name, file, want string }{
+	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module; 0/z`},
+	{"section of a module", "REDIS0012\xf7" + vectorset + "\x02\x01" + allItems + lastKey, "0/z; data of the module vectorset"},
+	{"243 of Redis", "REDIS0013\xf3\x01name" + allItems + lastKey, "0/z; metadata that modules have added to keys"},
+	{"243 of Valkey", "VALKEY080\xf3", "at byte 9: the server was importing slots"},
+	{"244", "REDIS0012\xf4\x05\x01\x00" + lastKey, "0/z"},
+	{"22 of Redis", "REDIS0012\x16\x01h", `at byte 9: key "h": the value has type 22`},
+	{"24 of Valkey", "VALKEY080\x18\x01h", `at byte 9: key "h": the value has type 24`},
+	{"newer Redis", "REDIS0099" + lastKey, "the file has version 99"},
+	{"newer Valkey", "VALKEY099" + lastKey, "the file has version 99"},
+}
+
+func TestTheSignatureDecidesWhatANumberMeans(t *testing.T) {
+	for _, c := range dialects {
+		if got := describe(strings.NewReader(c.file)); !strings.HasPrefix(got, c.want) || strings.Count(got, ";") != strings.Count(c.want, ";") {
+			t.Errorf("%s: %s\nwant %s", c.name, got, c.want)
+		}
+	}
+}
+
+// FuzzFile checks that a file means the same in whatever pieces it arrives.
+func FuzzFile(f *testing.F) {
+	for _, c := range dialects {
+		f.Add(c.file)
+	}
+	f.Fuzz(func(t *testing.T, file string) {
+		if whole, pieces := describe(strings.NewReader(file)), describe(iotest.OneByteReader(strings.NewReader(file))); whole != pieces {
+			t.Errorf("at once: %s\nbyte by byte: %s", whole, pieces)
+		}
+	})
+}
