@@ -32,8 +32,7 @@ func main() {
 			env.Clusters.EtcdClients = *clients
 			return setUp(ctx, o, env, machine)
 		},
-		Table:   report.ClusterTablePlace,
-		Summary: report.ClusterSummaryPlace,
+		Table: report.ClusterTablePlace,
 	}.Main()
 }
 

@@ -22,11 +22,10 @@ func main() {
 	suite.Suite{
 		Program:    "peers",
 		Rows:       rows.All(),
-		Needs:      []string{peer.RedisServer, peer.RedisBenchmark, peer.MemcachedServer},
+		Needs:      []string{peer.RedisServer, peer.MemcachedServer},
 		Set:        setUp,
 		Calibrates: true,
 		Table:      report.TablePlace,
-		Summary:    report.SummaryPlace,
 	}.Main()
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +25,7 @@ type Options struct {
 }
 
 // Names are the curves, in the order of the docs.
-var Names = []string{"set", "get", "value-size-10", "value-size-500", "cluster-set", "cluster-get"}
+var Names = []string{"set", "get", "mixed", "value-size-10", "value-size-500", "cluster-set", "cluster-get"}
 
 const (
 	keys       = 100_000
@@ -66,6 +65,10 @@ func Measure(ctx context.Context, name string, o Options) (*Curve, error) {
 		return one("GET on one node", "connections", connections, func(at int) load.RedisBenchmark {
 			return load.RedisBenchmark{Test: "get", Connections: at, ValueBytes: valueBytes}
 		})
+	case "mixed":
+		return one("One synced SET and three GETs in turn on one node", "connections", connections, func(at int) load.RedisBenchmark {
+			return load.RedisBenchmark{Test: load.Mixed, Connections: at, ValueBytes: valueBytes}
+		})
 	case "value-size-10", "value-size-500":
 		clients, _ := strconv.Atoi(name[len("value-size-"):])
 		return one(fmt.Sprintf("SET on one node, each write synced, %d connections", clients), "bytes per value", valueSizes, func(at int) load.RedisBenchmark {
@@ -82,14 +85,16 @@ func Measure(ctx context.Context, name string, o Options) (*Curve, error) {
 // single starts one node of each kind. The load comes from Valkey's valkey-benchmark, the fastest of its kind.
 func (o Options) single(ctx context.Context, at func(int) load.RedisBenchmark) (subjects []subject, err error) {
 	kinds := []peer.Kind{peer.Vega{Program: o.Server}}
-	generator := ""
+	generator, err := peer.Generator(ctx, o.Installed, o.Log)
+	if err != nil {
+		return nil, err
+	}
 	for _, release := range []peer.Release{peer.Redis8, peer.Valkey9} {
 		kind, err := release.Find(ctx, o.Installed, o.Log)
 		if err != nil {
 			return nil, err
 		}
 		kinds = append(kinds, kind)
-		generator = filepath.Join(filepath.Dir(kind.(peer.Redis).Program), "valkey-benchmark")
 	}
 	defer func() {
 		if err != nil {

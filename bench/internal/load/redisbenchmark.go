@@ -16,7 +16,7 @@ import (
 type RedisBenchmark struct {
 	Program     string
 	Addr        string
-	Test        string // "get" or "set"
+	Test        string // "get", "set" or Mixed
 	Connections int
 	Pipeline    int
 	Requests    int
@@ -24,16 +24,23 @@ type RedisBenchmark struct {
 	Keys        int // keys are drawn from this many
 }
 
+// Mixed is a test for valkey-benchmark 9: each connection sends one SET and then three GETs.
+const Mixed = "SET key:__rand_int__ __data__ ; 3 GET key:__rand_int__"
+
 // Args are the program's arguments, quoted in the report.
 func (b RedisBenchmark) Args() []string {
 	host, port, err := net.SplitHostPort(b.Addr)
 	if err != nil {
 		host, port = b.Addr, "" // the program will say what is wrong with it
 	}
-	return []string{
+	args := []string{
 		"-h", host, "-p", port, "-t", b.Test, "-c", strconv.Itoa(b.Connections), "-P", strconv.Itoa(b.Pipeline),
 		"-n", strconv.Itoa(b.Requests), "-d", strconv.Itoa(b.ValueBytes), "-r", strconv.Itoa(b.Keys), "--csv",
 	}
+	if b.Test == Mixed { // commands at the end replace -t
+		args = append(append(args, "--"), strings.Fields(Mixed)...)
+	}
+	return args
 }
 
 // Report is what redis-benchmark says about a test.

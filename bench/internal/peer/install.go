@@ -12,12 +12,11 @@ import (
 // The peers' programs.
 const (
 	RedisServer     = "redis-server"
-	RedisBenchmark  = "redis-benchmark"
 	MemcachedServer = "memcached"
 )
 
 // packages are Debian's packages of the programs.
-var packages = map[string]string{RedisServer: "redis-server", RedisBenchmark: "redis-tools", MemcachedServer: "memcached"}
+var packages = map[string]string{RedisServer: "redis-server", MemcachedServer: "memcached"}
 
 // Programs are the paths of programs by their names.
 type Programs map[string]string

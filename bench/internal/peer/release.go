@@ -35,3 +35,12 @@ func (r Release) Find(ctx context.Context, dir string, log func(string, ...any))
 	}
 	return Redis{Program: program, Called: r.name + " " + Version(ctx, program, "--version")}, nil
 }
+
+// Generator returns the path of Valkey's valkey-benchmark, the fastest load generator of its kind. That of Redis 7 is slower than the servers.
+func Generator(ctx context.Context, dir string, log func(string, ...any)) (string, error) {
+	kind, err := Valkey9.Find(ctx, dir, log)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(filepath.Dir(kind.(Redis).Program), "valkey-benchmark"), nil
+}

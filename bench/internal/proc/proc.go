@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -81,6 +82,22 @@ func (p *Process) Kill() error {
 	}
 	<-p.done
 	return nil
+}
+
+// Separate gives one half of the processors to the process and the other half to this program, with taskset. together gives all back to this program.
+func (p *Process) Separate() (together func() error, err error) {
+	n := runtime.NumCPU()
+	pin := func(pid, first, last int) error {
+		out, err := exec.Command("taskset", "--all-tasks", "--cpu-list", "--pid", fmt.Sprintf("%d-%d", first, last), strconv.Itoa(pid)).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("taskset: %w: %s", err, out)
+		}
+		return nil
+	}
+	if err := pin(p.PID(), n/2, n-1); err != nil {
+		return nil, err
+	}
+	return func() error { return pin(os.Getpid(), 0, n-1) }, pin(os.Getpid(), 0, max(n/2-1, 0))
 }
 
 // Pause stops the process where it is; it keeps everything it has, and its sockets stay open.

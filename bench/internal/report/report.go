@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
@@ -177,48 +178,51 @@ func provenance(rows []Row) string {
 	return b.String()
 }
 
-// Summary renders the first promise of each work, one line each, and how many of all promises were met: what the front page shows.
-func Summary(rows []Row) string {
-	var b strings.Builder
-	b.WriteString("| work | measured | promised | |\n| --- | --- | --- | --- |\n")
-	promised, met, last := 0, 0, ""
+// Headline chooses a result for the front page, and has plain words for it.
+type Headline struct {
+	Row   string // its first result is shown
+	Text  string
+	Lower bool // a lower figure is better
+}
+
+// Summary renders the headlines that rows have results for, and how many of all targets were met.
+func Summary(rows []Row, headlines []Headline) string {
+	var all []stats.Result
+	verdicts := map[string]int{}
 	for _, row := range rows {
 		for _, r := range row.Results {
-			if r.Promise.Kind == stats.None {
-				continue
-			}
-			promised++
-			if r.Verdict() == "met" {
-				met++
-			}
-			if r.Work == last {
-				continue
-			}
-			last = r.Work
-			measured := stats.Format(r.Measured().Median())
-			if r.Promise.Kind == stats.AtMost {
-				measured += " " + r.Unit
-			} else {
-				measured += " × " + r.Peer
-			}
-			fmt.Fprintf(&b, "| %s: %s | %s | %s | %s |\n", r.Work, r.Metric, measured, r.PromiseText(), verdictText(r.Verdict()))
+			r.Row = row.Name
+			all = append(all, r)
+			verdicts[r.Verdict()]++
 		}
 	}
-	fmt.Fprintf(&b, "\n%d of all %d promises were met.\n", met, promised)
+	var b strings.Builder
+	b.WriteString("| work | times as fast | as |\n| --- | --: | --- |\n")
+	for _, h := range headlines {
+		i := slices.IndexFunc(all, func(r stats.Result) bool { return r.Row == h.Row })
+		if i < 0 {
+			continue
+		}
+		times := stats.Ratio(all[i].Ours, all[i].Theirs).Median()
+		if h.Lower {
+			times = 1 / times
+		}
+		fmt.Fprintf(&b, "| %s | **%s** | %s |\n", h.Text, stats.Format(times), all[i].Peer)
+	}
+	fmt.Fprintf(&b, "\nOf all our targets, %d were met and %d missed.\n", verdicts["met"], verdicts["missed"])
 	return b.String()
 }
 
 // A Place is where a generated text stands in a document: between two comments that name it.
 type Place string
 
-// The places in the docs: tables are in docs/performance.md, summaries in README.md, endurance in docs/reliability.md.
+// The places in the docs: tables are in docs/performance.md, the summary in README.md, endurance in docs/reliability.md.
 const (
-	TablePlace          Place = "bench-table"
-	SummaryPlace        Place = "bench-summary"
-	ClusterTablePlace   Place = "cluster-table"
-	ClusterSummaryPlace Place = "cluster-summary"
-	EndurancePlace      Place = "endurance"
-	CurvesPlace         Place = "curves"
+	TablePlace        Place = "bench-table"
+	SummaryPlace      Place = "bench-summary"
+	ClusterTablePlace Place = "cluster-table"
+	EndurancePlace    Place = "endurance"
+	CurvesPlace       Place = "curves"
 )
 
 func (p Place) markers() (begin, end string) {

@@ -100,7 +100,7 @@ func TestOnlyWhatIsBetweenTheMarkersChanges(t *testing.T) {
 func TestTheDocsHaveTheirPlaces(t *testing.T) {
 	for place, path := range map[Place]string{
 		SummaryPlace: "../../../README.md", TablePlace: "../../../docs/performance.md",
-		ClusterSummaryPlace: "../../../README.md", ClusterTablePlace: "../../../docs/performance.md",
+		ClusterTablePlace: "../../../docs/performance.md",
 	} {
 		text, err := os.ReadFile(path)
 		if err != nil {
@@ -112,16 +112,13 @@ func TestTheDocsHaveTheirPlaces(t *testing.T) {
 	}
 }
 
-func TestTheSummaryShowsTheFirstPromiseOfEachWork(t *testing.T) {
-	row := example("a")
-	second := row.Results[len(row.Results)-1]
-	second.Metric = "another promise"
-	row.Results = append(row.Results, second, stats.Result{Work: "extra", Metric: "m", Ours: stats.Series{1}})
-	want := "| work | measured | promised | |\n| --- | --- | --- | --- |\n" +
-		"| RESP GET: throughput | 1.25 × Redis | ≥ 1.3 × | **missed** |\n" +
-		"| growth: slowest | 2.00 ms | ≤ 5 ms | met |\n" +
-		"\n2 of all 3 promises were met.\n"
-	if got := Summary([]Row{row}); got != want {
+func TestTheSummaryShowsTheHeadlinesAndCountsAllTargets(t *testing.T) {
+	headlines := []Headline{{Row: "a", Text: "reads"}, {Row: "absent"}, {Row: "b", Text: "a time", Lower: true}}
+	want := "| work | times as fast | as |\n| --- | --: | --- |\n" +
+		"| reads | **1.25** | Redis |\n" +
+		"| a time | **0.80** | Redis |\n" +
+		"\nOf all our targets, 2 were met and 2 missed.\n"
+	if got := Summary([]Row{example("a"), example("b")}, headlines); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

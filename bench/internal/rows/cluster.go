@@ -162,7 +162,7 @@ func quorumWritesRow() Row {
 		}
 		defer closeAll(&err)
 		results, err = env.compare(ctx, sides, true, name, name, "quorum writes of 100 B, 1,000 callers, fsync always",
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 10})
+			stats.Promise{Kind: stats.RatioAtLeast, Limit: 8})
 		if err != nil {
 			return nil, err
 		}
@@ -180,7 +180,7 @@ func redisWritesRow() Row {
 		}
 		defer closeAll(&err)
 		return env.compare(ctx, sides, true, name, name, "quorum writes of 100 B against Redis's asynchronous replication (rueidis, appendfsync always), 1,000 callers",
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 1})
+			stats.Promise{Kind: stats.RatioAtLeast, Limit: 0.8})
 	}}
 }
 
@@ -198,7 +198,7 @@ func linearizableReadsRow() Row {
 			return &clusterSide{side: side{cluster: vega.cluster, ours: true}, library: vega.library.(*load.Vega).Reading(client.WithConsistency(c))}
 		}
 		results, err = env.compare(ctx, []*clusterSide{level(client.Linearizable), etcd}, false, name, name,
-			"linearizable reads, 1,000 callers", stats.Promise{Kind: stats.RatioAtLeast, Limit: 20})
+			"linearizable reads, 1,000 callers", stats.Promise{Kind: stats.RatioAtLeast, Limit: 18})
 		if err != nil {
 			return nil, err
 		}

@@ -18,8 +18,8 @@ import (
 
 // growthRow fills a server to 20 M entries while a few connections watch the latency of single operations.
 //
-// A slow operation may be the table's growth, the garbage collector, or the machine: on few cores the load generator
-// and the server take turns. So the same load runs again over a table that no longer grows (the control), and the
+// A slow operation may be the table's growth, the garbage collector, or the machine. So the server and the load
+// generator get processors of their own, the same load runs again over a table that no longer grows (the control), and the
 // generator's own hiccups are shown. What growth costs is what the first has above the second.
 func growthRow() Row {
 	const name = "growth"
@@ -52,6 +52,11 @@ func (m *growthRounds) round(ctx context.Context, env *Env, entries uint64) (err
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Stop(false)) }()
+	together, err := s.Proc.Separate()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, together()) }()
 	values := load.NewValues(valueBytes, 1)
 	const first = 1000 // readers need something to read
 	if err := load.Fill(ctx, s.Addr, load.RESP, 0, first, values); err != nil {

@@ -6,14 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/load"
 )
 
-// shuffledKeys are the first n keys in an order that is the same in every run.
+// shuffledKeys are the first n keys in an order that is the same in every run. They lie in memory in that order, so that the generator does not wait
+// for its own keys.
 func shuffledKeys(n int) []string {
 	keys := make([]string, n)
-	for i := range keys {
-		keys[i] = load.Key(uint64(i))
+	for i, number := range rand.New(rand.NewPCG(4, 0)).Perm(n) {
+		keys[i] = load.Key(uint64(number))
 	}
-	rng := rand.New(rand.NewPCG(4, 0))
-	rng.Shuffle(n, func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	return keys
 }
 

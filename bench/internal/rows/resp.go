@@ -25,7 +25,7 @@ var respPromises = map[int][2]stats.Promise{
 	100: {{}, {Kind: stats.RatioAtMost, Limit: 0.35}},
 }
 
-// respRow is GET and SET by redis-benchmark on servers that keep nothing on disk: protocol, dispatch and table.
+// respRow is GET and SET by valkey-benchmark on servers that keep nothing on disk: protocol, dispatch and table.
 func respRow(name string, pipeline int) Row {
 	return Row{
 		Name:  name,
@@ -41,7 +41,7 @@ func fsyncAlwaysRow() Row {
 	const name = "fsync-always"
 	return Row{Name: name, Title: "SET with fsync always, 50 connections", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
 		return env.redisBenchmark(ctx, name, peer.Always, 1, []string{"SET"},
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 1.1}, stats.Promise{})
+			stats.Promise{Kind: stats.RatioAtLeast, Limit: 1.15}, stats.Promise{Kind: stats.RatioAtMost, Limit: 0.95})
 	}}
 }
 
@@ -53,8 +53,12 @@ func everysecRow() Row {
 	}}
 }
 
-// redisBenchmark runs tests of redis-benchmark on both sides.
+// redisBenchmark runs tests of valkey-benchmark on both sides.
 func (e *Env) redisBenchmark(ctx context.Context, row string, d peer.Durability, pipeline int, tests []string, throughputPromise, cpuPromise stats.Promise) (results []stats.Result, err error) {
+	generator, err := peer.Generator(ctx, e.Installed, e.Log)
+	if err != nil {
+		return nil, err
+	}
 	sides, closeAll, err := e.both(ctx, d)
 	if err != nil {
 		return nil, err
@@ -68,7 +72,7 @@ func (e *Env) redisBenchmark(ctx context.Context, row string, d peer.Durability,
 	}
 	for _, test := range tests {
 		bench := load.RedisBenchmark{
-			Program: e.Programs[peer.RedisBenchmark], Test: strings.ToLower(test), Connections: respConnections,
+			Program: generator, Test: strings.ToLower(test), Connections: respConnections,
 			Pipeline: pipeline, ValueBytes: valueBytes, Keys: respKeys,
 		}
 		requests, err := e.calibrate(ctx, sides, bench)

@@ -92,7 +92,7 @@ func (m *snapshotRounds) results(env *Env, row string, entries uint64) []stats.R
 	work := fmt.Sprintf("snapshot of %s entries under load", stats.Format(float64(entries)))
 	return []stats.Result{
 		env.result(row, work, "resident memory added at its peak", "%", m.growth, stats.Promise{Kind: stats.AtMost, Limit: 10}),
-		env.result(row, work, "p99.9 of GET with ÷ without", "×", m.tailRatio, stats.Promise{Kind: stats.AtMost, Limit: 2}),
+		env.result(row, work, "p99.9 of GET with ÷ without", "×", m.tailRatio, stats.Promise{Kind: stats.AtMost, Limit: 1.5}),
 		env.result(row, work, "p99.9 of GET without", "ms", m.quiet, stats.Promise{}),
 		env.result(row, work, "p99.9 of GET with", "ms", m.tail, stats.Promise{}),
 		env.result(row, work, "slowest SET with", "ms", m.slowestWrite, stats.Promise{}),

@@ -29,7 +29,6 @@ type Suite struct {
 	// Calibrates: Redis can stand on our side, to show how far ratios stray by noise alone.
 	Calibrates bool
 	Table      report.Place // in docs/performance.md
-	Summary    report.Place // in README.md
 }
 
 // Options are the flags.
@@ -161,12 +160,34 @@ func (s Suite) publish(o Options, results string) error {
 	if !o.UpdateDocs {
 		return nil
 	}
+	every := names(append(rows.All(), rows.Cluster()...))
+	if kept, err = report.Load(results, every); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(kept, func(r report.Row) bool { return r.Quick }) {
 		return errors.New("some kept rows are from quick runs: run them in full before updating the docs")
 	}
-	return errors.Join(
-		report.UpdateDocs(filepath.Join(o.Repository, "docs", "performance.md"), s.Table, table),
-		report.UpdateDocs(filepath.Join(o.Repository, "README.md"), s.Summary, report.Summary(kept)))
+	if err := report.UpdateDocs(filepath.Join(o.Repository, "docs", "performance.md"), s.Table, table); err != nil {
+		return err
+	}
+	if len(kept) < len(every) {
+		fmt.Println("README.md stays as it is until all rows of bench-peers and bench-cluster have results")
+		return nil
+	}
+	return report.UpdateDocs(filepath.Join(o.Repository, "README.md"), report.SummaryPlace, report.Summary(kept, headlines))
+}
+
+// headlines are the lines of the table in README.md.
+var headlines = []report.Headline{
+	{Row: "fsync-always", Text: "one node: `SET`, on disk before the reply, 50 connections"},
+	{Row: "resp-p1", Text: "one node: `GET`, 50 connections"},
+	{Row: "resp-p16", Text: "one node: `GET` in pipelines of 16"},
+	{Row: "native", Text: "one node: reads with the Go client, 1,000 goroutines"},
+	{Row: "native-batch", Text: "one node: reads with the Go client, batches of 100"},
+	{Row: "restart", Text: "one node: restart with 5 million keys", Lower: true},
+	{Row: "quorum-writes", Text: "three nodes: writes that a majority has on disk"},
+	{Row: "redis-writes", Text: "three nodes: the same, while Redis does not wait for its replicas"},
+	{Row: "linearizable-reads", Text: "three nodes: linearizable reads"},
 }
 
 // choose picks rows by name.
