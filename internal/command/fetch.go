@@ -10,7 +10,7 @@ const FetchAtOnce = 16
 // accesses then overlap; they are most of the cost of applying when the data is larger than the cache.
 // Fetch changes nothing, and ignores invalid entries: Apply refuses them.
 func Fetch(t *store.Table, entries [][]byte) {
-	var hashes [FetchAtOnce]uint64
+	var ahead store.Prefetcher
 	n := 0
 	for _, entry := range entries {
 		h, ops, err := decodeHeader(entry)
@@ -19,24 +19,21 @@ func Fetch(t *store.Table, entries [][]byte) {
 		}
 		var o op
 		for range h.count {
-			if n == len(hashes) {
+			if n == FetchAtOnce {
 				break
 			}
 			if ops, err = o.decode(ops); err != nil {
 				break
 			}
 			o.eachKey(func(key []byte) {
-				if n < len(hashes) {
-					hashes[n] = t.Hash(key)
-					t.PrefetchBucket(hashes[n])
+				if n < FetchAtOnce {
+					ahead.Add(t, t.Hash(key))
 					n++
 				}
 			})
 		}
 	}
-	for _, h := range hashes[:n] {
-		t.PrefetchEntry(h)
-	}
+	ahead.Flush()
 }
 
 // EachKey calls each with the keys of every op of an entry, in order. For an op without a key, which affects

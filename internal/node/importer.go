@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -133,6 +134,9 @@ func (i *importer) read(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}
 	keys, err := i.storeAll(ctx, r, size)
+	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
+		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)
+	}
 	if err != nil {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}
@@ -141,6 +145,9 @@ func (i *importer) read(ctx context.Context) error {
 		p.Table.SetTime(i.now)
 	}
 	i.libraries = r.Libraries
+	for _, what := range r.LeftOut {
+		i.logger.Warn("not imported", "file", i.file, "what", what)
+	}
 	i.logger.Info("imported", "file", i.file, "keys", keys, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
@@ -235,6 +242,7 @@ type importWorker struct {
 	*importer
 	values rdb.Restorer
 	tables command.Importer
+	ahead  store.Prefetcher
 	places [32]importPlace
 }
 
@@ -255,9 +263,10 @@ func (w *importWorker) store(b *importBatch) error {
 			p.key = b.bytes[start:k.value:k.value]
 			p.table = w.partitions[w.slots.Of(p.key)].Table
 			p.hash = p.table.Hash(p.key)
-			p.table.PrefetchBucket(p.hash)
+			w.ahead.Add(p.table, p.hash)
 			start = k.end
 		}
+		w.ahead.Flush()
 		for i, k := range some {
 			p := &w.places[i]
 			v, err := w.values.Value(b.bytes[k.value:k.end])

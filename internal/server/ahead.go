@@ -62,16 +62,13 @@ func (g *keyGroup) fill(s *Session, keys *wire.Keys) error {
 
 // fetch prefetches the memory for lookups at places. Some places may be empty.
 func fetch(places []place) {
-	for i := range places {
-		if p := places[i].p; p != nil && (i == 0 || places[i] != places[i-1]) {
-			p.Table.PrefetchBucket(places[i].hash)
+	var ahead store.Prefetcher
+	for i, at := range places {
+		if at.p != nil && (i == 0 || at != places[i-1]) {
+			ahead.Add(at.p.Table, at.hash)
 		}
 	}
-	for i := range places {
-		if p := places[i].p; p != nil && (i == 0 || places[i] != places[i-1]) {
-			p.Table.PrefetchEntry(places[i].hash)
-		}
-	}
+	ahead.Flush()
 }
 
 // runAhead executes the first commands in data together. It returns how many bytes they had, or 0 if there

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // writeBatch is a WRITEBATCH in progress. A session reuses one, so that normal use allocates no memory.
@@ -32,7 +33,6 @@ type batchItem struct {
 	op0, op1       int // its operation is ops[op0:op1]
 	reply0, reply1 int // its result is replies[reply0:reply1]
 	version        uint64
-	hash           uint64
 }
 
 // batchRunOf is the part of the batch for one partition. It receives the results of that partition's entry:
@@ -177,6 +177,8 @@ func (b *writeBatch) encodeItems(s *nativeSession, body []byte) error {
 	}
 	var elsewhere error // error of the first item for a partition that this node does not lead
 	astray := 0         // number of such items
+	var ahead store.Prefetcher
+	defer ahead.Flush()
 	for {
 		var in wire.WriteItem
 		ok, err := items.Next(&in)
@@ -199,11 +201,11 @@ func (b *writeBatch) encodeItems(s *nativeSession, body []byte) error {
 			}
 		} else {
 			b.ops, item.op1 = ops, len(ops)
-			at := s.placeOf(key)
-			if item.hash = at.hash; b.fetch {
-				at.p.Table.PrefetchBucket(at.hash)
+			p := s.srv.partition(key)
+			if b.fetch {
+				ahead.Add(p.Table, p.Table.Hash(key))
 			}
-			b.order = append(b.order, uint64(at.p.Number)<<32|uint64(len(b.items)))
+			b.order = append(b.order, uint64(p.Number)<<32|uint64(len(b.items)))
 		}
 		b.items = append(b.items, item)
 	}
@@ -222,9 +224,6 @@ func (b *writeBatch) groupItems(s *nativeSession, req *wire.Request) {
 		command.SetValueLimit(entry, limit)
 		for ; last < len(b.order) && b.order[last]>>32 == p; last++ {
 			item := &b.items[uint32(b.order[last])]
-			if b.fetch {
-				partitions[p].Table.PrefetchEntry(item.hash)
-			}
 			entry = append(entry, b.ops[item.op0:item.op1]...)
 		}
 		command.SetCount(entry, last-first)

@@ -1,9 +1,12 @@
 package ring
 
 // crc16 is CRC-16/XMODEM (polynomial 0x1021, initial value 0), the checksum of the Redis Cluster
-// specification. With two tables it processes two bytes per step, because every request needs it.
+// specification. With eight tables it processes eight bytes per step ("slicing by 8"), because every request needs it.
 func crc16(p []byte) uint16 {
 	var crc uint16
+	for t := &crcTable; len(p) >= 8; p = p[8:] {
+		crc = t[7][p[0]^byte(crc>>8)] ^ t[6][p[1]^byte(crc)] ^ (t[5][p[2]] ^ t[4][p[3]] ^ t[3][p[4]] ^ t[2][p[5]] ^ t[1][p[6]] ^ t[0][p[7]])
+	}
 	for len(p) >= 2 {
 		crc ^= uint16(p[0])<<8 | uint16(p[1])
 		crc = crcTable[1][crc>>8] ^ crcTable[0][crc&0xff]
@@ -15,11 +18,11 @@ func crc16(p []byte) uint16 {
 	return crc
 }
 
-// crcTable[0][b] is the CRC of the byte b; crcTable[1][b] is the CRC of b followed by a zero byte. Computed
+// crcTable[0][b] is the CRC of the byte b; crcTable[n][b] is the CRC of b followed by n zero bytes. Computed
 // once at program start and never changed.
 var crcTable = makeCRCTable()
 
-func makeCRCTable() (t [2][256]uint16) {
+func makeCRCTable() (t [8][256]uint16) {
 	for b := range 256 {
 		crc := uint16(b) << 8
 		for range 8 {
@@ -32,8 +35,10 @@ func makeCRCTable() (t [2][256]uint16) {
 		t[0][b] = crc
 	}
 	for b := range 256 {
-		crc := t[0][b]
-		t[1][b] = crc<<8 ^ t[0][byte(crc>>8)]
+		for n := 1; n < len(t); n++ {
+			crc := t[n-1][b]
+			t[n][b] = crc<<8 ^ t[0][byte(crc>>8)]
+		}
 	}
 	return t
 }

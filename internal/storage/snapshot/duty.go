@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -27,13 +28,14 @@ const (
 func NewDuty(clock func() time.Time) *Duty { return &Duty{clock: clock} }
 
 // Rest is called between two pieces of the work, as often as the caller likes. It sleeps only when a slice
-// is over.
+// is over. Within a slice, it lets requests go first that wait for this processor.
 func (d *Duty) Rest(ctx context.Context) error {
 	if d == nil {
 		return nil
 	}
 	rest := d.due()
 	if rest == 0 {
+		scheduler.Yield()
 		return nil
 	}
 	t := time.NewTimer(rest)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -94,7 +95,7 @@ func quiet(l *Log) {
 		if !busy {
 			return
 		}
-		yield()
+		scheduler.Yield()
 	}
 }
 
@@ -155,7 +156,7 @@ func TestTruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
 			case !errors.Is(err, ErrBusy):
 				t.Fatal(err)
 			default:
-				yield()
+				scheduler.Yield()
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -96,7 +97,7 @@ func retry(tb testing.TB, do func() error) {
 		if !errors.Is(err, ErrBusy) && !errors.Is(err, ErrNoSpace) || time.Now().After(deadline) {
 			tb.Fatal(err)
 		}
-		yield()
+		scheduler.Yield()
 	}
 }
 

@@ -42,6 +42,7 @@ type Log struct {
 	syncedSeq  uint64     // newest batch known to be durable
 	marked     bool       // the newest batch written is a mark
 	sinceOpen  int64      // bytes written since Open
+	batchBytes int64      // moving average of the size of written batches
 	dirty      []*segment // written since their last sync, oldest first
 	waiters    []waiter   // for positions to become durable
 	wantSync   bool       // a caller waits for a sync

@@ -21,7 +21,8 @@ import (
 
 const (
 	zeroChunkBytes = 256 << 10
-	zeroAheadMin   = 1 << 20 // of zeros kept ahead of the tail; grows with what has been written since Open
+	zeroAheadMin   = 1 << 20  // of zeros kept ahead of the tail; grows with what has been written since Open
+	zeroBatchMax   = 64 << 10 // average size of batches above which no zeros are written
 	spaceRetry     = 250 * time.Millisecond
 )
 
@@ -187,9 +188,13 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
+// zerosHelp reports whether zeros make the log faster. They save one commit of the file system's journal for each sync, and cost a second write of
+// each byte. For large batches that is a loss. Requires mu.
+func (l *Log) zerosHelp() bool { return l.o.Policy == Always && l.batchBytes <= zeroBatchMax }
+
 // wantsZeros reports whether there are too few zeros ahead of the tail. Requires mu.
 func (l *Log) wantsZeros() bool {
-	if l.o.Policy != Always {
+	if !l.zerosHelp() {
 		return false
 	}
 	next, ahead := l.nextZeros()
@@ -221,7 +226,7 @@ func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 func (l *Log) zeroAhead() (worked bool, err error) {
 	l.mu.Lock()
 	next, ahead := l.nextZeros()
-	if l.o.Policy != Always || l.closing || next.seg == nil || ahead >= l.zeroTarget() {
+	if !l.zerosHelp() || l.closing || next.seg == nil || ahead >= l.zeroTarget() {
 		l.mu.Unlock()
 		return false, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
 // run is the goroutine that syncs and reports durability. Under policy Always it also writes.
@@ -125,7 +126,7 @@ func (l *Log) collect() {
 	first := time.Now()
 	last := first
 	for range gatherYields {
-		yield()
+		scheduler.Yield() // the awaited client may run on this machine
 		now := time.Now()
 		if n := int(l.appended.Load() - done); n != pending {
 			pending, last = n, now
@@ -261,6 +262,7 @@ func (l *Log) wrote(b *batch, seq uint64, records int64) (first bool) {
 	l.marked = records == 0
 	l.queued -= records
 	l.sinceOpen += records + commitBytes
+	l.batchBytes += (records - l.batchBytes) / 16
 	l.written.Store(b.lastPos)
 	if n := len(l.dirty); n == 0 || l.dirty[n-1] != s {
 		l.dirty = append(l.dirty, s)

@@ -1,0 +1,5 @@
+//go:build !linux || faketime
+
+package scheduler
+
+func yieldThread() {}
