@@ -193,6 +193,8 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 			cl.req.OpFlags |= wire.ScanKeysOnly
 		case optAllTypes:
 			cl.req.OpFlags |= wire.ScanAllTypes
+		case optNoLarge:
+			cl.req.OpFlags |= wire.ScanNoLarge
 		case optWait:
 			cl.req.OpFlags |= wire.SnapshotWait
 		case optNode: // see applyAt

@@ -113,6 +113,7 @@ const (
 	optPrefix
 	optKeysOnly
 	optAllTypes
+	optNoLarge
 	optPageSize
 	optWait
 	optIfNoExpiry
@@ -131,7 +132,7 @@ const (
 func (k optionKind) String() string {
 	names := [...]string{"WithTTL", "WithExpireAt", "KeepTTL", "IfAbsent", "IfPresent", "IfVersion",
 		"WithConsistency", "WithMaxStaleness", "WithDurability", "WithAcks", "WithReceipt", "WithPrefix",
-		"WithKeysOnly", "WithAllTypes", "WithPageSize", "WithWait", "IfNoExpiry", "IfExpiry", "IfLater", "IfEarlier", "WithPrevious", "WithNode", "WithDatabase", "After"}
+		"WithKeysOnly", "WithAllTypes", "WithoutLargeValues", "WithPageSize", "WithWait", "IfNoExpiry", "IfExpiry", "IfLater", "IfEarlier", "WithPrevious", "WithNode", "WithDatabase", "After"}
 	for i, name := range names {
 		if k == 1<<i {
 			return name
@@ -206,6 +207,10 @@ func WithKeysOnly() Option { return Option{kind: optKeysOnly} }
 
 // WithAllTypes lets Scan return hashes, lists and values of other types too: Entry.Typed is then set. Without it, Scan ends with ErrWrongType at such a value.
 func WithAllTypes() Option { return Option{kind: optAllTypes} }
+
+// WithoutLargeValues lets a Scan with WithAllTypes return an empty Value for a collection above 64 MiB or about a million elements. Read it in pieces, for
+// example with HSCAN. Without this option, Scan ends with ErrTooLarge at a value that does not fit into a frame.
+func WithoutLargeValues() Option { return Option{kind: optNoLarge} }
 
 // WithPageSize sets how many entries Scan fetches per request. Default 1,000.
 func WithPageSize(entries int) Option {

@@ -24,7 +24,7 @@ const maxRestarts = 16
 // An entry that exists during the whole scan is returned at least once. It can be returned twice in rare
 // cases: when the table grows, or when a node fails during the scan. An entry that is created or deleted
 // during the scan may or may not be returned. The scan ends after an error. Options: WithPrefix,
-// WithKeysOnly, WithAllTypes, WithPageSize, and the options of every read.
+// WithKeysOnly, WithAllTypes, WithoutLargeValues, WithPageSize, and the options of every read.
 //
 // The context limits the whole scan, and the client's Timeout limits each page.
 func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, error] {
@@ -95,7 +95,7 @@ func (c *Client) scanPageOnce(ctx context.Context, at *scanPosition, opts []Opti
 	cl := c.begin(wire.OpScan, "")
 	defer c.release(cl)
 	cl.cursor, cl.limit = at.cursor, defaultPageSize
-	if err := cl.apply(opts, readOptions|optPrefix|optKeysOnly|optAllTypes|optPageSize); err != nil {
+	if err := cl.apply(opts, readOptions|optPrefix|optKeysOnly|optAllTypes|optNoLarge|optPageSize); err != nil {
 		return page, false, err
 	}
 	if at.inside() {

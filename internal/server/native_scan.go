@@ -19,6 +19,19 @@ var errScanFrame = &wire.Error{Status: wire.TooLarge, Text: "the entries at this
 // would silently lack the entry. Never change it.
 var errScanType = &wire.Error{Status: wire.WrongType, Text: "a value at this cursor is not a byte string: set the flag AllTypes, or scan only the keys and use the Redis commands of the value's type"}
 
+// isLarge reports whether a collection has more than 64 MiB, with 64 bytes for the work on each element.
+func isLarge(e *store.Entry) bool {
+	var c store.Collection
+	c.View(e)
+	room := 64<<20 - 64*int64(c.Len())
+	for _, element := range c.From(0) {
+		if room -= int64(len(element.Key) + len(element.Value)); room < 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // scanEntryBytes returns the maximum size of an entry in a page.
 func scanEntryBytes(e *store.Entry, keysOnly bool) int {
 	const head = 24
@@ -50,7 +63,10 @@ func (s *nativeSession) scan(req *wire.Request, w *wait) error {
 			unreadable = true
 			return
 		case !keysOnly && e.Kind != command.KindString:
-			payload := command.Dump(e)
+			var payload []byte
+			if req.OpFlags&wire.ScanNoLarge == 0 || !isLarge(e) {
+				payload = command.Dump(e)
+			}
 			if full = len(buf)+scanEntryBytes(e, true)+len(payload) > most; full {
 				return
 			}

@@ -63,3 +63,17 @@ func (r *Rueidis) Close() error {
 	r.client.Close()
 	return nil
 }
+
+// Limiter returns a library whose Set runs the script of a rate limiter, always on the same key.
+func (r *Rueidis) Limiter() Library {
+	return limiter{r, rueidis.NewLuaScript(`local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 60) if n > tonumber(ARGV[1]) then return 0 end return 1`)}
+}
+
+type limiter struct {
+	*Rueidis
+	script *rueidis.Lua
+}
+
+func (l limiter) Set(ctx context.Context, _, _ string) error {
+	return l.script.Exec(ctx, l.client, []string{"hot"}, []string{"1000"}).Error()
+}

@@ -39,6 +39,8 @@ func Cluster() []Row {
 		quorumWritesRow(),
 		linearizableReadsRow(),
 		redisWritesRow(),
+		groupsRow(),
+		hotScriptRow(),
 		failoverRow(),
 		joinRow(),
 		dialsRow(),

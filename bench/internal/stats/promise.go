@@ -14,6 +14,7 @@ const (
 	RatioAtLeast Kind = "ratio ≥" // ours ÷ theirs
 	RatioAtMost  Kind = "ratio ≤"
 	AtMost       Kind = "≤" // ours, in the result's unit
+	AtLeast      Kind = "≥"
 )
 
 // Promise is a limit that the median of a measurement has to keep.
@@ -44,7 +45,7 @@ type Other struct {
 
 // Measured returns what the promise is about: the ratio's rounds, or our own.
 func (r Result) Measured() Series {
-	if len(r.Theirs) == 0 || r.Promise.Kind == AtMost {
+	if len(r.Theirs) == 0 || r.Promise.Kind == AtMost || r.Promise.Kind == AtLeast {
 		return r.Ours
 	}
 	return Ratio(r.Ours, r.Theirs)
@@ -55,7 +56,7 @@ func (r Result) Verdict() string {
 	measured := r.Measured().Median()
 	var kept bool
 	switch r.Promise.Kind {
-	case RatioAtLeast:
+	case RatioAtLeast, AtLeast:
 		kept = measured >= r.Promise.Limit
 	case RatioAtMost, AtMost:
 		kept = measured <= r.Promise.Limit
@@ -77,6 +78,8 @@ func (r Result) PromiseText() string {
 		return fmt.Sprintf("≤ %s ×", trim(r.Promise.Limit))
 	case AtMost:
 		return fmt.Sprintf("≤ %s %s", trim(r.Promise.Limit), r.Unit)
+	case AtLeast:
+		return fmt.Sprintf("≥ %s %s", Format(r.Promise.Limit), r.Unit)
 	default:
 		return "–"
 	}

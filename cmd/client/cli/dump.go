@@ -116,11 +116,11 @@ func (a *app) dumpEntries(ctx context.Context, db *client.Client, out loader.Wri
 	})
 	defer line.wipe()
 	defer stop()
-	options := []client.Option{client.WithAllTypes()}
+	var options []client.Option
 	if prefix != "" {
 		options = append(options, client.WithPrefix(prefix))
 	}
-	for e, err := range db.Scan(ctx, options...) {
+	for e, err := range loader.Entries(ctx, db, options...) {
 		if err == nil {
 			err = out.Write(toRecord(&e))
 		}

@@ -43,7 +43,7 @@ object as in a dump.`,
 			if limit > 0 {
 				pageSize = min(pageSize, limit)
 			}
-			options := []client.Option{client.WithPageSize(pageSize), client.WithAllTypes()}
+			options := []client.Option{client.WithPageSize(pageSize)}
 			if prefix != "" {
 				options = append(options, client.WithPrefix(prefix))
 			}
@@ -52,7 +52,7 @@ object as in a dump.`,
 			}
 			w := newEntryWriter(a, keysOnly, valuesOnly)
 			n := 0
-			for e, err := range db.Scan(cmd.Context(), options...) {
+			for e, err := range loader.Entries(cmd.Context(), db, options...) {
 				if err == nil {
 					err = w.write(&e)
 				}

@@ -130,6 +130,7 @@ const (
 const (
 	ScanKeysOnly uint8 = 1 << 0 // SCAN: return keys without version, expiry and value
 	ScanAllTypes uint8 = 1 << 1 // SCAN: return values that are not byte strings as DUMP does, instead of an error
+	ScanNoLarge  uint8 = 1 << 2 // SCAN: with ScanAllTypes, a large collection has an empty value
 	scanKind     uint8 = 15 << scanKindShift
 	WatchPrefix  uint8 = 1 << 0 // WATCH: all keys that begin with the key
 	WatchBegin   uint8 = 1 << 1 // WATCH: remember the changes from now on; the reply's version is the log index of the beginning
@@ -164,7 +165,7 @@ func (o Op) flagMask() int {
 	case OpExpire:
 		return int(WriteTTL | WriteExpireAt | ExpireIfNone | ExpireIfSome | ExpireIfLater | ExpireIfEarlier)
 	case OpScan:
-		return int(ScanKeysOnly | ScanAllTypes | scanKind)
+		return int(ScanKeysOnly | ScanAllTypes | ScanNoLarge | scanKind)
 	case OpWatch:
 		return int(WatchPrefix | WatchBegin)
 	case OpSnapshot:

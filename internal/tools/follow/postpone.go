@@ -126,7 +126,7 @@ func (r *Replay) Finish(ctx context.Context) error {
 		return err
 	}
 	defer t.close()
-	for e, err := range r.Client.Scan(ctx, client.WithAllTypes()) {
+	for e, err := range loader.Entries(ctx, r.Client) {
 		if err == nil {
 			err = restoreExpiries(t, &e)
 		}

@@ -109,7 +109,7 @@ func (f *Follower) deleteSlots() error {
 
 // scanExpiries finds when VegaDB's keys expire, after an earlier Follower.
 func (f *Follower) scanExpiries() error {
-	for e, err := range f.o.Client.Scan(f.ctx, client.WithAllTypes()) {
+	for e, err := range loader.Entries(f.ctx, f.o.Client) {
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
 // feed sends a snapshot and then all changes.
@@ -80,7 +81,7 @@ func (r *replica) snapshot(ctx context.Context, marked bool) (n int64, err error
 	if r.valkey {
 		w = rdb.NewValkeyWriter(out)
 	}
-	for e, err := range r.o.Client.Scan(ctx, client.WithAllTypes()) {
+	for e, err := range loader.Entries(ctx, r.o.Client) {
 		if err != nil {
 			return n, err
 		}

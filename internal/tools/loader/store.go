@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,9 +17,18 @@ func StoreIn(db *client.Client, ifAbsent bool) Store {
 	}
 }
 
+// wholeBytes is the size up to which a collection is sent in one request. The server would need seconds for a larger one.
+const wholeBytes = 16 << 20
+
 // storeSome stores records. If the server refuses the whole request because of some records, storeSome
 // splits it in halves until it has found them.
 func storeSome(ctx context.Context, db *client.Client, ifAbsent bool, records []Record, fail func(int, error)) error {
+	if last := len(records) - 1; last >= 0 && records[last].Typed && len(records[last].Value) > wholeBytes { // such a record ends its batch
+		if err := refused(ctx, db, &records[last], ifAbsent, client.ErrTooLarge, func(err error) { fail(last, err) }); err != nil || last == 0 {
+			return err
+		}
+		records = records[:last]
+	}
 	var b client.Batch
 	for i := range records {
 		r := &records[i]
@@ -60,14 +68,18 @@ func storeSome(ctx context.Context, db *client.Client, ifAbsent bool, records []
 }
 
 // refused handles a record that the server has refused with err. A value with a type may be too large for a batch, or the server too old for it.
-// The command RESTORE can then store it, or tells the reason in its own words.
+// Redis commands can then store it, or name the reason.
 func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, err error, fail func(error)) error {
 	if !r.Typed || errors.Is(err, client.ErrPermission) {
 		fail(err)
 		return nil
 	}
 	reply := replyError("")
-	switch err := restore(ctx, db, r, ifAbsent); {
+	store := restore
+	if errors.Is(err, client.ErrTooLarge) {
+		store = storeInPieces
+	}
+	switch err := store(ctx, db, r, ifAbsent); {
 	case err == nil:
 	case errors.Is(err, ErrPresent), errors.As(err, &reply), concernsRecords(err):
 		fail(err)
@@ -112,31 +124,18 @@ func Retry(err error, attempt int) (time.Duration, bool) {
 	return min(100*time.Millisecond<<min(attempt-1, 5), 2*time.Second), again && attempt <= attempts
 }
 
-// replyError is the error reply of a command.
-type replyError string
-
-func (e replyError) Error() string { return string(e) }
-
 // restore stores a value of any type.
 func restore(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) error {
-	args := [][]byte{[]byte("RESTORE"), r.Key, strconv.AppendInt(nil, r.TTL, 10), r.Value}
+	args := [][]byte{decimal(r.TTL), r.Value}
 	if r.ExpireAt > 0 {
-		args[2] = strconv.AppendInt(nil, r.ExpireAt, 10)
-		args = append(args, []byte("ABSTTL"))
+		args = [][]byte{decimal(r.ExpireAt), r.Value, []byte("ABSTTL")}
 	}
 	if !ifAbsent {
 		args = append(args, []byte("REPLACE"))
 	}
-	reply, err := db.Do(ctx, args, false, 2)
-	if err != nil {
-		return err
-	}
-	text, failed := strings.CutPrefix(strings.TrimSpace(string(reply)), "-")
-	switch {
-	case !failed:
-		return nil
-	case ifAbsent && strings.HasPrefix(text, "BUSYKEY"):
+	k := remoteKey{ctx: ctx, db: db, key: r.Key}
+	if k.write("RESTORE", args...); ifAbsent && k.err != nil && strings.HasPrefix(k.err.Error(), "BUSYKEY") {
 		return ErrPresent
 	}
-	return replyError(text)
+	return k.err
 }

@@ -40,12 +40,12 @@ var aside = map[string][]string{
 		"internal/base/version", "internal/base/licenses"},
 	"internal/tools/authority": {},
 	"internal/tools/backup":    {"client", "internal/command", "internal/protocol/wire", "internal/storage/snapshot", "internal/storage/store", "internal/base/vfs", "internal/base/mutant"},
-	"internal/tools/loader":    {"client", "internal/protocol/rdb", "internal/base/database"},
+	"internal/tools/loader":    {"client", "internal/protocol/resp", "internal/protocol/rdb", "internal/base/database"},
 	// A Redis or Valkey as the source of data.
 	"internal/tools/redis":    {"internal/protocol/resp"},
 	"internal/tools/follow":   {"client", "internal/tools/redis", "internal/tools/loader", "internal/command", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database", "internal/cluster/ring"},
 	"internal/tools/survey":   {"internal/tools/redis", "internal/command", "internal/protocol/resp", "internal/storage/store", "internal/base/database"},
-	"internal/tools/lead":     {"client", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database"},
+	"internal/tools/lead":     {"client", "internal/tools/loader", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database"},
 	"internal/tools/workload": {"client", "internal/protocol/resp", "internal/cluster/status"},
 	// The status of a cluster for people.
 	"internal/cluster/status": {"internal/protocol/wire"},

@@ -1,0 +1,141 @@
+package loader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// Entries is like Client.Scan with WithAllTypes, but reads large collections in pieces.
+//
+// Such a hash, set or sorted set has all elements that exist during the whole time, as with HSCAN. A list is read again if it has changed meanwhile. A stream
+// must fit into one frame.
+func Entries(ctx context.Context, db *client.Client, options ...client.Option) iter.Seq2[client.Entry, error] {
+	return func(yield func(client.Entry, error) bool) {
+		for e, err := range db.Scan(ctx, append(slices.Clip(options), client.WithAllTypes(), client.WithoutLargeValues())...) {
+			if err == nil && e.Typed && len(e.Value) == 0 {
+				if e.Value, err = readInPieces(ctx, db, e.Key); err == nil && e.Value == nil {
+					continue // deleted meanwhile
+				}
+			}
+			if !yield(e, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// readInPieces returns a value as DUMP does, or nil if the key does not exist.
+func readInPieces(ctx context.Context, db *client.Client, key string) (payload []byte, err error) {
+	k := &remoteKey{ctx: ctx, db: db, key: []byte(key)}
+	var v rdb.Value
+	switch kind := k.read("TYPE"); string(kind.Bulk) {
+	case "list":
+		v = rdb.Value{Type: rdb.List, Elements: k.list()}
+	case "set":
+		v = k.scan(rdb.Set, "SSCAN", 1)
+	case "zset":
+		v = k.scan(rdb.Sorted, "ZSCAN", 2)
+	case "hash":
+		v = k.scan(rdb.Hash, "HSCAN", 2)
+		v.Elements = k.withExpiries(v.Elements)
+	default:
+		payload = k.read("DUMP").Bulk
+	}
+	if k.err != nil {
+		return nil, fmt.Errorf("read the large key %.64q: %w", key, k.err)
+	}
+	if len(v.Elements) > 0 {
+		payload = rdb.Dump(&v)
+	}
+	return payload, nil
+}
+
+// nextCount returns how many elements to request after a reply with these parts, so that replies have about pieceBytes.
+func nextCount(count int, parts []resp.Value) int {
+	size := 1
+	for i := range parts {
+		size += len(parts[i].Bulk)
+	}
+	return max(1, min(2*count, pieceElements, count*pieceBytes/size))
+}
+
+// scan reads all elements with a command like HSCAN, whose reply has so many parts for each.
+func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
+	v, seen := rdb.Value{Type: t}, map[string]struct{}{}
+	for cursor, count := []byte("0"), 1; ; {
+		page := k.read(command, cursor, []byte("COUNT"), decimal(count)).Elements
+		if len(page) != 2 {
+			return v
+		}
+		for p := page[1].Elements; len(p) >= parts && k.err == nil; p = p[parts:] {
+			e := rdb.Element{Key: p[0].Bulk, Value: p[parts-1].Bulk}
+			if t == rdb.Sorted {
+				e.Score, k.err = strconv.ParseFloat(string(e.Value), 64)
+			}
+			if seen[string(e.Key)] = struct{}{}; len(seen) > len(v.Elements) { // Redis refuses a file that has an element twice
+				v.Elements = append(v.Elements, e)
+			}
+		}
+		if cursor, count = page[0].Bulk, nextCount(count, page[1].Elements); string(cursor) == "0" {
+			return v
+		}
+	}
+}
+
+// withExpiries returns the fields that still exist, with their expiries.
+func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
+	const absent = -2
+	kept, next := fields[:0], 0
+	inPieces(fields, func(args [][]byte, e *rdb.Element) [][]byte { return append(args, e.Key) }, func(names [][]byte) {
+		for _, at := range k.read("HPEXPIRETIME", append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...).Elements {
+			if at.N != absent {
+				fields[next].ExpireAt = max(at.N, 0)
+				kept = append(kept, fields[next])
+			}
+			next++
+		}
+	})
+	return kept
+}
+
+var errListChanges = errors.New("the list changes faster than it can be read: stop its writers, or use cluster backup")
+
+// list reads all elements. A change moves their positions, so the list must have the same version before and after.
+func (k *remoteKey) list() (all []rdb.Element) {
+	for range 5 {
+		all = all[:0]
+		before := k.version()
+		for count := 1; ; {
+			page := k.read("LRANGE", decimal(len(all)), decimal(len(all)+count-1)).Elements
+			for i := range page {
+				all = append(all, rdb.Element{Value: page[i].Bulk})
+			}
+			if len(page) < count {
+				break
+			}
+			count = nextCount(count, page)
+		}
+		if k.version() == before || k.err != nil {
+			return all
+		}
+	}
+	k.err = errListChanges
+	return nil
+}
+
+// version returns 0 if the key does not exist.
+func (k *remoteKey) version() uint64 {
+	var r client.Receipt
+	if _, err := k.db.TTL(k.ctx, string(k.key), client.WithReceipt(&r)); k.err == nil && !errors.Is(err, client.ErrNotFound) {
+		k.err = err
+	}
+	return r.Version
+}

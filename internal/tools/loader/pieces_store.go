@@ -1,0 +1,99 @@
+package loader
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+)
+
+// A piece of a collection ends after pieceElements elements or pieceBytes bytes.
+const (
+	pieceElements = 4096
+	pieceBytes    = 256 << 10
+)
+
+// storeInPieces stores a collection that is too large for one request. RESTORE creates the key with the first element, ordinary commands add the others, and
+// the expiry comes last. Other clients can see the key grow. After an error it is deleted, if the server can still be reached.
+func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) error {
+	v, err := rdb.Restore(r.Value)
+	if err != nil {
+		return replyError(err.Error())
+	}
+	first := *v
+	first.Elements = v.Elements[:min(1, len(v.Elements))]
+	if v.Type == rdb.StreamType && len(v.Stream.Entries) > 0 {
+		s := *v.Stream
+		s.Entries, s.Last = s.Entries[:1], s.Entries[0].ID
+		first.Stream = &s
+	}
+	if err := restore(ctx, db, &Record{Key: r.Key, Value: rdb.Dump(&first)}, ifAbsent); err != nil {
+		return err
+	}
+	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
+	if v.Type == rdb.StreamType {
+		k.addEntries(v.Stream)
+	} else {
+		k.addElements(v.Type, v.Elements[len(first.Elements):])
+	}
+	switch {
+	case r.ExpireAt > 0:
+		k.write("PEXPIREAT", decimal(r.ExpireAt))
+	case r.TTL > 0:
+		k.write("PEXPIRE", decimal(r.TTL))
+	}
+	if k.err != nil {
+		(&remoteKey{ctx: context.WithoutCancel(ctx), db: db, key: r.Key}).write("DEL")
+	}
+	return k.err
+}
+
+// inPieces calls send with the arguments of some elements at a time. add appends those of one element.
+func inPieces[E any](all []E, add func(args [][]byte, e *E) [][]byte, send func(args [][]byte)) {
+	var args [][]byte
+	elements, size := 0, 0
+	for i := range all {
+		before := len(args)
+		args = add(args, &all[i])
+		for _, arg := range args[before:] {
+			size += len(arg)
+		}
+		if elements++; len(args) > 0 && (elements >= pieceElements || size >= pieceBytes || i == len(all)-1) {
+			send(args)
+			args, elements, size = args[:0], 0, 0
+		}
+	}
+}
+
+func (k *remoteKey) addElements(t rdb.Type, all []rdb.Element) {
+	command := map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Sorted: "ZADD", rdb.Hash: "HSET"}[t]
+	inPieces(all, func(args [][]byte, e *rdb.Element) [][]byte {
+		switch t {
+		case rdb.List:
+			return append(args, e.Value)
+		case rdb.Set:
+			return append(args, e.Key)
+		case rdb.Sorted:
+			return append(args, strconv.AppendFloat(nil, e.Score, 'g', -1, 64), e.Key)
+		}
+		return append(args, e.Key, e.Value)
+	}, func(args [][]byte) { k.write(command, args...) })
+
+	inPieces(all, func(args [][]byte, e *rdb.Element) [][]byte {
+		if e.ExpireAt == 0 {
+			return args
+		}
+		return append(args, []byte("4"), decimal(e.ExpireAt), []byte("FIELDS"), []byte("1"), e.Key)
+	}, func(args [][]byte) { k.writeEach("HPEXPIREAT", args) })
+}
+
+// addEntries adds all entries but the first, and then sets the counters of the stream.
+func (k *remoteKey) addEntries(s *rdb.Stream) {
+	id := func(id rdb.StreamID) []byte { return fmt.Appendf(nil, "%d-%d", id.Ms, id.Seq) }
+	inPieces(s.Entries[min(1, len(s.Entries)):], func(args [][]byte, e *rdb.StreamEntry) [][]byte {
+		return append(append(args, decimal(1+len(e.Fields)), id(e.ID)), e.Fields...)
+	}, func(args [][]byte) { k.writeEach("XADD", args) })
+	k.write("XSETID", id(s.Last), []byte("ENTRIESADDED"), decimal(int64(s.Added)), []byte("MAXDELETEDID"), id(s.MaxDeleted))
+}

@@ -1,0 +1,89 @@
+package loader
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const farFuture = 4_000_000_000_000
+
+func openNode(t *testing.T) *client.Client {
+	node := vegadbtest.Start(t)
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return db
+}
+
+// manyPieces returns a value that needs three pieces.
+func manyPieces(t rdb.Type) *rdb.Value {
+	const n = 2*pieceElements + 10
+	v := &rdb.Value{Type: t}
+	s := &rdb.Stream{First: rdb.StreamID{Ms: 1}, Last: rdb.StreamID{Ms: n + 5}, MaxDeleted: rdb.StreamID{Ms: n + 5}, Added: n + 5, Groups: []rdb.Group{{
+		Name: []byte("g"), Last: rdb.StreamID{Ms: 7000}, Read: 7000, Consumers: []rdb.Consumer{{Name: []byte("c")}}, Pending: []rdb.Pending{{ID: rdb.StreamID{Ms: 7000}, Delivered: 5, Count: 2}},
+	}}}
+	for i := range n {
+		text := fmt.Append(nil, "element ", i)
+		switch t {
+		case rdb.List:
+			v.Elements = append(v.Elements, rdb.Element{Value: text})
+		case rdb.Set:
+			v.Elements = append(v.Elements, rdb.Element{Key: text})
+		case rdb.Sorted:
+			v.Elements = append(v.Elements, rdb.Element{Key: text, Score: 1 / float64(i-3)})
+		case rdb.Hash:
+			v.Elements = append(v.Elements, rdb.Element{Key: text, Value: text[3:], ExpireAt: int64(i%2) * (farFuture + int64(i))})
+		case rdb.StreamType:
+			s.Entries, v.Stream = append(s.Entries, rdb.StreamEntry{ID: rdb.StreamID{Ms: uint64(i + 1)}, Fields: [][]byte{text[:1], text}}), s
+		}
+	}
+	return v
+}
+
+func TestEachTypeIsTheSameInPieces(t *testing.T) {
+	db := openNode(t)
+	for kind := rdb.List; kind <= rdb.StreamType; kind++ {
+		want := manyPieces(kind)
+		r := Record{Key: database.AppendKey(nil, 3, []byte("large")), Value: rdb.Dump(want), Typed: true}
+		if err := storeInPieces(t.Context(), db, &r, false); err != nil {
+			t.Fatal(kind, err)
+		}
+		payload, err := readInPieces(t.Context(), db, string(r.Key))
+		if err != nil {
+			t.Fatal(kind, err)
+		}
+		if got, err := rdb.Restore(payload); err != nil || !got.Equal(want) {
+			t.Errorf("type %d has changed: %v", kind, err)
+		}
+	}
+}
+
+func TestAListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
+	db, v := openNode(t), rdb.Value{Type: rdb.List}
+	for i := range 130 {
+		v.Elements = append(v.Elements, rdb.Element{Value: bytes.Repeat([]byte{byte(i)}, 1<<20)})
+	}
+	r := Record{Key: []byte("large"), Value: rdb.Dump(&v), Typed: true, ExpireAt: farFuture}
+	if err := StoreIn(db, false)(t.Context(), []Record{r}, func(_ int, err error) { t.Fatal(err) }); err != nil {
+		t.Fatal(err)
+	}
+	found := false
+	for e, err := range Entries(t.Context(), db) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		found = bytes.Equal(e.Value, r.Value) && e.ExpiresAt.UnixMilli() == farFuture
+	}
+	if !found {
+		t.Error("the list is missing or has changed")
+	}
+}

@@ -1,0 +1,58 @@
+package loader
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// remoteKey executes Redis commands on one key of a VegaDB. After the first error it executes nothing, and all replies are empty.
+type remoteKey struct {
+	ctx context.Context
+	db  *client.Client
+	key []byte
+	err error // a replyError if the server has refused a command
+}
+
+// replyError is the error reply of a command.
+type replyError string
+
+func (e replyError) Error() string { return string(e) }
+
+func (k *remoteKey) read(command string, args ...[]byte) resp.Value {
+	return k.do(true, append([][]byte{[]byte(command), k.key}, args...))
+}
+
+func (k *remoteKey) write(command string, args ...[]byte) {
+	k.do(false, append([][]byte{[]byte(command), k.key}, args...))
+}
+
+// writeEach executes a command many times in one request. args has for each time the number of arguments, and then these.
+func (k *remoteKey) writeEach(command string, args [][]byte) {
+	const script = `local i = 2 while i <= #ARGV do local n = tonumber(ARGV[i]) redis.call(ARGV[1], KEYS[1], unpack(ARGV, i + 1, i + n)) i = i + n + 1 end`
+	k.do(false, append([][]byte{[]byte("EVAL"), []byte(script), []byte("1"), k.key, []byte(command)}, args...))
+}
+
+func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
+	if k.err != nil {
+		return v
+	}
+	reply, err := k.db.DoKey(k.ctx, k.key, args, readOnly, 2)
+	if err == nil {
+		v, err = resp.NewReplyReader(bytes.NewReader(reply)).ReadValue()
+	}
+	if err == nil {
+		err = v.Err()
+	}
+	if refused, ok := errors.AsType[resp.ServerError](err); ok {
+		err = replyError(refused.Error())
+	}
+	k.err = err
+	return v
+}
+
+func decimal[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n), 10) }
