@@ -22,7 +22,7 @@ const (
 	Modified                       // also when only its expiry changes
 	Deleted
 	Expired
-	Cleared // all keys were deleted together, by Flush or FLUSHALL. Change.Key is empty
+	Cleared // all keys were deleted together, by Flush or FLUSHALL. Change.Key is empty. Each partition reports it: read the keys again
 )
 
 // String returns the name in lower case.

@@ -338,6 +338,9 @@ func (w *watched) mayHave(db int) bool {
 
 // cleared remembers that all keys of a database were deleted.
 func (s *watches) cleared(db int, index uint64) {
+	if db > 0 { // the empty prefix has keys of all databases, and a change cannot name one
+		s.forget(func(w *watched) bool { return w.Prefix && database.Plain([]byte(w.Key)) && w.mayHave(db) }, index)
+	}
 	c := wire.Change{Type: wire.ChangeClear, At: wire.Place{Index: index}}
 	body := c.Append(nil)
 	for _, w := range s.sorted() {

@@ -14,6 +14,7 @@ import (
 type Duty struct {
 	clock func() time.Time
 	begun time.Time // start of the present slice; zero: the next call starts a slice
+	busy  time.Time // no yield before this time
 }
 
 const (
@@ -35,7 +36,7 @@ func (d *Duty) Rest(ctx context.Context) error {
 	}
 	rest := d.due()
 	if rest == 0 {
-		scheduler.Yield()
+		d.yield()
 		return nil
 	}
 	t := time.NewTimer(rest)
@@ -47,6 +48,20 @@ func (d *Duty) Rest(ctx context.Context) error {
 	}
 	d.begun = d.clock()
 	return nil
+}
+
+// yield gives the processor away for a moment. That time is no work. If it was long, the machine is saturated: then there is no yield for a while, or the work
+// would hardly advance.
+func (d *Duty) yield() {
+	before := d.clock()
+	if before.Before(d.busy) {
+		return
+	}
+	scheduler.Yield()
+	away := d.clock().Sub(before)
+	if d.begun = d.begun.Add(away); away > dutySlice {
+		d.busy = before.Add(4 * away)
+	}
 }
 
 // due returns how long to rest now: 0 within a slice. A new slice begins with the first call and after each

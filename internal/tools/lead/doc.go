@@ -18,5 +18,5 @@
 //   - The changes of one key arrive in order. If a key changes faster than the replica reads, it gets the last value only.
 //   - Changes of several keys in a transaction can arrive one after the other.
 //
-// A replica that reconnects gets everything anew.
+// A replica that reconnects gets everything anew. FLUSHDB, FLUSHALL and SWAPDB make it reconnect.
 package lead

@@ -154,10 +154,6 @@ func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []s
 func (r *replica) pass(list []client.Change, payloads []string) {
 	for i := range list {
 		c := &list[i]
-		if c.Type == client.Cleared {
-			r.send("FLUSHALL")
-			continue
-		}
 		db, key := database.Split([]byte(c.Key))
 		if db != r.database {
 			r.send("SELECT", strconv.Itoa(db))
@@ -204,17 +200,20 @@ type changed struct {
 
 func newChanged() *changed { return &changed{last: map[string]int{}, some: make(chan struct{}, 1)} }
 
+// errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a FLUSHALL for the replica would delete later writes.
+var errFlushed = errors.New("a database was emptied: the replica gets everything anew")
+
 // collect takes all changes at once, because VegaDB does not keep them for long.
 func (c *changed) collect(ctx context.Context, w *client.Watcher) error {
 	for change, err := range w.Changes(ctx) {
 		if err != nil {
 			return err
 		}
+		if change.Type == client.Cleared {
+			return errFlushed
+		}
 		change.Previous = client.Previous{}
 		c.mu.Lock()
-		if change.Type == client.Cleared {
-			c.list, c.last = c.list[:0], map[string]int{}
-		}
 		if i, known := c.last[change.Key]; known {
 			c.list[i] = change
 		} else {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
@@ -70,15 +71,23 @@ func TestAVegaDBFollowsAnother(t *testing.T) {
 		write(round)
 	}
 	write(-1)
-	if _, err := c.Do("SELECT", "2"); err != nil {
-		t.Fatal(err)
+	if r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
+		t.Errorf("%+v, %v", r.Differences, err)
 	}
-	if _, err := c.Do("FLUSHDB"); err != nil {
-		t.Fatal(err)
-	}
-	write(-2)
-	r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {})
-	if err != nil || len(r.Differences) > 0 || r.Keys < 100 {
-		t.Errorf("%d keys: %+v, %v", r.Keys, r.Differences, err)
+	for _, db := range []string{"2", "0"} {
+		for _, args := range [][]string{{"SELECT", db}, {"FLUSHDB"}, {"MSET", "a", "1", "b", "2", "c", "3"}} {
+			if _, err := c.Do(args...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for began := time.Now(); ; {
+			r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {})
+			if err == nil && len(r.Differences) == 0 && r.Keys > 40 {
+				break
+			}
+			if time.Since(began) > 30*time.Second {
+				t.Fatalf("after FLUSHDB of %s: %d keys: %+v, %v", db, r.Keys, r.Differences, err)
+			}
+		}
 	}
 }

@@ -84,18 +84,7 @@ func followGenerated(t *testing.T, program string) {
 		case 1:
 			vega.Do("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes")
 		}
-		result, err := follow.Compare(t.Context(), []follow.Shard{{Server: source}}, target, 0, func(int64) {})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, d := range result.Differences {
-			t.Errorf("before seed %d: database %d, %q: %s", seed, d.Database, d.Key, d.What)
-			for _, conn := range []*realredis.Conn{old, vega} {
-				conn.Do("SELECT", strconv.Itoa(d.Database))
-				t.Logf("%q %q", conn.Do("DUMP", d.Key), conn.Do("XINFO", "STREAM", d.Key, "FULL"))
-				conn.Do("SELECT", "0")
-			}
-		}
+		compareAll(t, "before seed "+strconv.FormatUint(seed, 10), source.Address, target.Address)
 		if t.Failed() {
 			t.Logf("%+v", f.Status())
 			t.FailNow()

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/lead"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
@@ -49,9 +48,11 @@ func leadGenerated(t *testing.T, program string) {
 	}
 	t.Logf("seed %d", seed)
 	vega, old := realredis.Dial(t, node.Addr()), realredis.Dial(t, replica.Address)
-	if strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "*-1") { // it cannot have hashes whose fields expire
+	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") { // it cannot have hashes whose fields expire
 		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
 	}
+	// After these commands everything is sent anew, which would hide wrong changes.
+	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return strings.HasPrefix(f.name, "FLUSH") || f.name == "SWAPDB" })
 	run := func(n int) {
 		for range n {
 			for _, s := range g.sequence(seed, *only) {
@@ -72,18 +73,7 @@ func leadGenerated(t *testing.T, program string) {
 	}
 	for n := 0; n < *sequences; n += 50 {
 		run(50)
-		result, err := follow.Compare(t.Context(), []follow.Shard{{Server: redis.Server{Address: node.Addr()}}}, replica, 0, func(int64) {})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, d := range result.Differences {
-			t.Errorf("before seed %d: database %d, %q: %s", seed, d.Database, d.Key, d.What)
-			for _, conn := range []*realredis.Conn{vega, old} {
-				conn.Do("SELECT", strconv.Itoa(d.Database))
-				t.Logf("%q", conn.Do("DUMP", d.Key))
-				conn.Do("SELECT", "0")
-			}
-		}
+		compareAll(t, "before seed "+strconv.FormatUint(seed, 10), node.Addr(), replica.Address)
 		if t.Failed() {
 			t.FailNow()
 		}
