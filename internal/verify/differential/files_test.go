@@ -119,10 +119,10 @@ const keepSet = `for _, key in ipairs(redis.call('keys', '*')) do
   redis.call('move', ARGV[1] .. key, 9)
 end`
 
-// createsData is false for commands that would delete earlier data sets, and for wrong arguments that only some servers accept.
-func createsData(s step) bool {
+// serversAgree is false for odd arguments with which Redis 7, Redis 8 and Valkey differ from each other, or from their own replicas.
+func serversAgree(s step) bool {
 	switch name := s.args[0]; {
-	case name == "FLUSHALL", name == "FUNCTION", slices.Contains(s.args, "ENTRIESREAD"):
+	case slices.Contains(s.args, "ENTRIESREAD"): // newer servers lower a number that is above the length
 		return false
 	case name == "BITFIELD": // creates a key without logging it, if all its operations fail
 		return !slices.ContainsFunc(s.args, func(arg string) bool { return strings.EqualFold(arg, "FAIL") })
@@ -139,7 +139,7 @@ func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 	for seed := first; seed < first+setsInAFile; seed++ {
 		var commands [][]string
 		for _, s := range g.sequence(seed, *only) {
-			if createsData(s) {
+			if serversAgree(s) && s.args[0] != "FLUSHALL" && s.args[0] != "FUNCTION" { // these would delete earlier sets
 				commands = append(commands, s.words())
 			}
 		}

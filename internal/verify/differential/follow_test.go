@@ -52,7 +52,9 @@ func followGenerated(t *testing.T, program string) {
 	run := func(n int) {
 		for range n {
 			for _, s := range g.sequence(seed, *only) {
-				old.Do(s.words()...)
+				if serversAgree(s) {
+					old.Do(s.words()...)
+				}
 			}
 			seed++
 		}
