@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/json"
 	"errors"
 	"net"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -176,5 +178,27 @@ func TestANodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	n.Advertise(addrs[1], "")
 	if err := n.Load(t.Context()); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestANodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
+	c := startPeers(t, 2, wal.Always)
+	joiner := c.nodes[1].cluster
+	ask := func(s *membership, addr string) error {
+		next := joiner.describe()
+		next.Boot, next.PeerAddr = next.Boot+2, addr
+		body, _ := json.Marshal(meta.Join{Node: next})
+		eventually(t, "the earlier run is heard", func() bool { return c.nodes[0].cluster.peers.hears(joiner.self, joiner.boot) })
+		_, err := s.askToJoin(t.Context(), body)
+		return err
+	}
+	s := &membership{cluster: joiner}
+	if ask(s, "127.0.0.1:1") == nil {
+		t.Error("a copy at another address is not refused")
+	}
+	for i := range mostConflicts + 1 {
+		if err := ask(s, joiner.o.AdvertisePeer); (err != nil) != (i == mostConflicts) {
+			t.Errorf("attempt %d: %v", i, err)
+		}
 	}
 }

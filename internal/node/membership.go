@@ -69,7 +69,8 @@ func (nobody) Call(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) 
 // other nodes that want to join or have new addresses.
 type membership struct {
 	*cluster
-	sought time.Time // last time the --join addresses were asked; used by run
+	sought    time.Time // last time the --join addresses were asked; used by run
+	conflicts int       // refusals because the address was in use; used by join
 }
 
 // join makes this node a member, and waits until it has the cluster's state. The worker is already running.
@@ -78,9 +79,8 @@ func (s *membership) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	conflictEnds := time.Now().Add(conflictPatience)
 	for {
-		reply, err := s.askToJoin(ctx, body, conflictEnds)
+		reply, err := s.askToJoin(ctx, body)
 		if err != nil {
 			return err
 		}
@@ -123,12 +123,12 @@ func (s *membership) awaitState(ctx context.Context) bool {
 	return true
 }
 
-// conflictPatience is how long a joining node waits for an old node at the same address to count as down.
-// This can be its own previous run, if it has lost its disk.
-const conflictPatience = 15 * time.Second
+// mostConflicts is how often a joining node asks again, 5 s apart, while an old node at the same address counts as up. This can be its own previous
+// run. The limit is no time, because a cluster without a majority cannot mark a node as down.
+const mostConflicts = 4
 
 // askToJoin asks each --join address once. If it returns nil without an error, try again.
-func (s *membership) askToJoin(ctx context.Context, body []byte, conflictEnds time.Time) (*joinReply, error) {
+func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, error) {
 	for _, addr := range s.o.Join {
 		if addr == s.o.AdvertisePeer {
 			continue // skip this node's own address
@@ -146,7 +146,8 @@ func (s *membership) askToJoin(ctx context.Context, body []byte, conflictEnds ti
 		if err := json.Unmarshal(b, &reply); err != nil {
 			return nil, fmt.Errorf("join by %s: %w", addr, err)
 		}
-		if reply.Conflict && time.Now().Before(conflictEnds) {
+		if reply.Conflict && s.conflicts < mostConflicts {
+			s.conflicts++
 			s.logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
 			return nil, nil
 		}
@@ -179,7 +180,8 @@ func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error
 		return nil, err
 	}
 	if m := s.meta.view.Load().Member(op.Node.ID); m != nil && m.Boot != op.Node.Boot && s.peers.hears(m.ID, m.Boot) {
-		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
+		// At the same address, the node was restarted while it joined.
+		return json.Marshal(joinReply{verdict: verdict{Conflict: m.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one", m.ID, m.PeerAddr)}})
 	}
 	if group, voter := votes(s.meta.view.Load(), op.Node.ID); voter {

@@ -140,7 +140,8 @@ func (v *witness) compare() {
 				v.w.fail("group %d: not all replicas have applied the newest entry within %d ms", group, v.w.cfg.LivenessMs)
 				return
 			}
-			time.Sleep(time.Millisecond)
+			_, _ = v.w.clients[0].client.Put(ctx, keyIn(&p), nil) // the witness does not see what a replica gets by a snapshot
+			time.Sleep(150 * time.Millisecond)
 		}
 		first := contents(tables[0], v.replicas[tables[0]])
 		for _, t := range tables[1:] {

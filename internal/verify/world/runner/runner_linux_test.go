@@ -59,8 +59,8 @@ func TestTwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 	}
 }
 
-func TestTheSameSeedGivesTheSameRun(t *testing.T) {
-	first, again := pass(t, 3, ""), pass(t, 3, "")
+func TestTheSameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
+	first, again := pass(t, 3, ""), pass(t, 3, "-v")
 	if first.Hash == 0 || first.String() != again.String() {
 		t.Errorf("%v\nand then\n%v", &first, &again)
 	}
