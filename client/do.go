@@ -127,6 +127,11 @@ func (c *Client) succeeded(cl *call) bool {
 	if cl.try.Status != wire.OK {
 		return false
 	}
+	if cl.req.Op == wire.OpWriteBatch || cl.try.Doubt {
+		if cl.try.Status = cl.innerStatus(); cl.try.Status != wire.OK {
+			return false
+		}
+	}
 	if cl.receipt != nil {
 		cl.fillReceipt()
 	}

@@ -80,3 +80,27 @@ func TestWritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 		t.Errorf("%d elements are left, want 2 (%v)", n, err)
 	}
 }
+
+// cutClient returns a client of a real server that loses the reply to its first request with a text.
+func cutClient(t *testing.T, text string) *Client {
+	cut := new(cutter)
+	cut.text.Store(&text)
+	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: cut.dial})
+	Must(t, err)
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func TestACommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T) {
+	Must(t, cutClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
+		tx.Increment("k", 1) // would fail the second time
+		tx.Put("k", []byte("no number"))
+		return nil
+	}))
+}
+
+func TestAMessageWhoseReplyIsLostIsNotSentAgain(t *testing.T) {
+	if _, err := cutClient(t, "news").Publish(t.Context(), "news", nil); err == nil {
+		t.Error("a reply has come, so the message was sent twice")
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -37,6 +38,9 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 		calls = append(calls, cl)
 	}
 	errs := c.together(ctx, calls)
+	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) && sleep(ctx, 50*time.Millisecond) {
+		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
+	}
 	answered := false
 	for i, cl := range calls {
 		if errs[i] == nil {

@@ -77,6 +77,10 @@ func (a *abandoned) watch(control *script.Control) {
 // errEnded is the error of a run that has written its error reply itself.
 var errEnded = errors.New("the script was ended")
 
+// errRolledBack is the error of a transaction that has written the error of a command as its reply, and wants none of its writes. The data has decided
+// that, so the job does not count as failed. Its keys are checked and its reply is remembered, like those of a script that writes nothing.
+var errRolledBack = errors.New("the transaction was rolled back")
+
 // fail makes err the reply.
 func (j *job) fail(err error) {
 	if j.failed = true; errors.Is(err, errEnded) {
@@ -255,10 +259,16 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		d.user, d.readOnly, d.inScript, d.broken = j.user, false, false, nil
 		wrote := d.writes
 		err := j.run(ctx, d, j)
-		if err == nil {
+		if d.broken != nil && (err == nil || errors.Is(err, errRolledBack)) {
 			err = d.broken
 		}
-		if err != nil {
+		switch {
+		case errors.Is(err, errRolledBack) && n > 1: // its writes are mixed with those of the others, so it begins the next batch
+			return x.attempt(ctx, d, jobs[:n-1])
+		case errors.Is(err, errRolledBack):
+			d.dropWrites()
+			return 1, false
+		case err != nil:
 			j.fail(err)
 			if d.writes != wrote {
 				return 0, true

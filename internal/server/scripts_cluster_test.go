@@ -142,6 +142,24 @@ func TestALateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 	}
 }
 
+func TestALateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
+	servers := realCluster(t, wal.EverySec)
+	key, _ := ledKey(t, servers[0])
+	c := newNativeClient(t, servers[0])
+	c.do(1, "SET", key, "no number")
+	commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
+	repeated := c.do(2, commit...)
+	if got := c.do(3, "GETDEL", key); got != bulk("no number") || repeated[0] != '-' {
+		t.Fatalf("the reply is %q, and the value %q", repeated, got)
+	}
+	if got := c.do(2, commit...); got != repeated {
+		t.Errorf("first: %q", got)
+	}
+	if got := c.do(4, "EXISTS", key); got != ":0\r\n" {
+		t.Errorf("the late attempt has written: %q", got)
+	}
+}
+
 func TestAScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{dir: t.TempDir()})
 	ctx := t.Context()

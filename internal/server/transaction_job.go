@@ -34,7 +34,7 @@ func (t *transaction) run(ctx context.Context, d *scriptData, j *job) error {
 		}
 		if t.whole && j.w.Buf[began] == '-' {
 			j.w.Buf = append(j.w.Buf[:0], j.w.Buf[began:]...)
-			return errEnded
+			return errRolledBack
 		}
 	}
 	return nil

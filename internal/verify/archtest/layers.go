@@ -28,7 +28,7 @@ var aside = map[string][]string{
 	"internal/base/config":   {"internal/base/vfs", "internal/base/invariants", "internal/base/database"},
 	"internal/server/otlp":   {},
 	"internal/server/auth":   {"internal/base/vfs", "internal/base/invariants", "internal/base/database"},
-	"client":                 {"internal/retry", "internal/protocol/wire", "internal/cluster/ring"},
+	"client":                 {"internal/retry", "internal/protocol/wire", "internal/cluster/ring", "internal/base/mutant"},
 	"client/recipes":         {"client"},
 
 	// Queues of requests that wait for keys.
@@ -78,7 +78,7 @@ var aside = map[string][]string{
 	"internal/verify/simnet":       {"internal/base/network"},
 	// Whole clusters of the product's own nodes and clients.
 	"internal/verify/world": {".", "client", "internal/cluster/raftloop", "internal/node", "internal/base/mutant", "internal/cluster/status", "internal/cluster/transport", "internal/protocol/wire", "internal/storage/snapshot", "internal/storage/wal",
-		"internal/cluster/replica", "internal/command", "internal/storage/store", "internal/base/vfs", "internal/cluster/ring", "internal/tools/checker", "internal/tools/history", "internal/verify/seeded", "internal/verify/simnet"},
+		"internal/cluster/replica", "internal/command", "internal/storage/store", "internal/base/vfs", "internal/cluster/ring", "internal/tools/checker", "internal/tools/history", "internal/tools/backup", "internal/tools/loader", "internal/verify/seeded", "internal/verify/simnet"},
 	"internal/verify/world/runner": {"internal/verify/world", "internal/verify/seeded"},
 	"internal/verify/world/cmd":    {"internal/verify/world", "internal/verify/world/runner", "internal/base/mutant"},
 	"internal/verify/world/run":    {"internal/verify/world"},

@@ -70,6 +70,8 @@ var catalogue = []entry{
 		"storage/store", "TestAMemberMovesWithItsScore", false},
 	{mutant.RepeatedDelivery, "a consumer group gives the same entries to several consumers", "command `group.advance`",
 		"command", "TestRepliesAreRedissToTheLetter", false},
+	{mutant.RepeatedMessage, "a message whose reply was lost is published again", "client `Client.publish`",
+		"../client", "TestAMessageWhoseReplyIsLostIsNotSentAgain", false},
 	{mutant.SecondCluster, "a node that has lost its disk serves a cluster of its own, although the old one expects it", "node `cluster.peerOfAnotherCluster`",
 		"node", "TestALoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites", false},
 	{mutant.StuckClock, "a node's time never goes back, also after a wrong clock was corrected", "monoclock `Clock.raise`",

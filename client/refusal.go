@@ -1,0 +1,55 @@
+package client
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// innerStatus looks into the body of a reply with the status OK, for refusals that the retry policy has to know of. It returns OK if there is none.
+func (cl *call) innerStatus() wire.Status {
+	switch {
+	case cl.req.Op == wire.OpWriteBatch:
+		return cl.batchStatus()
+	case cl.req.Op == wire.OpCommand && cl.req.Writes() && cl.try.Doubt && refusedForNow(cl.dst):
+		return wire.UnknownOutcome // only this attempt was refused: an earlier one may have been executed
+	}
+	return wire.OK
+}
+
+// refusedForNow reports whether a RESP reply is an error that depends on the state of the server, and not on the data.
+func refusedForNow(reply []byte) bool {
+	code, _, _ := bytes.Cut(reply, []byte(" "))
+	return string(code) == "-BUSY" || string(code) == "-TRYAGAIN" || string(code) == "-OOM"
+}
+
+// batchStatus returns SessionExpired if every write of a batch has that status, for example after the server's clock was set forward. If only some have,
+// the next batch gets a new session. It returns UnknownOutcome if a write was refused for now, but an earlier attempt may have executed it.
+func (cl *call) batchStatus() wire.Status {
+	var items wire.ItemResults
+	if cl.session == nil || items.Decode(cl.dst) != nil {
+		return wire.OK
+	}
+	var item wire.ItemResult
+	all, expired := items.Len(), 0
+	for range all {
+		if _, err := items.Next(&item); err != nil {
+			return wire.OK // the caller reports it
+		}
+		switch item.Status {
+		case wire.SessionExpired:
+			expired++
+		case wire.Busy, wire.MemoryLimit, wire.NoSpace, wire.Unavailable, wire.ShuttingDown, wire.NotLeader, wire.WrongEpoch:
+			if cl.try.Doubt {
+				return wire.UnknownOutcome
+			}
+		}
+	}
+	if expired > 0 && expired == all {
+		return wire.SessionExpired
+	}
+	if expired > 0 {
+		cl.session.conn.dropSession(cl.session)
+	}
+	return wire.OK
+}

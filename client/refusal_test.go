@@ -1,0 +1,43 @@
+package client
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
+)
+
+func TestRefusalsInTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
+	batch := func(statuses ...wire.Status) string {
+		body := wire.BeginBatch(nil)
+		for _, s := range statuses {
+			body = wire.AppendItem(body, s, 0, nil)
+		}
+		wire.FinishBatch(body, 0, len(statuses))
+		return string(body)
+	}
+	for name, c := range map[string]struct {
+		op    wire.Op
+		doubt bool
+		body  string
+		want  wire.Status
+	}{
+		"a refused command":             {wire.OpCommand, false, "-TRYAGAIN later\r\n", wire.OK},
+		"the same after a lost reply":   {wire.OpCommand, true, "-TRYAGAIN later\r\n", wire.UnknownOutcome},
+		"an error that the data causes": {wire.OpCommand, true, "-BUSYGROUP it exists\r\n", wire.OK},
+		"a refused item":                {wire.OpWriteBatch, false, batch(wire.OK, wire.NoSpace), wire.OK},
+		"an item after a lost reply":    {wire.OpWriteBatch, true, batch(wire.OK, wire.NoSpace), wire.UnknownOutcome},
+		"an expired session":            {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
+		"expired in one partition":      {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
+	} {
+		db := new(Client) // of a single server
+		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
+		cl.req.Op, cl.try = c.op, retry.State{Outcome: retry.Replied, Doubt: c.doubt}
+		if ok := db.succeeded(cl); ok != (c.want == wire.OK) || cl.try.Status != c.want {
+			t.Errorf("%s: %v, want %v", name, cl.try.Status, c.want)
+		} else if !ok && !errors.Is(db.failure(cl, nil), ErrUnknownOutcome) {
+			t.Errorf("%s: without another attempt the error is %v", name, db.failure(cl, nil))
+		}
+	}
+}
