@@ -24,4 +24,4 @@ func (c *clock) elapsed() time.Duration {
 	return time.Duration(float64(time.Since(c.w.began)) * c.rate)
 }
 
-func (c *clock) now() time.Time { return c.w.began.Add(c.elapsed() + c.jumped).Round(0) }
+func (c *clock) now() time.Time { return c.w.skew.note(c.w.began.Add(c.elapsed() + c.jumped).Round(0)) }

@@ -2,8 +2,50 @@ package world
 
 import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
-// workloadFeatures are things that the clients do besides reading and writing single keys.
-var workloadFeatures = []feature{}
+// Features that add a workload: see workload.go.
+const (
+	featureTransactions = "transactions"
+	featureScripts      = "scripts"
+	featureQueues       = "queues"
+	featureSorted       = "sorted"
+	featureStreams      = "streams"
+	featurePubSub       = "pubsub"
+	featureExpiry       = "expiry"
+	featureBatches      = "batches"
+	featureScans        = "scans"
+	featureWatches      = "watches"
+	featureBackups      = "backups" // and a restore into a second cluster
+)
+
+// workloadFeatures are things that the clients do besides reading and writing single keys. A run has 1.5 of them on average.
+var workloadFeatures = []feature{
+	{featureTransactions, 6, "versions"},
+	{featureScripts, 7, "versions"},
+	{featureQueues, 7, "versions"},
+	{featureSorted, 10, "versions"},
+	{featureStreams, 7, "versions"},
+	{featurePubSub, 7, "versions"},
+	{featureExpiry, 5, ""},
+	{featureBatches, 10, ""},
+	{featureScans, 7, ""},
+	{featureWatches, 6, "versions"},
+	{featureBackups, 8, ""},
+}
+
+// small is a cluster with little to do besides its workloads.
+const small = "-nodes 3 -partitions 1 -clients 3 "
 
 // workloadMutants are the flags of the runs that find a bug fastest, if it needs a workload.
-var workloadMutants = map[mutant.Bug]string{}
+var workloadMutants = map[mutant.Bug]string{
+	mutant.UncheckedCommit:  small + "-faults none -features transactions",
+	mutant.RepeatedScript:   small + "-faults links -features scripts",
+	mutant.ForgottenReply:   small + "-faults links -features queues",
+	mutant.StaleRank:        small + "-faults none -features sorted",
+	mutant.RepeatedDelivery: small + "-faults none -features streams",
+	mutant.RepeatedMessage:  small + "-faults links -features pubsub",
+	mutant.HalvedBatch:      small + "-faults none -features batches",
+	mutant.SkippingScan:     small + "-faults none -features scans",
+	mutant.LocalExpiry:      small + "-faults clocks -features expiry",
+	mutant.StaleBackup:      small + "-faults none -features backups",
+	mutant.UnsyncedBackup:   small + "-faults none -features backups",
+}

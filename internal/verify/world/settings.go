@@ -22,7 +22,7 @@ const (
 func (m *machine) config(l *life) vegadb.Config {
 	run := &m.w.cfg
 	c := vegadb.DefaultConfig()
-	c.Addr, c.PeerAddr, c.AdminAddr, c.ProxyAddr = m.at(dataPort), m.at(peerPort), "", "none"
+	c.Addr, c.PeerAddr, c.AdminAddr, c.ProxyAddr = m.at(dataPort), m.at(peerPort), "", m.at(proxyPort)
 	c.AllowNoAuth = true
 	c.DataDir, c.Join, c.Partitions = dataDir, m.w.seeds(), run.Partitions
 	if m.withoutJoin {

@@ -13,15 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// witness sees every entry that any replica applies. It reports at once when two replicas differ, and knows the outcome of each write that a client
-// has sent.
+// witness sees every entry that any replica applies. It reports at once when two replicas differ.
 type witness struct {
 	w        *World
 	groups   map[uint32]*applied
 	tables   []*store.Table                  // in the order in which they were first seen
 	replicas map[*store.Table]*replica.Group // the replica that uses a table
 	open     map[*replica.Group]*watched     // the entry that a replica is applying
-	writes   map[writeID]uint64              // index of the first entry of each write with a session
 }
 
 // applied is the log of a group as far as any replica has applied it.
@@ -33,15 +31,9 @@ type seenEntry struct {
 	early       bool   // a single node applies an entry before it is durable, so a crash can undo it
 }
 
-// writeID identifies a client's write.
-type writeID struct {
-	session  [16]byte
-	sequence uint64
-}
-
 func newWitness(w *World) *witness {
 	return &witness{
-		w: w, groups: map[uint32]*applied{}, replicas: map[*store.Table]*replica.Group{}, open: map[*replica.Group]*watched{}, writes: map[writeID]uint64{},
+		w: w, groups: map[uint32]*applied{}, replicas: map[*store.Table]*replica.Group{}, open: map[*replica.Group]*watched{},
 	}
 }
 
@@ -52,12 +44,7 @@ func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, 
 	}
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
-	session, ok := command.EntrySession(entry)
-	_ = command.EachOnce(entry, func(id command.Session, _ *command.Result) { session, ok = id, true })
-	if id := (writeID{session.ID, session.Seq}); ok && v.writes[id] == 0 {
-		v.writes[id] = index
-	}
-	o := &watched{entry: e, inner: sink, hash: fnvOffset}
+	o := &watched{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
 	v.open[g] = o
 	return o
 }
@@ -100,14 +87,18 @@ func (v *witness) Advances(g *replica.Group, index, _ uint64, conf *replica.Conf
 
 // watched is a sink that hashes the results of an entry.
 type watched struct {
-	entry *seenEntry
-	inner command.Sink
-	hash  uint64
+	entry   *seenEntry
+	inner   command.Sink
+	hash    uint64
+	halfway func() // called at the second result
 }
 
 // Result implements command.Sink.
 func (o *watched) Result(i int, r *command.Result) {
 	o.hash = hashNumbers(o.hash, uint64(r.Status)<<8|uint64(r.Kind), uint64(r.Int), r.Version, hashOf(r.Bytes))
+	if i == 1 {
+		o.halfway()
+	}
 	if o.inner != nil {
 		o.inner.Result(i, r)
 	}

@@ -10,25 +10,29 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
 
 // worker is a program on a machine of its own that uses package client.
 type worker struct {
-	w      *World
-	number int
-	client *client.Client
-	store  history.Store
+	w       *World
+	number  int
+	network *simnet.Process
+	client  *client.Client
+	store   history.Store
 }
 
 func newWorker(w *World, number int) *worker {
 	return &worker{w: w, number: number}
 }
 
+func (c *worker) address() string { return fmt.Sprintf("10.0.1.%d", c.number) }
+
 // open connects to the cluster.
 func (c *worker) open(ctx context.Context) error {
-	network := c.w.net.Start(fmt.Sprintf("10.0.1.%d", c.number))
+	c.network = c.w.net.Start(c.address())
 	for {
-		cl, err := client.Open(ctx, client.Options{Addresses: c.w.addresses(dataPort), Dial: network.DialContext})
+		cl, err := client.Open(ctx, client.Options{Addresses: c.w.addresses(dataPort), Dial: c.network.DialContext})
 		if err == nil {
 			c.client, c.store = cl, checker.Store(cl)
 			return nil

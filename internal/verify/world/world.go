@@ -33,6 +33,9 @@ type World struct {
 	witness  *witness
 	calm     bool // the faults have ended
 
+	workloads workloads
+	skew      skew
+
 	operator *operator
 	outside  seeded.Machine      // runs what a node begins and must not end with it, such as its restart
 	lasting  []func()            // each ends a fault
@@ -50,6 +53,21 @@ func Run(cfg Config) *Result {
 	cfg = cfg.withDefaults()
 	bug, _ := mutant.Named(cfg.Mutant)
 	mutant.Switch(bug)
+	w := newWorld(cfg)
+	if w.observe(); cfg.Scenario != nil {
+		w.play()
+	} else {
+		w.live()
+	}
+	w.result.Events = w.observer.all()
+	w.stop()
+	w.restoreElsewhere()
+	w.conclude()
+	return w.result
+}
+
+// newWorld returns a cluster whose machines are still off.
+func newWorld(cfg Config) *World {
 	w := &World{cfg: cfg, began: time.Now(), fate: cfg.stream(streamFate), net: simnet.New(cfg.Seed), result: &Result{Config: cfg}}
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logs{w: w})
@@ -60,15 +78,7 @@ func Run(cfg Config) *Result {
 	for range cfg.Nodes {
 		w.addMachine()
 	}
-	if w.observe(); cfg.Scenario != nil {
-		w.play()
-	} else {
-		w.live()
-	}
-	w.result.Events = w.observer.all()
-	w.stop()
-	w.conclude()
-	return w.result
+	return w
 }
 
 func (c *Config) stream(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(c.Seed, purpose)) }
@@ -82,8 +92,8 @@ func (w *World) unique() func() time.Duration {
 	}
 }
 
-// live executes all phases.
-func (w *World) live() {
+// born starts the machines and the clients, and waits until the cluster serves.
+func (w *World) born() bool {
 	w.phase("birth")
 	for _, m := range w.machines {
 		m.start()
@@ -91,7 +101,12 @@ func (w *World) live() {
 	for i := range w.cfg.Clients {
 		w.clients = append(w.clients, newWorker(w, i+1))
 	}
-	if !w.ready() || !w.settles() || !w.drill() || !w.serves() {
+	return w.ready() && w.settles() && w.drill() && w.serves()
+}
+
+// live executes all phases.
+func (w *World) live() {
+	if !w.born() {
 		return
 	}
 	w.phase("safety")
@@ -100,6 +115,7 @@ func (w *World) live() {
 	go w.plague(safety)
 	context.AfterFunc(safety, w.heal)
 	w.operator.operate(safety)
+	w.startWorkloads(safety)
 	w.work(safety)
 	<-safety.Done()
 	if !w.serves() {
@@ -111,8 +127,11 @@ func (w *World) live() {
 		return
 	}
 	w.phase("end")
+	w.checkWorkloads()
 	w.readAll()
-	w.witness.compare()
+	if w.serves() { // the witness learns of a restarted replica by its first write
+		w.witness.compare()
+	}
 }
 
 // ready waits until all nodes have joined the cluster.
@@ -133,7 +152,7 @@ func (w *World) ready() bool {
 
 // stop stops everything, so that the judgement of the history takes no time of the nodes.
 func (w *World) stop() {
-	w.result.Figures.SimulatedMs = time.Since(w.began).Milliseconds()
+	w.result.Figures.SimulatedMs += time.Since(w.began).Milliseconds()
 	for _, c := range w.clients {
 		if c.client != nil {
 			c.client.Close()

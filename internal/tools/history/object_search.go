@@ -1,0 +1,51 @@
+package history
+
+import (
+	"slices"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// CheckObject checks whether the history of one object is linearizable. If the object is a group of keys, the transactions on them are then strictly
+// serializable. The problem is nil unless the verdict is Illegal.
+//
+// Each request with an unknown outcome can double the time of the search. So continue with a new object after a few of them.
+func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
+	h = slices.DeleteFunc(slices.Clone(h), func(op Op) bool { return op.Outcome == Failed || op.Kind == Get && op.Outcome != OK })
+	ops := make([]porcupine.Operation, len(h))
+	for i, op := range h {
+		ops[i] = porcupine.Operation{ClientId: op.Client, Input: i, Call: op.Call, Return: op.Return}
+	}
+	most := o.withDefaults().limits()
+	left, reached, before := most.stepsFor(len(h)), 0, ""
+	result := porcupine.CheckOperationsTimeout(porcupine.Model{
+		Init: func() any { return "" },
+		Step: func(state, input, _ any) (bool, any) {
+			if left--; left < 0 {
+				return false, state
+			}
+			i := input.(int)
+			if i > reached {
+				reached, before = i, state.(string)
+			}
+			reply, next := object(state.(string), h[i].Value)
+			return h[i].Outcome == Unknown || reply == h[i].Got, next
+		},
+	}, ops, most.time)
+	switch {
+	case result == porcupine.Ok:
+		return Legal, nil
+	case result == porcupine.Unknown || left < 0:
+		return Undecided, nil
+	}
+	p := broken(promiseObject, endOf(h[:reached+1]), "no order explains the replies up to these; one state before the last request is %q", before)
+	p.Key = h[0].Key
+	return Illegal, p
+}
+
+// endOf returns the last operations of a history, and the earlier ones that were still in progress then.
+func endOf(h History) History {
+	const shown = 12
+	since := h[max(0, len(h)-shown)].Call
+	return slices.DeleteFunc(h, func(op Op) bool { return op.Return < since })
+}

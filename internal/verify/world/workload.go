@@ -1,0 +1,94 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+)
+
+// workload is something that clients do while faults happen, together with its checker. Checkers know only requests and replies, and share no code with the
+// product. So they also find commands that do the same wrong thing on all replicas.
+//
+// To add one, write a file workload_NAME.go, and add it to startWorkloads, and with a mutant to features_workload.go.
+type workload interface {
+	// run works until ctx ends. Requests in progress may take longer.
+	run(ctx context.Context)
+	// check is called after run, when the cluster has recovered.
+	check(ctx context.Context)
+}
+
+// workloads are those of a run.
+type workloads struct {
+	all     []workload
+	running sync.WaitGroup
+	backups *backups // nil: the run takes none
+}
+
+// startWorkloads starts the workloads of the run's features.
+func (w *World) startWorkloads(ctx context.Context) {
+	start := func(l workload) {
+		w.workloads.all = append(w.workloads.all, l)
+		w.workloads.running.Go(func() { l.run(ctx) })
+	}
+	book := sync.OnceValue(func() *ledger {
+		l := newLedger(w)
+		start(l)
+		return l
+	})
+	for _, name := range strings.Split(w.cfg.Features, ",") {
+		switch name {
+		case featureTransactions:
+			start(newObjects(w, name, accountsModel, transactionStep, readAccounts))
+		case featureScripts:
+			start(newObjects(w, name, accountsModel, scriptStep, readAccounts))
+		case featureQueues:
+			start(newObjects(w, name, queueModel, queueStep, readQueue))
+			start(&sleepers{w: w})
+		case featureSorted:
+			start(newObjects(w, name, sortedModel, sortedStep, readSorted))
+		case featureStreams:
+			start(newObjects(w, name, streamModel, streamStep, readStream))
+		case featurePubSub:
+			start(&messages{w: w})
+		case featureExpiry:
+			start(&expiry{user: w.newUser(name, 1)})
+		case featureBatches:
+			book()
+		case featureScans:
+			start(&scans{w.newUser(name, 1), book()})
+		case featureWatches:
+			start(&watches{ledger: book()})
+		case featureBackups:
+			w.workloads.backups = newBackups(book())
+			start(w.workloads.backups)
+		}
+	}
+}
+
+// checkWorkloads waits for the last requests of the workloads, and runs their checkers.
+func (w *World) checkWorkloads() {
+	w.workloads.running.Wait()
+	for _, l := range w.workloads.all {
+		ctx, cancel := w.liveness()
+		l.check(ctx)
+		cancel()
+	}
+}
+
+// eventually calls try until it succeeds. If ctx ends first, the run fails.
+func (w *World) eventually(ctx context.Context, what string, try func() error) bool {
+	for {
+		err := try()
+		if err == nil {
+			return true
+		}
+		if ctx.Err() != nil {
+			w.fail("%s, after the faults have ended: %v", what, err)
+			return false
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}

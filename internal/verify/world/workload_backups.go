@@ -1,0 +1,129 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// backups is a workload that takes backups while the ledger changes, as vega-client cluster backup does. The power of its disk may be cut.
+//
+// A backup is either complete, or marked as incomplete. Each partition of a complete one is the state at one index of the log, and includes all writes that were
+// acknowledged before the backup began.
+type backups struct {
+	*user
+	ledger *ledger
+	disk   *vfs.Mem
+
+	dir    string // of the backup to resume; "": none
+	since  mark   // when it began
+	newest string // complete backup; "": none
+}
+
+func newBackups(l *ledger) *backups {
+	return &backups{user: l.w.newUser(featureBackups, 2), ledger: l, disk: vfs.NewMem()}
+}
+
+func (l *backups) run(ctx context.Context) {
+	for sleepAbout(ctx, l.rng, 1200) {
+		cutAt := 0
+		if l.rng.IntN(3) == 0 {
+			cutAt = 1 + l.rng.IntN(20*l.w.cfg.Partitions)
+		}
+		if l.take(ctx, cutAt) != nil && l.rng.IntN(2) == 0 {
+			l.dir = ""
+		}
+	}
+}
+
+func (l *backups) check(ctx context.Context) {
+	l.w.eventually(ctx, "a backup", func() error { return l.take(ctx, 0) })
+}
+
+var errPowerCut = errors.New("the power was cut")
+
+// take begins or resumes a backup, and checks the result. The power is cut at the cutAt-th change of the disk, or else at the end.
+func (l *backups) take(ctx context.Context, cutAt int) error {
+	resume := l.dir != ""
+	if !resume {
+		l.dir, l.since = "backup-"+l.value(), l.ledger.mark()
+	}
+	changes := 0
+	disk := vfs.Inject(l.disk, func(op vfs.Op) error {
+		if op.Kind.Changes() {
+			changes++
+			time.Sleep(l.upTo(10 * time.Millisecond)) // so that faults happen meanwhile
+		}
+		if cutAt > 0 && changes >= cutAt {
+			return errPowerCut
+		}
+		return nil
+	})
+	_, failed := backup.Take(ctx, l.client, disk, l.dir, backup.Options{Resume: resume, Patience: requestTime})
+	l.w.log.Info("BACKUP", "dir", l.dir, "resumed", resume, "err", failed)
+	l.disk = l.disk.CutPower(oldRand(l.rng.Int64()))
+	switch b, err := backup.Open(l.disk, l.dir); {
+	case err == nil:
+		l.w.happened("backups: complete")
+		l.checkComplete(b)
+		l.newest, l.dir = l.dir, ""
+	case failed == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
+		l.w.fail("%s has ended with the error %v, and cannot be opened: %v", l.dir, failed, err)
+	case errors.Is(failed, backup.ErrSplit):
+		l.dir = ""
+	default:
+		l.w.happened("backups: interrupted")
+	}
+	return failed
+}
+
+func (l *backups) checkComplete(b *backup.Backup) {
+	if problems, err := b.Verify(context.Background(), nil); err != nil || len(problems) > 0 {
+		l.w.fail("%s is marked as complete: %v", l.dir, errors.Join(append(problems, err)...))
+		return
+	}
+	got, indexes := l.read(b)
+	l.ledger.checkCopy(l.dir, l.since, got)
+	for _, p := range l.ledger.pairs {
+		one, other := got[p.keys[0]], got[p.keys[1]]
+		if !bytes.Equal(one.Value, other.Value) {
+			l.w.fail("%s has half of a batch: %v are %s and %s", l.dir, p.keys, one.Value, other.Value)
+		}
+		for _, r := range p.acked {
+			if index := indexes[one.Key]; r.Version <= index && r.Int > counted(one.Value) {
+				l.w.fail("%s has %s for %s at index %d; it was %d at index %d", l.dir, one.Value, one.Key, index, r.Int, r.Version)
+			}
+		}
+	}
+}
+
+// read returns the entries of a backup, and the log index of the file that each is in.
+func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, indexes map[string]uint64) {
+	entries, indexes = map[string]client.Entry{}, map[string]uint64{}
+	for e, err := range b.All(context.Background()) {
+		if err != nil {
+			l.w.fail("reading a complete backup: %v", err)
+			break
+		}
+		key := string(e.Key)
+		file := b.Files[slices.IndexFunc(b.Files, func(f backup.File) bool { return strings.HasSuffix(e.File, f.Name) })]
+		if _, twice := entries[key]; twice || e.Version > file.Index {
+			l.w.fail("%s of a backup, at index %d, has version %d of %s; another file has the key too: %v", file.Name, file.Index, e.Version, key, twice)
+		}
+		entry := client.Entry{Key: key, Value: bytes.Clone(e.Value), Typed: e.Typed}
+		if e.ExpireAt != 0 {
+			entry.ExpiresAt = time.UnixMilli(e.ExpireAt)
+		}
+		entries[key], indexes[key] = entry, file.Index
+	}
+	return entries, indexes
+}

@@ -1,0 +1,85 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+)
+
+// expiry is a workload of entries that expire. Such an entry is visible until the clock of a node has reached its time. It is invisible when all clocks have,
+// and for good when a write has found it expired by the log's time.
+type expiry struct {
+	*user
+	entries []*expiring
+}
+
+type expiring struct {
+	key  string
+	at   time.Time
+	gone bool // a write has not found it
+}
+
+// skew holds the largest errors that any wall clock has shown so far.
+type skew struct{ ahead, behind time.Duration }
+
+func (s *skew) note(wall time.Time) time.Time {
+	ahead := time.Until(wall).Truncate(time.Millisecond)
+	s.ahead, s.behind = max(s.ahead, ahead), max(s.behind, -ahead)
+	return wall
+}
+
+func (l *expiry) run(ctx context.Context) {
+	l.repeat(ctx, func(ctx context.Context) {
+		if len(l.entries) == 0 || l.rng.IntN(3) == 0 {
+			l.put(ctx)
+			return
+		}
+		recent := l.entries[max(0, len(l.entries)-8):]
+		_ = l.look(ctx, pick(l.rng, recent), l.rng.IntN(2) == 0) // may fail during faults
+	})
+}
+
+func (l *expiry) put(ctx context.Context) {
+	ttl := l.upTo(pick(l.rng, []time.Duration{2 * time.Second, 2 * time.Second, time.Hour}))
+	e := &expiring{key: "expiring-" + l.value(), at: time.Now().Add(ttl).Truncate(time.Millisecond)}
+	if _, err := l.client.Put(ctx, e.key, nil, client.WithExpireAt(e.at)); err == nil {
+		l.entries = append(l.entries, e)
+	}
+}
+
+// look checks whether a read or a write finds an entry.
+func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) {
+	const rounding = 3 * time.Millisecond
+	began := time.Now()
+	if write {
+		_, err = l.client.Put(ctx, e.key, []byte(l.value()), client.IfPresent(), client.KeepTTL())
+	} else {
+		_, err = l.client.Get(ctx, e.key, client.WithConsistency(client.Linearizable))
+	}
+	switch {
+	case err == nil:
+		l.w.happened("expiry: found")
+		if late := began.Sub(e.at); e.gone || late > l.w.skew.behind+rounding {
+			l.w.fail("%s is there %v after its expiry; clocks were at most %v behind; a write has missed it before: %v", e.key, late, l.w.skew.behind, e.gone)
+		}
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrConditionFailed):
+		l.w.happened("expiry: gone")
+		e.gone = e.gone || write
+		if early := time.Until(e.at); early > l.w.skew.ahead+rounding {
+			l.w.fail("%s is missing %v before its expiry; clocks were at most %v ahead", e.key, early, l.w.skew.ahead)
+		}
+	default:
+		return err
+	}
+	return nil
+}
+
+func (l *expiry) check(ctx context.Context) {
+	for _, e := range l.entries {
+		l.w.eventually(ctx, "reading "+e.key, func() error { return l.look(ctx, e, false) })
+	}
+}

@@ -1,0 +1,202 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// ledger is a workload of batches. It writes data that is easy to check, for itself and for scans, watches and backups:
+//
+//   - Pairs of counters in one partition. A batch increments both, so they are always equal.
+//   - Items, whose value is their key. A batch creates several in any partitions. Each is created once, and deleted at most once.
+type ledger struct {
+	*user
+	pairs [3]pair
+	items []item
+}
+
+type pair struct {
+	keys  [2]string
+	sent  int64           // batches that may take effect
+	acked []client.Result // of the first key
+}
+
+// item holds times of the history's clock; 0: not yet.
+type item struct {
+	created           time.Duration // when it was acknowledged
+	deleting, deleted time.Duration // when it was sent, and acknowledged
+}
+
+const pairPrefix, itemPrefix = "pair-", "item-"
+
+func itemKey(i int) string { return itemPrefix + strconv.Itoa(i) }
+
+func newLedger(w *World) *ledger {
+	l := &ledger{user: w.newUser("ledger", 0)}
+	for i := range l.pairs {
+		tag := fmt.Sprintf("%s{%d-%d}", pairPrefix, w.cfg.Seed%100, i)
+		l.pairs[i].keys = [2]string{tag + "a", tag + "b"}
+	}
+	return l
+}
+
+func (l *ledger) run(ctx context.Context) {
+	var all sync.WaitGroup
+	all.Go(func() { l.repeat(ctx, l.increment) })
+	l.repeat(ctx, func(ctx context.Context) {
+		if l.rng.IntN(2) == 0 {
+			l.changeItems(ctx)
+		} else {
+			_, _ = l.readPair(ctx, &l.pairs[l.rng.IntN(len(l.pairs))]) // may fail during faults
+		}
+	})
+	all.Wait()
+}
+
+func (l *ledger) increment(ctx context.Context) {
+	p := &l.pairs[l.rng.IntN(len(l.pairs))]
+	var b client.Batch
+	b.Increment(p.keys[0], 1)
+	b.Increment(p.keys[1], 1)
+	p.sent++
+	r, err := l.client.Batch(ctx, &b)
+	if err == nil {
+		if err = r[0].Err(); r[0].Status != r[1].Status || r[0].Int != r[1].Int {
+			l.w.fail("a batch has incremented %v with the results %+v", p.keys, r)
+		}
+	}
+	outcome := replyOf("", err).Outcome
+	l.w.happened("batches: " + string(outcome))
+	switch outcome {
+	case history.OK:
+		l.checkCounter("a batch", p, r[0].Int, p.least()+1)
+		p.acked = append(p.acked, r[0])
+	case history.Failed:
+		p.sent--
+	}
+}
+
+// least returns the newest acknowledged value.
+func (p *pair) least() int64 {
+	if len(p.acked) == 0 {
+		return 0
+	}
+	return p.acked[len(p.acked)-1].Int
+}
+
+func (l *ledger) checkCounter(reader string, p *pair, got, least int64) {
+	if got < least || got > p.sent {
+		l.w.fail("%s shows %d for %v; it must be from %d to %d", reader, got, p.keys, least, p.sent)
+	}
+}
+
+// readPair reads and checks both counters.
+func (l *ledger) readPair(ctx context.Context, p *pair) (int64, error) {
+	least := p.least()
+	r, err := l.client.GetBatch(ctx, p.keys[:])
+	if err != nil {
+		return 0, err
+	}
+	for i := range r {
+		if err := r[i].Err(); err != nil && !errors.Is(err, client.ErrNotFound) {
+			return 0, err
+		}
+	}
+	if !bytes.Equal(r[0].Value, r[1].Value) {
+		l.w.fail("a read shows half of a batch: %v are %s and %s", p.keys, r[0].Value, r[1].Value)
+	}
+	l.checkCounter("a read", p, counted(r[0].Value), least)
+	return counted(r[0].Value), nil
+}
+
+func counted(value []byte) int64 { return int64(integer(string(value))) }
+
+// changeItems creates some items and may delete one.
+func (l *ledger) changeItems(ctx context.Context) {
+	const created = 4
+	var b client.Batch
+	first := len(l.items)
+	l.items = append(l.items, make([]item, created)...)
+	var acked []*time.Duration
+	for i := first; i < len(l.items); i++ {
+		b.Put(itemKey(i), []byte(itemKey(i)))
+		acked = append(acked, &l.items[i].created)
+	}
+	if i := l.rng.IntN(len(l.items)); l.items[i].created != 0 && l.items[i].deleting == 0 {
+		l.items[i].deleting = l.w.rec.Now()
+		b.Delete(itemKey(i))
+		acked = append(acked, &l.items[i].deleted)
+	}
+	results, _ := l.client.Batch(ctx, &b) // after an error, they hold what is known
+	for i := range results {
+		if results[i].Status.OK() {
+			*acked[i] = l.w.rec.Now()
+		}
+	}
+}
+
+// mark is the state of the ledger when a scan or a backup begins.
+type mark struct {
+	time  time.Duration
+	least []int64 // of each pair
+}
+
+func (l *ledger) mark() mark {
+	m := mark{time: l.w.rec.Now()}
+	for i := range l.pairs {
+		m.least = append(m.least, l.pairs[i].least())
+	}
+	return m
+}
+
+// checkCopy checks entries that were read between a mark and now. They must include all that have existed for the whole time, and none that did not
+// exist in that time.
+func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entry) {
+	for i := range l.pairs {
+		for _, key := range l.pairs[i].keys {
+			l.checkCounter(reader, &l.pairs[i], counted(got[key].Value), since.least[i])
+		}
+	}
+	before := func(t time.Duration) bool { return t != 0 && t < since.time }
+	for i, it := range l.items {
+		switch e, found := got[itemKey(i)]; {
+		case !found && before(it.created) && it.deleting == 0:
+			l.w.fail("%s that began at %v lacks %s, which was created at %v", reader, since.time, itemKey(i), it.created)
+		case found && before(it.deleted):
+			l.w.fail("%s that began at %v has %s, which was deleted at %v", reader, since.time, e.Key, it.deleted)
+		case found && string(e.Value) != e.Key:
+			l.w.fail("%s has the value %q for %s", reader, e.Value, e.Key)
+		}
+	}
+}
+
+func (l *ledger) check(ctx context.Context) {
+	l.w.eventually(ctx, "a scan", func() error { return (&scans{l.user, l}).scan(ctx, 1000, 0) })
+}
+
+// checkHidden is called between two writes of a log entry. Goroutines of a simulation are never interrupted there, but real ones are. So the witness tries
+// what a reader could do now.
+func (v *witness) checkHidden(t *store.Table, index uint64, entry []byte) {
+	_ = command.EachKey(entry, func(key []byte) { // the replica reports an invalid entry
+		h := t.Hash(key)
+		if s := t.Stripe(h); s.TryLock() {
+			defer s.Unlock()
+			var e store.Entry
+			if s.Find(h, key, &e) && e.Version == index {
+				v.w.fail("a reader could see %s before all writes of the batch at index %d are done", key, index)
+			}
+		}
+	})
+}

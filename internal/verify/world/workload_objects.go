@@ -1,0 +1,111 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// objects is a workload in which three users share an object, such as a queue. Two have the Go client, and one sends Redis commands to a proxy port.
+// Their history must be linearizable by the object's model.
+type objects struct {
+	w     *World
+	name  string
+	model history.Object
+	step  func(visit)               // executes a random request
+	whole func(visit) history.Reply // reads everything
+	all   []*object
+}
+
+// object is one key, or several with a common tag.
+type object struct {
+	key     string
+	rec     *history.Recorder
+	unknown int      // writes with an unknown outcome
+	taken   []string // of a stream: IDs that were delivered and are not acknowledged yet
+	grouped bool     // of a stream: its consumer group exists
+}
+
+// The users continue with a new object after so many requests or unknown outcomes. This keeps the checker's search far below its limit.
+const (
+	objectRequests = 150
+	objectUnknown  = 2
+	objectSteps    = 200_000
+)
+
+func newObjects(w *World, name string, model history.Object, step func(visit), whole func(visit) history.Reply) *objects {
+	return &objects{w: w, name: name, model: model, step: step, whole: whole}
+}
+
+// current returns the object for the next request.
+func (l *objects) current() *object {
+	if n := len(l.all); n == 0 || l.all[n-1].rec.Len() >= objectRequests || l.all[n-1].unknown >= objectUnknown {
+		key := fmt.Sprintf("{%s-%d-%d}", l.name, l.w.cfg.Seed%100, n) // in another slot for other seeds
+		l.all = append(l.all, &object{key: key, rec: history.NewRecorder(l.w.rec.Now)})
+	}
+	return l.all[len(l.all)-1]
+}
+
+func (l *objects) run(ctx context.Context) {
+	var all sync.WaitGroup
+	for _, u := range []*user{l.w.newUser(l.name, 0), l.w.newUser(l.name, 1), l.w.newUser(l.name, 2).speakRedis(proxyPort)} {
+		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.step(visit{u, l.current(), ctx}) }) })
+	}
+	all.Wait()
+}
+
+func (l *objects) check(ctx context.Context) {
+	u := l.w.newUser(l.name, 0)
+	for _, o := range l.all {
+		l.w.eventually(ctx, "reading "+o.key, func() error { return errorOf(l.whole(visit{u, o, ctx})) })
+		h := o.rec.History()
+		for _, op := range h {
+			l.w.result.note(op.String())
+			l.w.happened(l.name + ": " + string(op.Outcome))
+		}
+		switch verdict, problem := history.CheckObject(h, l.model, history.Options{Steps: objectSteps}); verdict {
+		case history.Illegal:
+			l.w.fail("%v", problem)
+		case history.Undecided:
+			l.w.happened(l.name + ": history too hard to check")
+		}
+	}
+}
+
+// visit is one step of a user at an object.
+type visit struct {
+	*user
+	*object
+	ctx context.Context
+}
+
+// record executes do, and adds it to the history as a request to the model.
+func (v visit) record(kind history.Kind, request string, do func() history.Reply) history.Reply {
+	call := v.rec.Begin(history.Op{Client: v.number, Kind: kind, Key: v.key, Value: request})
+	reply := do()
+	call.End(reply)
+	v.w.log.Debug("REQUEST", "client", v.number, "key", v.key, "request", request, "outcome", reply.Outcome, "reply", reply.Got+reply.Error)
+	if reply.Outcome == history.Unknown && kind.Writes() {
+		v.unknown++
+	}
+	return reply
+}
+
+// read and write execute and record a Redis command. @ stands for the object's key: "lpop @".
+func (v visit) read(format string, args ...any) history.Reply {
+	return v.command(history.Get, fmt.Sprintf(format, args...))
+}
+
+func (v visit) write(format string, args ...any) history.Reply {
+	return v.command(history.Do, fmt.Sprintf(format, args...))
+}
+
+func (v visit) command(kind history.Kind, text string) history.Reply {
+	text = strings.ReplaceAll(text, "@", v.key)
+	return v.record(kind, text, func() history.Reply { return v.send(v.ctx, v.key, !kind.Writes(), strings.Fields(text)...) })
+}

@@ -1,0 +1,120 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// The queue: users push elements and pop them, also with commands that wait. No element is lost, and none is popped twice.
+
+func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
+
+func queueStep(v visit) {
+	switch name := pick(v.rng, []string{"rpush", "rpush", "rpush", "lpush", "lpop", "rpop", "blpop", "blpop", "lmove", "lrange"}); name {
+	case "rpush", "lpush":
+		v.write("%s @ %s", name, v.value())
+	case "blpop":
+		v.record(history.Do, "blpop "+v.key, func() history.Reply { return v.blockingPop(v.key, 3*beat) })
+	case "lmove":
+		v.write("lmove @ @ left right")
+	case "lrange":
+		readQueue(v)
+	default:
+		v.write("%s @", name)
+	}
+}
+
+// blockingPop waits for the first element of a list. The reply is that of BLPOP; a wait that ends without an element has failed.
+func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
+	if u.redis == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), wait)
+		defer cancel()
+		element, err := u.client.List(key).PopLeft(ctx, client.WithWait())
+		return replyOf(array(key, element), err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), wait+requestTime)
+	defer cancel()
+	reply := u.redis.do(ctx, "blpop", key, fmt.Sprint(wait.Seconds()))
+	if reply.Got == "nil" {
+		return history.Reply{Outcome: history.Failed, Error: "no element has come"}
+	}
+	return reply
+}
+
+// queueModel is the model of a list. The state has its elements in order.
+func queueModel(state, request string) (reply, next string) {
+	list, args := strings.Fields(state), strings.Fields(request)
+	at := 0
+	switch args[0] {
+	case "lrange":
+		return "[" + state + "]", state
+	case "rpush":
+		list = append(list, args[2])
+		return strconv.Itoa(len(list)), strings.Join(list, " ")
+	case "lpush":
+		list = append([]string{args[2]}, list...)
+		return strconv.Itoa(len(list)), strings.Join(list, " ")
+	case "rpop":
+		at = len(list) - 1
+	}
+	if len(list) == 0 {
+		return "nil", ""
+	}
+	reply = list[at]
+	list = append(list[:at:at], list[at+1:]...)
+	switch args[0] {
+	case "lmove":
+		list = append(list, reply)
+	case "blpop":
+		reply = "[" + args[1] + " " + reply + "]"
+	}
+	return reply, strings.Join(list, " ")
+}
+
+// sleepers is a workload that finds lost wake-ups. Two users wait at empty lists during all faults. At the end they must get an element.
+type sleepers struct {
+	w      *World
+	asleep [2]*user // nil: it has got an element
+}
+
+func (l *sleepers) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
+
+func (l *sleepers) run(context.Context) {
+	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newUser("sleeper", 1).speakRedis(proxyPort)}
+	for i, u := range l.asleep {
+		go func() {
+			for u.blockingPop(l.key(i), time.Hour).Outcome != history.OK {
+				time.Sleep(beat)
+			}
+			l.asleep[i] = nil
+		}()
+	}
+}
+
+func (l *sleepers) check(ctx context.Context) {
+	if u := l.asleep[1]; u != nil && u.redis.orphaned() {
+		u.redis.close()
+	}
+	for i := range l.asleep {
+		list := l.w.clients[0].client.List(l.key(i))
+		l.w.eventually(ctx, "waking the client that waits at "+l.key(i), func() error {
+			if l.asleep[i] == nil {
+				return nil
+			}
+			n, err := list.Len(ctx)
+			if n == 0 && err == nil { // again if a pop with an unknown outcome has taken it
+				_, err = list.PushRight(ctx, "element")
+			}
+			return errors.Join(errors.New("it still waits"), err)
+		})
+	}
+}

@@ -1,0 +1,132 @@
+//go:build faketime
+
+package world
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+const proxyPort = "8345"
+
+// redisConn is a simple client of the Redis protocol. It knows nothing of clusters and never repeats a command. After a broken connection it
+// connects to any node.
+type redisConn struct {
+	u     *user
+	port  string
+	conn  net.Conn // nil: not connected
+	in    *bufio.Reader
+	to    *machine
+	life  *life
+	dials int // connections so far
+}
+
+// speakRedis lets the user send its commands in the Redis protocol.
+func (u *user) speakRedis(port string) *user {
+	u.redis = &redisConn{u: u, port: port}
+	return u
+}
+
+func (c *redisConn) connect(ctx context.Context) error {
+	if c.conn != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	c.to = pick(c.u.rng, c.u.w.machines)
+	if c.life = c.to.life; c.life == nil {
+		return errors.New("the node is down")
+	}
+	conn, err := c.u.network.DialContext(ctx, "tcp", c.to.at(c.port))
+	if err == nil {
+		c.conn, c.in, c.dials = conn, bufio.NewReader(conn), c.dials+1
+	}
+	return err
+}
+
+// orphaned reports whether the process at the other end is gone. After a power cut, only keepalive probes would show that, minutes later.
+func (c *redisConn) orphaned() bool { return c.conn != nil && c.to.life != c.life }
+
+func (c *redisConn) close() {
+	if c.conn != nil {
+		c.conn.Close()
+		c.conn = nil
+	}
+}
+
+// do sends a command, and waits for its reply until the deadline of ctx.
+func (c *redisConn) do(ctx context.Context, args ...string) history.Reply {
+	if err := c.connect(ctx); err != nil {
+		return replyOf("", err)
+	}
+	request := fmt.Appendf(nil, "*%d\r\n", len(args))
+	for _, arg := range args {
+		request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(arg), arg)
+	}
+	deadline, _ := ctx.Deadline()
+	_ = c.conn.SetWriteDeadline(deadline)
+	_, _ = c.conn.Write(request) // after an error there is no reply
+	return c.receive(deadline)
+}
+
+// receive waits for a reply or a message.
+func (c *redisConn) receive(deadline time.Time) history.Reply {
+	_ = c.conn.SetReadDeadline(deadline) // fails only if reading does
+	text, err := readPlain(c.in)
+	if err != nil {
+		c.close()
+		return history.Reply{Outcome: history.Unknown, Error: err.Error()}
+	}
+	return redisReply(text)
+}
+
+// redisReply finds the outcome of a command, by the table of errors in docs/consistency.md.
+func redisReply(text string) history.Reply {
+	switch code, _, _ := strings.Cut(text, " "); code {
+	case "!CLUSTERDOWN", "!TRYAGAIN", "!MOVED", "!LOADING", "!BUSY", "!MISCONF", "!OOM", "!EXECABORT", "!UNBLOCKED":
+		return history.Reply{Outcome: history.Failed, Error: text}
+	case "!ERR":
+		return history.Reply{Outcome: history.Unknown, Error: text}
+	case "!BUSYGROUP", "!NOGROUP":
+		text = code
+	}
+	return replyOf(text, nil)
+}
+
+// readPlain reads a reply in RESP2 and returns it as text: 3, nil, OK, [a [b c]], !ERR syntax error. No workload has values with line breaks.
+func readPlain(in interface{ ReadString(byte) (string, error) }) (string, error) {
+	line, err := in.ReadString('\n')
+	if err != nil {
+		return "", err
+	}
+	kind, text := line[0], strings.TrimSpace(line[1:])
+	switch {
+	case kind == '-':
+		return "!" + text, nil
+	case kind == '+', kind == ':':
+		return text, nil
+	case text == "-1":
+		return "nil", nil
+	case kind == '$':
+		line, err = in.ReadString('\n')
+		return strings.TrimSpace(line), err
+	}
+	var all []string
+	n, err := strconv.Atoi(text)
+	for ; n > 0 && err == nil; n-- {
+		text, err = readPlain(in)
+		all = append(all, text)
+	}
+	return array(all...), err
+}
+
+// array returns an array as readPlain does.
+func array(elements ...string) string { return "[" + strings.Join(elements, " ") + "]" }

@@ -1,0 +1,50 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+)
+
+// scans is a workload that reads all entries in small pages, while the ledger changes.
+type scans struct {
+	*user
+	ledger *ledger
+}
+
+func (l *scans) run(ctx context.Context) {
+	for sleepAbout(ctx, l.rng, 300) {
+		_ = l.scan(ctx, 2+l.rng.IntN(30), l.upTo(10*time.Millisecond)) // may fail during faults
+	}
+}
+
+func (l *scans) check(ctx context.Context) {
+	l.w.eventually(ctx, "a scan", func() error { return l.scan(ctx, 10, 0) })
+}
+
+// scan checks one scan. It pauses after each entry, so that faults happen between the pages.
+func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) error {
+	since := l.ledger.mark()
+	got, err := scanAll(ctx, l.client, pageSize, pause)
+	if err == nil {
+		l.w.happened("scans completed")
+		l.ledger.checkCopy("a scan", since, got)
+	}
+	return err
+}
+
+// scanAll returns all entries by key. A scan may return an entry twice.
+func scanAll(ctx context.Context, db *client.Client, pageSize int, pause time.Duration) (map[string]client.Entry, error) {
+	got := map[string]client.Entry{}
+	for e, err := range db.Scan(ctx, client.WithPageSize(pageSize), client.WithAllTypes(), client.WithConsistency(client.Linearizable)) {
+		if err != nil {
+			return nil, err
+		}
+		got[e.Key] = e
+		time.Sleep(pause)
+	}
+	return got, nil
+}

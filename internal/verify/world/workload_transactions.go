@@ -1,0 +1,156 @@
+//go:build faketime
+
+package world
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// Transactions and scripts use three accounts: keys that end with 0, 1 and 2. Plain writes interfere with them.
+
+func readAccounts(v visit) history.Reply { return v.read("mget @0 @1 @2") }
+
+// accounts returns the three keys in a random order.
+func (v visit) accounts() (a, b, c string) {
+	order := v.rng.Perm(3)
+	return fmt.Sprint(v.key, order[0]), fmt.Sprint(v.key, order[1]), fmt.Sprint(v.key, order[2])
+}
+
+func transactionStep(v visit) {
+	a, b, c := v.accounts()
+	value := v.value()
+	switch n := v.rng.IntN(8); {
+	case n == 0:
+		readAccounts(v)
+	case n < 3:
+		v.write("set %s %s", a, value)
+	case n < 5 && v.redis == nil:
+		v.record(history.Do, fmt.Sprintf("close %s %s %s", a, b, value), func() history.Reply { return v.closeAccount(a, b, value) })
+	default:
+		update := v.updateByTransact
+		if v.redis != nil {
+			update = v.updateByMulti
+		}
+		v.record(history.Do, fmt.Sprintf("update %s %s %s %s", a, b, c, value), func() history.Reply { return update(a, b, c, value) })
+	}
+}
+
+// updateByTransact reads a and b, and writes b and c. So both a lost update and a write skew would show.
+func (v visit) updateByTransact(a, b, c, value string) history.Reply {
+	var seen [2]string
+	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
+		for i, key := range []string{a, b} {
+			got, err := tx.Get(v.ctx, key)
+			if err != nil && !errors.Is(err, client.ErrNotFound) {
+				return err
+			}
+			seen[i] = cmp.Or(string(got), "nil")
+		}
+		tx.Put(b, []byte(value))
+		tx.Put(c, []byte(value))
+		return nil
+	})
+	return replyOf(array(seen[:]...), err)
+}
+
+// updateByMulti does the same with WATCH, MULTI and EXEC.
+func (v visit) updateByMulti(a, b, c, value string) history.Reply {
+	var seen history.Reply
+	for _, args := range [][]string{{"watch", a, b}, {"mget", a, b}, {"multi"}, {"set", b, value}, {"set", c, value}} {
+		reply := v.redis.do(v.ctx, args...)
+		if err := errorOf(reply); err != nil {
+			v.redis.close()
+			return replyOf("", err)
+		}
+		if args[0] == "mget" {
+			seen = reply
+		}
+	}
+	switch reply := v.redis.do(v.ctx, "exec"); reply.Got {
+	case "[OK OK]":
+		return seen
+	case "nil":
+		return history.Reply{Outcome: history.Failed, Error: "a watched key has changed"}
+	default:
+		return reply
+	}
+}
+
+// closeAccount writes b, increments a, and then replaces a by a word. If a is closed already, the increment fails and b must stay as it was.
+// A second execution of the same transaction always fails, so it cannot pass for the first.
+func (v visit) closeAccount(a, b, value string) history.Reply {
+	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
+		tx.Put(b, []byte(value))
+		tx.Increment(a, 1)
+		tx.Put(a, []byte("closed"))
+		return nil
+	})
+	if errors.Is(err, client.ErrNotInteger) {
+		return replyOf("rolled back", nil)
+	}
+	return replyOf("OK", err)
+}
+
+// moveScript moves an amount from one account to another, unless the first has too little.
+const moveScript = `
+local left = tonumber(redis.call('GET', KEYS[1]) or '0') - ARGV[1]
+if left < 0 then return 'too little' end
+redis.call('SET', KEYS[1], left)
+return {left, redis.call('INCRBY', KEYS[2], ARGV[1])}`
+
+func scriptStep(v visit) {
+	a, b, _ := v.accounts()
+	switch v.rng.IntN(6) {
+	case 0:
+		readAccounts(v)
+	case 1:
+		v.write("set %s %d", a, v.rng.IntN(30))
+	default:
+		amount := strconv.Itoa(1 + v.rng.IntN(9))
+		v.record(history.Do, fmt.Sprintf("move %s %s %s", a, b, amount), func() history.Reply {
+			return v.send(v.ctx, a, false, "eval", moveScript, "2", a, b, amount)
+		})
+	}
+}
+
+// accountsModel is the model of the three accounts. The state has their values.
+func accountsModel(state, request string) (reply, next string) {
+	values, args := strings.Fields(cmp.Or(state, "nil nil nil")), strings.Fields(request)
+	account := func(arg int) *string { return &values[args[arg][len(args[arg])-1]-'0'] }
+	reply, value := "OK", args[len(args)-1]
+	switch args[0] {
+	case "mget":
+		reply = array(values...)
+	case "set":
+		*account(1) = value
+	case "update":
+		reply = array(*account(1), *account(2))
+		*account(2), *account(3) = value, value
+	case "close":
+		if *account(1) == "closed" {
+			return "rolled back", state
+		}
+		*account(1), *account(2) = "closed", value
+	case "move":
+		left := integer(*account(1)) - integer(value)
+		if left < 0 {
+			return "too little", state
+		}
+		*account(1), *account(2) = strconv.Itoa(left), strconv.Itoa(integer(*account(2))+integer(value))
+		reply = array(*account(1), *account(2))
+	}
+	return reply, strings.Join(values, " ")
+}
+
+// integer returns 0 for a text that is no number, such as nil.
+func integer(text string) int {
+	n, _ := strconv.Atoi(text)
+	return n
+}

@@ -1,0 +1,106 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// user is a goroutine of a workload. It shares the machine and the Go client of a worker, as the goroutines of a program do.
+type user struct {
+	*worker
+	rng    *rand.Rand
+	redis  *redisConn // nil: it uses the Go client
+	values int
+}
+
+func (w *World) newUser(workload string, i int) *user {
+	return &user{worker: w.clients[i%len(w.clients)], rng: w.cfg.random(fmt.Sprint(workload, " user ", i)), values: i * 100_000}
+}
+
+const (
+	// beat is the time between two requests of a user. All users begin at nearly the same moments, so that few requests are enough for many conflicts.
+	beat = 150 * time.Millisecond
+	// requestTime limits a request. Some faults last longer, so some outcomes stay unknown.
+	requestTime = 4 * time.Second
+)
+
+// repeat calls step at each beat until ctx ends.
+func (u *user) repeat(ctx context.Context, step func(context.Context)) {
+	for {
+		time.Sleep(beat - time.Since(u.w.began)%beat + u.upTo(2*time.Millisecond))
+		if ctx.Err() != nil {
+			return
+		}
+		if u.w.has(kindLinks) && u.rng.IntN(20) == 0 {
+			u.w.later(u.upTo(2*time.Millisecond), u.disconnect)
+		}
+		request, cancel := context.WithTimeout(context.Background(), requestTime)
+		step(request)
+		cancel()
+	}
+}
+
+// disconnect resets the connections of the user's machine. Faults at random times rarely fall between a request and its reply.
+func (u *user) disconnect() {
+	u.w.strikes("reset during a request")
+	for _, m := range u.w.present() {
+		u.w.net.Reset(u.address(), m.address)
+	}
+}
+
+func (u *user) upTo(d time.Duration) time.Duration { return time.Duration(u.rng.Int64N(int64(d))) }
+
+// value returns a number that no user of the workload has written before.
+func (u *user) value() string {
+	u.values++
+	return strconv.Itoa(u.values)
+}
+
+// send executes a Redis command at the partition of key.
+func (u *user) send(ctx context.Context, key string, readOnly bool, args ...string) history.Reply {
+	if u.redis != nil {
+		return u.redis.do(ctx, args...)
+	}
+	words := make([][]byte, len(args))
+	for i, arg := range args {
+		words[i] = []byte(arg)
+	}
+	raw, err := u.client.DoKey(ctx, []byte(key), words, readOnly, 2)
+	if err != nil {
+		return replyOf("", err)
+	}
+	text, err := readPlain(bytes.NewBuffer(raw))
+	if err != nil {
+		u.w.fail("the reply to %q is %q", args, raw)
+	}
+	return redisReply(text)
+}
+
+// replyOf converts a result of the Go client. It promises that a write has no effect after any error but one.
+func replyOf(got string, err error) history.Reply {
+	switch {
+	case err == nil:
+		return history.Reply{Outcome: history.OK, Got: got}
+	case errors.Is(err, client.ErrUnknownOutcome):
+		return history.Reply{Outcome: history.Unknown, Error: err.Error()}
+	}
+	return history.Reply{Outcome: history.Failed, Error: err.Error()}
+}
+
+// errorOf returns nil if a reply has come.
+func errorOf(r history.Reply) error {
+	if r.Outcome == history.OK {
+		return nil
+	}
+	return errors.New(r.Error)
+}

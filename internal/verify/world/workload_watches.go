@@ -1,0 +1,124 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/client"
+)
+
+// watches is a workload that follows the ledger's counters, by key and by prefix. Each watcher must see every increment once and in order.
+type watches struct {
+	ledger *ledger
+	all    []*watcher
+	stop   context.CancelFunc
+}
+
+type watcher struct {
+	*user
+	key      string
+	pairs    []pair // that it follows; of a single one, only the first key
+	watch    func(context.Context, string, ...client.Option) (*client.Watcher, error)
+	first    map[string]client.Entry // read when the watch was in place
+	values   map[string]int64        // by the changes since then
+	versions map[string]uint64       // of the last change
+}
+
+func (l *watches) run(context.Context) {
+	ctx, stop := context.WithCancel(context.Background())
+	one, many, pairs := l.ledger.w.newUser("watches", 1), l.ledger.w.newUser("watches", 2), l.ledger.pairs[:]
+	l.stop, l.all = stop, []*watcher{
+		{user: one, key: pairs[0].keys[0], pairs: pairs[:1], watch: one.client.Watch},
+		{user: many, key: pairPrefix, pairs: pairs, watch: many.client.WatchPrefix},
+	}
+	for _, f := range l.all {
+		go func() {
+			for sleepAbout(ctx, f.rng, 100) {
+				if watch, err := f.begin(ctx); err == nil {
+					f.ended(ctx, f.follow(ctx, watch))
+				}
+			}
+		}()
+	}
+}
+
+// begin watches first and reads then, as docs/watch.md recommends.
+func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
+	f.first, f.values, f.versions = map[string]client.Entry{}, map[string]int64{}, map[string]uint64{}
+	watch, err := f.watch(ctx, f.key)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range f.pairs {
+		for _, key := range p.keys {
+			e, err := f.client.GetEntry(ctx, key, client.WithConsistency(client.Linearizable))
+			if err != nil && !errors.Is(err, client.ErrNotFound) {
+				return nil, err
+			}
+			f.first[key], f.values[key] = e, counted(e.Value)
+		}
+	}
+	return watch, nil
+}
+
+// follow checks changes until there is an error. Sometimes it continues with a new watch, as a restarted program does.
+func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
+	for {
+		for c, err := range watch.Changes(ctx) {
+			if err != nil {
+				return err
+			}
+			if f.see(c); f.rng.IntN(20) == 0 {
+				break
+			}
+		}
+		sleepAbout(ctx, f.rng, 200)
+		if next, err := f.watch(ctx, f.key, client.After(watch.Position())); err == nil {
+			watch = next
+		}
+	}
+}
+
+func (f *watcher) see(c client.Change) {
+	f.w.happened("watches: changes")
+	if c.Version <= f.versions[c.Key] {
+		f.w.fail("the watch of %s shows version %d of %s after version %d", f.key, c.Version, c.Key, f.versions[c.Key])
+	}
+	if f.versions[c.Key] = c.Version; c.Version <= f.first[c.Key].Version {
+		return
+	}
+	if last := f.values[c.Key]; counted(c.Previous.Value) != last || counted(c.Value) != last+1 {
+		f.w.fail("the watch of %s shows that %s was %v from %q to %q; before, it has shown %d", f.key, c.Key, c.Type, c.Previous.Value, c.Value, last)
+	}
+	f.values[c.Key] = counted(c.Value)
+}
+
+// ended checks the reason why a watch has ended. Only a split or a wrong clock lets a cluster forget changes within a run.
+func (f *watcher) ended(ctx context.Context, err error) {
+	switch {
+	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
+	case errors.Is(err, client.ErrCompacted) && (f.w.cfg.uses(featureSplits) || f.w.skew != skew{}):
+		f.w.happened("watches: begun anew")
+	default:
+		f.w.fail("the watch of %s ends: %v", f.key, err)
+	}
+}
+
+func (l *watches) check(ctx context.Context) {
+	defer l.stop()
+	for _, f := range l.all {
+		for i := range f.pairs {
+			p := &f.pairs[i]
+			f.w.eventually(ctx, "the watch of "+f.key, func() error {
+				want, err := l.ledger.readPair(ctx, p)
+				if got := f.values[p.keys[0]]; got != want || err != nil {
+					return errors.Join(fmt.Errorf("it has shown %d for %s, which is %d", got, p.keys[0], p.least()), err)
+				}
+				return nil
+			})
+		}
+	}
+}
