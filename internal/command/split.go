@@ -45,6 +45,9 @@ func (a *Applier) Uses(entry []byte, is func(key []byte) bool) bool {
 		if ops, err = o.decode(ops); err != nil {
 			return false
 		}
+		if o.code == opWatch && o.flags&watchPrefix != 0 {
+			continue // a prefix has no slot: every partition can have such keys
+		}
 		if o.code != opCall {
 			if o.code == opSwap || o.keyed() && is(o.key) {
 				return true

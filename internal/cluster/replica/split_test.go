@@ -69,8 +69,9 @@ func TestAGroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 		want  error
 	}{
 		"its own": {put(kept), nil}, "one that has moved": {put(gone), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
-		"a check": {command.AppendCheck(command.Begin(nil), []byte(gone), 0), ErrMoved},
-		"all":     {command.AppendClock(command.Begin(nil)), nil},
+		"a check":             {command.AppendCheck(command.Begin(nil), []byte(gone), 0), ErrMoved},
+		"a watch of a prefix": {command.AppendWatch(command.Begin(nil), command.Watch{Key: gone, Prefix: true, Until: 1 << 50}), nil},
+		"all":                 {command.AppendClock(command.Begin(nil)), nil},
 		"SWAPDB, which would exchange only its own": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
 	} {
 		told := false

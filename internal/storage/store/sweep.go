@@ -78,7 +78,7 @@ func (t *Table) SweepUntil(limit SweepLimit, wall int64, budget int) (r SweepRes
 	defer t.sweepMu.Unlock()
 	stamp := t.time.Load()
 	if mutant.On(mutant.LocalExpiry) {
-		stamp = wall // bug: entries expire by the wall clock
+		stamp, limit.Time = wall, wall // bug: entries expire by the wall clock
 	}
 	t.emptyRetired()
 	t.bury(buryChunks)

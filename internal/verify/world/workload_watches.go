@@ -37,7 +37,8 @@ func (l *watches) run(context.Context) {
 	for _, f := range l.all {
 		go func() {
 			for sleepAbout(ctx, f.rng, 100) {
-				if watch, err := f.begin(ctx); err == nil {
+				watch, err := f.begin(ctx)
+				if f.w.log.Debug("WATCH", "key", f.key, "err", err); err == nil {
 					f.ended(ctx, f.follow(ctx, watch))
 				}
 			}
