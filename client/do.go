@@ -30,6 +30,9 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 	if cl.session != nil {
 		cl.conclude()
 	}
+	if op := cl.req.Op; (op == wire.OpScan || op == wire.OpBackup || op == wire.OpWatch) && err == nil && cl.coversPartition() {
+		return c.learnPartitions(ctx, cl, deadline)
+	}
 	return err
 }
 

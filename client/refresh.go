@@ -75,14 +75,20 @@ func (c *Client) refresh(ctx context.Context) bool {
 
 // ask requests the topology from a node and reports whether the node answered.
 func (c *Client) ask(ctx context.Context, n *node) bool {
+	for i := range n.links {
+		if cn := n.links[i].conn.Load(); cn != nil {
+			return c.askOn(ctx, cn)
+		}
+	}
+	return false
+}
+
+// askOn is ask for one connection.
+func (c *Client) askOn(ctx context.Context, cn *conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	cl := c.begin(wire.OpTopology, "")
 	defer c.release(cl)
-	cn := n.link(cl.lane).conn.Load()
-	if cn == nil {
-		return false
-	}
 	c.sweeper.stamp(cl, true)
 	cn.roundTrip(ctx, cl)
 	if cl.try.Outcome != retry.Replied || cl.try.Status != wire.OK {

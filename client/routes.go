@@ -97,8 +97,7 @@ func (c *Client) learn(encoded []byte, from *conn) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || len(t.Nodes) == 0 || len(t.Partitions) == 0 || t.ClusterID != c.clusterID ||
-		c.topology != nil && t.Epoch < c.topology.Epoch || c.knows(encoded) {
+	if c.closed || len(t.Nodes) == 0 || len(t.Partitions) == 0 || t.ClusterID != c.clusterID || c.hasNewer(t, from) || c.knows(encoded) {
 		return true
 	}
 	slots, err := ring.FromFirsts(len(t.Partitions), t.Firsts)
@@ -111,6 +110,18 @@ func (c *Client) learn(encoded []byte, from *conn) bool {
 	c.adopt(t, slots, from)
 	c.encoded = append(c.encoded[:0], encoded...)
 	return true
+}
+
+// hasNewer reports whether the client's topology is newer than t. The replicas of a partition know of its split before the epoch changes, so the number of
+// partitions counts first. Needs mu.
+func (c *Client) hasNewer(t *wire.Topology, from *conn) bool {
+	switch {
+	case c.topology == nil:
+		return false
+	case len(t.Partitions) != len(c.topology.Partitions) && !isLone(t, from) && c.routes.Load() != nil:
+		return len(t.Partitions) < len(c.topology.Partitions)
+	}
+	return t.Epoch < c.topology.Epoch
 }
 
 // knows reports whether the client already uses this encoded topology. Needs mu.

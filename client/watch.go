@@ -131,6 +131,9 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 		})
 	}
 	all.Wait()
+	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) { // see learnPartitions
+		return c.watch(ctx, w, opts)
+	}
 	return w, errors.Join(errs...)
 }
 

@@ -69,6 +69,15 @@ var (
 	errClientName = &resp.Error{Code: "ERR", Text: "Client names cannot contain spaces, newlines or special characters."}
 )
 
+// noPartition returns the error for a partition that this node does not know. In a cluster, a recent split may have created the next two: the client then tries
+// again. Other numbers are invalid.
+func (s *Session) noPartition(number int, invalid error) error {
+	if s.clustered && s.forwards == nil && number < min(len(s.srv.present())+2, len(s.srv.partitions)) {
+		return node.ErrNotHere
+	}
+	return invalid
+}
+
 // noSlot is the slot of commands without a key.
 const noSlot = 0xFFFF
 

@@ -35,7 +35,7 @@ func nativeBackup(s *nativeSession, req *wire.Request) error {
 	}
 	switch {
 	case int(body.Partition) >= len(s.srv.present()):
-		return errNoPartition
+		return s.noPartition(int(body.Partition), errNoPartition)
 	case s.backups >= backupsPerSession:
 		return node.ErrBackupBusy
 	}

@@ -217,7 +217,7 @@ func (s *nativeSession) findParts(w *wait, req *wire.Request) error {
 		}
 		at, _ := cursorAt(scan.Cursor)
 		if at >= len(s.srv.present()) {
-			return errCursor
+			return s.noPartition(at, errCursor)
 		}
 		w.read.forPartitions(1)
 		w.read.parts[0] = readPart{p: s.srv.partitions[at]}

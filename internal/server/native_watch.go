@@ -37,7 +37,7 @@ func (s *Session) decodeWatch(req *wire.Request, partitions int) (b wire.WatchBo
 	case !s.login.mayUse(b.Key):
 		return b, errKeyForbidden
 	case req.OpFlags&wire.WatchPrefix != 0 && uint64(b.Partition) >= uint64(partitions):
-		return b, errWatchPartition
+		return b, s.noPartition(int(b.Partition), errWatchPartition)
 	}
 	return b, nil
 }

@@ -45,13 +45,6 @@ func (d *scriptData) remembers() bool {
 	return d.decides && (d.home != nil || !d.srv.node.Clustered()) && slices.ContainsFunc(d.jobs, func(j *job) bool { return j.session != nil && !j.failed })
 }
 
-// dropWrites forgets the writes and messages, but not the keys that were used. The copies are wrong then, so no other job may follow.
-func (d *scriptData) dropWrites() {
-	clear(d.parts)
-	clear(d.messages)
-	d.parts, d.counts, d.messages, d.writes = d.parts[:0], d.counts[:0], d.messages[:0], 0
-}
-
 // sendMessages publishes what the jobs have published. In a cluster, a message may be lost if a node fails, as always.
 func (d *scriptData) sendMessages(ctx context.Context) {
 	for _, m := range d.messages {

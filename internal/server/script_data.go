@@ -101,8 +101,8 @@ func (d *scriptData) dropCopies(onlyLarge bool) {
 // keepCopiesBytes is how much memory an empty table of copies may keep. Nothing sweeps it.
 const keepCopiesBytes = 4 << 20
 
-// forget frees the copies and writes of the last run.
-func (d *scriptData) forget() {
+// dropWrites frees the copies, writes and messages. It keeps the versions of the used keys, so a commit may follow, but no other job.
+func (d *scriptData) dropWrites() {
 	d.dropCopies(false)
 	for _, s := range d.sideloads {
 		s.Close()
@@ -111,13 +111,19 @@ func (d *scriptData) forget() {
 		d.copies.Close()
 		d.copies = newCopies()
 	}
-	clear(d.places)
 	clear(d.parts)
-	clear(d.used)
 	clear(d.messages)
+	d.parts, d.counts, d.messages, d.writes = d.parts[:0], d.counts[:0], d.messages[:0], 0
+}
+
+// forget frees everything of the last run.
+func (d *scriptData) forget() {
+	d.dropWrites()
+	clear(d.places)
+	clear(d.used)
 	d.jobs, d.broken = nil, nil
-	d.messages, d.writes, d.confirm, d.decides = d.messages[:0], 0, false, false
-	d.used, d.parts, d.counts, d.bytes, d.until = d.used[:0], d.parts[:0], d.counts[:0], 0, 0
+	d.confirm, d.decides = false, false
+	d.used, d.bytes, d.until = d.used[:0], 0, 0
 }
 
 // The errors of commands in scripts, as in Redis.

@@ -156,6 +156,9 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 	if err != nil {
 		return err
 	}
+	if m.ClusterID == topology.ClusterID && m.Partitions < len(topology.Partitions) {
+		return fmt.Errorf("%s: %w", t.dir, ErrSplit)
+	}
 	if m.ClusterID != topology.ClusterID || m.Partitions != len(topology.Partitions) {
 		return fmt.Errorf("%s contains a backup of cluster %s with %d partitions, but this is cluster %s with %d: choose another directory",
 			t.dir, m.ClusterID, m.Partitions, topology.ClusterID, len(topology.Partitions))
