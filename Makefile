@@ -53,7 +53,7 @@ lab: ## write the laboratory (twelve experiments in the browser) to dist/lab, fo
 
 .PHONY: learn
 learn: ## write docs/learn anew: pages and pictures of the laboratory's experiments (needs Chromium: make test-browser installs it)
-	$(GO) -C test/browser run -tags mutants ./learn
+	$(GO) -C test/browser run ./learn
 
 .PHONY: test
 test: ## all tests

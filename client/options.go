@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"time"
 
@@ -16,7 +17,7 @@ type Options struct {
 
 	Username string // empty: the client sends no credentials
 	Password string
-	TLS      *TLSConfig // nil: plain TCP. ServerName defaults to the host of the address
+	TLS      *tls.Config // nil: plain TCP. ServerName defaults to the host of the address
 
 	// Name is shown in the server's list of connections.
 	Name string

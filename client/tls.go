@@ -1,5 +1,3 @@
-//go:build !js
-
 package client
 
 import (
@@ -10,10 +8,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
-
-// TLSConfig is tls.Config. The alias lets programs for a browser, where Go cannot open connections, do without
-// package crypto/tls.
-type TLSConfig = tls.Config
 
 func (l *link) handshakeTLS(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	config := l.node.client.opts.TLS

@@ -40,7 +40,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	if *dir != "" {
-		return site.Write(ctx, ".", *dir, out)
+		return site.Write(ctx, *dir, out)
 	}
 	l, err := net.Listen("tcp", *addr)
 	if err != nil {
@@ -52,7 +52,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	where := filepath.Join(cache, "vegadb-lab", "site")
-	if err := site.Write(ctx, ".", where, out); err != nil {
+	if err := site.Write(ctx, where, out); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "The laboratory is open: http://%s\n", l.Addr())

@@ -1,5 +1,3 @@
-//go:build !js
-
 package command
 
 // allCommands returns the commands by their groups.

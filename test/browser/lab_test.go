@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -13,8 +14,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
 	"github.com/prakashpandey/vegadb/internal/verify/lab/experiments"
+	"github.com/prakashpandey/vegadb/internal/verify/lab/labtest"
 	"github.com/prakashpandey/vegadb/internal/verify/lab/site"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // source is the module that the laboratory is built from, seen from this package.
@@ -22,14 +24,19 @@ const source = "../.."
 
 var laboratory, siteDir string // its address, and its files
 
+var simulator labtest.Runner
+
 func TestMain(m *testing.M) {
+	if err := os.Chdir(source); err != nil {
+		panic(err)
+	}
 	dir, err := os.MkdirTemp("", "vegadb-lab-")
 	if err != nil {
 		panic(err)
 	}
 	siteDir = dir
 	ctx, stop := context.WithCancel(context.Background())
-	if err := site.Write(ctx, source, dir, os.Stderr); err != nil {
+	if err := site.Write(ctx, dir, os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -41,6 +48,7 @@ func TestMain(m *testing.M) {
 	go func() { _ = site.Serve(ctx, l, dir) }()
 	code := m.Run()
 	stop()
+	simulator.Remove()
 	os.RemoveAll(dir)
 	os.Exit(code)
 }
@@ -83,11 +91,7 @@ func TestEveryExperimentRunsToItsVerdict(t *testing.T) {
 					if want := e.Findings[r][c]; !want.Fits(got.Found) || got.Legal != want.Legal {
 						t.Errorf("%d,%d: %+v, want %+v", r, c, got, want)
 					}
-					if o := e.Order(r, c); o.Bug == "" { // bugs are not in this build
-						if here, err := lab.Run(o); err != nil || here.Hash != got.Hash {
-							t.Errorf("%d,%d: the run here has the hash %s, in the browser %s (%v)", r, c, here.Hash, got.Hash, err)
-						}
-					}
+					sameWithoutBrowser(t, e.Order(r, c), got.Hash)
 				}
 			}
 			if !Value[bool](p, "!!document.querySelector('.moral')") {
@@ -131,12 +135,22 @@ func TestAKeyCanBeFollowed(t *testing.T) {
 
 // The failure message of a simulated cluster has a link that opens the run here.
 func TestTheLinkOfAFailingSeedOpensIt(t *testing.T) {
-	r := sim.Run(sim.Config{Seed: 3, SafetyMs: 300, Features: &sim.Features{}}) // the laboratory has no workloads
-	_, order, _ := strings.Cut(r.Link(), "#")
-	p := Open(t, laboratory+"#"+order)
-	p.Wait("!!window.lab.shows")
-	if got, want := Value[string](p, "window.lab.shows"), fmt.Sprintf("%016x", r.Hash); got != want {
-		t.Errorf("the page shows the run %s, the link was that of %s", got, want)
+	for _, flags := range []string{"-seed 3 -safety-ms 1000", "-seed 4 -safety-ms 1000 -features none -faults power -every-ms 200 -mutant early-ack"} {
+		_, order, _ := strings.Cut(world.Link(flags), "#")
+		p := Open(t, laboratory+"#"+order)
+		p.Wait("!!window.lab.shows")
+		sameWithoutBrowser(t, &lab.Order{Flags: flags}, Value[string](p, "window.lab.shows"))
+	}
+}
+
+// sameWithoutBrowser compares the hash of a run in the browser with that of a process. Only Linux has both.
+func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		return
+	}
+	if here := simulator.Run(t, o); here.Hash != hash {
+		t.Errorf("%+v: the run here has the hash %s, in the browser %s", o, here.Hash, hash)
 	}
 }
 
@@ -151,17 +165,16 @@ func TestTheSiteIsSmall(t *testing.T) {
 		}
 		return sum, largest
 	}
-	// Brotli makes it smaller by 30 %: 2.1 MB. If this fails, look for a package that the laboratory does not need.
-	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 3_000_000 {
+	// It has the whole server: see decision 0039. If this fails, look for a large new dependency.
+	if wasm, _ := size("lab.wasm.gz"); wasm == 0 || wasm > 9_500_000 {
 		t.Errorf("the WebAssembly has %d bytes, compressed", wasm)
 	}
 	html, _ := size("*.html")
 	css, _ := size("*.css")
 	js, _ := size("*.js")
-	runtime, _ := size("wasm_exec.js") // loads with the WebAssembly
 	list, _ := size("experiments.json")
 	_, experiment := size("experiment-*.json")
-	if page := html + css + js - runtime + list + experiment; page > 100_000 {
+	if page := html + css + js + list + experiment; page > 100_000 {
 		t.Errorf("the page has %d bytes with its largest experiment", page)
 	}
 }

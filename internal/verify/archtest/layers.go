@@ -93,11 +93,11 @@ var aside = map[string][]string{
 		"internal/node/backupfiles", "internal/tools/backup", "internal/tools/loader", "client"},
 	"internal/verify/sim/cmd": {"internal/verify/sim", "internal/base/mutant"},
 	// The laboratory tells what simulated clusters do. Its page is files; only the runner, a program of its own, has the simulator in it.
-	"internal/verify/lab": {"internal/verify/sim", "internal/base/mutant", "internal/tools/history", "internal/cluster/replica", "internal/cluster/ring", "internal/storage/wal",
-		"internal/command", "internal/protocol/wire"},
-	"internal/verify/lab/experiments": {"internal/verify/lab", "internal/verify/sim", "internal/tools/history"},
-	"internal/verify/lab/runner":      {"internal/verify/lab", "internal/verify/lab/experiments"},
-	"internal/verify/lab/site":        {"internal/base/theme"},
+	"internal/verify/lab":             {"internal/verify/world", "internal/tools/history", "internal/cluster/replica", "internal/cluster/ring", "internal/protocol/wire"},
+	"internal/verify/lab/experiments": {"internal/verify/lab", "internal/verify/world", "internal/tools/history"},
+	"internal/verify/lab/labtest":     {"internal/verify/lab", "internal/verify/seeded"},
+	"internal/verify/lab/runner":      {"internal/verify/lab", "internal/verify/world"},
+	"internal/verify/lab/site":        {"internal/base/theme", "internal/verify/lab", "internal/verify/lab/experiments", "internal/verify/seeded"},
 	"cmd/lab":                         {"internal/verify/lab/site"},
 	// Runs the simulator and the tests of other packages with known bugs.
 	"internal/verify/mutants": {"internal/verify/world", "internal/verify/world/runner", "internal/base/mutant"},

@@ -1,9 +1,10 @@
 package lab
 
 import (
+	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // faultWords contains for each kind of fault its label in the diagram, and the sentences for its begin and end.
@@ -22,26 +23,29 @@ var faultWords = map[string][3]string{
 	"flip":     {"a bit flips", "{node} is stopped for a moment. Meanwhile **one bit** of its log flips on the disk.", ""},
 }
 
+// suffers reports whether a node has one of some faults now.
+func (t *narrator) suffers(node int, faults ...string) bool {
+	return slices.ContainsFunc(t.story.Spans, func(s *Span) bool { return s.Place == node && s.To == 0 && slices.Contains(faults, s.What) })
+}
+
 // onFault handles the begin or end of a fault.
-func (t *narrator) onFault(e *sim.Event) {
-	what, ends := strings.CutSuffix(e.Text, " ends")
-	words, known := faultWords[what]
-	if !known {
-		if t.order.Scenario == nil && e.Node > 0 {
-			t.step("bad", "", "%s: %s.", nodeName(e.Node), e.Text)
-		}
+func (t *narrator) onFault(node int, e world.Fault) {
+	what, ends := e.Name, e.Ends
+	if t.order.Flags != "" {
+		t.step("bad", "", "%s: %s.", nodeName(node), what)
 		return
 	}
+	words := faultWords[what]
 	say := func(text string) string {
-		return strings.NewReplacer("{node}", nodeName(e.Node), "{peer}", nodeName(e.Peer)).Replace(text)
+		return strings.NewReplacer("{node}", nodeName(node), "{peer}", nodeName(e.Peer)).Replace(text)
 	}
 	if ends {
 		for _, s := range t.story.Spans {
-			if s.What == what && s.Place == e.Node && s.To == 0 {
+			if s.What == what && s.Place == node && s.Peer == e.Peer && s.To == 0 {
 				s.To = t.now
 			}
 		}
-		if words[2] != "" {
+		if words[2] != "" && t.nodes[node-1].role != "down" {
 			t.step("", "", "%s", say(words[2]))
 		}
 		return
@@ -52,7 +56,7 @@ func (t *narrator) onFault(e *sim.Event) {
 		t.step("", "", "%s", say(words[1]))
 		return
 	}
-	t.story.Spans = append(spans, &Span{From: max(t.now, t.story.FromMs), What: what, Place: e.Node, Peer: e.Peer, Text: words[0]})
+	t.story.Spans = append(spans, &Span{From: max(t.now, t.story.FromMs), What: what, Place: node, Peer: e.Peer, Text: words[0]})
 	if everywhere && t.visible { // one sentence for a fault of all nodes
 		t.story.Steps[len(t.story.Steps)-1].Text = strings.ReplaceAll(words[1], "{node}", "all nodes")
 		return

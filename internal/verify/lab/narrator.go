@@ -4,52 +4,78 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
-// narrator is a sim.Observer that writes the story during the run.
+// narrator writes a story from the events of a run.
 type narrator struct {
 	order *Order
 	story *Story
 
-	began   int64 // start of the scenario in simulated µs; 0: not started
-	now     float64
-	visible bool // the story includes the current time
+	began   time.Duration // when the story begins
+	now     float64       // ms since then
+	visible bool          // the story includes the current time
 	ended   bool
 
-	inFlight map[uint64]*Arrow // sent messages that have not arrived, by id
-	people   []*person
-	nodes    []*nodeView
-	texts    map[string]string // text of each write, by its log entry without the timestamp
-	tags     map[tag]int       // short numbers for the idempotency keys
-	latest   map[string]string // newest acknowledged value, by key
-	group    uint32            // Raft group that the story describes: that of Order.Key
-	founding uint64            // index of the snapshot with which the cluster begins
-	snapped  bool              // snapshots were explained
-	voters   []string          // the nodes that vote
-	joint    bool              // the configuration is joint
-	bulk     int               // number of clients that repeat an operation many times; the story omits these messages
+	people  []*person
+	nodes   []*nodeView
+	texts   map[world.Write]string // text of each write's log entry
+	tags    map[world.Write]int    // short numbers for the idempotency keys
+	latest  map[string]string      // newest acknowledged value, by key
+	changes []world.Applied        // of Order.Key, as the first node has applied them
+	group   uint32                 // Raft group that the story describes: that of Order.Key
+	snapped bool                   // snapshots were explained
+	members world.Members          // the present configuration
+	leap    string                 // describes a change of the voters without a joint configuration
+	bulk    int                    // number of clients that repeat an operation many times; the story omits these messages
 }
 
-func newNarrator(o *Order, c *sim.Config) *narrator {
-	if o.Flags != "" { // thousands of operations
-		brief := *o
-		brief.Brief, o = true, &brief
-	}
+func newNarrator(o *Order, r *world.Result) *narrator {
 	t := &narrator{
 		order: o, group: 1, story: &Story{Key: o.Key, Only: o.Only, Keys: []string{}, Arrows: []*Arrow{}, Marks: []Mark{}, Spans: []*Span{}, Steps: []Step{}, Answers: []Answer{}},
-		inFlight: map[uint64]*Arrow{}, texts: map[string]string{}, tags: map[tag]int{}, latest: map[string]string{},
+		texts: map[world.Write]string{}, tags: map[world.Write]int{}, latest: map[string]string{},
 	}
-	for i := range c.Clients {
-		t.person(firstPerson + i)
+	t.story.FromMs, t.story.Nodes = float64(o.FromMs), r.Config.Nodes
+	if sc := r.Config.Scenario; sc != nil {
+		t.story.Nodes += sc.Spares
 	}
-	t.story.FromMs = float64(o.FromMs)
+	t.survey(r.Events)
+	t.person(firstPerson + r.Config.Clients - 1)
+	t.now = t.ms(0)
+	for i := range t.story.Nodes {
+		t.nodes = append(t.nodes, &nodeView{at: i + 1, role: "down", texts: map[uint64]string{}})
+		t.addState(t.nodes[i])
+	}
 	return t
 }
 
-// firstPerson is the number of the first client, as in traces.
-const firstPerson = 101
+// survey finds the beginning of the story, its nodes and its group. A run that has failed during the birth of its cluster is told from its start.
+func (t *narrator) survey(events []world.Event) {
+	for _, e := range events {
+		if e.Place < firstPerson {
+			t.story.Nodes = max(t.story.Nodes, e.Place)
+		}
+		switch what := e.What.(type) {
+		case world.Phase:
+			if what == "scenario" || what == "safety" {
+				t.began = e.At
+			}
+		case world.Applied:
+			if what.Key != "" && what.Key == t.order.Key {
+				t.group = what.Group
+			}
+		}
+	}
+}
+
+const firstPerson = world.FirstClient
+
+// ms converts a time of the run to one of the story.
+func (t *narrator) ms(at time.Duration) float64 {
+	return float64(at-t.began) / float64(time.Millisecond)
+}
 
 // step adds a sentence.
 func (t *narrator) step(tone, code, format string, args ...any) {
@@ -97,92 +123,70 @@ func capital(s string) string {
 
 func nodeName(place int) string { return fmt.Sprintf("node %d", place) }
 
-// Event implements sim.Observer.
-func (t *narrator) Event(e *sim.Event) {
-	if e.Kind == "phase" {
-		t.onPhase(e)
-	}
-	if t.began == 0 || t.ended {
-		return
-	}
-	t.now = float64(e.At-t.began) / 1000
-	t.visible = t.now >= float64(t.order.FromMs)
-	switch e.Kind {
-	case "send", "try":
-		a := &Arrow{From: e.Node, To: e.Peer, Left: t.now, Kind: "raft", Minor: true}
-		if e.Node >= firstPerson || e.Peer >= firstPerson {
-			a.Kind = "client"
-		}
-		t.inFlight[e.ID] = a
-	case "recv", "drop":
-		t.onArrival(e)
-	case "timeout":
-		t.onTimeout(e)
-	case "fault":
-		t.onFault(e)
-	case "conf":
-		t.onConfiguration(e)
-	case "lead":
-		t.onRole(e)
-	case "down", "start", "snap", "apply":
-		t.onProcess(e)
-	}
-}
-
-// onPhase begins or ends the story.
-func (t *narrator) onPhase(e *sim.Event) {
-	switch e.Text {
-	case "scenario", "safety":
-		t.began = e.At
-	case "end":
-		t.now = float64(e.At-t.began) / 1000
+// tell adds an event to the story.
+func (t *narrator) tell(e *world.Event) {
+	t.now = t.ms(e.At)
+	t.visible = t.now >= t.story.FromMs
+	switch {
+	case e.Place >= firstPerson:
+		t.tellOfPerson(t.person(e.Place), e.What)
+	case e.Place > 0:
+		t.tellOfNode(t.nodes[e.Place-1], e.What)
+	case e.What == world.Phase("end"):
 		t.tellWaiting()
 		t.ended = true
 	}
 }
 
-// onArrival completes the arrow of a message that arrived or got lost.
-func (t *narrator) onArrival(e *sim.Event) {
-	a := t.inFlight[e.ID]
-	if a == nil {
-		return
+func (t *narrator) tellOfPerson(p *person, what any) {
+	switch e := what.(type) {
+	case world.Call:
+		t.onCall(p, e)
+	case *world.Request:
+		t.onRequest(p, e)
+	case world.Timeout:
+		t.onTimeout(p, int(e))
+	case world.Return:
+		t.onReturn(p, e)
 	}
-	a.Came = t.now
-	if a.Lost = e.Kind == "drop"; a.Lost {
-		t.tellLoss(a)
-		return
-	}
-	delete(t.inFlight, e.ID)
 }
 
-// send adds the arrow of a message to the story, with its text.
-func (t *narrator) send(id uint64, text string, minor bool) *Arrow {
-	a := t.inFlight[id]
-	if a == nil {
-		return nil
+func (t *narrator) tellOfNode(n *nodeView, what any) {
+	switch e := what.(type) {
+	case world.Fault:
+		t.onFault(n.at, e)
+	case world.Process:
+		t.onProcess(n, e.Up)
+	case world.Ready:
+		t.onAlone(n)
+	case world.Fatal:
+		t.onFatal(n, e)
+	case world.Snapshot:
+		t.onSnapshot(n, uint64(e))
+	case world.Replica:
+		t.onReplica(n, e)
+	case world.Appended:
+		t.onAppended(n, e)
+	case world.Applied:
+		t.onApplied(n, e)
+	case world.Members:
+		t.onMembers(e)
+	case *world.Frame:
+		t.onFrame(n, e)
+	case *world.Response:
+		t.onResponse(n, e)
 	}
+}
+
+// arrow returns the arrow of a message that leaves now. It arrives 0.5 µs early, before the marks of its effects.
+func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
+	return &Arrow{From: from, To: m.To, Left: t.now, Came: max(t.now, t.ms(m.Arrived)-.0005), Kind: kind, Lost: m.Arrived == 0}
+}
+
+// send adds an arrow to the story, with its text.
+func (t *narrator) send(a *Arrow, text string, minor bool) {
 	a.Text, a.Minor = text, minor
 	if t.visible && (t.bulk == 0 || !minor) {
 		t.story.Arrows = append(t.story.Arrows, a)
-	}
-	return a
-}
-
-// Settled implements sim.Observer.
-func (t *narrator) Settled(w *sim.Sim) {
-	if t.story.Nodes != w.Nodes() {
-		t.story.Nodes = w.Nodes()
-		if t.order.Key != "" {
-			t.group = w.Group(t.order.Key)
-		}
-		for len(t.nodes) < w.Nodes() {
-			t.nodes = append(t.nodes, &nodeView{at: len(t.nodes) + 1, texts: map[uint64]string{}})
-		}
-	}
-	if t.ended {
-		return
-	}
-	for _, n := range t.nodes {
-		t.compare(w, n)
 	}
 }

@@ -1,24 +1,24 @@
 package lab
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // Order describes a run and how to present it. Links to the laboratory contain it as JSON.
 type Order struct {
-	Seed     uint64        `json:"seed,omitempty"`
-	Nodes    int           `json:"nodes,omitempty"`
-	Spares   int           `json:"spares,omitempty"` // nodes that may join later
-	Fsync    string        `json:"fsync,omitempty"`  // always (the default), everysec or never
-	Bug      string        `json:"bug,omitempty"`    // known bug to activate: a name from package mutant
-	Scenario *sim.Scenario `json:"scenario,omitempty"`
+	Seed     uint64          `json:"seed,omitempty"`
+	Nodes    int             `json:"nodes,omitempty"`
+	Spares   int             `json:"spares,omitempty"` // nodes that may join later
+	Fsync    string          `json:"fsync,omitempty"`  // always (the default), everysec or never
+	Bug      string          `json:"bug,omitempty"`    // known bug to activate: a name from package mutant
+	Scenario *world.Scenario `json:"scenario,omitempty"`
 
 	// Flags are command line flags of the simulator, from a failed test. They replace all fields above except Bug.
 	Flags string `json:"flags,omitempty"`
@@ -27,7 +27,7 @@ type Order struct {
 	Placement *Placement `json:"placement,omitempty"`
 
 	People  []string        `json:"people,omitempty"`  // names of the clients
-	Words   map[string]Verb `json:"words,omitempty"`   // texts for the operations, by sim.Step.Do
+	Words   map[string]Verb `json:"words,omitempty"`   // texts for the operations, by world.Step.Do
 	Key     string          `json:"key,omitempty"`     // the key whose value the node cards show
 	Only    bool            `json:"only,omitempty"`    // the story leaves out all other keys
 	Nothing string          `json:"nothing,omitempty"` // text for a key without a value; default "nothing"
@@ -60,39 +60,25 @@ const (
 	maxSteps   = 1000
 	maxFaults  = 100
 	maxEndMs   = 30_000
+	maxDrawn   = 64
 	maxFlagsMs = 60_000
 )
 
 // config returns the configuration for the simulator.
-func (o *Order) config() (c sim.Config, err error) {
+func (o *Order) config() (c world.Config, err error) {
+	if measures[o.Measure] == nil {
+		return c, fmt.Errorf("there is no measure %q", o.Measure)
+	}
 	if o.Flags != "" {
 		return o.drawn()
 	}
 	if err := o.check(); err != nil {
 		return c, err
 	}
-	c = sim.Config{
-		Seed: o.Seed, Nodes: o.Nodes, Partitions: 1, Clients: len(o.Scenario.Clients), Keys: 1, Keep: 1, Scenario: o.Scenario,
-		Faults: &sim.Faults{EveryMs: 1000}, Features: &sim.Features{EverySec: o.Fsync == "everysec", Never: o.Fsync == "never"},
-	}
-	if o.Spares > 0 {
-		c.Membership, c.Spares, c.Replicas = true, o.Spares, o.Nodes
-	}
-	c.Mutant, err = bug(o.Bug)
-	return c, err
-}
-
-func bug(name string) (mutant.Bug, error) {
-	b, known := mutant.Named(name)
-	switch {
-	case name == "":
-		return mutant.None, nil
-	case !known:
-		return b, fmt.Errorf("there is no known bug %q", name)
-	case !mutant.Enabled:
-		return b, errors.New("known bugs are in builds with the tag mutants alone")
-	}
-	return b, nil
+	sc := *o.Scenario
+	sc.Spares, sc.Fsync = o.Spares, o.Fsync
+	c = world.Config{Seed: o.Seed, Nodes: o.Nodes, Partitions: 1, Clients: len(sc.Clients), Faults: "none", Features: "none", Mutant: o.Bug, Scenario: &sc}
+	return c, errors.Join(c.Check(), sc.Check(o.Nodes))
 }
 
 func (o *Order) check() error {
@@ -116,27 +102,21 @@ func (o *Order) check() error {
 	case s.EndMs < 1 || s.EndMs > maxEndMs:
 		return fmt.Errorf("an end after %d ms: 1 to %d are possible", s.EndMs, maxEndMs)
 	}
-	return s.Check(o.Nodes + o.Spares)
+	return nil
 }
 
 // drawn returns the configuration for Flags.
-func (o *Order) drawn() (c sim.Config, err error) {
-	b, err := bug(o.Bug)
-	if err != nil {
-		return c, err
-	}
-	if b != mutant.None {
-		c, _ = sim.MutantWorld(b)
-	}
+func (o *Order) drawn() (c world.Config, err error) {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
 	c.Bind(fs)
+	fs.Uint64Var(&c.Seed, "seed", 0, "")
 	if err := fs.Parse(strings.Fields(o.Flags)); err != nil {
 		return c, err
 	}
-	if c.Seed == 0 || c.Nodes > maxNodes || c.SafetyMs+c.LivenessMs > maxFlagsMs {
-		return c, fmt.Errorf("flags need a seed, at most %d nodes and %d ms: %s", maxNodes, maxFlagsMs, o.Flags)
+	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn || max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
+		return c, fmt.Errorf("at most %d nodes, %d partitions, clients or keys, and %d ms are possible: %s", maxNodes, maxDrawn, maxFlagsMs, o.Flags)
 	}
-	c.Keep = 1
-	return c, nil
+	c.Observe, c.Mutant = true, cmp.Or(o.Bug, c.Mutant)
+	return c, c.Check()
 }

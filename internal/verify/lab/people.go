@@ -6,18 +6,16 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // person is a client and its current operation.
 type person struct {
 	at      int
 	name    string
-	script  []sim.Step // the next steps
-	step    sim.Step   // the current step
+	script  []world.Step // the next steps
+	step    world.Step   // the current step
 	verb    Verb
 	longest float64 // longest answer of the current step, in ms
 	repeats *Span   // of the current step, if it has repetitions
@@ -25,15 +23,10 @@ type person struct {
 	hidden  bool    // the story leaves out the key of the operation
 	began   float64
 	tries   int
+	request *world.Request  // the last attempt
 	asked   int             // node of the last attempt
 	told    map[string]bool // sentences about the current operation, to avoid repetitions
 	tags    map[int]bool    // numbers of the attempts of the current write
-}
-
-// tag identifies a write: its idempotency key.
-type tag struct {
-	session [16]byte
-	number  uint64
 }
 
 func (t *narrator) person(place int) *person {
@@ -57,6 +50,7 @@ var plainVerbs = map[string]Verb{
 	"incr":   {"add 1", "{key} + 1", "{who} adds 1 to “{key}”."},
 	"delete": {"delete", "delete {key}", "{who} deletes “{key}”."},
 	"swap":   {"swap", "{key} = {value}?", "{who} sets “{key}” to “{value}”, if nobody has changed it since {who} last saw it."},
+	"do":     {"command", "{value}", "{who} sends “{value}” for “{key}”."},
 	"lock":   {"lock", "lock {key}", "{who} wants the lock “{key}”."},
 }
 
@@ -67,17 +61,13 @@ func (p *person) say(template string) string {
 // writes reports whether the operation changes something.
 func (p *person) writes() bool { return p.step.Do != "get" }
 
-// Begun implements sim.Observer.
-func (t *narrator) Begun(client int, op history.Op) {
-	if t.began == 0 || t.ended {
-		return
-	}
-	p := t.person(client)
+// onCall handles the beginning of an operation.
+func (t *narrator) onCall(p *person, op world.Call) {
 	before := p.step
 	if len(p.script) > 0 {
 		p.step, p.script = p.script[0], p.script[1:]
 	} else {
-		p.step = sim.Step{Do: doing(op.Kind), Key: op.Key, Value: op.Value, Level: op.Level}
+		p.step = world.Step{Do: doing(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
 	}
 	var worded bool
 	if p.verb, worded = t.order.Words[p.step.Do]; !worded {
@@ -96,11 +86,11 @@ func (t *narrator) Begun(client int, op history.Op) {
 		return
 	}
 	p.longest = 0
-	t.markAt(0, client, "call", p.say(p.verb.Mark), false)
+	t.markAt(0, p.at, "call", p.say(p.verb.Mark), false)
 	if repeats {
 		t.step("", "client", "%s", p.say(p.verb.Sentence))
 		t.bulk++
-		p.repeats = &Span{From: t.now, What: "repeats", Place: client, Text: fmt.Sprintf("%d times", p.step.Times)}
+		p.repeats = &Span{From: t.now, What: "repeats", Place: p.at, Text: fmt.Sprintf("%d times", p.step.Times)}
 		if t.visible {
 			t.story.Spans = append(t.story.Spans, p.repeats)
 		}
@@ -108,7 +98,7 @@ func (t *narrator) Begun(client int, op history.Op) {
 }
 
 // continues reports whether next is the next repetition of before.
-func continues(before, next *sim.Step) bool {
+func continues(before, next *world.Step) bool {
 	return before.Times == next.Times && before.Key == next.Key && before.AtMs+before.EachMs == next.AtMs
 }
 
@@ -123,24 +113,22 @@ func doing(k history.Kind) string {
 	return string(k)
 }
 
-// Request implements sim.Observer.
-func (t *narrator) Request(id uint64, _ history.Op, s command.Session) {
-	a := t.inFlight[id]
-	if a == nil || t.ended {
+// onRequest handles an attempt of a client.
+func (t *narrator) onRequest(p *person, r *world.Request) {
+	if !p.waits || r.Key != p.step.Key { // of a workload without a history
 		return
 	}
-	p, number := t.person(a.From), 0
-	if s.Seq != 0 && p.step.Times <= 1 {
-		key := tag{s.ID, s.Seq}
-		if t.tags[key] == 0 {
-			t.tags[key] = len(t.tags) + 1
-		}
-		number = t.tags[key]
+	if r.Write.Sequence != 0 && p.step.Times <= 1 && t.tags[r.Write] == 0 {
+		t.tags[r.Write] = len(t.tags) + 1
 	}
 	if p.hidden {
 		return
 	}
-	t.send(id, strings.TrimSpace(p.say(p.verb.Message)+numbered(number)), t.bulk > 0 && p.tries == 0)
+	a, number := t.arrow(p.at, r.Message, "client"), t.tags[r.Write]
+	if p.request = r; r.Write.Sequence != 0 {
+		t.texts[r.Write] = entryText(r) + numbered(number)
+	}
+	t.send(a, strings.TrimSpace(p.say(p.verb.Message)+numbered(number)), t.bulk > 0 && p.tries != 1)
 	if t.bulk == 0 {
 		t.tellAttempt(p, a, number)
 	}
@@ -178,7 +166,7 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	case p.tags[number]:
 		t.once(p, a, "", "retry.State.Resend", "%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
 	default:
-		t.step("", "retry.State.Resend", "%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
+		t.once(p, a, "", "retry.State.Resend", "%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
 	}
 }
 
@@ -193,17 +181,14 @@ func (t *narrator) once(p *person, a *Arrow, tone, code, format string, args ...
 	t.step(tone, code, "%s", text)
 }
 
-// Response implements sim.Observer.
-func (t *narrator) Response(id uint64, op history.Op, status wire.Status) {
-	a := t.inFlight[id]
-	if a == nil || t.ended || t.person(a.To).hidden {
+// onResponse handles a node's reply to the last attempt of a client. Replies to earlier ones are left out.
+func (t *narrator) onResponse(n *nodeView, r *world.Response) {
+	if t.person(r.To).request != r.Request {
 		return
 	}
-	text, refuses := t.result(op, status), status == wire.NotLeader || status == wire.Unavailable
-	if refuses {
-		text = "not me"
-	}
-	t.send(id, text, t.bulk > 0 && t.person(a.To).tries < 2)
+	a, text := t.arrow(n.at, r.Message, "client"), t.responseText(r)
+	refuses := text == notMe
+	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
 	if refuses && t.bulk == 0 {
 		t.once(t.person(a.To), a, "", "readindex.Replica.Begin", "%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
 	}
@@ -218,19 +203,19 @@ func (t *narrator) tellLoss(a *Arrow) {
 		return
 	}
 	if a.From >= firstPerson {
-		t.stepAt(1, "bad", "", "The request is lost on the way. %s never hears of it.", nodeName(a.To))
+		t.stepAt(1, "bad", "", "The request is lost on the way. %s never hears of it.", capital(nodeName(a.To)))
 		return
 	}
 	t.stepAt(1, "bad", "", "The answer “%s” gets lost. The cluster has done it, and %s does not know.", a.Text, t.person(a.To).name)
 }
 
 // onTimeout handles a client that stops waiting for an answer.
-func (t *narrator) onTimeout(e *sim.Event) {
-	p := t.person(e.Node)
+func (t *narrator) onTimeout(p *person, node int) {
+	p.request = nil
 	if p.hidden {
 		return
 	}
-	t.markAt(-.4, e.Node, "timeout", "no answer", false)
+	t.markAt(-.4, p.at, "timeout", "no answer", false)
 	if t.bulk > 0 {
 		return // the time until the answer is enough
 	}
@@ -238,11 +223,14 @@ func (t *narrator) onTimeout(e *sim.Event) {
 		t.stepAt(-.4, "bad", "", "0.4 seconds of silence. Was the request lost, or the answer? **%s's app cannot tell.**", p.name)
 		return
 	}
-	if t.nodes[e.Peer-1].role == "down" {
-		t.stepAt(-.4, "bad", "", "%s does not answer. %s's app has waited for 0.4 seconds.", nodeName(e.Peer), p.name)
+	if p.told["silence"] {
 		return
 	}
-	t.stepAt(-.4, "bad", "", "%s has not answered for 0.4 seconds: it cannot promise a value that is new enough.", nodeName(e.Peer))
+	if p.told["silence"] = true; t.nodes[node-1].role == "down" || t.suffers(node, "pause", "replies", "requests") {
+		t.stepAt(-.4, "bad", "", "%s does not answer. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
+		return
+	}
+	t.stepAt(-.4, "bad", "", "%s has not answered for 0.4 seconds: it cannot promise a value that is new enough.", nodeName(node))
 }
 
 // tellWaiting adds the people who have no answer when the story ends.
@@ -256,38 +244,13 @@ func (t *narrator) tellWaiting() {
 	}
 }
 
-// result returns the text for an outcome.
-func (t *narrator) result(op history.Op, status wire.Status) string {
-	switch {
-	case status == wire.AlreadyExists || status == wire.ConditionFailed || status == wire.VersionMismatch:
-		return "refused"
-	case op.Kind == history.Get && op.Found:
-		return op.Got
-	case op.Kind == history.Get:
-		return t.nothing()
-	case op.Kind == history.Increment:
-		return strconv.FormatInt(op.Sum, 10)
-	}
-	return "done"
-}
-
-func (t *narrator) nothing() string {
-	if t.order.Nothing != "" {
-		return t.order.Nothing
-	}
-	return "nothing"
-}
-
-// Ended implements sim.Observer.
-func (t *narrator) Ended(client int, op history.Op, status wire.Status) {
-	if t.began == 0 || t.ended {
-		return
-	}
-	p := t.person(client)
+// onReturn handles the end of an operation.
+func (t *narrator) onReturn(p *person, e world.Return) {
+	op := history.Op(e)
 	if p.waits = false; p.hidden {
 		return
 	}
-	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op, status), Ms: short(t.now - p.began)}
+	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: short(t.now - p.began)}
 	if op.Outcome != history.OK {
 		a.Value = string(op.Outcome)
 	}
@@ -300,7 +263,7 @@ func (t *narrator) Ended(client int, op history.Op, status wire.Status) {
 	p.longest = max(p.longest, a.Ms)
 	if p.step.Times > 1 && (len(p.script) == 0 || !continues(&p.step, &p.script[0])) {
 		p.repeats.To = t.now
-		t.markAt(1.1, client, "reply", a.Value, false)
+		t.markAt(1.1, p.at, "reply", a.Value, false)
 		t.stepAt(1, "", "", "All %d are done. The longest that %s had to wait for an answer was **%s**.", p.step.Times, p.name, seconds(p.longest))
 	}
 	if t.bulk == 0 || a.Ms > 300 {
@@ -313,7 +276,7 @@ func valueAfter(op history.Op, result string) string {
 	if op.Kind == history.Increment {
 		return result
 	}
-	return op.Value
+	return clipped(op.Value, valueRunes)
 }
 
 // tellOutcome adds the outcome of an operation.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // Story contains everything that a page needs to display a run. Times are in ms since the start of the scenario. They can differ from the
@@ -27,7 +27,7 @@ type Story struct {
 	Answers []Answer `json:"answers"`
 	Found   string   `json:"found"` // the result that Order.Measure selects
 	Verdict Verdict  `json:"verdict"`
-	Hash    string   `json:"hash"` // hash of all events; the same order gives the same hash
+	Hash    string   `json:"hash"` // world.Result.Hash; the same order gives the same hash
 	Events  uint64   `json:"events"`
 }
 
@@ -56,7 +56,7 @@ type Mark struct {
 type Span struct {
 	From  float64 `json:"t"`
 	To    float64 `json:"u,omitempty"` // 0: until the end
-	What  string  `json:"what"`        // one of sim.FaultKinds, or aside
+	What  string  `json:"what"`        // one of world.FaultKinds, or aside
 	Place int     `json:"lane"`
 	Peer  int     `json:"peer,omitempty"`
 	Text  string  `json:"text"`
@@ -96,8 +96,11 @@ type Answer struct {
 	Old   bool    `json:"old,omitempty"`
 }
 
-// Run executes an order.
-func Run(o *Order) (*Story, error) {
+// RunnerPackage is the program that executes an order.
+const RunnerPackage = "github.com/prakashpandey/vegadb/internal/verify/lab/runner"
+
+// Run executes an order. simulate is world.Run, which only programs with the seeded runtime have.
+func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	if o.Placement != nil {
 		return o.Placement.story()
 	}
@@ -105,25 +108,22 @@ func Run(o *Order) (*Story, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, r := tell(o, c)
-	if problems := r.History.Problems; o.Flags != "" && o.Key == "" && len(problems) > 0 {
-		// The second run tells of the key with the broken history, which only the first run can find.
-		again := *o
-		again.Key, again.Only = problems[len(problems)-1].Key, true
-		s, _ = tell(&again, c)
+	r, told := simulate(c), *o
+	if o.Flags != "" { // thousands of operations
+		told.Brief = true
+		if problems := r.History.Problems; o.Key == "" && len(problems) > 0 {
+			told.Key, told.Only = problems[len(problems)-1].Key, true
+		}
 	}
-	return s, nil
-}
-
-func tell(o *Order, c sim.Config) (*Story, *sim.Result) {
-	t := newNarrator(o, &c)
-	c.Observer = t
-	r := sim.Run(c)
-	return t.finish(r), r
+	t := newNarrator(&told, r)
+	for i := 0; i < len(r.Events) && !t.ended; i++ {
+		t.tell(&r.Events[i])
+	}
+	return t.finish(r), nil
 }
 
 // finish completes the story after the run.
-func (t *narrator) finish(r *sim.Result) *Story {
+func (t *narrator) finish(r *world.Result) *Story {
 	s := t.story
 	t.bulk = 0
 	for _, n := range t.nodes {
@@ -136,7 +136,7 @@ func (t *narrator) finish(r *sim.Result) *Story {
 		s.Steps = append(s.Steps, Step{At: float64(a.AtMs), Text: a.Sentence, Tone: "odd"})
 	}
 	t.sortSteps()
-	s.Hash, s.Events = fmt.Sprintf("%016x", r.Hash), r.Events
+	s.Hash, s.Events = fmt.Sprintf("%016x", r.Hash), uint64(len(r.Events))
 	s.Verdict = t.judge(r)
 	s.Found = t.measure()
 	for _, a := range s.Arrows {

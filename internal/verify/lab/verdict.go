@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // Verdict is the result of the checks: package history checks what clients saw, the simulator what nodes did.
@@ -21,18 +21,17 @@ type Verdict struct {
 	Note    string   `json:"note,omitempty"`    // replaces "no promise was broken"
 }
 
-func (t *narrator) judge(r *sim.Result) Verdict {
+func (t *narrator) judge(r *world.Result) Verdict {
 	v := Verdict{Legal: !r.Failed()}
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
-		if _, what, timed := strings.Cut(line, " ms: "); timed {
-			line = what
+		_, line, _ = strings.Cut(line, ": ")                                            // the time
+		if t.order.Flags == "" && t.leap != "" && strings.Contains(line, "in common") { // for readers who do not know the simulator's notation
+			line = t.leap
 		}
-		if strings.HasPrefix(line, "group 0, ") { // the meta group, which stories do not show
-			continue
-		}
-		v.Broken = append(v.Broken, readable(line))
+		v.Broken = append(v.Broken, line)
 	}
+	v.Broken = slices.Compact(v.Broken)
 	if len(r.History.Problems) == 0 {
 		return v
 	}
@@ -41,9 +40,10 @@ func (t *narrator) judge(r *sim.Result) Verdict {
 	slices.SortStableFunc(p.Ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	for _, op := range p.Ops {
 		who := "somebody"
-		if op.Client > 0 && op.Client <= len(t.people) {
-			who = t.people[op.Client-1].name
+		if op.Client >= 0 && op.Client < len(t.people) {
+			who = t.people[op.Client].name
 		}
+		op.Node = "" // an address
 		_, what, _ := strings.Cut(op.String(), ": ")
 		v.History = append(v.History, who+": "+what)
 	}
@@ -70,10 +70,10 @@ var measures = map[string]func(t *narrator) string{
 		switch {
 		case most < 100:
 			return "at once"
-		case most < 1000:
+		case most < 500:
 			return seconds(most)
 		}
-		return "> 1 s"
+		return "> 0.5 s"
 	},
 	// Number of log entries that a node replayed at its start.
 	"replayed": func(t *narrator) string {

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
@@ -30,7 +31,7 @@ type observer struct {
 	frames  map[frameID][]*Frame // those that have not arrived
 	members map[uint32]uint64    // index of the newest configuration, by group
 	talks   map[talkID]*talk
-	keys    map[Write]string
+	applier command.Applier // only to find the keys of entries
 }
 
 // observe begins to record events, if the run needs them.
@@ -40,7 +41,7 @@ func (w *World) observe() {
 	}
 	o := &observer{
 		Witness: replica.TheWitness, w: w, places: map[ring.NodeID]int{}, frames: map[frameID][]*Frame{}, members: map[uint32]uint64{},
-		talks: map[talkID]*talk{}, keys: map[Write]string{},
+		talks: map[talkID]*talk{},
 	}
 	w.observer, replica.TheWitness, raftloop.TheWitness = o, o, o
 	w.net.Tap(o.segment)
@@ -54,7 +55,7 @@ func (o *observer) add(place int, what any) {
 	}
 }
 
-// processes records the processes that have started or ended since the last call.
+// processes records the processes that have started, become ready or ended since the last call.
 func (o *observer) processes() {
 	for i, m := range o.w.machines {
 		if i == len(o.nodes) {
@@ -62,6 +63,10 @@ func (o *observer) processes() {
 		}
 		n := o.nodes[i]
 		if n.life == m.life {
+			if !n.ready && m.ready() {
+				n.ready = true
+				o.add(m.number, Ready{})
+			}
 			continue
 		}
 		if n.life != nil {

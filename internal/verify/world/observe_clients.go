@@ -42,6 +42,7 @@ type underWay struct {
 
 // segment is the tap of the network.
 func (o *observer) segment(s simnet.Segment) {
+	o.processes()
 	if t := o.talk(s.From, s.To); t != nil {
 		o.advance(&t.up, s, func(frame []byte) *Message { return o.request(t, frame) })
 	} else if t := o.talk(s.To, s.From); t != nil {
@@ -101,9 +102,6 @@ func (o *observer) request(t *talk, frame []byte) *Message {
 	if put := (wire.PutBody{}); q.Op == wire.OpPut && put.Decode(q.OpFlags, q.Body, new(wire.DefaultLimits())) == nil {
 		r.Value = excerpt(put.Value)
 	}
-	if r.Write != (Write{}) {
-		o.keys[r.Write] = r.Key
-	}
 	t.open[q.ID] = openRequest{r, q.OpFlags}
 	o.add(t.client, r)
 	if o.w.stage != nil {
@@ -132,5 +130,8 @@ func (o *observer) response(t *talk, frame []byte) *Message {
 		r.Value = excerpt(a.Body)
 	}
 	o.add(t.node, r)
+	if o.w.stage != nil {
+		o.w.stage.people[t.client-FirstClient].reply = r
+	}
 	return &r.Message
 }

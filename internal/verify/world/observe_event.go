@@ -29,6 +29,8 @@ type (
 	}
 	// Process is the start or the end of a node's process.
 	Process struct{ Up bool }
+	// Ready is a node that has loaded its data.
+	Ready struct{}
 	// Fatal is the error with which a node of a scenario ends itself.
 	Fatal struct {
 		Text     string
@@ -49,7 +51,7 @@ type (
 	}
 	// Appended are the entries that a node appends to its log together.
 	Appended []Entry
-	// Applied is an entry that a node has applied, with the new value of its key. Key is empty if the entry is not of a Request.
+	// Applied is an entry that a node has applied, with the new value of its first key, if that holds a string.
 	Applied struct {
 		Entry
 		Key, Value string

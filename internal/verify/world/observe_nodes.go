@@ -17,6 +17,7 @@ import (
 type observed struct {
 	place    int
 	life     *life
+	ready    bool
 	replicas []Replica  // index: group
 	unsynced []unsynced // oldest first
 	applying Applied
@@ -120,8 +121,11 @@ func (n *observed) state(group uint32, st *replica.Status) Replica {
 // Applies implements replica.Witness.
 func (o *observer) Applies(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
 	if n := o.caller(); n != nil {
-		write := writeOf(entry)
-		n.table, n.applying = t, Applied{Entry: Entry{g.ID(), index, write}, Key: o.keys[write]}
+		n.table, n.applying = t, Applied{Entry: Entry{g.ID(), index, writeOf(entry)}}
+		o.applier.Uses(entry, func(key []byte) bool {
+			n.applying.Key = string(key)
+			return true
+		})
 	}
 	return o.Witness.Applies(g, t, index, term, entry, sink)
 }

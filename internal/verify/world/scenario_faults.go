@@ -19,14 +19,14 @@ import (
 // begin begins a fault now, and schedules its end.
 func (s *stage) begin(f ScheduledFault) {
 	o := s.w.observer
-	for i, m := range s.machines(f.Node) {
+	for _, m := range s.machines(f.Node) {
 		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
 		o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer)})
 		end := s.strike(f, m)
 		if o.processes(); f.ForMs == 0 {
 			continue
 		}
-		time.AfterFunc(milliseconds(f.ForMs)+time.Duration(i)*startsApart, func() {
+		time.AfterFunc(milliseconds(f.ForMs), func() {
 			o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer), Ends: true})
 			end()
 			o.processes()
@@ -49,7 +49,14 @@ func (s *stage) strike(f ScheduledFault, m *machine) (end func()) {
 	case "power":
 		m.disk.mem = m.disk.mem.CutPower(nil) // nothing survives by luck
 		m.cutPower()
-		return m.start
+		return func() {
+			s.w.net.Start(m.address) // the machine is on before its node starts
+			time.Sleep(time.Duration(m.number) * startsApart)
+			m.start()
+			for _, p := range s.people { // or else their next request would find the dead connection
+				s.w.net.Reset(p.address, m.address)
+			}
+		}
 	case "kill":
 		m.kill()
 		return m.start

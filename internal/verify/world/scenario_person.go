@@ -25,7 +25,8 @@ type person struct {
 
 	step    Step               // the current one
 	attempt *Request           // its last attempt; nil: none
-	giveUp  context.CancelFunc // ends it
+	reply   *Response          // the last one that a node has sent
+	giveUp  context.CancelFunc // ends the step
 }
 
 func newPerson(ctx context.Context, s *stage, index int) (p *person, err error) {
@@ -114,12 +115,12 @@ func (p *person) lock(ctx context.Context) history.Reply {
 	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
 }
 
-// asks is called when the client sends an attempt. If nothing follows within Patience, the connection is reset, as a proxy with a time-out does.
+// asks is called when the client sends an attempt. If no reply arrives within Patience, the connection is reset, as a proxy with a time-out does.
 // The client decides what happens next.
 func (p *person) asks(r *Request) {
 	p.attempt = r
 	time.AfterFunc(Patience, func() {
-		if p.attempt != r {
+		if p.attempt != r || p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0 {
 			return
 		}
 		w := p.s.w

@@ -61,9 +61,17 @@ func (s *stage) prepare() error {
 		m.start()
 		time.Sleep(startsApart)
 	}
-	time.Sleep(s.until(-100))
+	time.Sleep(s.until(-200))
 	ctx, cancel := context.WithTimeout(context.Background(), s.until(0))
 	defer cancel()
+	for _, m := range w.machines { // the birth of the cluster is on disk with every policy
+		if !m.ready() {
+			return fmt.Errorf("node %d is not ready", m.number)
+		}
+		if err := m.life.node.Snapshot(ctx); err != nil {
+			return err
+		}
+	}
 	for i := range s.Clients {
 		p, err := newPerson(ctx, s, i)
 		if err != nil {

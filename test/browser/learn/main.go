@@ -1,4 +1,5 @@
-// Command learn writes docs/learn: a page for each experiment of the laboratory, with the picture that the laboratory draws.
+// Command learn writes docs/learn: a page for each experiment of the laboratory, with the picture that the laboratory draws. It also writes
+// the previews of package site.
 //
 //	make learn
 package main
@@ -6,6 +7,8 @@ package main
 import (
 	"context"
 	_ "embed"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -25,10 +28,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab/site"
 )
 
-// The module's directory and the pages' one, seen from the module of the browser tests.
+// The module's directory, seen from the module of the browser tests, and what is written in it.
 const (
-	source = "../.."
-	pages  = "../../docs/learn"
+	source   = "../.."
+	pages    = "docs/learn"
+	previews = "internal/verify/lab/site/previews.json"
 )
 
 //go:embed page.md.tmpl
@@ -42,12 +46,15 @@ func main() {
 }
 
 func run(ctx context.Context) error {
+	if err := os.Chdir(source); err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "vegadb-learn-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := site.Write(ctx, source, dir, os.Stderr); err != nil {
+	if err := site.Write(ctx, dir, os.Stderr); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -64,6 +71,7 @@ func run(ctx context.Context) error {
 	style = append(slices.Clone(theme.CSS), style...)
 	tab, end := chromedp.NewContext(ctx)
 	defer end()
+	var lines []string // of the previews
 	for _, e := range experiments.All() {
 		picture, err := draw(tab, fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number))
 		if err != nil {
@@ -72,9 +80,18 @@ func run(ctx context.Context) error {
 		if err := os.WriteFile(filepath.Join(pages, e.Slug+".svg"), standalone(picture, string(style)), 0o644); err != nil {
 			return err
 		}
-		if err := writePage(e); err != nil {
+		story, err := chromedp.Run(tab, chromedp.Evaluate[*lab.Story]("window.lab.story"))
+		if err != nil {
 			return err
 		}
+		preview, err := json.Marshal(story.Preview())
+		if err := errors.Join(err, writePage(e, story)); err != nil {
+			return err
+		}
+		lines = append(lines, fmt.Sprintf("%q: %s", e.Slug, preview))
+	}
+	if err := os.WriteFile(previews, []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644); err != nil {
+		return err
 	}
 	return photograph(tab, fmt.Sprintf("http://%s/?photo#/5", l.Addr()))
 }
@@ -130,11 +147,7 @@ func standalone(svg, style string) []byte {
 	return []byte(head + "<style>" + colours + "}" + rules + "</style><rect width=\"100%\" height=\"100%\" fill=\"var(--paper)\"></rect>" + svg[at:] + "\n")
 }
 
-func writePage(e *experiments.Experiment) error {
-	story, err := lab.Run(e.Order(0, 0))
-	if err != nil {
-		return err
-	}
+func writePage(e *experiments.Experiment, story *lab.Story) error {
 	t, err := template.New("page").Parse(pageText)
 	if err != nil {
 		return err

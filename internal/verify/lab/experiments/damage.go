@@ -3,7 +3,7 @@ package experiments
 import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func damage() *Experiment {
@@ -24,11 +24,11 @@ func damage() *Experiment {
 				"put": {Mark: "write", Message: "{value}", Sentence: "{who} writes “{value}” on the list."},
 				"get": {Mark: "look", Message: "list?", Sentence: "{who} wants to see the list."},
 			},
-			Scenario: &sim.Scenario{EndMs: 1800, Faults: []sim.ScheduledFault{{AtMs: 300, ForMs: 100, What: "flip", Node: "2", Text: "eggs: 12"}}},
+			Scenario: &world.Scenario{EndMs: 1800, Faults: []world.ScheduledFault{{AtMs: 300, ForMs: 100, What: "flip", Node: "2", Text: "eggs: 12"}}},
 		},
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"", "no-checksum"}[row]
-			o.Scenario.Clients = [][]sim.Step{
+			o.Scenario.Clients = [][]world.Step{
 				{{AtMs: 20, Do: "put", Key: "list", Value: "eggs: 12"}, {AtMs: 100, Do: "put", Key: "weather", Value: "rain"}},
 				{{AtMs: 1500, Do: "get", Key: "list", Node: "2", Level: []history.Level{history.Local, ""}[col]}},
 			}

@@ -2,7 +2,7 @@ package experiments
 
 import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 // notes are what both experiments with elections have Ana do: one note after the other, so that it shows when nobody serves her.
@@ -10,7 +10,7 @@ func notes() lab.Order {
 	return lab.Order{
 		Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "wait",
 		Words:    map[string]lab.Verb{"incr": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."}},
-		Scenario: &sim.Scenario{EndMs: 3600, Clients: [][]sim.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 170, EachMs: 20}}}},
+		Scenario: &world.Scenario{EndMs: 5000, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 170, EachMs: 20}}}},
 	}
 }
 
@@ -29,11 +29,11 @@ func elections() *Experiment {
 		Run:      notes(),
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
-			o.Scenario.Faults = []sim.ScheduledFault{{AtMs: 100, ForMs: []int64{2000, 300}[col], What: "isolate", Node: "2"}}
+			o.Scenario.Faults = []world.ScheduledFault{{AtMs: 100, ForMs: []int64{2000, 300}[col], What: "isolate", Node: "2"}}
 		},
 		Findings: [][]Finding{
 			{
-				{"> 1 s", true, "wait", "bad", "Ana waits for more than a second.", "Alone, node 2 had begun one **term** after the other. When the leader heard of the newer term, it had to stop leading, though nothing was wrong with it."},
+				{"> 0.5 s", true, "wait", "bad", "Ana waits for about a second.", "Alone, node 2 had begun one **term** after the other. When the leader heard of the newer term, it had to stop leading, though nothing was wrong with it."},
 				{"at once", true, "no wait", "good", "Nobody notices.", "A node waits for half a second or more before it begins an election. It was back before that."},
 			}, {
 				{"at once", true, "no wait", "good", "Nobody notices.", "Node 2 asked “would you vote for me?”, and nobody answered. So it began no new term, and came back as a follower that has missed something."},
@@ -67,11 +67,11 @@ func halfPartition() *Experiment {
 		Run:      notes(),
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
-			o.Scenario.Faults = []sim.ScheduledFault{{AtMs: 100, ForMs: 2000, What: "link", Node: []string{"1", "3"}[col], Peer: "2"}}
+			o.Scenario.Faults = []world.ScheduledFault{{AtMs: 100, ForMs: 2000, What: "link", Node: []string{"1", "3"}[col], Peer: "2"}}
 		},
 		Findings: [][]Finding{
 			{
-				{"> 1 s", true, "wait", "bad", "Node 1, until the cable is repaired. Then nobody, for a second.", "Node 3 still heard its leader, and gave node 2 no vote. But node 2 had counted its **term** up, and with the repaired cable the leader heard of it."},
+				{"> 0.5 s", true, "wait", "bad", "Node 1, until the cable is repaired. Then nobody, for a second.", "Node 3 still heard its leader, and gave node 2 no vote. But node 2 had counted its **term** up, and with the repaired cable the leader heard of it."},
 				{"at once", true, "no wait", "good", "Node 1, all the time.", "Followers do not talk to each other. Neither of them has noticed anything."},
 			}, {
 				{"at once", true, "no wait", "good", "Node 1, all the time.", "Node 2 asked node 3: “would you vote for me?” Node 3 still heard its leader, and said **no**."},

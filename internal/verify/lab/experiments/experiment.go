@@ -45,15 +45,15 @@ type Finding struct {
 	Text  string `json:"text"`
 }
 
-// Fits reports whether a run found the expected value. "about 70" accepts 35 to 140.
+// Fits reports whether a run found the expected value. "under 100" accepts 1 to 99.
 func (f *Finding) Fits(found string) bool {
-	about, is := strings.CutPrefix(f.Found, "about ")
+	under, is := strings.CutPrefix(f.Found, "under ")
 	if !is {
 		return found == f.Found
 	}
-	n, err := strconv.Atoi(found)
-	m, _ := strconv.Atoi(about)
-	return err == nil && n >= m/2 && n <= m*2
+	n, _ := strconv.Atoi(found)
+	limit, _ := strconv.Atoi(under)
+	return n > 0 && n < limit
 }
 
 // Source is a function of the product.

@@ -2,7 +2,7 @@ package experiments
 
 import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func fsync() *Experiment {
@@ -23,13 +23,13 @@ func fsync() *Experiment {
 				"put": {Mark: "save", Message: "{value}", Sentence: "{who} saves the note “{value}”."},
 				"get": {Mark: "open", Message: "note?", Sentence: "{who} opens her notes."},
 			},
-			Scenario: &sim.Scenario{EndMs: 6500, Clients: [][]sim.Step{{
+			Scenario: &world.Scenario{EndMs: 7000, Clients: [][]world.Step{{
 				{AtMs: 1020, Do: "put", Key: "note", Value: "milk"}, {AtMs: 6000, Do: "get", Key: "note"},
 			}}},
 		},
 		Turn: func(o *lab.Order, row, col int) {
 			o.Fsync = []string{"never", "everysec", "always"}[row]
-			o.Scenario.Faults = []sim.ScheduledFault{{AtMs: []int64{1100, 3100}[col], ForMs: 500, What: "power", Node: "all"}}
+			o.Scenario.Faults = []world.ScheduledFault{{AtMs: []int64{1100, 3100}[col], ForMs: 500, What: "power", Node: "all"}}
 		},
 		Findings: [][]Finding{
 			{

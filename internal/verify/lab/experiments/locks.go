@@ -2,7 +2,7 @@ package experiments
 
 import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func locks() *Experiment {
@@ -26,11 +26,11 @@ func locks() *Experiment {
 				"swap": {Mark: "save", Message: "{value}, if…", Sentence: "{who} saves the page, “{value}”, **if it is still as {who} read it**."},
 				"get":  {Mark: "read", Message: "page?", Sentence: "{who} reads the page."},
 			},
-			Scenario: &sim.Scenario{EndMs: 1500},
+			Scenario: &world.Scenario{EndMs: 1500},
 		},
 		Turn: func(o *lab.Order, row, col int) {
 			save := []string{"put", "swap"}[row]
-			o.Scenario.Clients = [][]sim.Step{
+			o.Scenario.Clients = [][]world.Step{
 				{
 					{AtMs: 20, Do: "lock", Key: "lock", Value: "Ana", TTLMs: []int64{300, 3000}[col]}, {AtMs: 60, Do: "get", Key: "page"},
 					{AtMs: 700, Do: save, Key: "page", Value: "Ana's text"}, {AtMs: 900, Do: "get", Key: "page"},

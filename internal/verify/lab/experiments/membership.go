@@ -2,7 +2,7 @@ package experiments
 
 import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func membership() *Experiment {
@@ -23,15 +23,15 @@ func membership() *Experiment {
 				"incr": {Mark: "writes", Message: "note", Sentence: "{who} writes ten notes, one after the other."},
 				"get":  {Mark: "open", Message: "notes?", Sentence: "{who} opens her notes."},
 			},
-			Scenario: &sim.Scenario{EndMs: 6200, Clients: [][]sim.Step{{
-				{AtMs: 20, Do: "incr", Key: "notes", Times: 3, EachMs: 10}, {AtMs: 1500, Do: "incr", Key: "notes", Times: 10, EachMs: 10}, {AtMs: 5000, Do: "get", Key: "notes", Node: "4"},
+			Scenario: &world.Scenario{EndMs: 8200, Clients: [][]world.Step{{
+				{AtMs: 20, Do: "incr", Key: "notes", Times: 3, EachMs: 10}, {AtMs: 1500, Do: "incr", Key: "notes", Times: 10, EachMs: 10}, {AtMs: 7000, Do: "get", Key: "notes", Node: "4"},
 			}}},
 		},
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"naive-swap", ""}[row]
-			o.Scenario.Faults = []sim.ScheduledFault{{AtMs: 100, What: "join", Node: "4"}, {AtMs: 1000, What: "remove", Node: "3"}, {AtMs: 1700, What: "power", Node: "1"}}
+			o.Scenario.Faults = []world.ScheduledFault{{AtMs: 100, What: "join", Node: "4"}, {AtMs: 1000, What: "remove", Node: "3"}, {AtMs: 1700, What: "power", Node: "1"}}
 			if col == 0 {
-				o.Scenario.Faults = append(o.Scenario.Faults, sim.ScheduledFault{AtMs: 1000, ForMs: 1000, Swap: true, What: "split", Node: "2", Peer: "3"})
+				o.Scenario.Faults = append(o.Scenario.Faults, world.ScheduledFault{AtMs: 1000, ForMs: 2500, Swap: true, What: "split", Node: "2", Peer: "3"})
 			}
 		},
 		Findings: [][]Finding{

@@ -3,7 +3,7 @@ package experiments
 import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func readLevels() *Experiment {
@@ -24,16 +24,16 @@ func readLevels() *Experiment {
 				"put": {Mark: "set", Message: "{value}", Sentence: "{who} sets the status to “{value}”."},
 				"get": {Mark: "look", Message: "status?", Sentence: "{who} wants to see the status."},
 			},
-			Scenario: &sim.Scenario{EndMs: 1000, Faults: []sim.ScheduledFault{{AtMs: 100, ForMs: 1500, What: "isolate", Node: "2"}}},
+			Scenario: &world.Scenario{EndMs: 1000, Faults: []world.ScheduledFault{{AtMs: 100, ForMs: 1500, What: "isolate", Node: "2"}}},
 		},
 		Turn: func(o *lab.Order, row, col int) {
-			home, away := sim.Step{AtMs: 20, Do: "put", Key: "status", Value: "home"}, sim.Step{AtMs: 200, Do: "put", Key: "status", Value: "away"}
-			early := sim.Step{AtMs: 60, Do: "get", Key: "status"} // Ben has seen "home"
-			read := sim.Step{AtMs: 400, Do: "get", Key: "status", Node: "2", AgeMs: 200,
+			home, away := world.Step{AtMs: 20, Do: "put", Key: "status", Value: "home"}, world.Step{AtMs: 200, Do: "put", Key: "status", Value: "away"}
+			early := world.Step{AtMs: 60, Do: "get", Key: "status"} // Ben has seen "home"
+			read := world.Step{AtMs: 400, Do: "get", Key: "status", Node: "2", AgeMs: 200,
 				Level: []history.Level{history.Local, history.Bounded, history.Session, history.Lease, history.Linearizable}[row]}
-			o.Scenario.Clients = [][]sim.Step{{home, away}, {early, read}}
+			o.Scenario.Clients = [][]world.Step{{home, away}, {early, read}}
 			if col == 1 {
-				o.Scenario.Clients = [][]sim.Step{{home, away, read}, {early}}
+				o.Scenario.Clients = [][]world.Step{{home, away, read}, {early}}
 			}
 		},
 		Findings: [][]Finding{

@@ -2,7 +2,7 @@ package experiments
 
 import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func replication() *Experiment {
@@ -23,17 +23,17 @@ func replication() *Experiment {
 				"put": {Mark: "save", Message: "{value}", Sentence: "{who} saves the note “{value}”."},
 				"get": {Mark: "open", Message: "note?", Sentence: "{who} opens her notes."},
 			},
-			Scenario: &sim.Scenario{EndMs: 3500, NoRetry: true, Clients: [][]sim.Step{{
+			Scenario: &world.Scenario{EndMs: 4500, NoRetry: true, Clients: [][]world.Step{{
 				{AtMs: 20, Do: "put", Key: "note", Value: "milk"}, {AtMs: 3000, Do: "get", Key: "note"},
 			}}},
 		},
 		Turn: func(o *lab.Order, row, col int) {
-			off := sim.ScheduledFault{AtMs: 60, What: "power", Node: "1"}
+			off := world.ScheduledFault{AtMs: 60, What: "power", Node: "1"}
 			if col == 1 {
 				off.ForMs = 2000
 			}
 			for _, peer := range []string{"3", "2"}[:row] {
-				o.Scenario.Faults = append(o.Scenario.Faults, sim.ScheduledFault{AtMs: 10, ForMs: 400, What: "link", Node: "1", Peer: peer})
+				o.Scenario.Faults = append(o.Scenario.Faults, world.ScheduledFault{AtMs: 10, ForMs: 400, What: "link", Node: "1", Peer: peer})
 			}
 			o.Scenario.Faults = append(o.Scenario.Faults, off)
 		},

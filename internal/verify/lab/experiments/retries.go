@@ -2,7 +2,7 @@ package experiments
 
 import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func retries() *Experiment {
@@ -23,10 +23,10 @@ func retries() *Experiment {
 				"incr": {Mark: "tap ♥", Message: "+1", Sentence: "{who} taps ♥."},
 				"get":  {Mark: "look", Message: "likes?", Sentence: "{who} looks at the counter."},
 			},
-			Scenario: &sim.Scenario{
+			Scenario: &world.Scenario{
 				EndMs:   1300,
-				Clients: [][]sim.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
-				Faults:  []sim.ScheduledFault{{AtMs: 10, ForMs: 250, Node: "leader"}},
+				Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
+				Faults:  []world.ScheduledFault{{AtMs: 10, ForMs: 250, Node: "leader"}},
 			},
 		},
 		Turn: func(o *lab.Order, row, col int) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
-	"github.com/prakashpandey/vegadb/internal/verify/sim"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func snapshots() *Experiment {
@@ -22,22 +22,22 @@ func snapshots() *Experiment {
 		Run: lab.Order{
 			Seed: 7, Nodes: 3, People: []string{"Ana"}, Nothing: "notes", Measure: "replayed",
 			Words:    map[string]lab.Verb{"put": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."}},
-			Scenario: &sim.Scenario{EndMs: 9500, Faults: []sim.ScheduledFault{{AtMs: 9000, ForMs: 200, What: "power", Node: "2"}}},
+			Scenario: &world.Scenario{EndMs: 7500, Faults: []world.ScheduledFault{{AtMs: 7000, ForMs: 200, What: "power", Node: "2"}}},
 		},
 		Turn: func(o *lab.Order, row, col int) {
 			text := strings.Repeat("note ", []int{40, 4}[col])
-			o.Scenario.Clients = [][]sim.Step{{{AtMs: 20, Do: "put", Key: "note", Value: fmt.Sprint(text), Times: []int{150, 50, 300}[row], EachMs: 20}}}
+			o.Scenario.Clients = [][]world.Step{{{AtMs: 20, Do: "put", Key: "note", Value: fmt.Sprint(text), Times: []int{150, 50, 300}[row], EachMs: 20}}}
 		},
 		Findings: [][]Finding{
 			{
-				{"about 70", true, "read again", "good", "About half of them.", "In between, node 2 had written a **snapshot**: all that it knew, in one file. It loads that, and reads only what came after it."},
+				{"under 100", true, "read again", "good", "Only the last ones.", "In between, node 2 had written a **snapshot**: all that it knew, in one file. It loads that, and reads only what came after it."},
 				{"150", true, "read again", "odd", "All of them.", "Short notes make a short log. A snapshot would cost more than it saves."},
 			}, {
 				{"50", true, "read again", "good", "All 50.", "The log was still short, and there was no snapshot yet."},
 				{"50", true, "read again", "good", "All 50.", "The log was still short, and there was no snapshot yet."},
 			}, {
-				{"about 60", true, "read again", "good", "Fewer than after 150!", "Twice as many notes, and no more to read: the last snapshot is younger."},
-				{"about 120", true, "read again", "good", "Fewer than after 150.", "By now the log of short notes was long enough for a snapshot, too."},
+				{"under 100", true, "read again", "good", "Only the last ones, again.", "Twice as many notes, and more snapshots. Only the notes after the last one count."},
+				{"under 150", true, "read again", "good", "Fewer than after 150.", "By now the log of short notes was long enough for a snapshot, too."},
 			},
 		},
 		Moral: "Without snapshots a log grows for ever, and a start takes longer every day. With them, what a node reads again stays below a limit, however long it has run. And the log before a snapshot can be deleted.",

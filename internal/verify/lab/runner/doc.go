@@ -1,8 +1,3 @@
-// Command runner executes orders of package lab. It has two builds. The build for js/wasm is the simulator in the browser. The build for
-// this computer writes the experiments to files for the page, with the story of each first run, so that the page can show it before the
-// WebAssembly is loaded:
-//
-//	go run -tags mutants ./internal/verify/lab/runner DIR
-//
-// Both need the tag mutants, because some experiments activate a known bug.
+// Command runner executes one order of package lab. Its argument is the order as JSON, and it prints the story as JSON. It needs the seeded runtime,
+// and the tag mutants, because some experiments activate a known bug. Package site builds it for browsers, and package labtest for tests.
 package main

@@ -88,6 +88,7 @@ func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 		fmt.Fprintf(&report, "BROKEN the process of seed %d has ended without a result: %v\n", seed, err)
 	}
 	if r.Failed() {
+		fmt.Fprintf(&report, "see it: go run ./cmd/lab, then %s\n", world.Link(flags...))
 		fmt.Fprintf(&report, "repeat it: go run ./internal/verify/world/cmd -tags=%s %s -v\n", p.Tags, strings.Join(flags, " "))
 	}
 	r.Report = report.String()

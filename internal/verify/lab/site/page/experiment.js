@@ -1,6 +1,6 @@
 // An experiment's notes: the question, the verdict, and the table of dials that fills up.
 import * as stage from './stage.js';
-import { figures, know, pack, run } from './runs.js';
+import { figures, pack, run } from './runs.js';
 import { escape, link, plain, rich } from './text.js';
 import { remember, remembered } from './progress.js';
 
@@ -12,16 +12,17 @@ export async function open(number) {
   notes.innerHTML = '';
   const answer = await fetch(`experiment-${number}.json`);
   if (!answer.ok) throw Error(`There is no experiment ${number}.`);
-  const { experiment, first } = await answer.json();
+  const { experiment, opening } = await answer.json();
   if (exp !== mine) return; // the reader has gone on
   exp = experiment;
-  know(exp.orders[0][0], first);
-  [story, dial, guess, opened, done, shown] = [first, [0, 0], undefined, false, false, undefined];
+  [story, dial, guess, opened, done, shown] = [opening, [0, 0], undefined, false, false, undefined];
   document.title = `${exp.title} · VegaDB laboratory`;
-  stage.clear(first, exp.hello);
+  stage.clear(opening, exp.hello);
   write();
   figures.asked = Math.round(performance.now());
-  for (const [r, c] of cells()) run(exp.orders[r][c]).catch(() => {}); // so that each dial turns at once
+  for (const [r, c] of cells()) { // while the reader thinks; one at a time, so that a click need not wait for all
+    if (exp === experiment) await run(exp.orders[r][c]).catch(() => {});
+  }
 }
 
 const finding = ([r, c]) => exp.findings[r][c];
@@ -101,5 +102,6 @@ function end() {
   write();
   const own = notes.querySelector('#own');
   pack(exp.orders[dial[0]][dial[1]]).then(order => { own.href = `#/s/${order}`; });
+  figures.story = story;
   figures.ended = { number: exp.number, dial: String(dial), found: story.found, legal: story.verdict.legal, hash: story.hash, title: plain(finding(dial).title) };
 }

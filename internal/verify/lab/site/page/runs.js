@@ -19,7 +19,7 @@ function answered({ data }) {
 export function run(order) {
   const text = JSON.stringify(order);
   if (!worker) {
-    worker = new Worker('worker.js');
+    worker = new Worker('worker.js', { type: 'module' });
     worker.onmessage = answered;
   }
   if (!stories.has(text)) {
@@ -30,9 +30,6 @@ export function run(order) {
   }
   return stories.get(text);
 }
-
-// know keeps a story that came with the page.
-export const know = (order, story) => stories.set(JSON.stringify(order), Promise.resolve(story));
 
 // A link holds its order, packed, behind the #: no server sees it.
 const through = async (bytes, stream) => new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer());

@@ -26,7 +26,7 @@ export function clear(of, hello) {
 }
 
 // busy says that a run takes a while.
-export const busy = () => setTimeout(() => { $('sentence').innerHTML = '<p>Simulating…</p>'; }, 400);
+export const busy = () => setTimeout(() => { $('sentence').innerHTML = figures.ready ? '<p>Simulating…</p>' : '<p>Loading the database (8 MB), then simulating…</p>'; }, 400);
 
 // show plays a story from a step on. onEnd is called once, at its last sentence.
 export function show(of, { order, from = 0, note, onEnd, fast }) {

@@ -1,0 +1,142 @@
+package lab_test
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/lab"
+	"github.com/prakashpandey/vegadb/internal/verify/lab/labtest"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
+	"github.com/prakashpandey/vegadb/internal/verify/world/runner"
+)
+
+// click is a client that adds one to a counter, whose answer gets lost.
+func click() *lab.Order {
+	return &lab.Order{Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Scenario: &world.Scenario{
+		EndMs: 1300, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
+		Faults: []world.ScheduledFault{{AtMs: 10, ForMs: 250, What: "replies", Node: "leader"}},
+	}}
+}
+
+var simulator labtest.Runner
+
+func TestMain(m *testing.M) {
+	defer simulator.Remove()
+	m.Run()
+}
+
+func TestTheSameOrderBringsTheSameStory(t *testing.T) {
+	a, b := simulator.Run(t, click()), simulator.Run(t, click())
+	if !reflect.DeepEqual(a, b) {
+		t.Error("two runs of one order differ")
+	}
+}
+
+// What links rely on: a change at a moment leaves everything before it as it was.
+func TestAFaultChangesNothingBeforeIt(t *testing.T) {
+	later := click()
+	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
+	a, b := simulator.Run(t, click()), simulator.Run(t, later)
+	for i, step := range a.Steps {
+		if step.At < 1000 && step != b.Steps[i] {
+			t.Fatalf("step %d was %+v and is %+v", i, step, b.Steps[i])
+		}
+	}
+	if a.Hash == b.Hash {
+		t.Error("the fault has changed nothing at all")
+	}
+}
+
+func TestAStoryTellsOfALostAnswer(t *testing.T) {
+	s := simulator.Run(t, click())
+	var text strings.Builder
+	for _, step := range s.Steps {
+		text.WriteString(step.Text + "\n")
+	}
+	for _, want := range []string{"The answer “1” gets lost", "**Ana's app cannot tell.**", "with the **same number**, #1", "Ana sees **1**"} {
+		if !strings.Contains(text.String(), want) {
+			t.Errorf("nothing says %q in\n%s", want, &text)
+		}
+	}
+	if !s.Verdict.Legal || s.Found != "1" || s.Leader != 1 {
+		t.Errorf("%+v, found %q, leader %d", s.Verdict, s.Found, s.Leader)
+	}
+}
+
+// A reader follows one key: nothing else is told, and it is still the same run.
+func TestAStoryFollowsOneKey(t *testing.T) {
+	o := click()
+	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
+	all := simulator.Run(t, o)
+	o.Key, o.Only = "weather", true
+	one := simulator.Run(t, o)
+	if all.Hash != one.Hash || !slices.Equal(one.Keys, []string{"likes", "weather"}) {
+		t.Errorf("hashes %s and %s, keys %v", all.Hash, one.Hash, one.Keys)
+	}
+	text := func(s *lab.Story) string { return fmt.Sprintf("%+v %+v %+v", s.Steps, s.Marks, s.States) }
+	if !strings.Contains(text(all), "likes") || strings.Contains(text(one), "likes") || strings.Contains(text(one), "+1") || !strings.Contains(text(one), "weather = rain") {
+		t.Errorf("the story of one key:\n%s", text(one))
+	}
+}
+
+// The link of a failed seed shows that run: the observer changes nothing, and neither does the other program.
+func TestAStoryOfFlagsIsTheRunOfTheSimulator(t *testing.T) {
+	p, err := runner.Build(t.Context(), "mutants")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Remove()
+	for seed := uint64(1); seed <= 3; seed++ {
+		want := fmt.Sprintf("%016x", p.Run(t.Context(), seed, "-safety-ms=1000").Figures.Hash)
+		if s := simulator.Run(t, &lab.Order{Flags: fmt.Sprint("-safety-ms=1000 -seed=", seed)}); s.Hash != want || len(s.Steps) == 0 {
+			t.Errorf("seed %d: %d steps of the run %s, want %s", seed, len(s.Steps), s.Hash, want)
+		}
+	}
+}
+
+// Free play offers these sizes and faults.
+func TestEveryNodeShowsTheValueAfterEachFault(t *testing.T) {
+	for _, nodes := range []int{1, 5} {
+		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {
+			o := click()
+			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
+			s, values := simulator.Run(t, o), make([]string, nodes)
+			for _, st := range s.States {
+				values[st.Node-1] = st.Value
+			}
+			if !s.Verdict.Legal || s.Found != "1" || !slices.Equal(values, slices.Repeat([]string{"1"}, nodes)) {
+				t.Errorf("%s: %+v, Ana sees %q, the nodes show %q", what, s.Verdict, s.Found, values)
+			}
+		}
+	}
+}
+
+func TestAnOrderThatAsksForTooMuchIsRefused(t *testing.T) {
+	for name, change := range map[string]func(*lab.Order){
+		"no scenario":       func(o *lab.Order) { o.Scenario = nil },
+		"many nodes":        func(o *lab.Order) { o.Nodes = 100 },
+		"no end":            func(o *lab.Order) { o.Scenario.EndMs = 1 << 40 },
+		"many operations":   func(o *lab.Order) { o.Scenario.Clients[0][0].Times = 1 << 30 },
+		"a fault too early": func(o *lab.Order) { o.Scenario.Faults[0].AtMs = -1 },
+		"unknown operation": func(o *lab.Order) { o.Scenario.Clients[0][0].Do = "explode" },
+		"unknown fault":     func(o *lab.Order) { o.Scenario.Faults[0].What = "gremlins" },
+		"unknown node":      func(o *lab.Order) { o.Scenario.Faults[0].Node = "9" },
+		"unknown bug":       func(o *lab.Order) { o.Bug = "gremlins" },
+		"unknown peer":      func(o *lab.Order) { o.Scenario.Faults[0].Peer = "9" },
+		"unknown policy":    func(o *lab.Order) { o.Fsync = "sometimes" },
+		"unknown measure":   func(o *lab.Order) { o.Measure = "luck" },
+		"many clients":      func(o *lab.Order) { o.Flags = "-seed=7 -clients=100000" },
+		"long runs":         func(o *lab.Order) { o.Flags = "-seed=7 -safety-ms=100000000" },
+		"unknown flags":     func(o *lab.Order) { o.Flags = "-gremlins" },
+		"a large placement": func(o *lab.Order) { o.Placement = &lab.Placement{Nodes: 3, Partitions: 1 << 30} },
+	} {
+		o := click()
+		change(o)
+		if _, err := lab.Run(o, nil); err == nil {
+			t.Errorf("%s: not refused", name)
+		}
+	}
+}

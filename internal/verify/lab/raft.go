@@ -1,0 +1,127 @@
+package lab
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/verify/world"
+)
+
+// onFrame handles messages between two nodes.
+func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
+	a := t.arrow(n.at, f.Message, "raft")
+	text, minor, ours := "", true, false
+	_ = replica.DecodeMessages(f.Data, func(m *replica.Message) {
+		ours = ours || m.Round != nil || m.Group == t.group
+		said, matters := t.describe(a, m)
+		if matters || text == "" {
+			text, minor = said, minor && !matters
+		}
+	})
+	if ours && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
+		t.send(a, text, minor)
+	}
+}
+
+// describe returns a text for a message between nodes, and whether the message is important for the story.
+func (t *narrator) describe(a *Arrow, m *replica.Message) (text string, matters bool) {
+	if m.Round != nil {
+		if m.Round.Answer {
+			return "yes", true
+		}
+		t.tellReadIndex(a)
+		return "still leader?", true
+	}
+	r, from := m.Raft, t.nodes[a.From-1]
+	if m.Group != t.group {
+		return "", false
+	}
+	switch r.GetType() {
+	case raftpb.MsgApp:
+		if e := r.GetEntries(); len(e) > 0 {
+			text := from.texts[e[len(e)-1].GetIndex()]
+			return text, text != "" && t.bulk == 0
+		}
+	case raftpb.MsgAppResp:
+		if i := r.GetIndex(); !r.GetReject() && i > from.saved {
+			from.saved = i
+			return "saved", from.texts[i] != "" && t.bulk == 0
+		}
+	case raftpb.MsgPreVote:
+		t.tellElection(from, "pre", r.GetTerm())
+		return "would you vote for me?", true
+	case raftpb.MsgVote:
+		if len(r.GetContext()) == 0 { // not a leader transfer
+			t.tellElection(from, "vote", r.GetTerm())
+		}
+		return fmt.Sprintf("vote for me in term %d", r.GetTerm()), true
+	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
+		if r.GetReject() {
+			return "no", true
+		}
+		return "yes", true
+	case raftpb.MsgTimeoutNow:
+		if from.yields <= r.GetTerm() {
+			t.step("", "reconfig.Mover.Drive", "%s is up to date, and the cluster prefers it as the leader. So %s **hands over** to it.", nodeName(a.To), nodeName(a.From))
+		}
+		from.yields, t.nodes[a.To-1].succeeds = r.GetTerm()+1, r.GetTerm()+1
+		return "take over", true
+	}
+	return "", false
+}
+
+// tellReadIndex adds that a leader asks a majority before it answers a read, once for each read.
+func (t *narrator) tellReadIndex(a *Arrow) {
+	for _, p := range t.people {
+		if p.asked == a.From && p.waits && !p.hidden && t.bulk == 0 && !t.order.Brief {
+			if !p.told["still leads"] { // the next node does the same
+				t.step("", "replica.Host.Read", "Before it answers, %s asks the others whether it **still leads**: an old leader could show an old value.", nodeName(a.From))
+			}
+			p.told["still leads"] = true
+			return
+		}
+	}
+}
+
+// wouldVote is the sentence for a pre-vote.
+const wouldVote = "%s has heard no leader for a while. Before it disturbs anybody, it asks: **would** you vote for me?"
+
+// tellElection adds an election, but only the first of several failed ones.
+func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
+	before := n.seeks
+	if before == how {
+		return
+	}
+	if n.seeks = how; how == "pre" {
+		t.detail(0, "odd", "raft PreVote", wouldVote, nodeName(n.at))
+		return
+	}
+	asked := ""
+	if last := len(t.story.Steps) - 1; before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, nodeName(n.at))) {
+		t.story.Steps = t.story.Steps[:last] // one sentence for both questions
+		asked = "Enough others would vote for it. "
+	}
+	t.detail(0, "odd", "raft campaign", "%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", nodeName(n.at), asked, term)
+}
+
+// tellRole adds that a node becomes the leader or stops leading.
+func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
+	switch name := nodeName(n.at); {
+	case now.Leads == n.state.Leads, t.story.Nodes == 1:
+	case now.Leads:
+		t.markAt(0, n.at, "leads", fmt.Sprintf("leads, term %d", now.Term), false)
+		if n.succeeds != now.Term {
+			t.step("good", "replica.Host", "%s has the votes of a majority. It **leads** from now on, in term %d.", name, now.Term)
+		}
+	case n.yields == now.Term:
+	case now.Term > n.state.Term:
+		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", name, now.Term)
+	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
+		t.step("odd", "replica.Group", "%s learns that it is not in the list of nodes any more, and stops leading.", name)
+	default:
+		t.step("odd", "raft CheckQuorum", "%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", name)
+	}
+}
