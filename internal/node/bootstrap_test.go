@@ -202,3 +202,13 @@ func TestANodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testing.T) {
+	c := startPeers(t, 2, wal.Always)
+	addr := c.nodes[1].PeerAddr()
+	c.stop(1)
+	startSearch(t, addr, []string{addr})
+	if n := c.nodes[0]; n.members.announce(n.cluster.describe(), 1) {
+		t.Error("it takes the refusal for its removal")
+	}
+}

@@ -311,7 +311,7 @@ func (s *membership) announce(d meta.Describe, round int) (removed bool) {
 		s.logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
 	}
 	var refused *transport.RefusedError
-	return v.Gone || errors.As(err, &refused)
+	return v.Gone || errors.As(err, &refused) && refused.Code == transport.NotAdmitted
 }
 
 func (s *membership) announceTo(ctx context.Context, m *meta.Member, d meta.Describe) (v verdict, err error) {
