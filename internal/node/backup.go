@@ -12,7 +12,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/backupfiles"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -21,19 +20,16 @@ import (
 // memory and needs twice its size.
 const backupMemory = 128 << 20
 
-// Errors of backups, besides those of package backupfiles.
+// Errors of backups.
 var (
-	ErrBackupBusy   = backupfiles.ErrBusy
-	ErrBackupGone   = backupfiles.ErrGone
+	ErrBackupBusy   = &wire.Error{Status: wire.Busy, Text: "too many backups at the same time: try again when one of them has ended"}
+	ErrBackupGone   = &wire.Error{Status: wire.NotFound, Text: "this backup is not open: it has ended, or was closed after a time without reads"}
 	ErrBackupMemory = &wire.Error{Status: wire.Unsupported, Text: "this in-memory node cannot copy such a large partition: use vega-client dump"}
 )
 
-// BackupInfo describes the file of a backup.
-type BackupInfo = backupfiles.Info
-
 // backups gives clients the files of backups. They read them in parts, and close them at the end.
 type backups struct {
-	open      backupfiles.OpenImages
+	open      openBackups
 	files     *snapshotFiles
 	clusterID string
 	ctx       context.Context // ends when the node closes
@@ -57,33 +53,26 @@ func (b *backups) begin(ctx context.Context, p *Partition) (BackupInfo, error) {
 	if err := b.awaitRead(ctx, p); err != nil {
 		return BackupInfo{}, err
 	}
-	most := backupfiles.Most
+	most := mostBackups
 	if b.files.dir == nil {
-		most = backupfiles.MostInMemory
+		most = mostBackupsInMemory
 	}
 	clock := b.files.opts.Clock
 	if err := b.open.Reserve(most, clock()); err != nil {
-		if errors.Is(err, backupfiles.ErrClosed) {
-			err = ErrClosed
-		}
 		return BackupInfo{}, err
 	}
 	least := p.State().Index
 	img, err := b.create(ctx, p)
-	if err == nil && !backupfiles.Recent(img.Index, least) {
+	if err == nil && !recentForBackup(img.Index, least) {
 		err = ErrNoLeader
 	}
 	if err == nil {
 		img.Token, err = b.drawToken()
 	}
-	err = b.open.Add(img, err, clock())
-	switch {
-	case errors.Is(err, backupfiles.ErrClosed):
-		return BackupInfo{}, ErrClosed
-	case err != nil:
+	if err := b.open.Add(img, err, clock()); err != nil {
 		return BackupInfo{}, err
 	}
-	return img.Info, nil
+	return img.BackupInfo, nil
 }
 
 // awaitRead waits until a linearizable read of p may be executed.
@@ -108,14 +97,14 @@ func (s readSignal) Done()            { s <- nil }
 func (s readSignal) Failed(err error) { s <- err }
 
 // create creates the file and opens it.
-func (b *backups) create(ctx context.Context, p *Partition) (*backupfiles.Image, error) {
+func (b *backups) create(ctx context.Context, p *Partition) (*backupImage, error) {
 	f := b.files
 	if f.dir == nil || p.State().Index == 0 { // no write yet, so there cannot be a snapshot
 		return b.createInMemory(ctx, p)
 	}
 	// A newer snapshot may replace this one before it is open. Then try again.
 	for attempt := 0; ; attempt++ {
-		if backupfiles.Stale(p.snapshotIndex.Load(), p.State().Index) {
+		if staleForBackup(p.snapshotIndex.Load(), p.State().Index) {
 			if _, err := f.writePartition(b.ctx, p); err != nil {
 				return nil, fmt.Errorf("snapshot partition %d for a backup: %w", p.Number, err)
 			}
@@ -132,18 +121,18 @@ func (b *backups) create(ctx context.Context, p *Partition) (*backupfiles.Image,
 	}
 }
 
-func openSnapshot(fs vfs.FS, path string, partition int) (*backupfiles.Image, error) {
+func openSnapshot(fs vfs.FS, path string, partition int) (*backupImage, error) {
 	f, size, meta, err := snapshot.OpenForSend(fs, path)
 	if err != nil {
 		return nil, err
 	}
-	return &backupfiles.Image{File: f.(backupfiles.File), Info: BackupInfo{
+	return &backupImage{File: f.(backupFile), BackupInfo: BackupInfo{
 		Partition: partition, Size: size, Index: meta.Index, Entries: meta.Entries,
 	}}, nil
 }
 
 // createInMemory creates the file in memory.
-func (b *backups) createInMemory(ctx context.Context, p *Partition) (*backupfiles.Image, error) {
+func (b *backups) createInMemory(ctx context.Context, p *Partition) (*backupImage, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(b.ctx, cancel)() // when the node closes
@@ -210,7 +199,7 @@ func (b *backups) read(ctx context.Context, token uint64, off int64, buf []byte)
 	if err != nil {
 		return BackupInfo{}, 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", img.Partition, off, err)
 	}
-	return img.Info, read, nil
+	return img.BackupInfo, read, nil
 }
 
 // EndBackup closes a backup. A token without a backup is not an error.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/backupfiles"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -196,7 +195,7 @@ func TestOpenBackupsAreBounded(t *testing.T) {
 	n := open(t, o)
 	defer n.Close()
 	var infos []BackupInfo
-	for range backupfiles.Most {
+	for range mostBackups {
 		info, err := n.BeginBackup(t.Context(), n.partitions[1])
 		if err != nil {
 			t.Fatal(err)
@@ -215,11 +214,11 @@ func TestOpenBackupsAreBounded(t *testing.T) {
 		t.Error(err)
 	}
 	// Readers that seem to have gone make room, the one that is idle for longest first.
-	ahead.Store(int64(backupfiles.Idle + time.Second))
+	ahead.Store(int64(backupIdle + time.Second))
 	if _, _, err := n.ReadBackup(t.Context(), infos[1].Token, 0, make([]byte, 1)); err != nil {
 		t.Error(err)
 	}
-	for range backupfiles.Most - 1 {
+	for range mostBackups - 1 {
 		if _, err := n.BeginBackup(t.Context(), n.partitions[2]); err != nil {
 			t.Fatal(err)
 		}
@@ -241,18 +240,18 @@ func TestABackupThatNobodyReadsIsLetGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bs.Expire(now.Add(backupfiles.Patience / 2))
+	bs.Expire(now.Add(backupPatience / 2))
 	b := bs.Take(info.Token) // being read
-	bs.Expire(now.Add(10 * backupfiles.Patience))
+	bs.Expire(now.Add(10 * backupPatience))
 	if b == nil || n.OpenBackups() != 1 {
 		t.Fatal("let go too early")
 	}
-	bs.GiveBack(b, now.Add(10*backupfiles.Patience))
-	bs.Expire(now.Add(10*backupfiles.Patience + backupfiles.Patience/2))
+	bs.GiveBack(b, now.Add(10*backupPatience))
+	bs.Expire(now.Add(10*backupPatience + backupPatience/2))
 	if n.OpenBackups() != 1 {
 		t.Fatal("let go too early after a read")
 	}
-	bs.Expire(now.Add(12 * backupfiles.Patience))
+	bs.Expire(now.Add(12 * backupPatience))
 	if _, _, err := n.ReadBackup(t.Context(), info.Token, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
 		t.Errorf("%v", err)
 	}

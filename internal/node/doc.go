@@ -32,7 +32,7 @@
 //	            in the log
 //	raft        a replica of a Raft group; the worker runs it
 //	absent      this node has no replica, or only a damaged one (heal.go)
-//	forming     this node is making its replica from another partition, which was split (package splits)
+//	forming     this node is making its replica from another partition, which was split (fork.go)
 //
 // Every node starts with solo partitions. When the first other node joins, the partitions become Raft groups
 // one by one, and never change back. From then on, Clustered returns true, writes get their results later, and a
@@ -202,11 +202,11 @@
 //	meta, membership, controller       the meta group's replica; this node as a member; changes of the cluster
 //	leaders, topology, mover           leaders; moves of replicas, with package reconfig
 //	groups, heal, lostreplicas         replicas are created, and removed, also damaged ones
-//	split                              partitions are made from others, with package splits
+//	split, fork, splitoffer            partitions are made from others
 //	snapsend, snapreceive              snapshots between nodes
 //	admin, status                      requests of administrators; the status of the whole cluster
 //	snapfiles, snapshotter, shorten,   snapshots and truncation of the log, with package truncation
-//	spare, backup
+//	spare, backup, openbackups
 //	sweeper, keyspace                  expiry; operations on all keys
 //	stats, clusterstats, workerstats   statistics and metrics
 package node

@@ -15,7 +15,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
-	"github.com/prakashpandey/vegadb/internal/node/splits"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -150,13 +149,13 @@ func (r *restorer) divideLastCopy() (later []*meta.SplitFrom, made []int, err er
 			made = append(made, f.Into)
 			if q := r.partitions[f.Into]; q.group.State().Index == 0 {
 				q.group = f.Group
-				err = errors.Join(err, f.Fill(q.Table, ready))
+				err = errors.Join(err, f.fill(q.Table, ready))
 			}
 			f.Image.Close()
 		}
 		p.forks = nil
 		p.splitting.Store(0)
-		err = errors.Join(err, splits.Drop(p.Table, p.group.Moved(), ready))
+		err = errors.Join(err, dropKeys(p.Table, p.group.Moved(), ready))
 	}
 	if i := slices.Index(later, nil); i >= 0 {
 		err = errors.Join(err, fmt.Errorf("this node does not know yet which slots partition %d has", r.dir.Partitions+i))

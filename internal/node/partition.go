@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/readindex"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/splits"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -49,8 +48,8 @@ type Partition struct {
 	// led is when the replica last had a leader or offered a snapshot; used by the worker. offers counts those on their way. See splitoffer.go.
 	led     time.Time
 	offers  atomic.Int32
-	forks   []*splits.Fork // splits that recovery has replayed; used by Load
-	ordered time.Time      // when a split was last proposed; used by the worker
+	forks   []*fork   // splits that recovery has replayed; used by Load
+	ordered time.Time // when a split was last proposed; used by the worker
 	reads   readCounters
 }
 

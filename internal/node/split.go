@@ -9,11 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
-	"github.com/prakashpandey/vegadb/internal/node/splits"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// splitter carries out the splits of partitions: see package splits.
+// splitter carries out the splits of partitions: see fork.go.
 type splitter struct {
 	*cluster
 	files    *snapshotFiles
@@ -23,8 +22,8 @@ type splitter struct {
 }
 
 // apply applies an entry to p. f is the partition that begins with it; nil: none. p.mu is held, or nobody else uses p.
-func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *splits.Fork, err error) {
-	if f, err = splits.Apply(p.group, p.Table, index, term, entry, sink); f != nil {
+func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
+	if f, err = applyAndFork(p.group, p.Table, index, term, entry, sink); f != nil {
 		p.splitting.Add(1)
 	}
 	return f, err
@@ -111,7 +110,7 @@ func (s *splitter) order(into int, from *meta.SplitFrom) {
 }
 
 // begin carries out a split. On the worker, or before it runs.
-func (s *splitter) begin(parent *Partition, f *splits.Fork) {
+func (s *splitter) begin(parent *Partition, f *fork) {
 	q := s.partitions[f.Into]
 	id := f.Group.Configuration().ReplicaOn(s.self)
 	makes := s.mayForm(q, id)
@@ -139,8 +138,8 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 }
 
 // form makes this node's replica of a new partition. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *splits.Fork, id uint64) bool {
-	if err := f.Fill(q.Table, s.ctx.Err); err != nil {
+func (s *splitter) form(parent, q *Partition, f *fork, id uint64) bool {
+	if err := f.fill(q.Table, s.ctx.Err); err != nil {
 		if s.ctx.Err() == nil {
 			s.fatal("copy the entries of a new partition", err)
 		}
@@ -189,8 +188,8 @@ func (s *splitter) pause(d time.Duration) bool {
 
 // awaitMajority waits until the split is complete, or until the new partition's replica here was removed. A replica can only be removed by an entry
 // after the first one. It returns false if the node closes.
-func (s *splitter) awaitMajority(q *Partition, f *splits.Fork) bool {
-	for !f.Complete(q.view.Applied()) && q.mode.Load() != modeAbsent {
+func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
+	for !f.complete(q.view.Applied()) && q.mode.Load() != modeAbsent {
 		if !s.pause(10 * time.Millisecond) {
 			return false
 		}
@@ -204,5 +203,5 @@ func (s *splitter) dropMoved(p *Partition) error {
 	moved := p.group.Moved()
 	p.mu.Unlock()
 	duty := snapshot.NewDuty(time.Now)
-	return splits.Drop(p.Table, moved, func() error { return duty.Rest(s.ctx) })
+	return dropKeys(p.Table, moved, func() error { return duty.Rest(s.ctx) })
 }

@@ -1,7 +1,7 @@
 // Package retry is the retry policy of the client. It decides to which node a request goes, whether and
 // when it is repeated after a failure, and whether the outcome of a write is known.
 //
-// Package client applies these rules with goroutines and sockets, and package sim with simulated ones.
+// Package client applies these rules with goroutines and sockets.
 //
 //	s.Retriable(request, open)            // an attempt has failed: may there be another one?
 //	s.Next(elsewhere, hint, random)       // yes: after which pause, and with which preparation

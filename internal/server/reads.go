@@ -7,7 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/node/splits"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -186,7 +185,7 @@ func (r *clusterReads) holdParts(w *wait) {
 
 // endRead returns an error if the value that was read must not be returned.
 func (r *clusterReads) endRead(part *readPart) error {
-	if now := r.srv.slots.Load(); now != part.slots && !splits.Keeps(part.slots, now, part.p.Number) {
+	if now := r.srv.slots.Load(); now != part.slots && !ring.Keeps(part.slots, now, part.p.Number) {
 		return errLeaveEnded
 	}
 	grant := part.grant

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/node/splits"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -181,7 +181,7 @@ func (d *scriptData) confirmReads() error {
 		}
 	}
 	for _, j := range d.jobs {
-		if d.home != nil && !splits.Keeps(j.slots, d.srv.slots.Load(), d.home.Number) {
+		if d.home != nil && !ring.Keeps(j.slots, d.srv.slots.Load(), d.home.Number) {
 			return errLeaveEnded
 		}
 	}

@@ -7,7 +7,7 @@
 //	for each wake-up and each tick { err := d.Turn() }     // an error: halt
 //
 // The package has no goroutine, socket, file or clock. Package node calls it from the goroutine of its
-// worker, and the simulator (package sim) from its events. Both implement [Node], the interface to the
+// worker, which implements [Node], the interface to the
 // rest of the node.
 //
 // # A turn

@@ -10,7 +10,7 @@
 //	}
 //
 // The package has no goroutine and no clock. In package node, the sessions' goroutines call Begin and End,
-// while the worker reports changes of the replica. The simulator does both from its events.
+// while the worker reports changes of the replica.
 //
 // # What the levels need
 //

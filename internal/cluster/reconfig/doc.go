@@ -12,7 +12,7 @@
 // time.
 //
 // The package has no goroutine, clock, randomness, file or socket. The caller calls Drive with the present
-// time and executes the returned Action. Package node does this in a goroutine, and the simulator in steps.
+// time and executes the returned Action. Package node does this in a goroutine.
 //
 //	a := m.Drive(&status, placement, &view, now)     // of a group that this node leads
 //	// a.Change: propose it; a.Transfer: transfer the leadership; a.Report: send it to the meta group

@@ -37,7 +37,7 @@
 //
 // # Splits
 //
-// An entry with command.AppendSplit makes a new group from the upper slots of this one: see Group.Fork and package splits.
+// An entry with command.AppendSplit makes a new group from the upper slots of this one: see Group.Fork and fork.go in package node.
 //
 // # Recovery
 //

@@ -9,7 +9,7 @@
 //	node.FateOf(groups[i])
 //
 // The package has no goroutines and no files. Package node calls it from several goroutines, each for some
-// of the groups. The simulator calls it from one.
+// of the groups.
 //
 // # Invariants
 //

@@ -7,7 +7,7 @@
 //	if k.Due(now, used, disk) { bytes, err := k.Round(); k.Ended(now, err, disk) }
 //
 // The package has no goroutine, file or clock. A round waits for the disk and for the worker, so package
-// node calls it from a separate goroutine, and the simulator from a coroutine.
+// node calls it from a separate goroutine.
 //
 // # A round
 //

@@ -41,9 +41,6 @@ type WriteOptions struct {
 	BeforePublish func(context.Context) error
 	// Now returns the wall clock time for Info.Created; nil leaves Created zero.
 	Now func() time.Time
-	// Compress is the S2 encoder for the blocks; nil means s2.Encode. That one has an implementation for each
-	// architecture, and their outputs differ. The simulator needs the same file everywhere.
-	Compress func(dst, src []byte) []byte
 }
 
 // Progress of one Write.

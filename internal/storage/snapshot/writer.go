@@ -18,7 +18,6 @@ type fileWriter struct {
 	h     header
 	foot  footer
 	sums  sums
-	s2    func(dst, src []byte) []byte
 	pacer *Pacer
 	duty  *Duty
 
@@ -42,9 +41,6 @@ const maxBackoff = 16
 
 func newFileWriter(ctx context.Context, f vfs.File, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
 	w := &fileWriter{ctx: ctx, f: f, pacer: o.Pacer, duty: o.Duty, syncEvery: syncEvery}
-	if w.s2 = o.Compress; w.s2 == nil {
-		w.s2 = s2.Encode
-	}
 	front := h.encode() // also sets h.crc
 	w.h = h
 	w.foot.headerCRC, w.sums.seed = h.crc, h.crc
@@ -146,7 +142,7 @@ func (w *fileWriter) pack(body []byte) []byte {
 		w.packed = make([]byte, need)
 	}
 	dst := w.packed[:cap(w.packed)]
-	packed := w.s2(dst[blockHeaderBytes:], body)
+	packed := s2.Encode(dst[blockHeaderBytes:], body)
 	if len(packed) > len(body)-len(body)/8 {
 		w.backoff = min(2*w.backoff+1, maxBackoff)
 		w.skip = w.backoff

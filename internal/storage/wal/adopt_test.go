@@ -21,7 +21,7 @@ func TestASegmentWhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 				}
 				return nil
 			}),
-			Dir: "data/log", SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10, QueueBytes: 64 << 10, Policy: Always, Stepped: true,
+			Dir: "data/log", SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10, QueueBytes: 64 << 10, Policy: Always,
 		}
 		nothing := func(Record) error { return nil }
 		if l, err := Open(o, nothing); err == nil {
@@ -39,6 +39,7 @@ func TestASegmentWhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.FS = mem.CrashClone(rand.New(rand.NewSource(seed)))
+		l.Close()
 		found := 0
 		if l, err = Open(o, func(Record) error { found++; return nil }); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 //
 // Goroutines: run writes (policy Always), syncs log data and reports durability. SyncHere does the same in the
 // caller's goroutine; syncMu keeps the two apart. prepare allocates segments in advance. Open starts run and prepare,
-// and Close waits for both, unless the log is Stepped: then its user does their work, see step.go.
+// and Close waits for both.
 //
 // Locks, in the order in which they are taken: truncateMu, syncMu, writeMu, mu or indexMu (never both).
 type Log struct {
@@ -78,7 +78,6 @@ type Log struct {
 	gather   gather     // guarded by syncMu
 	zeros    []byte     // used by prepare only
 	syncing  []*segment // guarded by syncMu: those being synced
-	begun    round      // used by StepWrite and StepSync only: the round that has been written and is to be synced
 
 	wake        chan struct{} // to run; capacity 1
 	prepareWake chan struct{} // to prepare; capacity 1
@@ -127,11 +126,9 @@ func Open(o Options, replay func(Record) error) (*Log, error) {
 		l.closeFiles()
 		return nil, err
 	}
-	if !l.o.Stepped {
-		l.done.Add(2)
-		go l.run()
-		go l.prepare()
-	}
+	l.done.Add(2)
+	go l.run()
+	go l.prepare()
 	return l, nil
 }
 
@@ -183,7 +180,6 @@ func (l *Log) NotifyDurable(pos uint64, fn func()) {
 func (l *Log) Sync(ctx context.Context) error {
 	reached := make(chan struct{})
 	l.NotifyDurable(l.appended.Load(), func() { close(reached) })
-	l.stepUntil(reached)
 	return l.await(ctx, reached)
 }
 
@@ -232,9 +228,6 @@ func (l *Log) Close() error {
 	l.closing = true
 	l.mu.Unlock()
 	l.wakeRun()
-	if l.o.Stepped {
-		l.turn(false)
-	}
 	l.done.Wait()
 	l.closeFiles()
 	err := l.failureOf()

@@ -277,8 +277,11 @@ func TestARecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 // A caller of AppendReserved, which runs many groups, does not wait for the disk at once.
 func TestAFullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	o := small(vfs.NewMem(), Always)
-	o.QueueBytes, o.SegmentBytes, o.Stepped = 4<<10, 64<<10, true // nothing is written meanwhile
+	o.QueueBytes, o.SegmentBytes = 4<<10, 64<<10
 	l, _ := mustOpen(t, o)
+	defer mustClose(t, l)
+	l.writeMu.Lock() // nothing is written meanwhile
+	defer l.writeMu.Unlock()
 	index := uint64(0)
 	fill := func(add func(...*Record) (uint64, error)) int64 {
 		for {
@@ -296,7 +299,6 @@ func TestAFullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	if got, extra := fill(l.AppendReserved), extraRecords*o.MaxRecordBytes; got <= o.QueueBytes+extra-1000 || got > o.QueueBytes+extra {
 		t.Errorf("%d bytes queued, bound %d and %d", got, o.QueueBytes, extra)
 	}
-	mustClose(t, l)
 }
 
 func TestAFullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {

@@ -74,11 +74,6 @@ type Options struct {
 	OnFatal func(error)
 	// Clock returns the creation time of segments. Default time.Now.
 	Clock func() time.Time
-	// Stepped starts no goroutines. The user of the log does their work: it calls [Log.StepWrite],
-	// [Log.StepSync] and [Log.StepPrepare] in its own goroutine. Methods that wait for durability (Sync,
-	// Flush under Always, Close) do these steps themselves. A simulator uses this to run the log in
-	// simulated time.
-	Stepped bool
 	// Logger receives rare events, such as a cut after a crash or a full disk. Default: discarded.
 	Logger *slog.Logger
 }

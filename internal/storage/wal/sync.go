@@ -48,7 +48,7 @@ func (l *Log) sync(everything bool) error {
 // syncSegment makes one segment durable. An error is final. The operating system may have dropped the
 // pages, so the content of the disk is unknown, and a second fsync that succeeds would prove nothing.
 func (l *Log) syncSegment(s *segment) error {
-	if l.o.Policy == EverySec && !l.o.Stepped { // the guard uses a real timer
+	if l.o.Policy == EverySec {
 		defer l.guardStall()()
 	}
 	l.mu.Lock()

@@ -90,7 +90,7 @@ func (l *Log) beginRound(ticked bool) round {
 	always := l.o.Policy == Always
 	return round{
 		everything: always || ticked || wanted || closing,
-		gathers:    always && !closing && !wanted && !l.o.Stepped,
+		gathers:    always && !closing && !wanted,
 		closing:    closing,
 	}
 }
@@ -185,7 +185,6 @@ func (l *Log) flushDurable(pos uint64) error {
 	}
 	reached := make(chan struct{})
 	l.NotifyDurable(pos, func() { close(reached) })
-	l.stepUntil(reached)
 	select {
 	case <-reached:
 		return nil

@@ -154,7 +154,7 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 		if err == nil || !again || flags&wire.BackupEnd != 0 || r.t.o.Now().Sub(begun) > r.t.o.Patience || ctx.Err() != nil {
 			return piece, err
 		}
-		if !r.t.o.Sleep(ctx, pause) {
+		if !sleep(ctx, pause) {
 			return piece, context.Cause(ctx)
 		}
 		pause = min(2*pause, pauseLast)

@@ -43,8 +43,6 @@ type Options struct {
 	// Progress is called after each piece, from one goroutine at a time.
 	Progress func(Progress)
 	Now      func() time.Time // default: time.Now
-	// Sleep waits between two attempts. It returns false if ctx ended first. Default: a timer.
-	Sleep func(ctx context.Context, d time.Duration) bool
 }
 
 // Take writes a backup of the cluster to dir. dir must be empty or missing, unless an interrupted backup is
@@ -85,9 +83,6 @@ func newTaker(db Cluster, fs vfs.FS, dir string, o Options) *taker {
 	}
 	if t.o.Now == nil {
 		t.o.Now = time.Now
-	}
-	if t.o.Sleep == nil {
-		t.o.Sleep = sleep
 	}
 	return t
 }

@@ -13,7 +13,7 @@ var layers = [][]string{
 	{"."},
 	{"internal/server", "internal/server/admin"},
 	{"internal/node"},
-	{"internal/node/datadir", "internal/cluster/transport", "internal/cluster/reconfig", "internal/cluster/raftloop", "internal/cluster/readindex", "internal/node/truncation", "internal/node/replay", "internal/node/splits", "internal/node/backupfiles", "internal/node/sideload"},
+	{"internal/node/datadir", "internal/cluster/transport", "internal/cluster/reconfig", "internal/cluster/raftloop", "internal/cluster/readindex", "internal/node/truncation", "internal/node/replay", "internal/node/sideload"},
 	{"internal/cluster/replica", "internal/cluster/meta", "internal/storage/wal", "internal/storage/snapshot"},
 	{"internal/command"},
 	{"internal/storage/store", "internal/storage/hyperloglog", "internal/cluster/ring", "internal/protocol/wire", "internal/protocol/resp", "internal/protocol/rdb"},
@@ -86,12 +86,6 @@ var aside = map[string][]string{
 	"test":                         {},
 	"test/operations":              {},
 	"test/valkey":                  {},
-	// The simulator runs the product's packages with a simulated network, disk and clock.
-	"internal/verify/sim": {"internal/cluster/replica", "internal/node/monoclock", "internal/cluster/raftloop", "internal/cluster/readindex", "internal/node/truncation", "internal/node/replay", "internal/node/splits", "internal/cluster/meta", "internal/cluster/reconfig", "internal/storage/wal", "internal/storage/snapshot", "internal/node/datadir", "internal/command",
-		"internal/storage/store", "internal/cluster/ring", "internal/protocol/wire", "internal/protocol/resp", "internal/base/vfs", "internal/tools/history", "internal/retry", "internal/base/mutant",
-		"internal/script",
-		"internal/node/backupfiles", "internal/tools/backup", "internal/tools/loader", "client"},
-	"internal/verify/sim/cmd": {"internal/verify/sim", "internal/base/mutant"},
 	// The laboratory tells what simulated clusters do. Its page is files; only the runner, a program of its own, has the simulator in it.
 	"internal/verify/lab":             {"internal/verify/world", "internal/tools/history", "internal/cluster/replica", "internal/cluster/ring", "internal/protocol/wire"},
 	"internal/verify/lab/experiments": {"internal/verify/lab", "internal/verify/world", "internal/tools/history"},
@@ -151,8 +145,6 @@ var asideUsers = map[string][]string{
 	"internal/verify/realredis":       {},
 	"internal/verify/seeded":          {},
 	"internal/verify/differential":    {},
-	"internal/verify/sim":             {},
-	"internal/verify/sim/cmd":         {},
 	"internal/verify/lab":             {},
 	"internal/verify/lab/experiments": {},
 	"internal/verify/lab/runner":      {},
@@ -177,11 +169,9 @@ var siblings = map[string][]string{
 // through constructors and arguments. Test files are not checked.
 var purity = map[string][]string{
 	"internal/cluster/replica":   {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "io/ioutil"},
-	"internal/node/splits":       {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
 	"internal/node/replay":       {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
 	"internal/node/truncation":   {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
 	"internal/cluster/readindex": {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand"},
-	"internal/node/backupfiles":  {"os", "net", "math/rand", "math/rand/v2", "crypto/rand"},
 	"internal/cluster/raftloop":  {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
 	"internal/cluster/reconfig":  {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
 	"internal/retry":             {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync", "context"},

@@ -1,21 +1,63 @@
 // Package world simulates a whole cluster: several machines with the product's own nodes ([vegadb.Launch]), and clients of package client. One seed
 // decides everything that happens, so each run can be repeated exactly.
 //
-//	go run ./internal/verify/world/cmd -seed 7          // one run, with the nodes' logs
+//	go run ./internal/verify/world/cmd -seed 7 -v       // one run, with the nodes' logs
 //	go run ./internal/verify/world/cmd -seeds 1000      // many, one process each
 //
 // Nothing of the product is written again for the simulation. Package seeded gives the program a deterministic scheduler and clock. Package simnet
 // is the network, and vfs.Mem the disks. The other parts of a machine are here:
 //
-//	machine.go  power, processes, pauses        disk.go   slow, full and failing disks
-//	clock.go    clocks that drift and jump      plague.go chooses the faults
+//	machine.go  power, processes, pauses        disk.go      slow, full and failing disks
+//	clock.go    clocks that drift and jump      damage.go    flipped bits
+//	plague.go   chooses the faults              operator.go  administers the cluster
 //
 // # A run
 //
-//	birth     the machines form a cluster
-//	safety    clients work while faults happen
-//	liveness  the faults have ended: every partition must take writes again within [Config.LivenessMs]
-//	end       the clients read every key once more, and package history checks their replies
+//	birth      one, three or five machines form a cluster
+//	drills     in some runs, single faults under which the cluster must keep working (drills.go)
+//	safety     clients and an operator work while faults happen
+//	liveness   the faults have ended: every partition must take writes again within [Config.LivenessMs]
+//	placement  the operator removes lost nodes, and the cluster must reach its target
+//	end        the clients read every key once more, and the checkers judge all replies
+//
+// The seed draws the kinds of faults (kinds.go) and the optional parts of the run (features_*.go). The flags -faults and -features set them.
+//
+// # Fault model
+//
+//	power        any machines, also all, at any write, fsync or rename. Of data without fsync, each sector is there or not
+//	kill         kill -9, which the page cache survives, and stops in order
+//	links        cut in one or both directions, slow, lossy, reset, dropping large packets; between nodes, and cuts to clients
+//	disk         EIO of any change; the process may end
+//	full         disks without space
+//	stalls       slow disks, and disks that hang
+//	pauses       a process stands still for up to 3 s
+//	clocks       up to 4 % fast or slow; wall clocks jump by up to an hour
+//	descriptors  a process can open no file and no socket
+//	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
+//
+// In the safety phase, one machine at most is damaged or lost for good, and only in a cluster that began with three or more.
+//
+// These rules hold at all times:
+//
+//  1. All replicas apply the same entry at an index of a partition, with the same results (witness.go).
+//  2. Writes, and linearizable and lease reads, are linearizable for each key. Other reads are as new as their level promises. No acknowledged write
+//     is lost, and a repeated one counts once (package history, neighbours.go).
+//  3. No node panics. A node ends only after a disk error. It refuses to start only with a damaged or full disk.
+//  4. Majorities of two consecutive configurations overlap. A replica votes only after it was a learner. Its id is used once (configurations.go).
+//
+// These rules hold after the faults have ended:
+//
+//  5. Within 90 seconds, the members are exactly the running nodes, at their present addresses. Every partition has the wanted number of replicas, on
+//     active nodes, in as many zones as possible. Moves and splits have ended. The cluster uses the newest peer protocol that all know (placement.go).
+//  6. All replicas of a partition hold the same data.
+//
+// # Not in the model
+//
+//   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.
+//   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
+//   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost for good.
+//   - Monotonic clocks that jump, or differ by more than leases allow.
+//   - Data races, the server's epoll loop, TLS, users, routers and overload. Other tests have them.
 //
 // # Workloads
 //

@@ -59,6 +59,8 @@ func TestTwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 	}
 }
 
+func TestSeedsWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
+
 func TestTheSameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
 	first, again := pass(t, 3, ""), pass(t, 3, "-v")
 	if first.Hash == 0 || first.String() != again.String() {

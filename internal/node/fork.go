@@ -1,14 +1,23 @@
-// Package splits makes new partitions from the upper slots of others.
+package node
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Splits make new partitions from the upper slots of others.
 //
 // A split is an entry in the log of the old partition, the parent (replica.Group, Fork). Every replica that applies it does this:
 //
 //  1. It takes an image of the parent's table, and from now on refuses the keys of these slots. Requests for them go to the new partition.
-//  2. It copies the entries from the image to the table of the new partition ([Fork.Fill]), and writes them to a snapshot.
+//  2. It copies the entries from the image to the table of the new partition (fork.fill), and writes them to a snapshot.
 //  3. The replica of the new partition begins. It has the id of the parent's replica, and its first index is that of the split.
 //  4. When it has applied a later entry, a majority has the snapshot. Only now is the split complete here: the parent deletes the entries
-//     ([Drop]).
+//     (dropKeys).
 //
-// # Invariants
+// Invariants:
 //
 //   - A replica of the new partition votes and acknowledges entries only after its first snapshot is durable. So it never forgets what it has begun
 //     with.
@@ -16,38 +25,27 @@
 //     repeats it. And a replica of the parent that skips the split, because it gets a snapshot, can get the new partition's entries from a majority.
 //   - The parent's entries of these slots do not change after the split. So a read that has found the parent before the split may return them, but
 //     not after the new partition has them: see package server, reads.go.
-//
-// The package has no goroutine and no file. Package node and the simulator carry out the steps.
-package splits
 
-import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-)
-
-// Fork is a new partition until its replica begins. Close its Image.
-type Fork struct {
+// fork is a new partition until its replica begins. Close its Image.
+type fork struct {
 	command.Split
 	First replica.State  // the position of the split, with which it begins
 	Group *replica.Group // its state
 	Image *store.Image   // of the parent's table at the split
 }
 
-// Apply is replica.Group.Apply. f is the partition that begins with the entry; nil: none.
-func Apply(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) (f *Fork, err error) {
+// applyAndFork is replica.Group.Apply. f is the partition that begins with the entry; nil: none.
+func applyAndFork(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
 	err = g.Apply(t, index, term, entry, sink)
-	if fork := g.Fork(); fork != nil {
+	if group := g.Fork(); group != nil {
 		split, _ := command.SplitOf(entry)
-		f = &Fork{split, fork.State(), fork, t.Image()}
+		f = &fork{split, group.State(), group, t.Image()}
 	}
 	return f, err
 }
 
-// Fill copies the entries of the new partition to its table, which is empty. It calls pause regularly, and ends with its error.
-func (f *Fork) Fill(t *store.Table, pause func() error) error {
+// fill copies the entries of the new partition to its table, which is empty. It calls pause regularly, and ends with its error.
+func (f *fork) fill(t *store.Table, pause func() error) error {
 	t.SetTime(f.First.Stamp)
 	moved := f.Group.Moved()
 	var some []store.Entry
@@ -67,35 +65,18 @@ func (f *Fork) Fill(t *store.Table, pause func() error) error {
 	return nil
 }
 
-// Complete reports whether the split is complete here. applied is the index that the new partition's replica has applied: an entry after its first
+// complete reports whether the split is complete here. applied is the index that the new partition's replica has applied: an entry after its first
 // index is committed only if a majority has begun.
-func (f *Fork) Complete(applied uint64) bool {
+func (f *fork) complete(applied uint64) bool {
 	return applied > f.First.Index
 }
 
-// Keeps reports whether partition p may still answer a read. before is the table of slots from before the partition was chosen, and now that from
-// after the value was read.
-//
-// Permission to read is for a partition, not for a slot. If the partition has given the key's slot away since, the new one may have newer values, and
-// the parent may have deleted its entry.
-func Keeps(before, now *ring.Table, p int) bool {
-	if before == now || mutant.On(mutant.MovedRead) {
-		return true
-	}
-	if p >= before.Len() {
-		return false
-	}
-	first, last := before.Range(p)
-	nowFirst, nowLast := now.Range(p)
-	return first == nowFirst && last == nowLast
-}
-
-// dropAtOnce is the number of entries that Drop looks at before it calls pause.
+// dropAtOnce is the number of entries that dropKeys looks at before it calls pause.
 const dropAtOnce = 256
 
-// Drop deletes the entries that a partition has given away. moved is from replica.Group.Moved. Nothing else uses them any more. Drop calls pause
+// dropKeys deletes the entries that a partition has given away. moved is from replica.Group.Moved. Nothing else uses them any more. dropKeys calls pause
 // regularly, and ends with its error.
-func Drop(t *store.Table, moved func(key []byte) bool, pause func() error) error {
+func dropKeys(t *store.Table, moved func(key []byte) bool, pause func() error) error {
 	var keys [][]byte
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		keys = keys[:0]

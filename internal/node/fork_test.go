@@ -1,4 +1,4 @@
-package splits
+package node
 
 import (
 	"errors"
@@ -11,23 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-func TestAReadThatTheSlotHasLeftIsRefused(t *testing.T) {
-	before := ring.Even(4)
-	_, last := before.Range(1)
-	now, err := before.Split(last, 4)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for p, want := range []bool{true, false, true, true, false} {
-		if got := Keeps(before, now, p); got != want {
-			t.Errorf("partition %d: %v", p, got)
-		}
-		if p < before.Len() && !Keeps(before, before, p) {
-			t.Errorf("partition %d without a split", p)
-		}
-	}
-}
-
 // Every key is in one of the two tables afterwards, with its version, whatever happens to the parent meanwhile.
 func TestASplitDividesTheEntries(t *testing.T) {
 	const at = ring.Slots / 2
@@ -37,10 +20,10 @@ func TestASplitDividesTheEntries(t *testing.T) {
 	g := replica.NewGroup(1, replica.State{})
 	g.SetConfiguration(replica.Among(replica.Replica{ID: 1, Node: ring.NodeID{1}, Role: replica.Voter}))
 	index := uint64(0)
-	apply := func(entry []byte) (*Fork, error) {
+	apply := func(entry []byte) (*fork, error) {
 		index++
 		command.SetStamp(entry, 1000+int64(index))
-		return Apply(g, parent, index, 2, entry, nil)
+		return applyAndFork(g, parent, index, 2, entry, nil)
 	}
 	key := func(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
 	const keys = 2000
@@ -63,10 +46,10 @@ func TestASplitDividesTheEntries(t *testing.T) {
 			t.Fatalf("key %d: %v", i, err)
 		}
 	}
-	if err := f.Fill(child, func() error { return nil }); err != nil {
+	if err := f.fill(child, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if err := Drop(parent, g.Moved(), func() error { return nil }); err != nil {
+	if err := dropKeys(parent, g.Moved(), func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if parent.Len() != 0 {
@@ -93,14 +76,14 @@ func TestFillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	s.Lock()
 	s.Put(h, []byte("k"), nil, store.Meta{Version: 1})
 	s.Unlock()
-	f := &Fork{Group: replica.NewGroup(2, replica.State{}), Image: table.Image()}
+	f := &fork{Group: replica.NewGroup(2, replica.State{}), Image: table.Image()}
 	defer f.Image.Close()
 	into := store.New(store.Options{})
 	defer into.Close()
-	if err := f.Fill(into, func() error { return stop }); err != stop {
-		t.Errorf("Fill: %v", err)
+	if err := f.fill(into, func() error { return stop }); err != stop {
+		t.Errorf("fill: %v", err)
 	}
-	if err := Drop(table, func([]byte) bool { return false }, func() error { return stop }); err != stop {
-		t.Errorf("Drop: %v", err)
+	if err := dropKeys(table, func([]byte) bool { return false }, func() error { return stop }); err != stop {
+		t.Errorf("dropKeys: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package splits
+package node
 
 import (
 	"fmt"
@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// BenchmarkFill copies the upper half of a partition with 500,000 entries of 100 bytes.
-func BenchmarkFill(b *testing.B) {
+// BenchmarkForkFill copies the upper half of a partition with 500,000 entries of 100 bytes.
+func BenchmarkForkFill(b *testing.B) {
 	parent := store.New(store.Options{Stripes: 16})
 	defer parent.Close()
 	value := make([]byte, 100)
@@ -24,9 +24,9 @@ func BenchmarkFill(b *testing.B) {
 		s.Unlock()
 	}
 	for b.Loop() {
-		f := &Fork{Split: command.Split{At: ring.Slots / 2}, Group: replica.NewGroup(2, replica.State{}), Image: parent.Image()}
+		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: replica.NewGroup(2, replica.State{}), Image: parent.Image()}
 		child := store.New(store.Options{Stripes: 16})
-		if err := f.Fill(child, func() error { return nil }); err != nil {
+		if err := f.fill(child, func() error { return nil }); err != nil {
 			b.Fatal(err)
 		}
 		f.Image.Close()

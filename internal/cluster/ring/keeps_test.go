@@ -1,0 +1,20 @@
+package ring
+
+import "testing"
+
+func TestAReadThatTheSlotHasLeftIsRefused(t *testing.T) {
+	before := Even(4)
+	_, last := before.Range(1)
+	now, err := before.Split(last, 4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for p, want := range []bool{true, false, true, true, false} {
+		if got := Keeps(before, now, p); got != want {
+			t.Errorf("partition %d: %v", p, got)
+		}
+		if p < before.Len() && !Keeps(before, before, p) {
+			t.Errorf("partition %d without a split", p)
+		}
+	}
+}
