@@ -3,6 +3,8 @@ package node
 import (
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -30,4 +32,18 @@ func TestAPeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 		seen[addr] = true
 		return seen[known] && seen[was]
 	})
+}
+
+func TestANodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
+	var s peerStates
+	s.init()
+	peer := ring.NodeID{7}
+	s.connected(peer, 1)
+	s.setAddr(peer, "192.0.2.1:1")
+	if addr, _ := s.resolve(&meta.State{}, peer); addr != "192.0.2.1:1" {
+		t.Errorf("it is looked for at %q", addr)
+	}
+	if _, ok := s.resolve(&meta.State{Tombstones: []ring.NodeID{peer}}, peer); ok {
+		t.Error("a removed node is answered")
+	}
 }
