@@ -24,6 +24,7 @@ const (
 	entryRESP3      = 4
 	entryOnce       = 8
 	entrySideload   = 16
+	entryLeaps      = 32
 
 	offFlags = 1
 	offLimit = 2
@@ -92,7 +93,7 @@ func SetSession(entry []byte, s Session) []byte {
 
 // SetStamp sets the log time, in unix ms, with which the entry's ops check expiry.
 func SetStamp(entry []byte, stamp int64) {
-	entry[offFlags] &^= entryStepsBack // from an earlier attempt to submit it
+	entry[offFlags] &^= entryStepsBack | entryLeaps // from an earlier attempt to submit it
 	binary.LittleEndian.PutUint64(entry[offStamp:], uint64(stamp))
 }
 
@@ -107,6 +108,13 @@ func StepBack(entry []byte, stamp int64) {
 func StepsBack(entry []byte) bool {
 	return len(entry) >= HeaderBytes && entry[offFlags]&entryStepsBack != 0
 }
+
+// MarkLeap marks a stamped entry whose stamp is minutes after the previous one, so the clock may be wrong. Versions without MarkLeap refuse such an
+// entry and halt.
+func MarkLeap(entry []byte) { entry[offFlags] |= entryLeaps }
+
+// Leaps reports whether the entry has the mark of MarkLeap.
+func Leaps(entry []byte) bool { return len(entry) >= HeaderBytes && entry[offFlags]&entryLeaps != 0 }
 
 // Stamp returns the entry's log time. The entry must hold a header.
 func Stamp(entry []byte) int64 { return int64(binary.LittleEndian.Uint64(entry[offStamp:])) }
@@ -211,7 +219,7 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 			entry[0], EncodingVersion)
 	}
 	flags := entry[offFlags]
-	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce|entrySideload) != 0 {
+	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce|entrySideload|entryLeaps) != 0 {
 		return nil, fmt.Errorf("entry has flags %#x unknown to this version: run the version that wrote it, or a newer one", flags)
 	}
 	ops = entry[HeaderBytes:]

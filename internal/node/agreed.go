@@ -13,6 +13,7 @@ import (
 const (
 	versionReadRounds = 2 // package replica, rounds.go
 	versionStepBack   = 5 // package command, StepBack
+	versionLeaps      = 9 // package command, MarkLeap
 	versionCheck      = 7 // package command, AppendCheck
 	versionCall       = 8 // command.AppendCall and its relatives
 	versionDatabases  = 8 // package command, AppendFlush of one database

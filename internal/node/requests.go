@@ -42,6 +42,9 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 		return err
 	}
 	p.group.StampEntry(entry, now, p.group.Ahead(now) && r.meta.agreedVersion() >= versionStepBack)
+	if p.group.Behind(now) && r.meta.agreedVersion() >= versionLeaps {
+		command.MarkLeap(entry)
+	}
 	var waiter replica.Waiter // a nil Waiter must stay one
 	if sink != nil {
 		waiter = sink

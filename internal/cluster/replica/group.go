@@ -90,6 +90,9 @@ func (g *Group) State() State {
 // Ahead reports whether log time is so far ahead of now (unix ms) that one of the two comes from a wrong clock.
 func (g *Group) Ahead(now int64) bool { return g.stamp-now > monoclock.Tolerance }
 
+// Behind reports whether an entry with the stamp now would be a leap: see command.MarkLeap.
+func (g *Group) Behind(now int64) bool { return now-g.stamp > leapMs && g.stamp != 0 }
+
 // StampEntry gives entry its log time. This is now, in unix ms, or the newest log time if now is before it. With stepBack,
 // log time goes back to now: see command.StepBack.
 func (g *Group) StampEntry(entry []byte, now int64, stepBack bool) {
@@ -104,6 +107,9 @@ func (g *Group) StampEntry(entry []byte, now int64, stepBack bool) {
 // not change before Accept.
 func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 	g.StampEntry(entry, now, g.Ahead(now))
+	if g.Behind(now) {
+		command.MarkLeap(entry)
+	}
 	rec.Group, rec.Type, rec.Term, rec.Index, rec.Payload = g.id, RecordEntry, g.term, g.last+1, entry
 }
 
@@ -139,6 +145,9 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 			g.watches.end()
 			g.watches = nil
 		}
+	}
+	if command.Leaps(entry) {
+		g.sessions.leap(g.appliedStamp, command.Stamp(entry))
 	}
 	execute := true
 	session, sent := command.EntrySession(entry)

@@ -81,7 +81,9 @@ func TestLogTimeStepsBackByAnEntry(t *testing.T) {
 		apply(now, set("minute", now+60_000))
 		apply(now, set("day", now+24*hour))
 		apply(now, incr())
-		apply(now+hour, entry())
+		for at := now; at <= now+hour; at += leapMs {
+			apply(at, entry())
+		}
 		other := session
 		other.ID[9]++
 		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, command.IncrOp{})) // refused; the session is forgotten
@@ -103,6 +105,41 @@ func TestLogTimeStepsBackByAnEntry(t *testing.T) {
 	}
 	if want := "[counter day new] 3"; states[0] != want || states[1] != want {
 		t.Errorf("entries after the step back: %q, want %q for both", states, want)
+	}
+}
+
+// incrementAt applies the first write of a session that was created at a time.
+func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r command.Result) {
+	t.Helper()
+	session := command.Session{Seq: 1}
+	binary.BigEndian.PutUint64(session.ID[:], uint64(created))
+	e := command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, command.IncrOp{})
+	rec := prepare(g, at, e)
+	g.Accept(e)
+	if err := g.Apply(tab, rec.Index, rec.Term, e, resultFunc(func(got *command.Result) { r = *got })); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestARepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
+	const now, hour = int64(1_000_000_000), int64(3_600_000)
+	g, tab := NewGroup(1, State{}), table(t)
+	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
+		incrementAt(t, g, tab, now, at)
+	}
+	if r := incrementAt(t, g, tab, now, now+1); r.Status != wire.OK || r.Int != 1 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestAGroupWithRareWritesForgetsSessionsToo(t *testing.T) {
+	g, tab := NewGroup(1, State{}), table(t)
+	for i := range int64(3 * leapSessions) {
+		at := 1_000_000_000 + i*2*leapMs
+		if incrementAt(t, g, tab, at, at); g.Sessions() > leapSessions+5 {
+			t.Fatalf("%d sessions", g.Sessions())
+		}
 	}
 }
 

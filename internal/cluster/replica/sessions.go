@@ -30,7 +30,7 @@ type Sessions struct {
 	// floor is the newest creation time of all sessions that were dropped because of the limit. An unknown
 	// session that is not newer may be one of them.
 	floor int64
-	// purgedAt is the log time of the last removal of expired sessions.
+	// purgedAt is the log time of the last removal of expired sessions. After a leap it is in the future.
 	purgedAt int64
 	outcomes int   // number in all sessions
 	values   int64 // size of all stored values
@@ -80,6 +80,8 @@ const (
 	keptBytes        = 4 << 10
 	keptBytesTotal   = 8 << 20
 	purgeEveryMs     = 60_000
+	leapMs           = 120_000 // a larger step of the log time is a leap
+	leapSessions     = 1024    // see leap
 )
 
 var lifetimeMs = command.SessionLifetime.Milliseconds()
@@ -231,6 +233,14 @@ func (s *Sessions) sorted() []*session {
 // the earlier time. So an unknown session that was created before now is refused: its write may be a retry. Known sessions
 // continue.
 func (s *Sessions) stepBack(now int64) { s.floor, s.purgedAt = now+monoclock.Tolerance, now }
+
+// leap postpones the next purge by a session's lifetime. The log time may have leapt because of a wrong clock, so clients may still repeat writes of
+// sessions that look expired. In a nearly idle group every entry is a leap: there, purges resume when leapSessions have gathered.
+func (s *Sessions) leap(from, to int64) {
+	if postponed := s.purgedAt > from; !postponed || len(s.byID) < leapSessions {
+		s.purgedAt = to + lifetimeMs
+	}
+}
 
 // purge forgets, once a minute of log time, the sessions that are over.
 func (s *Sessions) purge(stamp int64) {

@@ -42,8 +42,8 @@ var clusterFeatures = []feature{
 	{featureWiped, 30, "single,versions"},
 	{featureWrongClock, 30, "versions"},
 	{featureLarge, 60, "single,versions,limits"},
-	{featureMissedSplit, 30, "single,versions"},
-	{featureBlackHole, 30, "single,versions"},
+	{featureMissedSplit, 30, "single,versions,wrong-clock"},
+	{featureBlackHole, 30, "single,versions,wrong-clock"},
 }
 
 // onePartition leaves the work to the neighbours.

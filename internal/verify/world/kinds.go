@@ -23,12 +23,11 @@ var kinds = []string{kindPower, kindKill, kindLinks, kindDisk, kindFull, kindSta
 
 func kindNames() string { return strings.Join(kinds, " ") }
 
-// drawKinds draws the kinds of faults. Each is in every second run, and one run in twenty has none. Without fsync always, no disk loses data.
+// drawKinds draws the kinds of faults. Each is in every second run, and one run in twenty has none.
 func (c *Config) drawKinds(rng *rand.Rand) string {
 	var drawn []string
 	for _, kind := range kinds {
-		losesData := kind == kindPower || kind == kindDisk || kind == kindDamage
-		if rng.IntN(2) > 0 && !(losesData && (c.uses(featureEverySec) || c.uses(featureNever))) {
+		if rng.IntN(2) > 0 && c.tolerates(kind) {
 			drawn = append(drawn, kind)
 		}
 	}
@@ -36,4 +35,15 @@ func (c *Config) drawKinds(rng *rand.Rand) string {
 		return "none"
 	}
 	return strings.Join(drawn, ",")
+}
+
+// tolerates reports whether the cluster promises to survive a kind of faults with the run's features.
+func (c *Config) tolerates(kind string) bool {
+	switch kind {
+	case kindPower, kindDisk, kindDamage:
+		return !c.uses(featureEverySec) && !c.uses(featureNever)
+	case kindClocks: // older peer protocols lack the entries for wrong clocks
+		return !c.uses(featureVersions)
+	}
+	return true
 }
