@@ -59,6 +59,14 @@ func TestScriptsFindTheirKeysInACluster(t *testing.T) {
 			t.Errorf("the script has set %s to %d, but it is %d, %v", key, i, n, err)
 		}
 	}
+	c.Set(ctx, "{shop}:1", 1, 0)
+	const list = "return redis.call('KEYS', ARGV[1])"
+	if keys, err := c.Eval(ctx, list, nil, "{shop}:*").StringSlice(); len(keys) != 1 || err != nil {
+		t.Errorf("the keys with a tag: %v, %v", keys, err)
+	}
+	if err := c.Eval(ctx, list, nil, "*").Err(); !strings.HasPrefix(fmt.Sprint(err), "CROSSSLOT") {
+		t.Errorf("the keys of all partitions: %v", err)
+	}
 }
 
 func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, counter, log string) {

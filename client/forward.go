@@ -1,7 +1,10 @@
 package client
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -46,6 +49,25 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 		reply.Body = []byte(cl.text)
 	}
 	return nil
+}
+
+// ForwardToAll sends the operation and the body of req to every node that is not known to be down. It returns the body of each successful reply that
+// arrives within a second, or an error if there is none. Like Forward, it is for proxies of this module.
+func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, publishPatience)
+	defer cancel()
+	calls := c.callsToAll(req.Op, req.OpFlags, req.Body)
+	errs := c.together(ctx, calls)
+	for i, cl := range calls {
+		if errs[i] == nil {
+			replies = append(replies, bytes.Clone(cl.dst))
+		}
+		c.release(cl)
+	}
+	if len(replies) == 0 {
+		return nil, cmp.Or(errors.Join(errs...), error(ErrUnavailable))
+	}
+	return replies, nil
 }
 
 // Offer holds what a server has announced in its handshake. A proxy can announce the same to its own

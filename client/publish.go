@@ -29,14 +29,7 @@ func (c *Client) PublishSharded(ctx context.Context, channel string, message []b
 func (c *Client) publish(ctx context.Context, flags uint8, channel string, message []byte) (receivers int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, publishPatience)
 	defer cancel()
-	body := wire.AppendPublish(nil, channel, message)
-	var calls []*call
-	for _, n := range c.reachable() {
-		cl := c.begin(wire.OpPublish, "")
-		cl.req.OpFlags, cl.value, cl.raw, cl.target, cl.fixed = flags, body, true, n, n != nil
-		cl.dst = cl.scratch[:0]
-		calls = append(calls, cl)
-	}
+	calls := c.callsToAll(wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
 	errs := c.together(ctx, calls)
 	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) && sleep(ctx, 50*time.Millisecond) {
 		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
@@ -57,6 +50,17 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 		return receivers, nil
 	}
 	return 0, errors.Join(errs...)
+}
+
+// callsToAll returns the same call for each reachable node.
+func (c *Client) callsToAll(op wire.Op, flags uint8, body []byte) (calls []*call) {
+	for _, n := range c.reachable() {
+		cl := c.begin(op, "")
+		cl.req.OpFlags, cl.value, cl.raw, cl.target, cl.fixed = flags, body, true, n, n != nil
+		cl.dst = cl.scratch[:0]
+		calls = append(calls, cl)
+	}
+	return calls
 }
 
 // reachable returns the nodes that are not known to be down. A single server is nil: the routes decide.

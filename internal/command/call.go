@@ -30,6 +30,8 @@ type Call struct {
 	W   *resp.Writer
 	// MaxValue is the largest string that the command may build, in bytes.
 	MaxValue int64
+	// InScript is set for the reads of a script.
+	InScript bool
 
 	spec     *Spec
 	observer store.Observer // of the changes; nil: nobody
@@ -84,6 +86,8 @@ type openKey struct {
 	kind     uint8
 	expireAt int64
 	store.Collection
+	existed  bool   // before the command
+	also     string // see tellAlso
 	deleted  bool
 	replaces bool    // the key's value, even if it is empty
 	stream   *stream // kept for its buffers
@@ -117,11 +121,8 @@ func (c *Call) end() (changed bool) {
 		}
 		if !k.deleted && k.Changed() {
 			n := k.Len()
-			empty := n == 0 && k.kind != store.KindStream
 			k.Close(store.Meta{Version: c.index, ExpireAt: k.expireAt})
-			if c.tellLen(k.key, k.kind, "", empty, n); empty {
-				c.tell(k.key, k.kind, "del", true)
-			}
+			c.tellStored(k, n)
 		}
 		k.Discard()
 		k.key = nil
@@ -143,7 +144,7 @@ func (c *Call) Open(key []byte, kind uint8) *store.Collection {
 		c.W.Error(errWrongType)
 		return nil
 	}
-	k := c.newKey(key, kind)
+	k := c.newKey(key, kind, found)
 	if found {
 		k.expireAt = c.entry.ExpireAt
 	}
@@ -161,19 +162,20 @@ func (c *Call) Replace(key []byte, kind uint8) *store.Collection {
 	for _, k := range c.open[:c.used] {
 		k.deleted = k.deleted || bytes.Equal(k.key, key) // end discards it
 	}
-	s, h, _ := c.data.Find(key, &c.entry)
-	k := c.newKey(key, kind)
+	s, h, found := c.data.Find(key, &c.entry)
+	k := c.newKey(key, kind, found)
 	k.replaces = true
 	k.Collection.Open(s, h, key, kind, false)
 	return &k.Collection
 }
 
-func (c *Call) newKey(key []byte, kind uint8) *openKey {
+func (c *Call) newKey(key []byte, kind uint8, existed bool) *openKey {
 	if c.used == len(c.open) {
 		c.open = append(c.open, new(openKey))
 	}
 	k := c.open[c.used]
 	k.key, k.kind, k.expireAt, k.deleted, k.replaces = key, kind, 0, false, false
+	k.existed, k.also = existed, ""
 	c.used++
 	return k
 }
@@ -215,13 +217,14 @@ func (c *Call) fail(err error) { c.W.Error(err.(*resp.Error)) }
 // Put sets key to a string. expireAt is in unix ms; 0: never. value must not be a view of another entry.
 func (c *Call) Put(key, value []byte, expireAt int64) {
 	c.forget(key)
-	s, h, _ := c.data.Find(key, &c.entry)
+	s, h, found := c.data.Find(key, &c.entry)
 	if Expired(expireAt, c.Now) {
 		s.Delete(h, key)
 		c.tell(key, KindString, "del", true)
 		return
 	}
 	s.Put(h, key, value, store.Meta{Version: c.index, ExpireAt: expireAt})
+	c.tellNew(key, found)
 	c.tell(key, KindString, "", false)
 }
 
@@ -239,12 +242,25 @@ func (c *Call) WriteAt(key []byte, at int, b []byte) {
 
 // Copy sets key to to the value of from, which has any type, with another expiry. It returns false if from is absent.
 func (c *Call) Copy(from, to []byte, expireAt int64) bool {
+	return c.transfer(from, to, expireAt, false)
+}
+
+// Move is Copy that also removes from.
+func (c *Call) Move(from, to []byte, expireAt int64) bool {
+	return c.transfer(from, to, expireAt, true)
+}
+
+func (c *Call) transfer(from, to []byte, expireAt int64, remove bool) bool {
 	var e store.Entry
 	if _, _, found := c.data.Find(from, &e); !found {
 		return false
 	}
-	s, h, _ := c.data.Find(to, &c.entry)
+	s, h, existed := c.data.Find(to, &c.entry)
 	s.PutCopy(h, to, &e, store.Meta{Version: c.index, ExpireAt: expireAt, Kind: e.Kind})
+	c.tellNew(to, existed)
+	if remove {
+		c.Delete(from)
+	}
 	c.tell(to, e.Kind, "", false)
 	return true
 }

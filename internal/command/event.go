@@ -10,6 +10,9 @@ import (
 
 // Names of the changes of keys, as in Redis's keyspace notifications.
 
+// silent is the name of a change without a notification.
+const silent = "-"
+
 // eventNames has the names that differ from the command's. The second name is for the keys after the first.
 var eventNames = map[string][2]string{
 	"rpoplpush": {"rpop", "lpush"}, "brpoplpush": {"rpop", "lpush"},
@@ -17,12 +20,14 @@ var eventNames = map[string][2]string{
 	"hsetnx": {"hset"}, "hmset": {"hset"},
 	"smove":   {"srem", "sadd"},
 	"zincrby": {"zincr"}, "geoadd": {"zadd"}, "bzpopmin": {"zpopmin", "zpopmin"}, "bzpopmax": {"zpopmax", "zpopmax"},
-	"zremrangebyscore": {"zrembyscore"}, "zremrangebyrank": {"zrembyrank"}, "zremrangebylex": {"zrembylex"},
+	"hpexpire": {"hexpire"}, "hexpireat": {"hexpire"}, "hpexpireat": {"hexpire"}, "hgetdel": {"hdel"}, "hsetex": {"hset"},
+	"xreadgroup": {silent, silent}, "xack": {silent}, "xclaim": {silent}, "xautoclaim": {silent}, "xdelex": {"xdel"}, "xackdel": {"xdel"},
+	"vega|move": {"move_from", "move_to"}, "msetex": {"set", "set"},
 	"georadius": {"", "georadiusstore"}, "georadiusbymember": {"", "georadiusstore"}, "sort": {"", "sortstore"},
 	"rename": {"rename_from", "rename_to"}, "renamenx": {"rename_from", "rename_to"}, "copy": {"", "copy_to"},
 	"xgroup|create": {"xgroup-create"}, "xgroup|setid": {"xgroup-setid"}, "xgroup|destroy": {"xgroup-destroy"},
 	"xgroup|createconsumer": {"xgroup-createconsumer"}, "xgroup|delconsumer": {"xgroup-delconsumer"},
-	"pfmerge": {"pfadd"}, "bitop": {"", "set"}, "bitfield": {"setbit"}, "msetnx": {"set", "set"},
+	"pfmerge": {"pfadd"}, "bitop": {"set"}, "bitfield": {"setbit"}, "msetnx": {"set", "set"},
 }
 
 // event returns the name for what a command does to one of its keys.
@@ -35,6 +40,14 @@ func (s *Spec) event(args [][]byte, key []byte) string {
 	switch s.Name {
 	case "lmove", "blmove":
 		return endOf(args[3+place]) + [...]string{"pop", "push"}[place]
+	case "zadd":
+		for _, option := range args[2:max(2, min(len(args)-2, 7))] {
+			if resp.EqualFold(option, "incr") {
+				return "zincr"
+			} else if len(option) != 2 || option[0] < 'A' {
+				break // a score, not NX or the like
+			}
+		}
 	case "lmpop", "blmpop":
 		return endOf(args[keys.Place(keys.Len()-1)+1]) + "pop"
 	case "zmpop", "bzmpop":
@@ -51,7 +64,7 @@ func (s *Spec) event(args [][]byte, key []byte) string {
 
 // eventOfDelete is the name for a key that the command removes.
 func (s *Spec) eventOfDelete() string {
-	if s.Name == "rename" || s.Name == "renamenx" {
+	if s.Name == "rename" || s.Name == "renamenx" || s.Name == "move" {
 		return "" // RENAME has names for both of its keys
 	}
 	return "del"
@@ -74,8 +87,15 @@ var (
 // generic is the class of events that all kinds of values have.
 const generic = 'g'
 
-// tell tells the observer what the op in a.op has done, if it has taken effect.
-func (a *Applier) tell(o store.Observer) {
+// ClassNew is the class of the event "new". The change that has created the key follows it.
+const ClassNew = 'n'
+
+func tellNew(o store.Observer, key []byte, version uint64) {
+	o.KeyChanged(&store.Change{Key: key, Event: "new", Class: ClassNew, Version: version})
+}
+
+// tell tells the observer what the op in a.op has done, if it has taken effect. existed is about the time before the op.
+func (a *Applier) tell(o store.Observer, existed bool) {
 	c := store.Change{Key: a.op.key, Class: generic, Kind: a.old.Kind, Version: a.index}
 	if a.result.Status != wire.OK || a.result.Version != a.index {
 		return
@@ -99,6 +119,9 @@ func (a *Applier) tell(o store.Observer) {
 	default:
 		return
 	}
+	if !existed && !gone {
+		tellNew(o, c.Key, a.index)
+	}
 	if !gone || c.Class != generic {
 		o.KeyChanged(&c)
 	}
@@ -118,6 +141,38 @@ func (c *Call) tell(key []byte, kind uint8, event string, gone bool) {
 	c.tellLen(key, kind, event, gone, 0)
 }
 
+// tellNew tells the observer that the command creates a key, unless it has existed.
+func (c *Call) tellNew(key []byte, existed bool) {
+	if c.observer != nil && !existed {
+		tellNew(c.observer, key, c.index)
+	}
+}
+
+// tellAlso adds an event to the command's own event for an open collection. Example: XADD with MAXLEN causes xadd and xtrim.
+func (c *Call) tellAlso(key []byte, event string) {
+	for _, k := range c.open[:c.used] {
+		if bytes.Equal(k.key, key) {
+			k.also = event
+		}
+	}
+}
+
+// tellStored tells the observer of a collection that the command has changed, and that has n elements now.
+func (c *Call) tellStored(k *openKey, n int) {
+	if c.wrote = true; c.observer == nil {
+		return
+	}
+	empty := n == 0 && k.kind != store.KindStream
+	c.tellNew(k.key, k.existed || empty)
+	c.tellLen(k.key, k.kind, "", empty, n)
+	if k.also != "" {
+		c.observer.KeyChanged(&store.Change{Key: k.key, Event: k.also, Class: classes[k.kind], Kind: k.kind, Len: n, Version: c.index})
+	}
+	if empty {
+		c.tell(k.key, k.kind, "del", true)
+	}
+}
+
 // tellLen is tell for a collection with n elements.
 func (c *Call) tellLen(key []byte, kind uint8, event string, gone bool, n int) {
 	c.wrote = true
@@ -127,7 +182,9 @@ func (c *Call) tellLen(key []byte, kind uint8, event string, gone bool, n int) {
 	change := store.Change{Key: key, Event: event, Class: generic, Kind: kind, Len: n, Gone: gone, Version: c.index}
 	if event == "" {
 		change.Event = c.spec.event(c.Args, key)
-		if c.spec.Group != "generic" {
+		if change.Event == silent {
+			change.Class = 0
+		} else if c.spec.Group != "generic" && c.spec.Name != "move" || c.spec.Name == "sort" {
 			change.Class = classes[kind]
 		}
 	}

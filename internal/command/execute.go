@@ -18,14 +18,11 @@ func (a *Applier) emit(i int) {
 // first passes its result to the sink and then changes the table, because the result may refer to the old
 // value. Once the result is known, the change cannot fail.
 func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
-	if a.op.code == opPut && a.op.flags&^hasExpiry == 0 && !Expired(a.op.expireAt, a.now) {
+	if a.op.code == opPut && a.op.flags&^hasExpiry == 0 && !Expired(a.op.expireAt, a.now) && a.table.Observer() == nil {
 		// The most frequent write does not depend on the old entry, so it needs no lookup.
 		a.result = Result{Version: a.index, ExpireAt: a.op.expireAt}
 		a.emit(i)
 		s.Put(h, a.op.key, a.op.value, a.meta(a.op.expireAt))
-		if o := a.table.Observer(); o != nil {
-			a.tell(o)
-		}
 		return
 	}
 	if a.op.code == opCall {
@@ -74,7 +71,7 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 		a.emit(i)
 	}
 	if o := a.table.Observer(); o != nil {
-		a.tell(o)
+		a.tell(o, live)
 	}
 }
 

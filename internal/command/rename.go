@@ -55,8 +55,7 @@ func renameKey(c *Call) bool {
 		return false
 	}
 	if !bytes.Equal(from, to) {
-		c.Copy(from, to, e.ExpireAt)
-		c.Delete(from)
+		c.Move(from, to, e.ExpireAt)
 	}
 	return true
 }

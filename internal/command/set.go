@@ -150,6 +150,9 @@ func doSPop(c *Call) {
 		for _, e := range s.From(0) {
 			c.W.Bulk(e.Key)
 		}
+		if count > 0 {
+			c.tell(c.Args[1], store.KindSet, "", true)
+		}
 		c.Delete(c.Args[1])
 		return
 	}

@@ -124,7 +124,7 @@ func sortElements(c *Call, mayStore bool) {
 			c.W.Error(errWrongType)
 			return
 		}
-		if r.unsorted && kind == store.KindSet && r.store != 0 {
+		if r.unsorted && kind == store.KindSet && (r.store != 0 || c.InScript) {
 			r.unsorted, r.alpha, r.by = false, true, nil // the order of a set is no result to keep
 		}
 		if items, err = r.items(c, c.Open(c.Args[1], kind), kind); err != nil {

@@ -256,7 +256,9 @@ func doXAdd(c *Call) {
 		return
 	}
 	s.add(id, fields)
-	s.trim(&t)
+	if s.trim(&t) > 0 {
+		c.tellAlso(c.Args[1], "xtrim")
+	}
 	s.save()
 	writeStreamID(c.W, id)
 }

@@ -123,6 +123,16 @@ func (g *group) seen(name []byte, now int64) *consumer {
 	return c
 }
 
+// reader is group.seen for the commands that create a consumer in passing. key is that of the stream.
+func (c *Call) reader(key []byte, g *group, name []byte) *consumer {
+	before := g.newest
+	r := g.seen(name, c.Now)
+	if g.newest != before {
+		c.tellAlso(key, "xgroup-createconsumer")
+	}
+	return r
+}
+
 // join creates a consumer.
 func (g *group) join(name []byte) *consumer {
 	g.newest = g.newNumber(g.newest, g.number)

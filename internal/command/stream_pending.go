@@ -189,7 +189,7 @@ func doXClaim(c *Call) {
 		g.last = last
 		g.save()
 	}
-	t.consumer = g.seen(c.Args[3], c.Now)
+	t.consumer = c.reader(c.Args[1], g, c.Args[3])
 	counted(c.W, c.W.Array, func() (n int) {
 		for _, id := range ids {
 			p, found := g.pending(id)
@@ -283,7 +283,7 @@ func doXAutoClaim(c *Call) {
 	if g == nil {
 		return
 	}
-	t.group, t.consumer = g, g.seen(c.Args[3], c.Now)
+	t.group, t.consumer = g, c.reader(c.Args[1], g, c.Args[3])
 	t.claimFrom(c, first, count)
 	t.consumer.save()
 }

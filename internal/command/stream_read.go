@@ -231,7 +231,7 @@ func (r *streamRead) write(c *Call, x *streamSource) bool {
 		if x.group = x.stream.group(r.group); x.new { // the same stream may have been read before
 			x.after = x.group.last
 		}
-		reader = x.group.seen(r.consumer, c.Now)
+		reader = c.reader(x.key, x.group, r.consumer)
 	}
 	if !x.ready() {
 		return false

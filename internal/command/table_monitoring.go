@@ -73,15 +73,14 @@ func latencySubcommands(flags Flags) []*Spec {
 }
 
 func waitCommands() []*Spec {
-	const flags = FlagNoScript
 	tips := []string{"request_policy:all_shards", "response_policy:agg_min"}
 	return []*Spec{
 		{
-			Name: "wait", Arity: 3, Flags: flags, Group: "generic", Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer", Tips: tips,
+			Name: "wait", Arity: 3, Group: "generic", Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer", Tips: tips,
 			Summary: "Returns how many replicas certainly have this connection's writes. It never waits, because replies to writes do.",
 		},
 		{
-			Name: "waitaof", Arity: 4, Flags: flags, Group: "generic", Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer", Tips: tips,
+			Name: "waitaof", Arity: 4, Group: "generic", Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer", Tips: tips,
 			Summary: "Waits until this connection's writes are on the disk, and returns on how many nodes they are: here, and on replicas.",
 		},
 	}

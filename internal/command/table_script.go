@@ -70,12 +70,17 @@ func scriptSubcommands() []*Spec {
 		},
 		{
 			Name: "kill", Arity: 2, Flags: FlagNoScript | FlagAllowBusy, Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
-			Summary: "Ends the script that has run for the longest time. None of its writes happen.",
+			Summary: "Ends the script that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
 			Name: "load", Arity: 3, Flags: FlagNoScript | FlagStale, Since: "2.6.0", Complexity: "O(N), N being the length of the script",
 			Syntax:  "script",
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
+		},
+		{
+			Name: "show", Arity: 3, Flags: FlagNoScript, Since: "8.0.0", Complexity: "O(N), N being the length of the script",
+			Syntax:  "sha1",
+			Summary: "Returns the source of a script that the server has.",
 		},
 		helpSubcommand("5.0.0"),
 	}
@@ -99,7 +104,7 @@ func functionSubcommands() []*Spec {
 		},
 		{
 			Name: "kill", Arity: 2, Flags: FlagNoScript | FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
-			Summary: "Ends the function that has run for the longest time on this node. None of its writes happen.",
+			Summary: "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
 			Name: "list", Arity: -2, Kind: KindScript, Flags: FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",

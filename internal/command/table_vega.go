@@ -80,8 +80,7 @@ func doMove(c *Call) {
 		c.W.Int(0)
 		return
 	}
-	c.Copy(from, to, expireAt)
-	c.Delete(from)
+	c.Move(from, to, expireAt)
 	c.W.Int(1)
 }
 

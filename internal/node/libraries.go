@@ -2,12 +2,15 @@ package node
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -57,21 +60,28 @@ func (c *cluster) awaitCurrent(ctx context.Context) error {
 }
 
 // SetLibraries replaces the function libraries, if seen is still the result of Libraries. It returns when all nodes that answer have the new ones. They
-// are as durable as the members of the cluster.
-func (n *Node) SetLibraries(ctx context.Context, seen *Libraries, all []Library) error {
+// are as durable as the members of the cluster. by is the write of a session, which takes effect only once; nil: the client will not repeat it.
+func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libraries, all []Library) error {
 	op := &meta.SetLibraries{Libraries: all}
 	if seen != nil {
 		op.Seen = seen.Revision
 	}
 	if n.cluster == nil {
-		return libraryError(n.libraries.set(op))
+		return libraryError(n.libraries.set(by, op))
 	}
 	if n.clustered.Load() && n.meta.agreedVersion() < versionLibraries {
 		return errOldNodes
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callPatience)
 	defer cancel()
-	result, err := n.meta.propose(ctx, op)
+	var result meta.Result
+	var err error
+	if by == nil {
+		result, err = n.meta.propose(ctx, op)
+	} else {
+		id, _ := attemptOf(n.meta.view.Load(), by)
+		result, err = n.meta.proposeAs(ctx, id, op)
+	}
 	if err != nil {
 		return &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
 	}
@@ -79,6 +89,33 @@ func (n *Node) SetLibraries(ctx context.Context, seen *Libraries, all []Library)
 		n.cluster.awaitLibraries(ctx, n.meta.view.Load().Libraries)
 	}
 	return err
+}
+
+// LibrariesSetBy reports whether this node has applied a SetLibraries of this write. Then it waits for the other nodes, as SetLibraries does.
+func (n *Node) LibrariesSetBy(ctx context.Context, by *command.Session) (done bool) {
+	if n.cluster == nil {
+		n.libraries.mu.Lock()
+		defer n.libraries.mu.Unlock()
+		_, done = attemptOf(&n.libraries.state, by)
+		return done
+	}
+	view := n.meta.view.Load()
+	if _, done = attemptOf(view, by); done {
+		n.cluster.awaitLibraries(ctx, view.Libraries)
+	}
+	return done
+}
+
+// attemptOf returns the id of the command that has executed a session's write, or else the id for its next attempt. Each attempt needs its own id,
+// because the meta group remembers refusals, too. All nodes calculate the same ids.
+func attemptOf(s *meta.State, by *command.Session) (id meta.RequestID, done bool) {
+	for try := 0; ; try++ {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d", by.ID, by.Seq, try))
+		copy(id[:], sum[:])
+		if r, known := s.Lookup(id); !known || r.Code == meta.OK {
+			return id, known
+		}
+	}
 }
 
 func libraryError(r meta.Result) error {
@@ -136,7 +173,7 @@ func (c *cluster) answerLibraries(ctx context.Context, body []byte) error {
 // ownLibraries are those of a node without a meta group, which has its data in memory only.
 type ownLibraries struct {
 	mu    sync.Mutex
-	state meta.State // only its libraries are used; guarded by mu
+	state meta.State // only its libraries and recent requests are used; guarded by mu
 }
 
 func (o *ownLibraries) load() *Libraries {
@@ -145,9 +182,16 @@ func (o *ownLibraries) load() *Libraries {
 	return o.state.Libraries
 }
 
-func (o *ownLibraries) set(op *meta.SetLibraries) meta.Result {
+func (o *ownLibraries) set(by *command.Session, op *meta.SetLibraries) meta.Result {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.state.Index++
-	return op.ApplyAlone(&o.state)
+	var id meta.RequestID
+	if by != nil {
+		var done bool
+		if id, done = attemptOf(&o.state, by); done {
+			return meta.Result{}
+		}
+	}
+	return op.ApplyAlone(&o.state, id)
 }

@@ -180,6 +180,11 @@ func (m *metaReplica) propose(ctx context.Context, op meta.Op) (meta.Result, err
 	if _, err := io.ReadFull(m.rand, id[:]); err != nil {
 		return meta.Result{}, err
 	}
+	return m.proposeAs(ctx, id, op)
+}
+
+// proposeAs is propose with an idempotency key: if the group has executed a command with this id, it returns that result.
+func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.Op) (meta.Result, error) {
 	b, err := meta.EncodeCommand(id, op)
 	if err != nil {
 		return meta.Result{}, err

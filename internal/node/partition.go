@@ -21,6 +21,7 @@ type Partition struct {
 	mu        sync.Mutex
 	group     *replica.Group // guarded by mu
 	rec       wal.Record     // guarded by mu; reused, so that an append allocates no memory
+	hold      *Hold          // guarded by mu; nil: everybody may write
 	sweepable sweepable      // guarded by mu
 	// replacing is set while a received snapshot is loaded into Table. The table is incomplete then.
 	// Guarded by mu.
@@ -84,4 +85,10 @@ type Waiter interface {
 	// that the write may still take effect. All other errors, such as *NotLeaderError, ErrNoLeader and
 	// those of Submit, mean that it was not executed and will not be.
 	Failed(err error)
+}
+
+// SinceSnapshot returns how many entries p has applied that its newest snapshot does not contain.
+func (p *Partition) SinceSnapshot() uint64 {
+	applied := p.State().Index
+	return applied - min(applied, p.snapshotIndex.Load())
 }

@@ -63,7 +63,7 @@ func (n *Node) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err err
 		}
 		entry := command.AppendLend(command.Begin(nil), s.source, s.Number)
 		command.SetSideload(entry)
-		if _, err := n.submitAll(n.Now(), []Part{{Partition: s.from, Entry: entry}}, true); err != nil {
+		if _, err := n.submitAll(n.Now(), []Part{{Partition: s.from, Entry: entry, Hold: parts[0].Hold}}, true); err != nil {
 			return 0, err
 		}
 	}

@@ -40,6 +40,9 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if err := n.admit(); err != nil {
 		return 0, err
 	}
+	if p.hold != nil {
+		return 0, p.hold.refuse()
+	}
 	if p.mode.Load() != modeSolo {
 		return 0, n.requests.propose(p, now, entry, large, sink)
 	}
@@ -51,7 +54,8 @@ type Part struct {
 	Partition *Partition
 	Entry     []byte // each part needs its own, because each gets its own time stamp
 	Sink      Waiter
-	own       bool // an entry of the node itself that helps to free space: it may use the log's reserve
+	Hold      *Hold // if it is no longer valid, the error is ErrCheckFailed; may be nil
+	own       bool  // an entry of the node itself that helps to free space: it may use the log's reserve
 }
 
 // ErrCheckFailed says that a write to several partitions was not executed, because a check in it did not hold.
@@ -80,6 +84,9 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 		due.tell(&n.solo)
 	}()
 	if err := n.admit(); err != nil || len(parts) == 0 {
+		return 0, err
+	}
+	if err := checkHolds(parts); err != nil {
 		return 0, err
 	}
 	if n.clustered.Load() {

@@ -92,6 +92,13 @@ func (e *Engine) Find(digest string) *Script { return e.cache.get(strings.ToLowe
 // Flush empties the cache. Running scripts go on.
 func (e *Engine) Flush() { e.cache.flush() }
 
+// Cached returns the number of scripts that Find knows, and about how many bytes they take.
+func (e *Engine) Cached() (scripts, bytes int) {
+	e.cache.mu.Lock()
+	defer e.cache.mu.Unlock()
+	return len(e.cache.scripts), e.cache.bytes
+}
+
 // Input is what one run of a script depends on. Equal inputs, with equal replies of Call, give equal results and
 // equal calls: there is no other source of time or random numbers.
 type Input struct {

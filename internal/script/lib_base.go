@@ -54,7 +54,7 @@ func (vm *machine) openBase() {
 	vm.ipairsStep = step
 	missing := vm.state.CreateTable(0, 1)
 	missing.RawSetString("__index", vm.native(missingGlobal))
-	vm.globals.Metatable = missing
+	vm.globals.Metatable, vm.globalMeta = missing, vm.seal(missing)
 	vm.environment = vm.seal(vm.globals)
 	vm.globals.RawSetString("_G", vm.environment)
 	vm.state.Env, vm.state.G.Global = vm.environment, vm.environment
@@ -116,7 +116,9 @@ func baseGetMetatable(vm *machine, L *lua.LState) int {
 	case lua.LString:
 		meta = vm.stringMeta
 	case *lua.LTable:
-		if vm.sealed[v] == nil {
+		if v == vm.environment {
+			meta = vm.globalMeta
+		} else if vm.sealed[v] == nil {
 			meta = vm.protected(v.Metatable)
 		}
 	}

@@ -37,7 +37,7 @@ func parseShebang(source string) (Flags, string, error) {
 			return Flags{}, "", errors.New("ERR Unknown lua shebang option: " + word)
 		}
 		for name := range strings.SplitSeq(names, ",") {
-			if !f.set(name) {
+			if names != "" && !f.set(name) {
 				return Flags{}, "", errors.New("ERR Unexpected flag in script shebang: " + name)
 			}
 		}

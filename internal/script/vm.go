@@ -23,6 +23,7 @@ type machine struct {
 	meter       meter
 
 	stringMeta *lua.LTable // what getmetatable("") returns
+	globalMeta *lua.LTable // the same for _G
 	ipairsStep *lua.LFunction
 
 	// The current run.

@@ -43,7 +43,10 @@ func (d *callData) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 	if len(key) == 0 || len(key) != len(d.key) || &key[0] != &d.key[0] {
 		at = d.s.placeOf(key)
 	}
-	return d.s.findAt(at, key, e)
+	if s, h, found = d.s.findAt(at, key, e); !found {
+		d.s.srv.notifyMiss(key)
+	}
+	return s, h, found
 }
 
 // Unlock lets writers continue; see command.Call.Unlock.
@@ -140,16 +143,16 @@ var errPatternSlot = &resp.Error{Code: "ERR", Text: "the keys formed by the patt
 
 // runApart executes a transaction in the way of a script, because one of its commands has keys in several partitions of this node.
 func (s *respSession) runApart(spec *command.Spec) {
-	t, j := s.transaction, &job{abandoned: &abandoned{}, user: s.scriptUser(), home: s.transaction.p, slot: s.routed.slot, lane: int(s.srv.scripts.next.Add(1))}
+	t, finish := s.detachTransaction()
+	j := &job{abandoned: &abandoned{}, user: s.scriptUser(), home: t.p, slots: s.routing, slot: s.routed.slot, lane: int(s.srv.scripts.next.Add(1))}
 	if t.p != nil {
 		j.lane = t.p.Number
 	}
-	s.transaction.reset()
 	j.run = t.run
 	w := s.startJob(spec, j)
 	end := w.asyncFn
 	w.asyncFn = func() {
 		end()
-		s.executed(t.database, w.reply.Buf)
+		w.reply.Buf = finish(w.reply.Buf)
 	}
 }

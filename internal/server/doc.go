@@ -75,6 +75,8 @@
 // one entry of each partition's log (jobs.go). The entry contains the version of each key that they have used. If another client has changed one,
 // no replica executes the entry, and the scripts run again. Commands with keys in several partitions, and some transactions, are executed in the same way.
 //
+// While a job lists keys, other writes wait (script_hold.go).
+//
 // A function (FCALL) is such a script, too. Its library comes from the node, which stores the libraries of the whole cluster (functions.go).
 //
 // # Transactions and messages

@@ -51,6 +51,12 @@ func (c *oneNodeCluster) Publish(_ context.Context, _ bool, channel string, mess
 	return int64(c.node.h.srv.broker.Publish(pubsub.Channel, []byte(channel), message, 0)), nil
 }
 
+func (c *oneNodeCluster) ForwardToAll(ctx context.Context, req *wire.Request) ([][]byte, error) {
+	var reply wire.Response
+	err := c.Forward(ctx, 0, req, &reply)
+	return [][]byte{reply.Body}, err
+}
+
 func (c *oneNodeCluster) Close() error { return nil }
 
 // newForwardingHarness returns a server without data, whose requests a node executes.

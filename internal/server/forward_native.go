@@ -155,6 +155,10 @@ func (s *forwarding) commandRequest(req *wire.Request) error {
 	if err != nil {
 		return err
 	}
+	if broadcastOf(c.spec) != nil {
+		s.native.broadcast(&c)
+		return nil
+	}
 	if c.spec.Kind == command.KindScript && !managesFunctions(c.spec) && s.login.restricted() {
 		args := s.login.forwardable(c.args)
 		req.Body = appendCommandBody(make([]byte, 0, commandBytes(args)), c.proto, args)

@@ -15,25 +15,33 @@ import (
 // command sends a RESP command with keys to the partitions that hold them. If there are several, each gets a
 // part of the command and the replies are joined.
 func (s *forwarding) command(spec *command.Spec, args [][]byte) {
-	if !s.clusterKnown(args) {
-		return
+	if s.admit(args) {
+		s.divided(spec, args, nil)
 	}
-	s.divided(spec, args, nil)
 }
 
-// divided is command with a render function of its own, if that is not nil.
+// admit takes a slot for a client's command. If it returns false, it has refused the command, or holds it for a moment.
+func (s *forwarding) admit(args [][]byte) bool {
+	if !s.clusterKnown(args) {
+		return false
+	}
+	ok := s.cluster.Acquire()
+	if !ok {
+		s.resp.retrySoon(args)
+	}
+	return ok
+}
+
+// divided is command after admit, with a render function of its own, if that is not nil.
 func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *forward) []byte) {
 	parts := remote.Divide(spec, args, s.slots())
 	if spec.Kind == command.KindScript && len(parts) == 1 && !managesFunctions(spec) {
 		parts[0].Args = s.login.forwardable(args)
 	}
 	if len(parts) > 1 && spec.Merge == command.MergeNone {
+		s.cluster.Release()
 		s.cluster.NoteCrossSlot()
 		s.refuse(errCrossSlot)
-		return
-	}
-	if !s.cluster.Acquire() {
-		s.resp.retrySoon(args)
 		return
 	}
 	w := s.newWait()

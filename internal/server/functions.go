@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -92,12 +93,21 @@ func (f *functions) function(ctx context.Context, name []byte) (*script.Script, 
 	return nil, errNoFunction
 }
 
+// functionRequest is the access of one request to the libraries.
+type functionRequest struct {
+	*functions
+	session *command.Session // nil: the client will not repeat the request
+}
+
 // change replaces the libraries by the result of edit, which may change the list that it gets. If another client is faster, edit is called again.
-func (f *functions) change(ctx context.Context, edit func(all []library) ([]library, error)) error {
+func (f functionRequest) change(ctx context.Context, edit func(all []library) ([]library, error)) error {
 	for {
 		now, err := f.load(ctx)
 		if err != nil {
 			return err
+		}
+		if f.session != nil && f.srv.node.LibrariesSetBy(ctx, f.session) {
+			return nil // the reply to an earlier attempt was lost
 		}
 		all, err := edit(slices.Clone(now.all))
 		if err == nil {
@@ -111,7 +121,7 @@ func (f *functions) change(ctx context.Context, edit func(all []library) ([]libr
 		for i, l := range all {
 			sources[i] = l.source
 		}
-		if err = f.srv.node.SetLibraries(ctx, now.source, sources); !errors.Is(err, node.ErrLibrariesChanged) {
+		if err = f.srv.node.SetLibraries(ctx, f.session, now.source, sources); !errors.Is(err, node.ErrLibrariesChanged) {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // them as they forward scripts.
 
 // functionCommand executes a subcommand, whose arguments begin with FUNCTION.
-type functionCommand func(ctx context.Context, f *functions, w *resp.Writer, args [][]byte) error
+type functionCommand func(ctx context.Context, f functionRequest, w *resp.Writer, args [][]byte) error
 
 var functionCommands = map[string]functionCommand{
 	"delete":  functionDelete,
@@ -37,13 +37,13 @@ func managesFunctions(spec *command.Spec) bool {
 }
 
 // runFunctionCommand executes a command for which managesFunctions is true. user is nil if there are no users.
-func (s *Server) runFunctionCommand(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte, user *auth.User) {
+func (s *Server) runFunctionCommand(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte, user *auth.User, session *command.Session) {
 	var err error
 	if user != nil {
 		err = Permit(user, spec, args)
 	}
 	if err == nil {
-		err = functionCommands[spec.Name](ctx, &s.functions, w, args)
+		err = functionCommands[spec.Name](ctx, functionRequest{&s.functions, session}, w, args)
 	}
 	if err != nil {
 		w.Error(respError(err, noSlot))
@@ -56,7 +56,7 @@ func errEngine(err error) *resp.Error {
 	return resp.Errorf(code, "%s", text)
 }
 
-func functionLoad(ctx context.Context, f *functions, w *resp.Writer, args [][]byte) error {
+func functionLoad(ctx context.Context, f functionRequest, w *resp.Writer, args [][]byte) error {
 	replace := false
 	for _, option := range args[2 : len(args)-1] {
 		if replace = resp.EqualFold(option, "replace"); !replace {
@@ -88,7 +88,7 @@ func functionLoad(ctx context.Context, f *functions, w *resp.Writer, args [][]by
 
 func (l library) sameName(other library) bool { return l.Name == other.Name }
 
-func functionDelete(ctx context.Context, f *functions, w *resp.Writer, args [][]byte) error {
+func functionDelete(ctx context.Context, f functionRequest, w *resp.Writer, args [][]byte) error {
 	err := f.change(ctx, func(all []library) ([]library, error) {
 		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
 		if len(left) == len(all) {
@@ -102,7 +102,7 @@ func functionDelete(ctx context.Context, f *functions, w *resp.Writer, args [][]
 	return err
 }
 
-func functionFlush(ctx context.Context, f *functions, w *resp.Writer, args [][]byte) error {
+func functionFlush(ctx context.Context, f functionRequest, w *resp.Writer, args [][]byte) error {
 	switch {
 	case len(args) > 3:
 		return functionArguments(args)
@@ -120,7 +120,7 @@ func functionArguments(args [][]byte) error {
 	return resp.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try FUNCTION HELP.", args[1])
 }
 
-func functionDump(ctx context.Context, f *functions, w *resp.Writer, _ [][]byte) error {
+func functionDump(ctx context.Context, f functionRequest, w *resp.Writer, _ [][]byte) error {
 	set, err := f.load(ctx)
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func functionDump(ctx context.Context, f *functions, w *resp.Writer, _ [][]byte)
 	return nil
 }
 
-func functionRestore(ctx context.Context, f *functions, w *resp.Writer, args [][]byte) error {
+func functionRestore(ctx context.Context, f functionRequest, w *resp.Writer, args [][]byte) error {
 	policy := "append"
 	if len(args) > 3 {
 		policy = strings.ToLower(string(args[3]))
@@ -156,11 +156,11 @@ func functionRestore(ctx context.Context, f *functions, w *resp.Writer, args [][
 
 // RestoreFunctions adds libraries of functions by their sources, and replaces those with the same name.
 func (s *Server) RestoreFunctions(ctx context.Context, sources [][]byte) error {
-	return s.functions.restore(ctx, sources, "replace")
+	return functionRequest{functions: &s.functions}.restore(ctx, sources, "replace")
 }
 
 // restore adds libraries by their sources. The policies are those of FUNCTION RESTORE.
-func (f *functions) restore(ctx context.Context, sources [][]byte, policy string) error {
+func (f functionRequest) restore(ctx context.Context, sources [][]byte, policy string) error {
 	var restored []library
 	for _, code := range sources {
 		loaded, err := f.srv.scripts.engine.LoadLibrary(string(code))
@@ -187,7 +187,7 @@ func (f *functions) restore(ctx context.Context, sources [][]byte, policy string
 	})
 }
 
-func functionList(ctx context.Context, f *functions, w *resp.Writer, args [][]byte) error {
+func functionList(ctx context.Context, f functionRequest, w *resp.Writer, args [][]byte) error {
 	withCode := false
 	var pattern *command.Pattern
 	for i := 2; i < len(args); i++ {
@@ -259,7 +259,7 @@ func describeFunction(w *resp.Writer, f *script.Function) {
 	}
 }
 
-func functionStats(ctx context.Context, f *functions, w *resp.Writer, _ [][]byte) error {
+func functionStats(ctx context.Context, f functionRequest, w *resp.Writer, _ [][]byte) error {
 	set, err := f.load(ctx)
 	if err != nil {
 		return err

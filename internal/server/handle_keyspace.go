@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 func keyspaceHandlers() map[string]handler {
@@ -69,15 +70,11 @@ func handleScan(s *respSession, spec *command.Spec, args [][]byte) {
 		s.forwards.scanCommand(spec, args, o)
 		return
 	}
-	next, l := o.Cursor, s.listing()
+	l := s.listing()
 	keys := keyList{now: s.now, db: s.database, user: s.login.user, pattern: o.Glob, kind: o.Kind}
-	for left := o.Count; ; { // COUNT is only a hint: a page with large keys ends earlier
-		next = s.srv.scan(next, min(left, keyStep), l.has, keys.visit)
-		keys.compare()
-		if left -= keyStep; next == 0 || left <= 0 || keys.looked > scanPageBytes {
-			break
-		}
-	}
+	next := keys.page(o, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+		return s.srv.scan(cursor, limit, l.has, visit)
+	})
 	if l.gap {
 		s.w.Error(errGap)
 		return

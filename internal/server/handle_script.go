@@ -10,50 +10,56 @@ import (
 func scriptHandlers() map[string]handler {
 	return map[string]handler{
 		"script|debug":  handleScriptDebug,
-		"script|exists": handleScriptExists,
-		"script|flush":  handleScriptFlush,
-		"script|kill":   handleScriptKill,
-		"function|kill": handleScriptKill,
+		"script|exists": func(s *respSession, _ *command.Spec, args [][]byte) { s.srv.scripts.writeKnown(&s.w, args[2:]) },
 		"script|load":   handleScriptLoad,
+		"script|show":   handleScriptShow,
 	}
 }
 
 func handleScriptLoad(s *respSession, spec *command.Spec, args [][]byte) {
 	source := string(args[2])
-	s.async(spec, func(_ context.Context, w *resp.Writer) {
-		if loaded, err := s.srv.scripts.engine.Load(source); err != nil {
-			w.Error(errEngine(err))
-		} else {
-			w.BulkString(loaded.Digest())
-		}
-	}, nil)
+	s.async(spec, func(_ context.Context, w *resp.Writer) { s.srv.scripts.writeLoaded(w, source) }, nil)
 }
 
-func handleScriptExists(s *respSession, _ *command.Spec, args [][]byte) {
-	s.w.Array(len(args) - 2)
-	for _, digest := range args[2:] {
-		n := int64(0)
-		if s.srv.scripts.engine.Find(string(digest)) != nil {
-			n = 1
-		}
-		s.w.Int(n)
+func handleScriptShow(s *respSession, _ *command.Spec, args [][]byte) {
+	if loaded := s.srv.scripts.engine.Find(string(args[2])); loaded != nil {
+		s.w.BulkString(loaded.Source())
+	} else {
+		s.w.Error(errNoScript)
 	}
 }
 
-func handleScriptFlush(s *respSession, _ *command.Spec, args [][]byte) {
-	if len(args) > 3 || len(args) == 3 && !resp.EqualFold(args[2], "async") && !resp.EqualFold(args[2], "sync") {
-		s.w.Errorf("ERR", "SCRIPT FLUSH only support SYNC|ASYNC option")
+// writeLoaded executes SCRIPT LOAD.
+func (x *scripts) writeLoaded(w *resp.Writer, source string) {
+	if loaded, err := x.engine.Load(source); err != nil {
+		w.Error(errEngine(err))
+	} else {
+		w.BulkString(loaded.Digest())
+	}
+}
+
+// writeKnown executes SCRIPT EXISTS.
+func (x *scripts) writeKnown(w *resp.Writer, digests [][]byte) {
+	w.Array(len(digests))
+	for _, digest := range digests {
+		w.Int(int64(BoolInt(x.engine.Find(string(digest)) != nil)))
+	}
+}
+
+func flushScripts(s *Server, w *resp.Writer, _ *command.Spec, args [][]byte) {
+	if checkFlush(args[1:]) != nil {
+		w.Errorf("ERR", "SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	s.srv.scripts.engine.Flush()
-	s.w.OK()
+	s.scripts.engine.Flush()
+	w.OK()
 }
 
-// handleScriptKill executes SCRIPT KILL and FUNCTION KILL.
-func handleScriptKill(s *respSession, spec *command.Spec, _ [][]byte) {
-	if err := s.srv.scripts.kill(spec.Parent.Name == "function"); err != nil {
-		writeError(&s.w, err)
+// killScript executes SCRIPT KILL and FUNCTION KILL.
+func killScript(s *Server, w *resp.Writer, spec *command.Spec, _ [][]byte) {
+	if err := s.scripts.kill(spec.Parent.Name == "function"); err != nil {
+		writeError(w, err)
 		return
 	}
-	s.w.OK()
+	w.OK()
 }

@@ -38,6 +38,7 @@ func newHandlers(hasNode bool) handlers {
 		transactionHandlers(),
 		vegaHandlers(),
 		scriptHandlers(),
+		broadcastHandlers(),
 	} {
 		for name, h := range group {
 			named[name] = h

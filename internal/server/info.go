@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 func infoSections(s *Server) []infoSection[*Session] {
@@ -24,7 +25,7 @@ func infoSections(s *Server) []infoSection[*Session] {
 		{Name: "Server", Write: infoServer}, {Name: "Clients", Write: server(infoClients)}, {Name: "Memory", Write: server(infoMemory)},
 		{Name: "Persistence", Write: server(infoPersistence)}, {Name: "Stats", Write: server(infoStats)}, {Name: "Replication", Write: server(infoReplication)},
 		{Name: "CPU", Write: server(infoCPU)}, {Name: "Commandstats", Write: server(infoCommandStats), Extra: true},
-		{Name: "Cluster", Write: infoCluster},
+		{Name: "Errorstats", Write: server(infoErrorStats)}, {Name: "Cluster", Write: infoCluster},
 		{Name: "Keyspace", Write: server(infoKeyspace)},
 	}
 	if !s.hasNode() {
@@ -77,12 +78,19 @@ func infoClients(s *Server, b *infoText) {
 		b.Field("clients_"+p.String(), st.Connections[p.String()])
 	}
 	b.Field("blocked_clients", s.blockedClients.Load())
+	b.Field("tracking_clients", s.tracking.active.Load())
+	keys, streams := s.keyQueues.Keys(store.KindStream)
+	b.Field("total_blocking_keys", keys)
+	b.Field("total_blocking_keys_on_nokey", streams) // their readers look again when the key is deleted
 }
 
 func infoMemory(s *Server, b *infoText) {
 	st, m := s.node.Stats(), s.memoryFigures()
 	b.Field("used_memory", st.UsedBytes)
 	b.Field("used_memory_human", humanSize(st.UsedBytes))
+	scripts, size := s.scripts.engine.Cached()
+	b.Field("used_memory_scripts", size)
+	b.Field("number_of_cached_scripts", scripts)
 	b.Field("used_memory_rss", m.resident)
 	b.Field("used_memory_peak", max(m.peak, st.UsedBytes))
 	b.Field("used_memory_overhead", m.heap)
@@ -117,6 +125,13 @@ func infoPersistence(s *Server, b *infoText) {
 	st := s.node.Stats()
 	b.Field("loading", BoolInt(!st.Ready))
 	b.Field("durability", st.Durability)
+	var unsaved uint64
+	for _, p := range s.present() {
+		if st.Ready && s.node.Holds(p) {
+			unsaved += p.SinceSnapshot()
+		}
+	}
+	b.Field("rdb_changes_since_last_save", unsaved)
 	b.Field("rdb_bgsave_in_progress", BoolInt(st.Snapshot.Running))
 	b.Field("rdb_last_save_time", s.lastSaveUnix())
 	b.Field("rdb_last_bgsave_status", okOrErr(st.Snapshot.LastErr == ""))

@@ -257,8 +257,11 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		}
 		j.w.Buf = j.w.Buf[:0]
 		d.user, d.readOnly, d.inScript, d.broken = j.user, false, false, nil
-		wrote := d.writes
+		wrote, published := d.writes, len(d.messages)
 		err := j.run(ctx, d, j)
+		if d.listed && d.hold.expired.Load() {
+			d.broken = errHeldTooLong
+		}
 		if d.broken != nil && (err == nil || errors.Is(err, errRolledBack)) {
 			err = d.broken
 		}
@@ -270,6 +273,7 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 			return 1, false
 		case err != nil:
 			j.fail(err)
+			d.messages = d.messages[:published]
 			if d.writes != wrote {
 				return 0, true
 			}
@@ -379,7 +383,7 @@ func (s *respSession) startJob(spec *command.Spec, j *job) *wait {
 func (s *respSession) runScript(spec *command.Spec, args [][]byte) {
 	if managesFunctions(spec) {
 		own, user := cloneArgs(args), s.scriptUser()
-		s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.runFunctionCommand(ctx, w, spec, own, user) }, nil)
+		s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.runFunctionCommand(ctx, w, spec, own, user, nil) }, nil)
 		return
 	}
 	if spec == migrateSpec {

@@ -64,3 +64,14 @@ func (l *keyList) compare() {
 	l.looked += len(l.buf)
 	l.buf, l.ends = l.buf[:0], l.ends[:0]
 }
+
+// page collects the keys of one SCAN and returns the next cursor. COUNT is only a hint: a page with large keys ends earlier.
+func (l *keyList) page(o scanArgs, scan func(cursor uint64, limit int, visit func(*store.Entry)) uint64) uint64 {
+	for next, left := o.Cursor, o.Count; ; {
+		next = scan(next, min(left, keyStep), l.visit)
+		l.compare()
+		if left -= keyStep; next == 0 || left <= 0 || l.looked > scanPageBytes {
+			return next
+		}
+	}
+}

@@ -70,6 +70,11 @@ func (c *redisCommand) check(s *nativeSession, req *wire.Request) error {
 	switch {
 	case c.spec == swapSpec:
 		return c.checkSwap(s)
+	case broadcastOf(c.spec) != nil && req.OpFlags == 0:
+		if s.login.required {
+			return Permit(s.login.user, c.spec, c.args)
+		}
+		return nil
 	case c.spec.Kind == command.KindServer, keys.Len() == 0 && c.spec.Kind != command.KindScript:
 		return errNotKeyed
 	case req.OpFlags&(wire.CommandReads|wire.CommandAwait) == wire.CommandReads && c.spec.Kind != command.KindRead:
@@ -136,6 +141,9 @@ func (s *nativeSession) serveCommand(req *wire.Request) error {
 	case c.spec == swapSpec:
 		swap := c // the others need no memory
 		return s.swapDatabases(req, &swap)
+	case c.spec.Kind == command.KindServer:
+		s.broadcast(&c)
+		return nil
 	case req.OpFlags&wire.CommandAwait != 0:
 		return s.await(req, &c)
 	case c.spec.Kind == command.KindRead:
@@ -198,10 +206,15 @@ func (s *nativeSession) migrate(req *wire.Request, c *redisCommand) error {
 // manageFunctions executes a subcommand of FUNCTION on a goroutine.
 func (s *nativeSession) manageFunctions(req *wire.Request, c *redisCommand) {
 	spec, args, user, reply, w := c.spec, cloneArgs(c.args), s.scriptUser(), &resp.Writer{Proto: c.proto}, s.waitFor(req)
+	var session *command.Session
+	if req.Flags&wire.FlagSession != 0 {
+		own := sessionOf(req)
+		session = &own
+	}
 	s.srv.background.Add(1)
 	go func() {
 		defer s.srv.background.Done()
-		s.srv.runFunctionCommand(s.srv.ctx, reply, spec, args, user)
+		s.srv.runFunctionCommand(s.srv.ctx, reply, spec, args, user, session)
 		w.answer(reply.Buf, nil)
 		w.Done()
 	}()

@@ -35,6 +35,7 @@ type dataNode interface {
 	SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (pos uint64, err error)
 	NewSideload(to *node.Partition, e *store.Entry) *node.Sideload
 	SubmitAll(now int64, parts []node.Part) (pos uint64, err error)
+	HoldWrites(ctx context.Context, partitions []*node.Partition) (*node.Hold, error)
 	Settle(pos uint64) error
 	Safe(pos uint64) bool
 	SyncHere() bool
@@ -47,7 +48,8 @@ type dataNode interface {
 	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
 	Observation() *store.Observation
 	Libraries(ctx context.Context) (*node.Libraries, error)
-	SetLibraries(ctx context.Context, seen *node.Libraries, all []node.Library) error
+	LibrariesSetBy(ctx context.Context, by *command.Session) bool
+	SetLibraries(ctx context.Context, by *command.Session, seen *node.Libraries, all []node.Library) error
 	Changes(p *node.Partition, key string, prefix bool, from wire.Place, most int) (c node.Changes, ok bool)
 }
 

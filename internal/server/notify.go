@@ -43,3 +43,10 @@ func (s *Server) notify(events string, c *store.Change) {
 		s.broker.Publish(pubsub.Channel, []byte("__keyevent"+prefix+c.Event), key, after)
 	}
 }
+
+// notifyMiss publishes that a read has not found its key.
+func (s *Server) notifyMiss(key []byte) {
+	if events := s.notifications.Load(); events != nil {
+		s.notify(*events, &store.Change{Key: key, Event: "keymiss", Class: 'm'})
+	}
+}

@@ -251,6 +251,7 @@ func (s *respSession) serveNow(spec *command.Spec, args [][]byte) {
 	s.batch.count(st)
 	if len(s.w.Buf) > mark && s.w.Buf[mark] == '-' {
 		s.batch.find(st).errors++
+		s.counts.errorCodes.count(s.w.Buf[mark:])
 	}
 }
 
@@ -271,6 +272,9 @@ func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
 	}
 	if spec.Flags&command.FlagLoading == 0 && !s.ready {
 		return errLoading
+	}
+	if s.srv.scripts.overdue.Load() > 0 && spec.Flags&command.FlagAllowBusy == 0 {
+		return errBusyScript
 	}
 	if s.subscriptions != nil {
 		if err := s.subscriptions.refuse(spec); err != nil {
@@ -302,9 +306,14 @@ func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
 func (s *respSession) replyError(spec *command.Spec, err error) {
 	if spec != nil {
 		s.counts.commands[spec.ID].Fail(1)
+		if s.transaction.open && spec.FullName() == "exec" {
+			err = s.abortTransaction(err)
+		}
 	}
 	w := s.writer()
+	mark := len(w.Buf)
 	writeError(w, err)
+	s.counts.errorCodes.count(w.Buf[mark:])
 	s.drain()
 }
 

@@ -37,6 +37,7 @@ func (s *respSession) readKey(spec *command.Spec, args [][]byte) {
 		return
 	}
 	stripe.Unlock()
+	s.srv.notifyMiss(key)
 	spec.Read(&s.w, args, nil, s.now)
 }
 
@@ -287,6 +288,9 @@ func (s *respSession) readOne(spec *command.Spec, p *node.Partition, args [][]by
 		defer stripe.Unlock()
 	}
 	found := s.lookUp(place{p, h}, args[0])
+	if !found {
+		s.srv.notifyMiss(args[0])
+	}
 	if spec.Merge == command.MergeArray {
 		if found {
 			spec.Read(&s.w, args, &s.entry, s.now)

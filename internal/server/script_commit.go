@@ -22,6 +22,9 @@ var errConflict = errors.New("a key has changed")
 // position that the replies depend on.
 func (d *scriptData) commit(ctx context.Context) (err error) {
 	d.dropCopies(true)
+	if !d.listed {
+		d.releaseWrites() // of an earlier attempt
+	}
 	switch {
 	case d.writes == 0 && !d.remembers() && (len(d.messages) == 0 || d.home == nil): // a message must not be sent again by a repeated job
 		err = d.confirmReads()
@@ -34,6 +37,7 @@ func (d *scriptData) commit(ctx context.Context) (err error) {
 		err = d.confirmReads() // reading goes on, and a late attempt cannot write either
 	}
 	if err == nil {
+		d.releaseWrites()
 		d.sendMessages(ctx)
 	}
 	return err
@@ -60,6 +64,9 @@ func (d *scriptData) sendMessages(ctx context.Context) {
 // copies, then the operations.
 func (d *scriptData) entries() []node.Part {
 	var partitions []*node.Partition
+	if d.home != nil { // a job that only publishes has used no key
+		partitions = append(partitions, d.home)
+	}
 	for _, k := range d.used {
 		partitions = append(partitions, k.p)
 	}
@@ -88,7 +95,7 @@ func (d *scriptData) entries() []node.Part {
 			ops, count = d.parts[k].Entry, d.counts[k]
 		}
 		c.Execute(d.now, ops, count)
-		parts = append(parts, node.Part{Partition: p, Entry: c.Entry()})
+		parts = append(parts, node.Part{Partition: p, Entry: c.Entry(), Hold: d.held()})
 	}
 	return parts
 }
@@ -118,7 +125,7 @@ func (d *scriptData) commitHome(ctx context.Context) error {
 	d.findPlaces()
 	for {
 		outcome := &commitOutcome{done: make(chan error, 1)}
-		_, err := d.srv.node.Submit(d.home, d.srv.node.Now(), d.entries()[0].Entry, outcome)
+		err := d.submitHome(outcome)
 		if err == nil {
 			return <-outcome.done // the node always answers, also when it stops
 		}
@@ -127,6 +134,16 @@ func (d *scriptData) commitHome(ctx context.Context) error {
 		}
 		time.Sleep(busyRetry)
 	}
+}
+
+func (d *scriptData) submitHome(outcome *commitOutcome) (err error) {
+	parts := d.entries()
+	if parts[0].Sink = outcome; !d.listed {
+		_, err = d.srv.node.Submit(d.home, d.srv.node.Now(), parts[0].Entry, outcome)
+	} else if _, err = d.srv.node.SubmitAll(d.srv.node.Now(), parts); errors.Is(err, node.ErrCheckFailed) {
+		err = errConflict
+	}
+	return err
 }
 
 // commitOutcome implements node.Waiter.
@@ -167,10 +184,13 @@ func (d *scriptData) confirmReads() error {
 			return err
 		}
 	}
-	if len(d.used) > 1 || grant.Level != 0 {
+	if len(d.used) > 1 || grant.Level != 0 || d.listed {
 		if err := d.compare(); err != nil {
 			return err
 		}
+	}
+	if d.listed && !d.hold.Valid() {
+		return errConflict
 	}
 	d.findPlaces()
 	for _, j := range d.jobs {

@@ -1,13 +1,12 @@
 package server
 
 import (
-	"bytes"
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -45,6 +44,10 @@ type scriptData struct {
 	sideloads []*node.Sideload
 	// messages are published after commit.
 	messages []scriptMessage
+
+	hold    *writeHold // nil: other writes go on
+	listed  bool       // a job has used a command about all keys, so it depends on hold
+	flushed [database.Count]bool
 
 	w       resp.Writer
 	entry   store.Entry
@@ -121,7 +124,8 @@ func (d *scriptData) forget() {
 	d.dropWrites()
 	clear(d.places)
 	clear(d.used)
-	d.jobs, d.broken = nil, nil
+	clear(d.flushed[:])
+	d.jobs, d.broken, d.listed = nil, nil, false
 	d.confirm, d.decides = false, false
 	d.used, d.bytes, d.until = d.used[:0], 0, 0
 }
@@ -185,6 +189,7 @@ func (d *scriptData) execute(args [][]byte) error {
 	case command.KindRead:
 		return d.read(spec, args)
 	case command.KindWrite:
+		d.allowOOM = d.allowOOM || d.inScript // as in Redis, full memory does not stop a script halfway
 		return d.write(spec, args)
 	}
 	return d.answer(spec, args)
@@ -224,65 +229,6 @@ func (d *scriptData) allowed(args [][]byte) (allowed, known bool) {
 		return false, exists(args)
 	}
 	return d.user == nil || Permit(d.user, spec, args) == nil, true
-}
-
-// answer executes the few commands without keys that scripts may use.
-func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
-	switch spec.FullName() {
-	case "ping":
-		writePing(&d.w, spec, args)
-	case "echo":
-		d.w.Bulk(args[1])
-	case "unwatch":
-		d.w.OK()
-	case "time":
-		d.w.Array(2)
-		d.w.BulkString(strconv.FormatInt(d.time.Unix(), 10))
-		d.w.BulkString(strconv.Itoa(d.time.Nanosecond() / 1000))
-	case "select": // for the rest of the script
-		db, err := parseDatabase(args[1])
-		if err != nil {
-			return err
-		}
-		d.database = db
-		d.w.OK()
-	case "randomkey":
-		d.randomKey()
-	case "publish":
-		return d.publish(pubsub.Channel, args[1], args[2])
-	case "spublish":
-		return d.publish(pubsub.Sharded, args[1], args[2])
-	default:
-		return errScriptRefused
-	}
-	return nil
-}
-
-// randomKey answers RANDOMKEY with a key that other clients see, too.
-func (d *scriptData) randomKey() {
-	shown, user := d.srv.node.Leads, d.user
-	if !d.srv.node.Clustered() {
-		shown = func(*node.Partition) bool { return true }
-	}
-	if user == nil {
-		user = auth.Everybody()
-	}
-	writeRandomKey(&d.w, d.srv.randomKey(shown, &keyList{now: d.now, db: d.database, user: user}))
-}
-
-// publish keeps a message until the script's writes have happened. The reply is the number of present subscribers.
-func (d *scriptData) publish(kind pubsub.Kind, channel, payload []byte) error {
-	switch {
-	case d.readOnly:
-		return errScriptReadOnly
-	case d.user != nil && !d.user.MayWrite():
-		return ErrNoPerm
-	case d.user != nil && !d.user.AllowsKey(channel):
-		return errChannelForbidden
-	}
-	d.messages = append(d.messages, scriptMessage{kind, bytes.Clone(channel), bytes.Clone(payload)})
-	d.w.Int(int64(d.srv.broker.Receivers(kind, channel)))
-	return nil
 }
 
 // copy makes sure that the table of copies has the present state of a key.
@@ -379,6 +325,7 @@ func (d *scriptData) read(spec *command.Spec, args [][]byte) error {
 			return err
 		}
 		finder := finder{scriptData: d}
+		d.reader.InScript = d.inScript
 		d.reader.Read(spec, args, &d.w, &finder, d.now, rand.Uint64()|1)
 		return finder.err
 	}

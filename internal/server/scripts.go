@@ -29,6 +29,9 @@ type scripts struct {
 	next  atomic.Uint64 // the lane of the next job without keys
 	// busyAfter is how long a script may run before those that wait for it get an error; guarded by mu.
 	busyAfter time.Duration
+	overdue   atomic.Int32  // scripts that have exceeded the setting busy-reply-threshold
+	holding   chan struct{} // has an element while a job makes other writes wait: see script_hold.go
+	holdFor   time.Duration
 
 	mu      sync.Mutex
 	running map[*script.Control]*scriptRun // guarded by mu
@@ -38,15 +41,18 @@ type scripts struct {
 // scriptRun describes a script or function that is running.
 type scriptRun struct {
 	since    time.Time
-	function string   // "": a script
-	command  [][]byte // with which the client has called it
+	function string      // "": a script
+	alarm    *time.Timer // for busy-reply-threshold; may be nil
+	command  [][]byte    // with which the client has called it
 }
 
 const (
 	scriptMemory = 64 << 20
 	// scriptTries is how often a script runs when other clients keep changing its keys.
 	scriptTries = 1000
-	// scriptBusyAfter is Redis's default of busy-reply-threshold.
+	// killAfter is how long a script in a cluster has run before SCRIPT KILL ends it. That command reaches all nodes, and most have only harmless scripts.
+	killAfter = 100 * time.Millisecond
+	// scriptBusyAfter is the time after which Redis answers BUSY by default.
 	scriptBusyAfter = 5 * time.Second
 )
 
@@ -58,7 +64,7 @@ var (
 	errBadKeyNumber     = &resp.Error{Code: "ERR", Text: "Bad number of keys provided"}
 	errWritesInReadOnly = &resp.Error{Code: "ERR", Text: "Can not execute a script with write flag using *_ro command."}
 	errNoClusterFlag    = &resp.Error{Code: "ERR", Text: "Can not run script on cluster, 'no-cluster' flag is set."}
-	errBusyScript       = &resp.Error{Code: "BUSY", Text: "a script has been running for too long, and this one has to wait for it. SCRIPT KILL or FUNCTION KILL ends it."}
+	errBusyScript       = &resp.Error{Code: "BUSY", Text: "a script has been running for too long, and this command has to wait for it. SCRIPT KILL or FUNCTION KILL ends it."}
 	errNotBusy          = &resp.Error{Code: "NOTBUSY", Text: "No scripts in execution right now."}
 )
 
@@ -66,6 +72,7 @@ func newScripts(s *Server) *scripts {
 	n := max(4, 2*runtime.GOMAXPROCS(0))
 	x := &scripts{
 		srv: s, busyAfter: scriptBusyAfter, slots: make(chan *scriptData, n), running: map[*script.Control]*scriptRun{},
+		holding: make(chan struct{}, 1), holdFor: longestHold,
 		engine: script.New(script.Options{Version: redisVersion, MaxMemory: scriptMemory, IdleVMs: n}),
 	}
 	for range n {
@@ -89,6 +96,7 @@ func (x *scripts) take(ctx context.Context) *scriptData {
 }
 
 func (x *scripts) release(d *scriptData) {
+	d.releaseWrites()
 	d.forget()
 	x.slots <- d
 }
@@ -147,7 +155,17 @@ func (x *scripts) kill(function bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.oldest(function)
-	if c == nil {
+	if c != nil && x.srv.node.Clustered() {
+		wait := killAfter - time.Since(x.running[c].since)
+		x.mu.Unlock()
+		time.Sleep(wait)
+		x.mu.Lock()
+	}
+	switch {
+	case x.running[c] != nil:
+	case x.overdue.Load() > 0:
+		return errBusyScript // the other command ends it
+	default:
 		return errNotBusy
 	}
 	cause := script.ErrKilled
@@ -163,7 +181,10 @@ func (x *scripts) kill(function bool) error {
 // begin returns the control of a new run.
 func (x *scripts) begin(run *scriptRun) *script.Control {
 	c := new(script.Control)
-	run.since = time.Now()
+	run.since, run.alarm = time.Now(), nil
+	if ms := x.srv.live.Current().BusyAfter; ms > 0 {
+		run.alarm = time.AfterFunc(time.Duration(ms)*time.Millisecond, func() { x.overdue.Add(1) })
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.running[c] = run
@@ -176,6 +197,9 @@ func (x *scripts) begin(run *scriptRun) *script.Control {
 func (x *scripts) end(c *script.Control) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if alarm := x.running[c].alarm; alarm != nil && !alarm.Stop() {
+		x.overdue.Add(-1)
+	}
 	delete(x.running, c)
 }
 
@@ -212,7 +236,7 @@ func (x *scripts) parseEval(spec *command.Spec, args [][]byte) (execute func(con
 		if err != nil {
 			return err
 		}
-		defer func(before bool) { d.readOnly, d.allowOOM = before, false }(d.readOnly) // for the next commands of a transaction
+		defer func(readOnly bool, db int) { d.readOnly, d.database, d.allowOOM = readOnly, db, false }(d.readOnly, d.database) // for the next commands of a transaction
 		d.database = db
 		d.readOnly = d.readOnly || readOnly || s.Flags().NoWrites
 		d.allowOOM = s.Flags().AllowOOM

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -72,7 +71,7 @@ func newNativeClient(t *testing.T, s *Server) *nativeClient {
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	write(t, conn, string(hello.Append(nil)))
 	readServerHello(t, c.in)
-	binary.BigEndian.PutUint64(c.session[:], uint64(time.Now().UnixMilli()))
+	binary.BigEndian.PutUint64(c.session[:], uint64(s.node.Now()))
 	return c
 }
 
@@ -183,4 +182,21 @@ func TestAScriptThatIsTooLargeFailsAlone(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+// The reply to a change of the libraries is lost, and the client sends it again to another node.
+func TestARepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
+	cluster := realCluster(t, wal.EverySec)
+	single, _ := scriptClient(t, harnessOptions{})
+	for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {
+		single.await("the newest protocol", func() bool { return pair[0].node.MayCall() && pair[1].node.MayCall() })
+		first, second := newNativeClient(t, pair[0]), newNativeClient(t, pair[1])
+		second.session = first.session
+		load, remove := []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"}, []string{"FUNCTION", "DELETE", "lib"}
+		got := first.do(1, load...) + second.do(1, load...) + first.do(2, load...) + first.do(3, remove...) + second.do(3, remove...) +
+			first.do(1, load...) + first.do(4, "FUNCTION", "LIST")
+		if want := bulk("lib") + bulk("lib") + "-ERR Library 'lib' already exists\r\n+OK\r\n+OK\r\n" + bulk("lib") + "*0\r\n"; got != want {
+			t.Errorf("got  %q\nwant %q", got, want)
+		}
+	}
 }

@@ -66,6 +66,8 @@ func TestScriptsThroughAClient(t *testing.T) {
 		{c.Eval(ctx, "return redis.call('INCR', KEYS[1])", []string{"new"}), "ERR value is not an integer or out of range script: "},
 		{c.EvalRO(ctx, "return redis.call('GET', KEYS[1])", []string{"new"}), "v"},
 		{c.EvalRO(ctx, "return redis.call('DEL', KEYS[1])", []string{"new"}), "ERR Write commands are not allowed from read-only scripts. script: "},
+		{c.Eval(ctx, "#!lua flags=\nredis.call('SADD', 's', 'b', 'a') return redis.call('SORT', 's', 'BY', 'nosort')", nil), "[a b]"},
+		{c.Do(ctx, "SCRIPT", "SHOW", c.ScriptLoad(ctx, "return 7").Val()), "return 7"},
 		{c.Eval(ctx, "return", nil), "redis: nil"},
 		{c.Eval(ctx, "return redis.call('TIME')[1] == redis.call('TIME')[1]", nil), "1"},
 		{c.Eval(ctx, "redis.call('SET', 'kept', 1) error('stop')", nil), "ERR user_script:1: stop script: "},

@@ -24,6 +24,7 @@ type stats struct {
 	hits, misses atomic.Uint64
 	commands     []callStats // index: Spec.ID
 	native       [256]callStats
+	errorCodes   errorCodes
 }
 
 func (st *stats) init(now time.Time) {
@@ -100,6 +101,7 @@ func (out *Stats) add(name string, c *callStats) {
 
 // reset clears the counters that CONFIG RESETSTAT clears.
 func (st *stats) reset() {
+	st.errorCodes.reset()
 	st.hits.Store(0)
 	st.misses.Store(0)
 	for i := range st.commands {

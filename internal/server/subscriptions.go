@@ -2,11 +2,11 @@ package server
 
 import (
 	"context"
+	"strings"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -272,36 +272,41 @@ func pubsubHandlers() map[string]handler {
 		"psubscribe": subscribeHandler(pubsub.Pattern), "punsubscribe": unsubscribeHandler(pubsub.Pattern),
 		"ssubscribe": subscribeHandler(pubsub.Sharded), "sunsubscribe": unsubscribeHandler(pubsub.Sharded),
 		"publish": publishHandler(pubsub.Channel), "spublish": publishHandler(pubsub.Sharded),
-		"pubsub|channels": channelsHandler(pubsub.Channel), "pubsub|shardchannels": channelsHandler(pubsub.Sharded),
-		"pubsub|numsub": countHandler(pubsub.Channel), "pubsub|shardnumsub": countHandler(pubsub.Sharded),
-		"pubsub|numpat": func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Int(int64(s.srv.broker.Patterns())) },
 	}
 }
 
-func channelsHandler(kind pubsub.Kind) handler {
-	return func(s *respSession, _ *command.Spec, args [][]byte) {
-		var pattern *command.Pattern
-		if len(args) > 2 {
-			var bad *resp.Error
-			if pattern, bad = command.CompilePattern(args[2]); bad != nil {
-				s.w.Error(bad)
-				return
-			}
+// kindOfChannels returns the channels that a subcommand of PUBSUB is about.
+func kindOfChannels(spec *command.Spec) pubsub.Kind {
+	if strings.HasPrefix(spec.Name, "shard") {
+		return pubsub.Sharded
+	}
+	return pubsub.Channel
+}
+
+func listChannels(s *Server, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	var pattern *command.Pattern
+	if len(args) > 2 {
+		var bad *resp.Error
+		if pattern, bad = command.CompilePattern(args[2]); bad != nil {
+			w.Error(bad)
+			return
 		}
-		names := s.srv.broker.Names(kind, pattern)
-		s.w.Array(len(names))
-		for _, name := range names {
-			s.w.BulkString(name)
-		}
+	}
+	names := s.broker.Names(kindOfChannels(spec), pattern)
+	w.Array(len(names))
+	for _, name := range names {
+		w.BulkString(name)
 	}
 }
 
-func countHandler(kind pubsub.Kind) handler {
-	return func(s *respSession, _ *command.Spec, args [][]byte) {
-		s.w.Array(2 * len(args[2:]))
-		for _, name := range args[2:] {
-			s.w.Bulk(name)
-			s.w.Int(int64(s.srv.broker.Count(kind, string(name))))
-		}
+func countSubscribers(s *Server, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	w.Array(2 * len(args[2:]))
+	for _, name := range args[2:] {
+		w.Bulk(name)
+		w.Int(int64(s.broker.Count(kindOfChannels(spec), string(name))))
 	}
+}
+
+func countPatterns(s *Server, w *resp.Writer, _ *command.Spec, _ [][]byte) {
+	w.Int(int64(s.broker.Patterns()))
 }

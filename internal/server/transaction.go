@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -52,7 +53,6 @@ var (
 	errWatchInMulti        = &resp.Error{Code: "ERR", Text: "WATCH inside MULTI is not allowed"}
 	errExecAbort           = &resp.Error{Code: "EXECABORT", Text: "Transaction discarded because of previous errors."}
 	errNotInMulti          = &resp.Error{Code: "ERR", Text: "Command not allowed inside a transaction"}
-	errPersonalApart       = &resp.Error{Code: "ERR", Text: "commands such as CONFIG, CLIENT and SUBSCRIBE cannot be in one transaction with scripts: send them before or after it"}
 	errTransactionTooLarge = &resp.Error{Code: "ERR", Text: "the transaction is too large: see max-query-bytes"}
 	errTooManyWatched      = resp.Errorf("ERR", "too many watched keys: a connection may have %d", maxWatchedKeys)
 	errTwoPartitions       = &resp.Error{Code: "CROSSSLOT", Text: "Keys in request don't hash to the same slot: in a cluster, the keys of a transaction must be in one partition"}
@@ -65,21 +65,40 @@ func transactionHandlers() map[string]handler {
 }
 
 // instant lists the commands without keys that every transaction may contain.
-var instant = map[string]bool{"ping": true, "echo": true, "time": true, "select": true, "unwatch": true, "publish": true, "spublish": true, "lastsave": true, "randomkey": true}
+var instant = map[string]bool{"ping": true, "echo": true, "time": true, "select": true, "unwatch": true, "publish": true, "spublish": true, "lastsave": true, "randomkey": true, "wait": true}
 
 // personal lists those that only the client's own session can answer. A name stands for its subcommands, too.
 var personal = map[string]bool{
 	"subscribe": true, "unsubscribe": true, "psubscribe": true, "punsubscribe": true, "ssubscribe": true, "sunsubscribe": true, "info": true, "role": true,
 	"config|get": true, "config|set": true, "config|resetstat": true, "client|getname": true, "client|setname": true, "client|setinfo": true,
-	"client|id": true, "client|info": true, "client|list": true, "command": true, "slowlog": true,
+	"client|id": true, "client|info": true, "client|list": true, "command": true, "slowlog": true, "vega|info": true, "cluster|info": true,
 }
 
-func isPersonal(spec *command.Spec) bool { return personal[spec.Name] || personal[spec.FullName()] }
+// needsJob reports whether a transaction may contain a command without keys if it runs as a job, because the command can take long.
+func needsJob(spec *command.Spec) bool {
+	if spec.Kind != command.KindServer {
+		return false
+	}
+	if c := broadcastOf(spec); c != nil {
+		return !c.kills
+	}
+	return aboutAllKeys(spec) || slices.Contains([]string{"waitaof", "script|load", "script|exists"}, spec.FullName())
+}
+
+func isPersonal(spec *command.Spec) bool {
+	return spec.Kind == command.KindServer && (personal[spec.FullName()] || spec.Parent != nil && personal[spec.Parent.Name])
+}
 
 // dropTransaction ends the transaction without executing it.
 func (s *respSession) dropTransaction() {
 	s.choose(s.transaction.database)
 	s.transaction.reset()
+}
+
+// abortTransaction ends the transaction because EXEC is refused, and returns the reply.
+func (s *respSession) abortTransaction(cause error) *resp.Error {
+	s.dropTransaction()
+	return resp.Errorf("EXECABORT", "Transaction discarded because of: %s", cause)
 }
 
 // reset ends the transaction. The watched keys are forgotten with it.
@@ -122,12 +141,16 @@ func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) err
 	}
 	keys := spec.KeysOf(args)
 	switch keyed := spec.Kind != command.KindServer; {
-	case !keyed && !instant[spec.Name] && (s.forwards != nil || !isPersonal(spec)), notQueued(spec):
+	case !keyed && !instant[spec.Name] && !isPersonal(spec) && !needsJob(spec), notQueued(spec):
 		return errNotInMulti
 	case t.bytes+size > int(s.srv.live.Current().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
-	case s.clustered && !s.srv.node.MayCall() && (spec.Do != nil || spec.Kind == command.KindScript || spec.Group == "pubsub"):
+	case s.clustered && !s.srv.node.MayCall() && (spec.Do != nil || spec.Kind == command.KindScript || spec.Group == "pubsub" || needsJob(spec)):
 		return errOldNodes // a read is an entry of the log here, too
+	case !keyed && aboutAllKeys(spec) && (s.clustered || s.forwards != nil):
+		if _, err := listedSlot(s.slots(), spec, args); err != nil {
+			return err
+		}
 	case keys.Len() > 0 && s.clustered:
 		if err := t.join(s); err != nil {
 			return err
@@ -141,7 +164,7 @@ func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) err
 // together reports whether each command can be an operation of one partition, or of each key's.
 func (t *transaction) together(s *respSession) bool {
 	for _, c := range t.queue {
-		if c.spec.Kind == command.KindScript || s.clustered && c.spec.Group == "pubsub" || c.spec.Do != nil && !s.clustered && !s.together(c.spec, c.args) {
+		if c.spec.Kind == command.KindScript || needsJob(c.spec) || s.clustered && c.spec.Group == "pubsub" || c.spec.Do != nil && !s.clustered && !s.together(c.spec, c.args) {
 			return false
 		}
 	}
@@ -206,7 +229,7 @@ func handleWatch(s *respSession, _ *command.Spec, args [][]byte) {
 		return
 	}
 	if s.forwards != nil {
-		s.forwards.watch(args[1:])
+		s.forwards.watch(args)
 		return
 	}
 	if s.clustered {
@@ -251,20 +274,11 @@ func handleExec(s *respSession, spec *command.Spec, args [][]byte) {
 		s.w.Error(errExecAbort)
 	default:
 		if err := t.recheck(s); err != nil {
-			s.dropTransaction()
-			s.w.Errorf("EXECABORT", "Transaction discarded because of: %s", err)
+			s.w.Error(s.abortTransaction(err))
 			return
 		}
 		if s.forwards != nil {
-			all, db := t.encode(), t.database
-			t.reset()
-			if s.forwards.clusterKnown(all) {
-				s.forwards.divided(execSpec, all, func(f *forward) []byte {
-					reply := f.parts[0].replyRESP(f.w.reply.Proto)
-					s.executed(db, reply)
-					return reply
-				})
-			}
+			s.forwards.exec(args)
 			return
 		}
 		s.runTransaction(spec, args)
@@ -274,9 +288,6 @@ func handleExec(s *respSession, spec *command.Spec, args [][]byte) {
 // recheck checks again what may have changed since the commands were queued.
 func (t *transaction) recheck(s *respSession) error {
 	for _, c := range t.queue {
-		if isPersonal(c.spec) && !t.together(s) {
-			return errPersonalApart
-		}
 		if c.spec.Flags&command.FlagDenyOOM != 0 && s.forwards == nil && s.srv.node.OverMemoryLimit() {
 			return errOOM
 		}

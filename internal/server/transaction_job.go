@@ -9,10 +9,11 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
-// Transactions that are executed as a job: those of other nodes' clients (VEGA EXEC), and those with scripts or with commands whose keys are in
-// several partitions.
+// Transactions that are executed as a job: those of other nodes' clients (VEGA EXEC), and those with scripts, with commands about all keys, or
+// with commands whose keys are in several partitions.
 
 // run executes the commands and writes the reply of EXEC.
 func (t *transaction) run(ctx context.Context, d *scriptData, j *job) error {
@@ -61,6 +62,62 @@ func (t *transaction) runCommand(ctx context.Context, d *scriptData, j *job, c q
 	return nil
 }
 
+var selectSpec = command.Lookup([]byte("select"))
+
+// detachTransaction ends the session's transaction, and returns the part that a job can execute. finish makes the reply of EXEC from the job's reply: it
+// executes the commands that need the session, such as CLIENT SETNAME.
+func (s *respSession) detachTransaction() (t *transaction, finish func(reply []byte) []byte) {
+	all, part := s.transaction.queue, s.transaction
+	s.transaction.reset()
+	added := 0
+	if slices.ContainsFunc(all, func(c queuedCommand) bool { return c.spec.Kind == command.KindServer }) {
+		// A command without keys does not tell another node its database.
+		first := queuedCommand{selectSpec, [][]byte{[]byte("select"), []byte(strconv.Itoa(part.database))}}
+		part.queue, added = slices.DeleteFunc(append([]queuedCommand{first}, all...), func(c queuedCommand) bool { return isPersonal(c.spec) }), 1
+	}
+	return &part, func(reply []byte) []byte {
+		if s.executed(part.database, reply); added == 0 || s.closed.Load() {
+			return reply
+		}
+		theirs, ok := remote.Elements(reply, len(part.queue))
+		if !ok {
+			return reply // nothing was executed
+		}
+		replies := make([][]byte, len(all))
+		theirs = theirs[added:]
+		for i, c := range all {
+			if isPersonal(c.spec) {
+				replies[i] = s.answerNow(c.spec, c.args)
+			} else {
+				replies[i], theirs = theirs[0], theirs[1:]
+			}
+		}
+		return remote.Array(replies)
+	}
+}
+
+// exec lets the leader of the keys execute the session's transaction. It sends the sources of scripts, because a NOSCRIPT could not be repaired
+// afterwards.
+func (s *forwarding) exec(args [][]byte) {
+	if !s.admit(args) {
+		if !s.resp.held.full { // otherwise EXEC is repeated
+			s.resp.dropTransaction()
+		}
+		return
+	}
+	t, finish := s.resp.detachTransaction()
+	sent := map[string]bool{}
+	for _, c := range t.queue {
+		if isScript(c.spec) && !sent[string(c.args[1])] {
+			if source := s.scriptSource(c.spec, c.args); source != nil {
+				sent[string(c.args[1])] = true
+				useSource(c.args, source)
+			}
+		}
+	}
+	s.divided(execSpec, t.encode(), func(f *forward) []byte { return finish(f.parts[0].replyRESP(f.w.reply.Proto)) })
+}
+
 // encode returns the arguments of VEGA EXEC for the transaction:
 //
 //	VEGA EXEC numkeys [key version]... [count argument...]...
@@ -92,8 +149,11 @@ var (
 )
 
 // watch asks for the versions of keys, and watches them when they arrive. EXEC waits for that.
-func (s *forwarding) watch(keys [][]byte) {
-	keys = cloneArgs(keys)
+func (s *forwarding) watch(args [][]byte) {
+	if !s.admit(args) {
+		return
+	}
+	keys := cloneArgs(args[1:])
 	s.divided(versionSpec, append([][]byte{[]byte("vega"), []byte("version")}, keys...), func(f *forward) []byte {
 		reply := f.parts[0].replyRESP(f.w.reply.Proto)
 		if versions := bytes.Split(reply, []byte("\r\n")); reply[0] == '*' && len(versions) > 2*len(keys) {
@@ -143,7 +203,7 @@ func (t *transaction) decode(args [][]byte) error {
 		if err != nil {
 			return err
 		}
-		if spec.Kind == command.KindServer && !instant[spec.Name] || notQueued(spec) {
+		if spec.Kind == command.KindServer && !instant[spec.Name] && !needsJob(spec) || notQueued(spec) {
 			return errNotInMulti
 		}
 		t.queue, args = append(t.queue, queuedCommand{spec, args[:n:n]}), args[n:]

@@ -338,6 +338,9 @@ func (s *Session) emit(w *wait) {
 		}
 		failed := w.failed || s.proto == ProtocolRESP && len(w.reply.Buf) > 0 && w.reply.Buf[0] == '-'
 		st.Observe(took, failed)
+		if failed && s.proto == ProtocolRESP {
+			s.counts.errorCodes.count(w.reply.Buf)
+		}
 		if s.srv.tracer.wants(w.parent, 1, took) {
 			s.trace(traced{name: s.counts.nameOf(st), calls: 1, took: took, failed: failed, parent: w.parent})
 		}

@@ -213,9 +213,11 @@ func (s *Server) checkLeaders() {
 
 // KeyChanged implements store.Observer.
 func (s *Server) KeyChanged(c *store.Change) {
-	s.keyQueues.Changed(c.Kind, c.Key, c.Len, c.Gone)
-	if s.tracking.active.Load() > 0 {
-		s.tracking.changed(s, c)
+	if c.Class != command.ClassNew {
+		s.keyQueues.Changed(c.Kind, c.Key, c.Len, c.Gone)
+		if s.tracking.active.Load() > 0 {
+			s.tracking.changed(s, c)
+		}
 	}
 	if events := s.notifications.Load(); events != nil {
 		s.notify(*events, c)

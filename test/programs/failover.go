@@ -101,6 +101,12 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	defer log.Close()
 	killing, cancel := context.WithTimeout(ctx, o.failover)
 	defer cancel()
+	if o.accepted > 0 {
+		go func() {
+			awaitAccepted(killing, queues, o.accepted)
+			cancel()
+		}()
+	}
 	kills, leaders, err := group.killAgain(killing, log)
 	for _, q := range queues {
 		err = errors.Join(err, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
@@ -162,6 +168,18 @@ func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
 func (q *queue) works() error {
 	_, err := os.Stat(filepath.Join(q.dir, "ran"))
 	return err
+}
+
+// awaitAccepted returns when the queues together have accepted a number of jobs, or when ctx has ended.
+func awaitAccepted(ctx context.Context, queues []*queue, jobs int) {
+	for sum := 0; sum < jobs && ctx.Err() == nil; {
+		time.Sleep(upTime)
+		sum = 0
+		for _, q := range queues {
+			accepted, _, _, _ := q.count() // the count at the end reports errors
+			sum += accepted
+		}
+	}
 }
 
 // waitForJobs waits until all accepted jobs have run, or none has for too long.

@@ -33,6 +33,7 @@ func main() {
 	flag.BoolVar(&o.json, "json", false, "print the results as JSON")
 	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into docs/redis-compatibility.md")
 	flag.DurationVar(&o.failover, "failover", 0, "enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
+	flag.IntVar(&o.accepted, "accepted", 0, "with --failover: end as soon as the queues together have accepted this many jobs")
 	flag.StringVar(&o.redis, "redis", "", "with --failover: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
@@ -54,6 +55,7 @@ type options struct {
 	json, updateDocs bool
 	names            []string // empty: all programs
 	failover         time.Duration
+	accepted         int
 	redis            string
 }
 

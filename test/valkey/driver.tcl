@@ -9,7 +9,7 @@
 lassign $argv server_host server_port unit only
 set argv {}
 set argc 0
-set seconds 8 ;# the longest wait for a reply
+set seconds 60 ;# the longest wait for a reply
 
 # The suite's helpers are everything before its own main program.
 proc contents {path} {

@@ -53,6 +53,8 @@ func (l *Live) Set(pairs []Pair, apply func(old, now *Server) error) (name strin
 	for _, p := range pairs {
 		s := Lookup(p.Name)
 		switch {
+		case s == nil && isTuning(p.Name):
+			continue
 		case s == nil && derivedValue(&now, p.Name) != nil, s != nil && !s.Runtime:
 			return p.Name, fmt.Errorf("%s: %w", p.Name, ErrFixed)
 		case s == nil:

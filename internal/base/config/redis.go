@@ -2,6 +2,7 @@ package config
 
 import (
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -31,6 +32,27 @@ func derivedParameters() []derived {
 		{"save", fixed("")},
 		{"latency-monitor-threshold", fixed("100")},
 	}
+}
+
+// tuningParameters choose how Redis lays out and frees its memory, and have no meaning here. CONFIG SET accepts and ignores them, so that programs
+// which tune their Redis can start. CONFIG GET returns the defaults, by which OBJECT ENCODING goes.
+func tuningParameters() []Pair {
+	all := []Pair{
+		{"set-max-intset-entries", "512"}, {"set-max-listpack-entries", "128"}, {"set-max-listpack-value", "64"}, {"list-compress-depth", "0"},
+		{"stream-node-max-entries", "100"}, {"hll-sparse-max-bytes", "3000"}, {"sanitize-dump-payload", "yes"},
+	}
+	for _, layout := range []string{"listpack", "ziplist"} {
+		all = append(all, Pair{"list-max-" + layout + "-size", "-2"}, Pair{"hash-max-" + layout + "-entries", "512"}, Pair{"hash-max-" + layout + "-value", "64"},
+			Pair{"zset-max-" + layout + "-entries", "128"}, Pair{"zset-max-" + layout + "-value", "64"})
+	}
+	for _, when := range []string{"eviction", "expire", "server-del", "user-del", "user-flush"} {
+		all = append(all, Pair{"lazyfree-lazy-" + when, "yes"})
+	}
+	return all
+}
+
+func isTuning(name string) bool {
+	return slices.ContainsFunc(tuningParameters(), func(p Pair) bool { return p.Name == name })
 }
 
 func derivedValue(c *Server, name string) *string {
@@ -70,5 +92,5 @@ func Parameters(c *Server, match func(name string) bool) []Pair {
 			out = append(out, Pair{d.name, d.get(c)})
 		}
 	}
-	return out
+	return append(out, slices.DeleteFunc(tuningParameters(), func(p Pair) bool { return !match(p.Name) })...)
 }

@@ -71,6 +71,7 @@ type Server struct {
 	FrameTimeout             time.Duration
 	WriteTimeout             time.Duration
 	IdleTimeout              time.Duration // 0: never
+	BusyAfter                int           // ms; 0: never
 	SlowAfter                int           // µs; -1: never
 	SlowKept                 int           // commands
 

@@ -129,7 +129,7 @@ func dataSettings() []*Setting {
 		{
 			Name: "keyspace-events", Redis: "notify-keyspace-events", Group: groupData, Example: "KEA", Runtime: true,
 			Help:   "changes of keys that are published to subscribers, with Redis's letters",
-			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, then the classes of events: `g` (DEL, EXPIRE …), `$` (strings), `l`, `s`, `h`, `z`, `t`, `x` (expired), `e` (evicted), or `A` for all. In a cluster, each node publishes the changes of the keys of which it has a replica, to its own subscribers.",
+			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, then the classes of events: `g` (DEL, EXPIRE …), `$` (strings), `l`, `s`, `h`, `z`, `t`, `x` (expired), `e` (evicted), or `A` for all of these; `n` (new keys), `m` (reads of absent keys). In a cluster, each node publishes the changes of the keys of which it has a replica, to its own subscribers.",
 			bind:   func(c *Server) value { return eventsValue{&c.KeyspaceEvents} },
 		},
 		{
@@ -385,6 +385,12 @@ func processSettings() []*Setting {
 			Name: "slowlog-max-len", Redis: "slowlog-max-len", Group: groupProcess, Example: "1000", Runtime: true,
 			Help: "slow commands that SLOWLOG remembers",
 			bind: func(c *Server) value { return intValue{&c.SlowKept, 0, 100_000} },
+		},
+		{
+			Name: "busy-reply-threshold", Redis: "lua-time-limit", Group: groupProcess, Example: "5000", Runtime: true,
+			Help:   "milliseconds of a script after which the node's RESP clients get BUSY; 0 for never",
+			Detail: "A slow script blocks no other command. Set this only for programs that notice such a script by the error BUSY, as with Redis.",
+			bind:   func(c *Server) value { return intValue{&c.BusyAfter, 0, 1 << 30} },
 		},
 		{
 			Name: "io-threads", Redis: "io-threads", Group: groupProcess, Example: "4",

@@ -38,9 +38,10 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// ApplyAlone executes the command on a state that no group replicates, whose Index the caller has raised.
-func (c *SetLibraries) ApplyAlone(s *State) Result {
+// ApplyAlone executes the command on a state that no group replicates, whose Index the caller has raised. Lookup finds its id afterwards.
+func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 	_, r := c.apply(s)
+	s.remember(id, r)
 	return r
 }
 

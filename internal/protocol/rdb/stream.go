@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+	"sort"
 	"strconv"
 )
 
@@ -70,7 +71,14 @@ func (d *decoder) stream(code uint8) *Stream {
 		d.fail(errBad)
 	}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
-		s.Groups = append(s.Groups, d.group(code))
+		g := d.group(code)
+		if code == codeStream { // Redis 6 did not count, so the count begins at the first entry that is left
+			g.Read = int64(sort.Search(len(s.Entries), func(i int) bool {
+				id := s.Entries[i].ID
+				return id.Ms > g.Last.Ms || id.Ms == g.Last.Ms && id.Seq > g.Last.Seq
+			}))
+		}
+		s.Groups = append(s.Groups, g)
 	}
 	if code >= codeStream4 {
 		d.skipProducers()

@@ -86,6 +86,19 @@ func (q *Queues) Wait(t *Ticket, kind uint8, keys [][]byte) {
 	}
 }
 
+// Keys returns for how many keys requests wait, and for how many of them as a value of this kind.
+func (q *Queues) Keys(kind uint8) (all, ofKind int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	keys := make(map[string]struct{}, len(q.queues))
+	for n := range q.queues {
+		if keys[n.key] = struct{}{}; n.kind == kind {
+			ofKind++
+		}
+	}
+	return len(keys), ofKind
+}
+
 // Take must be called before a ticket's request removes an element of a key, which is locked and has n of them. It wakes others for the
 // rest. It returns false if the ticket is new, and earlier ones need all n: then call Wait.
 func (q *Queues) Take(t *Ticket, kind uint8, key []byte, n int) bool {

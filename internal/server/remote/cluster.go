@@ -17,6 +17,8 @@ type Client interface {
 	// Forward sends a request to the node that serves a partition; see client.Forward. It keeps neither req nor
 	// its body.
 	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
+	// ForwardToAll sends a request to every node, and returns at least one reply; see client.ForwardToAll.
+	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
 	// Count returns the number of keys of one database, or of all (database.All), in all partitions. Flush deletes them.
 	Count(ctx context.Context, db int) (int64, error)
 	Flush(ctx context.Context, db int) error

@@ -100,14 +100,28 @@ func (c *Cluster) Flush(ctx context.Context, db int) error {
 
 // Publish sends a message to the subscribers of a channel on all nodes. The first call connects to the cluster.
 func (c *Cluster) Publish(ctx context.Context, sharded bool, channel string, message []byte) (receivers int64, err error) {
-	for c.Connect(); c.client.Load() == nil && c.Connecting(); {
-		c.sleep(connectPoll)
-	}
-	to := c.client.Load()
+	to := c.awaitClient()
 	if to == nil {
 		return 0, ErrNotConnected
 	}
 	return (*to).Publish(ctx, sharded, channel, message)
+}
+
+// ForwardToAll sends a request to every node, and returns the replies of those that answer. The first call connects to the cluster.
+func (c *Cluster) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
+	to := c.awaitClient()
+	if to == nil {
+		return nil, ErrNotConnected
+	}
+	return (*to).ForwardToAll(ctx, req)
+}
+
+// awaitClient connects to the cluster. It returns nil if that fails.
+func (c *Cluster) awaitClient() *Client {
+	for c.Connect(); c.client.Load() == nil && c.Connecting(); {
+		c.sleep(connectPoll)
+	}
+	return c.client.Load()
 }
 
 // StatusOf maps an error of this package to the protocol's statuses, with the text for the end client.

@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// maxReplyDepth bounds how deep the aggregates of a reply may be nested.
-const maxReplyDepth = 8
+// maxReplyDepth bounds how deep the aggregates of a reply may be nested. It is more than a script can return.
+const maxReplyDepth = 10_000
 
 // cutLine takes a line of RESP, its first byte and CR LF excepted, off b.
 func cutLine(b []byte) (kind byte, text, rest []byte, ok bool) {
@@ -54,6 +54,16 @@ func Elements(reply []byte, n int) (all [][]byte, ok bool) {
 		all, rest = append(all, rest[:size:size]), rest[size:]
 	}
 	return all, len(rest) == 0
+}
+
+// Array is the reverse of Elements.
+func Array(elements [][]byte) []byte {
+	var w resp.Writer
+	w.Array(len(elements))
+	for _, e := range elements {
+		w.Buf = append(w.Buf, e...)
+	}
+	return w.Buf
 }
 
 // valueBytes returns how many bytes the value at the front of b takes, in RESP2 or

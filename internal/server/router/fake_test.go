@@ -383,3 +383,7 @@ func appendCommand(dst []byte, proto int, args [][]byte) []byte {
 	wire.FinishCommand(dst, start, len(args))
 	return dst
 }
+
+func (f *fakeCluster) ForwardToAll(context.Context, *wire.Request) ([][]byte, error) {
+	return [][]byte{[]byte("+OK\r\n")}, nil
+}

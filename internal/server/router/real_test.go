@@ -105,6 +105,7 @@ func TestThroughARouter(t *testing.T) {
 				{"pipelined scripts at the nodes", func(t *testing.T, _ *testRouter) {
 					testPipelinedScripts(t, redis.NewUniversalClient(&redis.UniversalOptions{Addrs: addresses}))
 				}},
+				{"SCRIPT KILL reaches the nodes", testScriptKill},
 				{"rueidis works with its cache", testRueidisWithItsCache},
 				{"a cursor is good at every router", func(t *testing.T, _ *testRouter) { testCursors(t, routers) }},
 			} {

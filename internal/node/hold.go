@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Hold keeps other writes away from some partitions: Submit refuses them with wal.ErrBusy, so that their clients wait. Reads, eviction and Raft's
+// own messages go on. A transaction that lists keys needs a Hold, because no version of a key shows that another key was created (a phantom).
+//
+// The owner writes with Part.Hold. The methods are safe for concurrent use.
+type Hold struct {
+	n          *Node
+	partitions []*Partition
+	slots      *ring.Table
+	clustered  bool
+	term       uint64 // of the partition's leader, in a cluster
+	refused    atomic.Bool
+}
+
+// HoldWrites returns when the tables of the partitions have all earlier writes. partitions are in ascending order; in a cluster, there is only
+// one. A new Hold of a partition makes an earlier one invalid.
+func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, error) {
+	h := &Hold{n: n, partitions: partitions, slots: n.slots.Load(), clustered: n.Clustered(), term: partitions[0].view.Term()}
+	h.eachLocked(func(p *Partition) { p.hold = h })
+	if !h.clustered {
+		return h, nil
+	}
+	done := make(ownWait, 1) // an empty entry is applied after all that were proposed before it
+	last := Part{Partition: partitions[0], Entry: command.AppendClock(command.Begin(nil)), Sink: done, own: true}
+	if err := n.submitAndWait(ctx, []Part{last}, done); err != nil {
+		h.Release()
+		return nil, err
+	}
+	return h, nil
+}
+
+// Valid reports whether nobody else can have written since HoldWrites. That ends with Release, an election or a split.
+func (h *Hold) Valid() bool {
+	valid := true
+	h.eachLocked(func(p *Partition) { valid = valid && h.protects(p) })
+	return valid
+}
+
+// protects is Valid for one partition, which is locked.
+func (h *Hold) protects(p *Partition) bool {
+	return p.hold == h && h.n.slots.Load() == h.slots && h.n.Clustered() == h.clustered && (!h.clustered || p.view.Term() == h.term)
+}
+
+// Release lets the others write again, and reports whether any has tried it.
+func (h *Hold) Release() (wanted bool) {
+	h.eachLocked(func(p *Partition) {
+		if p.hold == h {
+			p.hold = nil
+		}
+	})
+	return h.refused.Load()
+}
+
+// eachLocked calls f for each partition. It unlocks none before it has locked all.
+func (h *Hold) eachLocked(f func(*Partition)) {
+	for _, p := range h.partitions {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		f(p)
+	}
+}
+
+// refuse returns the error for a write of somebody else.
+func (h *Hold) refuse() error {
+	h.refused.Store(true)
+	return wal.ErrBusy
+}
+
+// checkHolds returns an error if a part has to wait for a Hold, or if its own has ended. The partitions are locked.
+func checkHolds(parts []Part) error {
+	for i := range parts {
+		switch part := &parts[i]; {
+		case part.Hold != nil && !part.Hold.protects(part.Partition):
+			return ErrCheckFailed
+		case part.Hold != part.Partition.hold && !part.own:
+			return part.Partition.hold.refuse()
+		}
+	}
+	return nil
+}

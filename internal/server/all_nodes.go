@@ -1,0 +1,84 @@
+package server
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/remote"
+)
+
+// Each node has its own subscribers, running scripts and script cache. The proxy port and the router look like one server, so they send a command
+// about these to all nodes, and join the replies.
+
+// broadcastCommand is such a command.
+type broadcastCommand struct {
+	here func(s *Server, w *resp.Writer, spec *command.Spec, args [][]byte) // executes it for this process; may wait in a cluster, if kills is set
+	join func(replies [][]byte) []byte
+	// kills is set for commands that reach all nodes from a data port, too. For the others, clients of Redis Cluster ask each node themselves.
+	kills bool
+}
+
+var broadcastCommands = map[string]*broadcastCommand{
+	"script|kill":          {here: killScript, join: remote.AnyOK, kills: true},
+	"function|kill":        {here: killScript, join: remote.AnyOK, kills: true},
+	"script|flush":         {here: flushScripts, join: remote.AnyOK},
+	"pubsub|channels":      {here: listChannels, join: remote.Union},
+	"pubsub|shardchannels": {here: listChannels, join: remote.Union},
+	"pubsub|numsub":        {here: countSubscribers, join: remote.Sum},
+	"pubsub|shardnumsub":   {here: countSubscribers, join: remote.Sum},
+	"pubsub|numpat":        {here: countPatterns, join: remote.Sum},
+}
+
+// broadcastOf returns nil for other commands.
+func broadcastOf(spec *command.Spec) *broadcastCommand {
+	if spec.Kind != command.KindServer {
+		return nil
+	}
+	return broadcastCommands[spec.FullName()]
+}
+
+func broadcastHandlers() map[string]handler {
+	all := map[string]handler{}
+	for name := range broadcastCommands {
+		all[name] = handleBroadcast
+	}
+	return all
+}
+
+func handleBroadcast(s *respSession, spec *command.Spec, args [][]byte) {
+	if c := broadcastOf(spec); s.forwards == nil && !(c.kills && s.clustered) {
+		c.here(s.srv, &s.w, spec, args)
+		return
+	}
+	own := cloneArgs(args)
+	s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.broadcast(ctx, w, spec, own, true) }, nil)
+}
+
+// broadcast executes the command for a native client. At a data port it is about this node, because that is where the others send it.
+func (s *nativeSession) broadcast(c *redisCommand) {
+	spec, args, reply, toAll := c.spec, cloneArgs(c.args), &resp.Writer{Proto: c.proto}, s.forwards != nil
+	s.async(func(ctx context.Context, w *wait) {
+		s.srv.broadcast(ctx, reply, spec, args, toAll)
+		w.answer(reply.Buf, nil)
+	}, nil)
+}
+
+// broadcast executes a broadcastCommand on this node, or on all that answer.
+func (s *Server) broadcast(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte, toAll bool) {
+	c := broadcastOf(spec)
+	if !toAll || s.opts.Cluster == nil {
+		c.here(s, w, spec, args)
+		return
+	}
+	if !s.hasNode() {
+		c.here(s, &resp.Writer{}, spec, args) // a router has a script cache, too
+	}
+	replies, err := s.opts.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpCommand, Body: appendCommandBody(nil, w.Proto, args)})
+	if err != nil {
+		writeForwardError(w, err)
+		return
+	}
+	w.Buf = append(w.Buf, c.join(replies)...)
+}

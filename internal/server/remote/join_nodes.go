@@ -1,0 +1,68 @@
+package remote
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// These functions join the replies of several nodes to the same command. There is at least one reply. A reply of another form, such as an error,
+// becomes the result.
+
+// AnyOK returns OK if a node has answered that.
+func AnyOK(replies [][]byte) []byte {
+	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) == "+OK\r\n" }))]
+}
+
+// Union joins arrays, and has each element once.
+func Union(replies [][]byte) []byte {
+	var all [][]byte
+	for _, reply := range replies {
+		n, _, _ := arrayReply(reply)
+		elements, ok := Elements(reply, n)
+		if !ok {
+			return reply
+		}
+		all = append(all, elements...)
+	}
+	slices.SortFunc(all, bytes.Compare)
+	return Array(slices.CompactFunc(all, bytes.Equal))
+}
+
+// Sum adds integers, also those at the same place of arrays: [news 1] and [news 2] give [news 3].
+func Sum(replies [][]byte) []byte {
+	n, _, isArray := arrayReply(replies[0])
+	if !isArray {
+		return sumIntegers(replies)
+	}
+	columns := make([][][]byte, n)
+	for _, reply := range replies {
+		elements, ok := Elements(reply, n)
+		if !ok {
+			return reply
+		}
+		for i, e := range elements {
+			columns[i] = append(columns[i], e)
+		}
+	}
+	sums := make([][]byte, n)
+	for i := range sums {
+		sums[i] = sumIntegers(columns[i])
+	}
+	return Array(sums)
+}
+
+func sumIntegers(replies [][]byte) []byte {
+	var sum int64
+	for _, reply := range replies {
+		n, ok := intReply(reply)
+		if !ok {
+			return reply
+		}
+		sum += n
+	}
+	var w resp.Writer
+	w.Int(sum)
+	return w.Buf
+}

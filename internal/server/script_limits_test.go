@@ -1,0 +1,54 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAScriptThatListsKeysCannotStopWritesForLong(t *testing.T) {
+	h, c := scriptClient(t, harnessOptions{})
+	h.srv.scripts.holdFor = 20 * time.Millisecond
+	ctx := t.Context()
+	err := c.Eval(ctx, "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end", nil).Err()
+	if err == nil || err.Error() != errHeldTooLong.Error() {
+		t.Errorf("the script: %v", err)
+	}
+	if set, err := c.SetNX(ctx, "mine", 2, 0).Result(); !set || err != nil {
+		t.Errorf("a write after it: %v, %v", set, err)
+	}
+}
+
+func TestWithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
+	h, c := scriptClient(t, harnessOptions{})
+	ctx := t.Context()
+	if err := c.Do(ctx, "CONFIG", "SET", "lua-time-limit", "1", "list-max-ziplist-size", "5").Err(); err != nil {
+		t.Fatal(err)
+	}
+	news := c.Subscribe(ctx, "news")
+	defer news.Close()
+	news.Receive(ctx)
+	tx := c.Conn()
+	defer tx.Close()
+	tx.Do(ctx, "MULTI")
+	done := make(chan error, 1)
+	go func() { done <- c.Eval(ctx, "redis.call('PUBLISH', 'news', 'killed') while true do end", nil).Err() }()
+	h.await("an overdue script", func() bool { return h.srv.scripts.overdue.Load() > 0 })
+	for _, q := range [][2]string{{"EXEC", "EXECABORT Transaction discarded because of: BUSY"}, {"PING", "BUSY"}} {
+		if err := tx.Do(ctx, q[0]).Err(); !strings.HasPrefix(fmt.Sprint(err), q[1]) {
+			t.Errorf("%s: %v", q[0], err)
+		}
+	}
+	if err := tx.ScriptKill(ctx).Err(); err != nil {
+		t.Fatal(err)
+	}
+	<-done
+	if text := tx.Info(ctx, "errorstats").Val(); !strings.Contains(text, "errorstat_EXECABORT:count=1\r\n") {
+		t.Errorf("INFO: %q", text)
+	}
+	tx.Publish(ctx, "news", "later")
+	if m, err := news.ReceiveMessage(ctx); err != nil || m.Payload != "later" {
+		t.Errorf("the first message: %v, %v", m, err)
+	}
+}
