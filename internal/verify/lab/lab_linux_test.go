@@ -66,6 +66,17 @@ func TestAStoryTellsOfALostAnswer(t *testing.T) {
 	}
 }
 
+// A follower often sends the same acknowledgement twice, and the arrows of the two must not be mixed up.
+func TestACommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
+	for o := click(); o.Seed < 17; o.Seed++ {
+		s := simulator.Run(t, o)
+		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
+		if !slices.ContainsFunc(s.Arrows, func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.Came <= commit.At }) {
+			t.Errorf("seed %d: no acknowledgement has arrived at %v ms", o.Seed, commit.At)
+		}
+	}
+}
+
 // A reader follows one key: nothing else is told, and it is still the same run.
 func TestAStoryFollowsOneKey(t *testing.T) {
 	o := click()

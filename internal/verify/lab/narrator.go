@@ -24,6 +24,7 @@ type narrator struct {
 	texts   map[world.Write]string // text of each write's log entry
 	tags    map[world.Write]int    // short numbers for the idempotency keys
 	latest  map[string]string      // newest acknowledged value, by key
+	lost    map[[2]int]string      // text of the last important message from one node to another, if it got lost
 	changes []world.Applied        // of Order.Key, as the first node has applied them
 	group   uint32                 // Raft group that the story describes: that of Order.Key
 	snapped bool                   // snapshots were explained
@@ -35,7 +36,7 @@ type narrator struct {
 func newNarrator(o *Order, r *world.Result) *narrator {
 	t := &narrator{
 		order: o, group: 1, story: &Story{Key: o.Key, Only: o.Only, Keys: []string{}, Arrows: []*Arrow{}, Marks: []Mark{}, Spans: []*Span{}, Steps: []Step{}, Answers: []Answer{}},
-		texts: map[world.Write]string{}, tags: map[world.Write]int{}, latest: map[string]string{},
+		texts: map[world.Write]string{}, tags: map[world.Write]int{}, latest: map[string]string{}, lost: map[[2]int]string{},
 	}
 	t.story.FromMs, t.story.Nodes = float64(o.FromMs), r.Config.Nodes
 	if sc := r.Config.Scenario; sc != nil {

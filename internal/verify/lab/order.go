@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,7 +19,7 @@ type Order struct {
 	Bug      string          `json:"bug,omitempty"`    // known bug to activate: a name from package mutant
 	Scenario *world.Scenario `json:"scenario,omitempty"`
 
-	// Flags are command line flags of the simulator, from a failed test. They replace all fields above except Bug.
+	// Flags are command line flags of the simulator, from a failed test. They replace all fields above.
 	Flags string `json:"flags,omitempty"`
 
 	// Placement compares two placements of partitions instead of simulating a cluster. It replaces all other fields.
@@ -117,6 +116,6 @@ func (o *Order) drawn() (c world.Config, err error) {
 	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn || max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
 		return c, fmt.Errorf("at most %d nodes, %d partitions, clients or keys, and %d ms are possible: %s", maxNodes, maxDrawn, maxFlagsMs, o.Flags)
 	}
-	c.Observe, c.Mutant = true, cmp.Or(o.Bug, c.Mutant)
+	c.Observe = true
 	return c, c.Check()
 }

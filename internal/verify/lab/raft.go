@@ -21,6 +21,9 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 			text, minor = said, minor && !matters
 		}
 	})
+	if way := [2]int{a.From, a.To}; ours && !minor { // a message that gets lost again and again is drawn once
+		minor, t.lost[way] = a.Lost && t.lost[way] == text, when(a.Lost, text)
+	}
 	if ours && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
 		t.send(a, text, minor)
 	}

@@ -26,10 +26,10 @@ type observer struct {
 
 	w       *World
 	events  []Event
-	nodes   []*observed          // index: that of World.machines
-	places  map[ring.NodeID]int  // of the nodes
-	frames  map[frameID][]*Frame // those that have not arrived
-	members map[uint32]uint64    // index of the newest configuration, by group
+	nodes   []*observed             // index: that of World.machines
+	places  map[ring.NodeID]int     // of the nodes
+	frames  map[frameID][]sentFrame // those that have not arrived
+	members map[uint32]uint64       // index of the newest configuration, by group
 	talks   map[talkID]*talk
 	applier command.Applier // only to find the keys of entries
 }
@@ -40,7 +40,7 @@ func (w *World) observe() {
 		return
 	}
 	o := &observer{
-		Witness: replica.TheWitness, w: w, places: map[ring.NodeID]int{}, frames: map[frameID][]*Frame{}, members: map[uint32]uint64{},
+		Witness: replica.TheWitness, w: w, places: map[ring.NodeID]int{}, frames: map[frameID][]sentFrame{}, members: map[uint32]uint64{},
 		talks: map[talkID]*talk{},
 	}
 	w.observer, replica.TheWitness, raftloop.TheWitness = o, o, o

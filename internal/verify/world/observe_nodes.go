@@ -4,6 +4,7 @@ package world
 
 import (
 	"slices"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -35,6 +36,14 @@ type frameID struct {
 	data     string
 }
 
+type sentFrame struct {
+	*Frame
+	at time.Duration
+}
+
+// burst is the time within which equal frames count as sent together.
+const burst = 10 * time.Millisecond
+
 // Sends implements raftloop.Witness.
 func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	n := o.caller()
@@ -43,11 +52,11 @@ func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	}
 	f := &Frame{Message{To: o.places[to]}, slices.Clone(messages)}
 	id := frameID{n.place, f.To, string(messages)}
-	o.frames[id] = append(o.frames[id], f)
+	o.frames[id] = append(o.frames[id], sentFrame{f, o.now()})
 	o.add(n.place, f)
 }
 
-// Receives implements raftloop.Witness. Of equal frames, such as heartbeats, the newest counts as the one that has arrived.
+// Receives implements raftloop.Witness. Frames have no numbers. Of equal ones, the first of the newest burst counts as arrived: older ones are probably lost.
 func (o *observer) Receives(f raftloop.Frame) {
 	n := o.caller()
 	if n == nil {
@@ -55,8 +64,9 @@ func (o *observer) Receives(f raftloop.Frame) {
 	}
 	id := frameID{o.places[f.From], n.place, string(f.Data)}
 	if sent := o.frames[id]; len(sent) > 0 {
-		sent[len(sent)-1].Arrived = o.now()
-		o.frames[id] = sent[:len(sent)-1]
+		i := slices.IndexFunc(sent, func(s sentFrame) bool { return s.at > sent[len(sent)-1].at-burst })
+		sent[i].Arrived = o.now()
+		o.frames[id] = slices.Delete(sent, i, i+1)
 	}
 }
 

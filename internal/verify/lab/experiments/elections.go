@@ -33,7 +33,7 @@ func elections() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"> 0.5 s", true, "wait", "bad", "Ana waits for about a second.", "Alone, node 2 had begun one **term** after the other. When the leader heard of the newer term, it had to stop leading, though nothing was wrong with it."},
+				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.", "Alone, node 2 had begun one **term** after the other. When the leader heard of the newer term, it had to stop leading, though nothing was wrong with it."},
 				{"at once", true, "no wait", "good", "Nobody notices.", "A node waits for half a second or more before it begins an election. It was back before that."},
 			}, {
 				{"at once", true, "no wait", "good", "Nobody notices.", "Node 2 asked “would you vote for me?”, and nobody answered. So it began no new term, and came back as a follower that has missed something."},

@@ -40,8 +40,8 @@ function form() {
         <label>Written to disk<select name="fsync">${options({ '': 'at once', everysec: 'each second', never: 'some time' }, order.fsync)}</select></label>
         <label>Seed<input name="seed" type="number" min="1" value="${Number(order.seed) || 1}"></label></div>
       <label>Who does what, and what breaks<textarea name="script" rows="9" spellcheck="false" aria-describedby="help">${escape(write(order))}</textarea></label>
-      <label>Add a fault<select name="fault"><option value="">choose…</option>${options(faults)}</select></label>`}
-      <label>A known bug in the database<select name="bug">${options(order.bug in bugs || !order.bug ? bugs : { ...bugs, [order.bug]: order.bug }, order.bug)}</select></label>
+      <label>Add a fault<select name="fault"><option value="">choose…</option>${options(faults)}</select></label>
+      <label>A known bug in the database<select name="bug">${options(order.bug in bugs || !order.bug ? bugs : { ...bugs, [order.bug]: order.bug }, order.bug)}</select></label>`}
       <p class="row"><button class="run">Run</button><button type="button" id="copy">Copy the link</button></p>
       <p id="problem" class="error" role="alert"></p></form>
     <div id="verdict" aria-live="polite"></div>
