@@ -153,6 +153,12 @@ programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on Veg
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --redis $(REDIS)/bin/redis-server --failover 1m $(ARGS)
 
+.PHONY: programs-rate
+programs-rate: $(REDIS)/bin/redis-server ## jobs per second through asynq and bullmq, on three nodes and on Redis with a replica (the row jobs of bench-peers)
+	./test/programs/install.sh $(PROGRAMS)
+	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
+	$(GO) -C test/programs run . --tools $(PROGRAMS) --redis $(REDIS)/bin/redis-server --rate 3s $(ARGS)
+
 .PHONY: test-valkey
 test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name)
 	@command -v tclsh >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tcl; }

@@ -21,4 +21,6 @@
 // started again 3 seconds later. A job is lost if the producer's library has accepted it and it never runs. The groups are VegaDB through a router (router) and
 // through the nodes' proxy ports (proxy), and Redis with a replica and Sentinel: with the same killing (redis), and when the next node is only killed after the
 // replica has all data again (redis-calm).
+//
+// make programs-rate runs the same producers and workers without failures, and prints jobs per second.
 package main

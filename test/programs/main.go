@@ -34,7 +34,9 @@ func main() {
 	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into docs/redis-compatibility.md")
 	flag.DurationVar(&o.failover, "failover", 0, "enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
 	flag.IntVar(&o.accepted, "accepted", 0, "with --failover: end as soon as the queues together have accepted this many jobs")
-	flag.StringVar(&o.redis, "redis", "", "with --failover: a redis-server, to do the same with")
+	flag.DurationVar(&o.rate, "rate", 0, "count the jobs that queues run in this time, instead of the programs")
+	flag.IntVar(&o.rounds, "rounds", 1, "with --rate: how often")
+	flag.StringVar(&o.redis, "redis", "", "with --failover or --rate: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
 	logging.Disable() // go-redis reports each connection that it cannot open
@@ -57,6 +59,8 @@ type options struct {
 	failover         time.Duration
 	accepted         int
 	redis            string
+	rate             time.Duration
+	rounds           int
 }
 
 func run(ctx context.Context, o options) error {
@@ -66,6 +70,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.failover > 0 {
 		return failover(ctx, o)
+	}
+	if o.rate > 0 {
+		return rates(ctx, o)
 	}
 	programs, err := find(o.tools, o.names)
 	if err != nil {

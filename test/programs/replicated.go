@@ -145,16 +145,19 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 func startRedisCalm(ctx context.Context, o options, dir string) (*replicated, error) {
 	g, err := startRedis(ctx, o, dir)
 	g.name += ", rare failures"
-	g.whole = func(ctx context.Context) error {
-		c := redis.NewClient(&redis.Options{Addr: g.leader(ctx)})
-		defer c.Close()
-		info, err := c.Info(ctx, "replication").Result()
-		if err == nil && !strings.Contains(info, "state=online") {
-			err = errors.New("the master has no replica")
-		}
-		return err
-	}
+	g.whole = g.hasReplica
 	return g, err
+}
+
+// hasReplica returns an error until the replica of a Redis has all data.
+func (g *replicated) hasReplica(ctx context.Context) error {
+	c := redis.NewClient(&redis.Options{Addr: g.leader(ctx)})
+	defer c.Close()
+	info, err := c.Info(ctx, "replication").Result()
+	if err == nil && !strings.Contains(info, "state=online") {
+		err = errors.New("the master has no replica")
+	}
+	return err
 }
 
 // running is a random node that is not down.

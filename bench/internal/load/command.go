@@ -89,6 +89,8 @@ type Repeat struct {
 	Pipeline    int
 	Numbers     uint64 // each number below this is used, in a scattered order
 	Times       uint64 // so many times
+	// For, if it is not 0, ends the run early: no batch begins after this time.
+	For time.Duration
 }
 
 // Run returns the number of requests and the time that they took. An error reply ends the run.
@@ -105,7 +107,7 @@ func (r Repeat) Run(ctx context.Context) (ops int64, took time.Duration, err err
 		}
 		defer pipe.Close()
 		rng := rand.New(rand.NewPCG(3, uint64(worker)))
-		for {
+		for r.For == 0 || time.Since(begin) < r.For {
 			end := next.Add(uint64(r.Pipeline))
 			first := end - uint64(r.Pipeline)
 			if first >= total {
@@ -118,8 +120,9 @@ func (r Repeat) Run(ctx context.Context) (ops int64, took time.Duration, err err
 				return err
 			}
 		}
+		return nil
 	})
-	return int64(total), time.Since(begin), err
+	return int64(min(next.Load(), total)), time.Since(begin), err
 }
 
 // scattered is a permutation of the numbers below n, if n is no multiple of the prime.

@@ -5,6 +5,7 @@
 package report
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -99,6 +100,8 @@ func Line(r stats.Result) string {
 	text := fmt.Sprintf("  %-9s %s, %s: %s %s", mark(r.Verdict()), r.Work, r.Metric, r.Ours, r.Unit)
 	if len(r.Theirs) > 0 {
 		text += fmt.Sprintf("; %s; ratio %s", peers(r), stats.Ratio(r.Ours, r.Theirs))
+	} else if len(r.Others) > 0 {
+		text += "; " + peers(r)
 	}
 	if r.Promise.Kind != stats.None {
 		text += fmt.Sprintf("; promised %s", r.PromiseText())
@@ -108,11 +111,14 @@ func Line(r stats.Result) string {
 
 // peers is the peer that ours is compared with, and the medians of the others.
 func peers(r stats.Result) string {
-	text := r.Peer + " " + r.Theirs.String()
-	for _, other := range r.Others {
-		text += "; " + other.Peer + " " + stats.Format(other.Series.Median())
+	var all []string
+	if len(r.Theirs) > 0 {
+		all = append(all, r.Peer+" "+r.Theirs.String())
 	}
-	return text
+	for _, other := range r.Others {
+		all = append(all, other.Peer+" "+stats.Format(other.Series.Median()))
+	}
+	return strings.Join(all, "; ")
 }
 
 func mark(verdict string) string {
@@ -128,9 +134,8 @@ func Markdown(rows []Row) string {
 	b.WriteString("| work | metric | VegaDB | peer | ratio | promise | |\n| --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, row := range rows {
 		for _, r := range row.Results {
-			theirs, ratio := "–", "–"
+			theirs, ratio := cmp.Or(peers(r), "–"), "–"
 			if len(r.Theirs) > 0 {
-				theirs = peers(r)
 				ratio = stats.Ratio(r.Ours, r.Theirs).String()
 			}
 			fmt.Fprintf(&b, "| %s | %s (%s) | %s | %s | %s | %s | %s |\n",

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/bench/internal/load"
 	"github.com/prakashpandey/vegadb/bench/internal/peer"
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
@@ -52,7 +53,7 @@ func commandsRow() Row {
 						return err
 					}
 				}
-				each, err := env.repeat(ctx, s, strings.Replace(step.request, "{sha}", sha, 1), step.requests, 1)
+				each, err := repeat(ctx, s, strings.Replace(step.request, "{sha}", sha, 1), load.Repeat{Numbers: env.scaled(step.requests), Times: 1, For: stepTime})
 				cpu.add(s, each)
 				return err
 			})

@@ -21,17 +21,18 @@ import (
 
 // Env is what a row runs in.
 type Env struct {
-	Rounds    int
-	Quick     bool   // a tenth of the data and of the time: to try a row, not to quote it
-	Dir       string // where servers keep their files; on a real disk
-	Programs  peer.Programs
-	Ours      peer.Kind
-	Theirs    peer.Kind
-	Memcached peer.Kind
-	Clusters  Clusters
-	Profiles  string // where the profiles of our servers go; empty: none are taken
-	Installed string // folder for programs that rows install
-	Log       func(format string, args ...any)
+	Rounds     int
+	Quick      bool   // a tenth of the data and of the time: to try a row, not to quote it
+	Dir        string // where servers keep their files; on a real disk
+	Programs   peer.Programs
+	Ours       peer.Kind
+	Theirs     peer.Kind
+	Memcached  peer.Kind
+	Clusters   Clusters
+	Profiles   string // where the profiles of our servers go; empty: none are taken
+	Installed  string // folder for programs that rows install
+	Repository string
+	Log        func(format string, args ...any)
 }
 
 // Row is one row of the plan.
@@ -58,7 +59,7 @@ func All() []Row {
 		idleRow(),
 		memcachedRow(),
 	}
-	return append(append(rows, typeRows()...), commandsRow())
+	return append(append(rows, typeRows()...), pauseRow(), jobsRow(), commandsRow())
 }
 
 // measureFor is how long one side runs in one round.

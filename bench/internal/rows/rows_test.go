@@ -112,3 +112,14 @@ go_gc_duration_seconds_sum 0.0009
 		t.Error("metrics without the runtime's summary must be an error")
 	}
 }
+
+func TestJobsPerSecondAreReadByQueueAndServer(t *testing.T) {
+	const out = "installing\nasynq\tVegaDB 1\t10\tjobs/s\nbullmq\tVegaDB 1\t20\tjobs/s\nasynq\tRedis 8\t40\tjobs/s\nbullmq\tRedis 8\t10\tjobs/s\n"
+	got, err := parseJobs(out, 1)
+	if err != nil || got[0].Measured().Median() != 0.25 || got[1].Measured().Median() != 2 || got[1].Peer != "Redis 8" {
+		t.Errorf("%+v, %v", got, err)
+	}
+	if _, err := parseJobs(out, 2); err == nil {
+		t.Error("a missing round is no error")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/bench/internal/load"
@@ -92,16 +93,19 @@ func (c collections) run(ctx context.Context, env *Env) ([]stats.Result, error) 
 			return err
 		}
 		defer func() { err = errors.Join(err, s.server.Stop(false)) }()
-		empty, err := restingRSS(ctx, s.server)
+		empty, err := c.warmRSS(ctx, s)
 		if err != nil {
 			return err
 		}
 		for i, step := range c.steps {
-			times := uint64(1)
-			if i > 0 { // processor times have steps of 10 ms
-				times = million / c.requests
+			work := load.Repeat{Numbers: env.scaled(c.requests), Times: 1}
+			if i > 0 {
+				work.Times, work.For = million/c.requests, stepTime
 			}
-			each, err := env.repeat(ctx, s, step.request, c.requests, times)
+			if strings.HasSuffix(step.name, "POP") { // the list must not become empty
+				work.Numbers /= 2
+			}
+			each, err := repeat(ctx, s, step.request, work)
 			if err != nil {
 				return fmt.Errorf("%s: %w", step.name, err)
 			}
@@ -127,15 +131,40 @@ func (c collections) run(ctx context.Context, env *Env) ([]stats.Result, error) 
 	return results, nil
 }
 
-// repeat sends a request with each of n numbers, in pipelines of 100, and returns the server's CPU time for each, in microseconds.
-func (e *Env) repeat(ctx context.Context, s *side, request string, n, times uint64) (each float64, err error) {
-	template, err := load.ParseTemplate(request)
-	if err != nil {
+// stepTime ends a step that creates no collection. Processor times have steps of 10 ms, which is 2% of it.
+const stepTime = 500 * time.Millisecond
+
+// warmRSS returns the memory of an empty server that has executed the first step a thousand times. It includes what is the same for any number of
+// elements: the pages of the program, and buffers.
+func (c collections) warmRSS(ctx context.Context, s *side) (int64, error) {
+	if _, err := repeat(ctx, s, c.steps[0].request, load.Repeat{Numbers: 1000, Times: 1}); err != nil {
+		return 0, err
+	}
+	if err := do(ctx, s.server, "FLUSHALL", "SYNC"); err != nil {
+		return 0, err
+	}
+	if s.ours { // it unmaps the memory of a FLUSHALL in steps
+		return restingRSS(ctx, s.server)
+	}
+	return s.server.Proc.RSS()
+}
+
+// do executes a command.
+func do(ctx context.Context, s *peer.Server, args ...any) error {
+	c := s.Client()
+	defer c.Close()
+	return c.Do(ctx, args...).Err()
+}
+
+// repeat sends a request as often as work says, in pipelines of 100, and returns the server's CPU time for each, in microseconds.
+func repeat(ctx context.Context, s *side, request string, work load.Repeat) (each float64, err error) {
+	work.Addr, work.Connections, work.Pipeline = s.server.Addr, 4, 100
+	if work.Request, err = load.ParseTemplate(request); err != nil {
 		return 0, err
 	}
 	var throughput, cpu pair
 	err = cost(s, &throughput, &cpu, func() (int64, time.Duration, error) {
-		return load.Repeat{Addr: s.server.Addr, Request: template, Connections: 4, Pipeline: 100, Numbers: e.scaled(n), Times: times}.Run(ctx)
+		return work.Run(ctx)
 	})
 	return append(cpu.ours, cpu.theirs...).Median(), err
 }

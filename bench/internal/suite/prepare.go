@@ -17,7 +17,7 @@ import (
 // prepare finds and builds the programs and makes the directory for the servers' files.
 func (s Suite) prepare(ctx context.Context, o Options, results string) (_ *rows.Env, machine report.Machine, cleanup func(), err error) {
 	logf := func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
-	env := &rows.Env{Rounds: o.Rounds, Quick: o.Quick, Log: logf, Installed: filepath.Join(results, "programs")}
+	env := &rows.Env{Rounds: o.Rounds, Quick: o.Quick, Log: logf, Repository: o.Repository, Installed: filepath.Join(results, "programs")}
 	if env.Programs, err = peer.Find(ctx, logf, s.Needs...); err != nil {
 		return nil, machine, nil, err
 	}
