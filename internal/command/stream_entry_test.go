@@ -64,3 +64,13 @@ func TestBothFormatsOfStreamsCanBeReadAndContinued(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryUsageCountsPendingEntries(t *testing.T) {
+	x := newExecutor(t, 2)
+	x.line("XGROUP CREATE s g 0 MKSTREAM")
+	x.line("XADD s * a b")
+	before := x.line("MEMORY USAGE s")
+	if x.line("XREADGROUP GROUP g c STREAMS s >"); x.line("MEMORY USAGE s") == before {
+		t.Errorf("%q with and without a pending entry", before)
+	}
+}

@@ -48,3 +48,21 @@ func TestFaultySyntaxIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// redis-cli prints a warning at its start for each other type.
+func TestArgumentsHaveTypesThatRedisKnows(t *testing.T) {
+	var check func(command string, args []ArgDoc)
+	check = func(command string, args []ArgDoc) {
+		for _, arg := range args {
+			switch arg.Type {
+			case ArgKey, ArgString, ArgInteger, ArgTime, ArgPattern, ArgToken, ArgOneOf, ArgBlock, "double":
+			default:
+				t.Errorf("%s: %s has the type %q", command, arg.Name, arg.Type)
+			}
+			check(command, arg.Args)
+		}
+	}
+	for _, spec := range theTable.byID {
+		check(spec.FullName(), spec.Args)
+	}
+}

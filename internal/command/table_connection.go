@@ -78,7 +78,7 @@ func clientSubcommands() []*Spec {
 		{
 			Name: "list", Arity: -2, Flags: flags | FlagAdmin,
 			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:  "[TYPE client-type:(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer...] [USER username] [ADDR ip:port] [LADDR ip:port] [SKIPME yes/no] [MAXAGE seconds:integer]",
+			Syntax:  "[TYPE client-type:(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer...] [USER username] [ADDR ip-and-port] [LADDR ip-and-port] [SKIPME yes/no] [MAXAGE seconds:integer]",
 			Summary: "Describes all connections, or those that meet all conditions.",
 			Tips:    []string{"nondeterministic_output"},
 		},

@@ -47,7 +47,7 @@ func keyCommands() []*Spec {
 		{
 			Name: "migrate", Arity: -6, Kind: KindScript, Flags: FlagWrite, KeyFlags: "RW access delete", FindKeys: migrateKeys, Categories: "dangerous",
 			Since: "2.6.0", Complexity: "O(N), N being the size of the values",
-			Syntax:  "host port key destination-db:integer timeout:milliseconds [COPY] [REPLACE] [authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
+			Syntax:  "host port key destination-db:integer timeout:integer [COPY] [REPLACE] [authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
 			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
 			Tips:    []string{"nondeterministic_output"},
 		},

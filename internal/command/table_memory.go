@@ -65,6 +65,14 @@ func doMemoryUsage(c *Call) {
 		return
 	}
 	all := c.Open(key, e.Kind)
+	if side := all.Side(); side != nil { // groups and pending entries
+		size += sampledBytes(side, samples)
+	}
+	c.W.Int(size + sampledBytes(all, samples))
+}
+
+// sampledBytes estimates the size of all elements from the first ones; samples 0: from all.
+func sampledBytes(all *store.Collection, samples int64) int64 {
 	seen, bytes := int64(0), int64(0)
 	for _, e := range all.From(0) {
 		bytes += int64(elementOverhead + len(e.Key) + len(e.Value))
@@ -72,5 +80,5 @@ func doMemoryUsage(c *Call) {
 			break
 		}
 	}
-	c.W.Int(size + bytes*int64(all.Len())/max(seen, 1))
+	return bytes * int64(all.Len()) / max(seen, 1)
 }

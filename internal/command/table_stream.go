@@ -12,7 +12,7 @@ func streamCommands() []*Spec {
 		{
 			Name: "xadd", Arity: -5, Flags: write | FlagDenyOOM, KeyFlags: "RW update",
 			Since: "5.0.0", Complexity: "O(log(N)), N being the number of entries",
-			Syntax:  "key [NOMKSTREAM] " + refs + " trim:[" + bounds + "] [LIMIT count] id-selector:(auto-id:token | id) data:(field value)...",
+			Syntax:  "key [NOMKSTREAM] " + refs + " trim:[" + bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
 			Summary: "Appends an entry to a stream, and may remove old ones.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doXAdd,
@@ -138,7 +138,7 @@ func groupCommand() *Spec {
 	return streamContainer("xgroup", "Commands about the consumer groups of a stream.",
 		&Spec{
 			Name: "create", Arity: -5, Flags: flags | FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic,
-			Syntax:  "key group id-selector:(id | new-id:token) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+			Syntax:  "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 			Summary: "Creates a group, which begins after an ID, or with $ after the last entry.", Do: doXGroupCreate,
 		},
 		&Spec{
@@ -155,7 +155,7 @@ func groupCommand() *Spec {
 		},
 		&Spec{
 			Name: "setid", Arity: -5, Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
-			Syntax:  "key group id-selector:(id | new-id:token) [ENTRIESREAD entries-read:integer]",
+			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
 			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
 		},
 	)

@@ -78,7 +78,7 @@ const (
 	loopAccepts    = 256      // maximum number of connections accepted in a row
 	loopEvents     = 256      // maximum number of events per call of epoll_wait
 	loopSpareBytes = 64 << 10 // maximum size of an output buffer that is kept
-	loopSpares     = 64       // maximum number of output buffers that are kept
+	loopSpares     = 128      // maximum number of output buffers that are kept
 	// loopSmallSpares is the same for buffers of up to keepBufferBytes.
 	loopSmallSpares = 1024
 	// loopLargeBytes is the maximum size of the one large buffer that is kept. Pipelines and batches of reads use it turn after turn.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -76,7 +77,7 @@ func (u *subscriptions) deliver() {
 		return
 	}
 	u.mu.Lock()
-	unread := u.unread
+	unread, size := u.unread, min(u.bytes, maxUnreadMessages)
 	u.unread, u.spare, u.bytes = u.spare, nil, 0
 	u.mu.Unlock()
 	if u.s.closing {
@@ -87,6 +88,7 @@ func (u *subscriptions) deliver() {
 		u.s.srv.cutOff(u.s.Session, ClosedOutputLimit, "the client does not read its messages (publish and subscribe)")
 		return
 	}
+	u.s.w.Buf = slices.Grow(u.s.w.Buf, size) // in one step
 	u.write(unread)
 	if clear(unread); cap(unread) <= keepMessages {
 		u.spare = unread[:0]

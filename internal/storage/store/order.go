@@ -90,15 +90,17 @@ func (o order) numberOf(e []byte) uint64 {
 }
 
 // streamNumber maps the keys of a stream (see stream.go) to numbers of the same order.
-func streamNumber(key []byte) uint64 {
-	if len(key) > 8 {
-		return uint64(key[0])<<63 | binary.BigEndian.Uint64(key[1:])>>1
+func streamNumber(key []byte) uint64 { return uint64(key[0])<<63 | firstEight(key[1:])>>1 }
+
+// firstEight returns the first eight bytes as a big-endian number. Missing bytes count as zeros.
+func firstEight(b []byte) (n uint64) {
+	if len(b) >= 8 {
+		return binary.BigEndian.Uint64(b)
 	}
-	var first uint64
-	for _, b := range key[1:] {
-		first = first<<8 | uint64(b)
+	for _, next := range b {
+		n = n<<8 | uint64(next)
 	}
-	return uint64(key[0])<<63 | first<<(8*(9-len(key)))>>1
+	return n << (8 * (8 - len(b)))
 }
 
 // compare returns -1 if an element comes before the target, 0 if it is the target, and 1 if it comes after.

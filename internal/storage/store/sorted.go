@@ -1,12 +1,13 @@
 package store
 
 import (
-	"encoding/binary"
+	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// A large sorted set has two trees: main has its elements by score, members has the scores by member.
+// A large sorted set has two trees: main has its elements by score, members has the scores by member. A score in members lacks the zero
+// bytes at its end, which are most of an integer's. That tree is only in memory, so it is no part of a format.
 
 // SetScore adds a member to a sorted set, or changes its score. score must be a number.
 func (c *Collection) SetScore(member []byte, score float64) (created bool) {
@@ -39,19 +40,20 @@ func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 // moveMember puts an element in its place in both trees.
 func (c *Collection) moveMember(e []byte) (created bool) {
 	x := target{byScore.numberOf(e), e[8:]}
-	old, ok := c.scoreOf(x.rest)
-	if ok && old == x.key {
-		return false
-	}
-	c.take()
+	member := byField.targetOf(x.rest, 0)
+	ok := c.members.find(&member, &c.q, true)
 	if ok {
+		_, old := cutMember(c.members.elem(&c.q))
+		if old == x.key {
+			return false
+		}
+		c.take()
 		c.main.find(&target{old, x.rest}, &c.p, false)
 		c.main.remove(&c.p)
-		c.members.own(&c.q)
-		v := c.members.elem(&c.q)
-		binary.BigEndian.PutUint64(v[len(v)-8:], x.key)
+		c.members.replace(&c.q, c.memberOf(e), uint8(member.key))
 	} else {
-		c.addMember(e)
+		c.take()
+		c.members.insert(&c.q, c.memberOf(e), uint8(member.key))
 	}
 	c.main.find(&x, &c.p, true)
 	c.main.insert(&c.p, e, 0)
@@ -67,8 +69,14 @@ func (c *Collection) addMember(e []byte) {
 
 // memberOf writes the element of members for an element of main to c.member.
 func (c *Collection) memberOf(e []byte) []byte {
-	c.member = append(appendKey(c.member[:0], e[8:]), e[:8]...)
+	c.member = append(appendKey(c.member[:0], e[8:]), bytes.TrimRight(e[:8], "\x00")...)
 	return c.member
+}
+
+// cutMember divides an element of members into the member and its score, as sortable bits.
+func cutMember(e []byte) (member []byte, bits uint64) {
+	member, score := cutKey(e)
+	return member, firstEight(score)
 }
 
 // scoreOf returns the score of a member as sortable bits. c.q then leads to the member.
@@ -77,8 +85,8 @@ func (c *Collection) scoreOf(member []byte) (bits uint64, ok bool) {
 	if !c.members.find(&x, &c.q, false) {
 		return 0, false
 	}
-	_, v := cutKey(c.members.elem(&c.q))
-	return binary.BigEndian.Uint64(v), true
+	_, bits = cutMember(c.members.elem(&c.q))
+	return bits, true
 }
 
 func (c *Collection) deleteMember(member []byte) bool {

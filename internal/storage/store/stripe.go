@@ -16,6 +16,7 @@ func (s *Stripe) Find(h uint64, key []byte, e *Entry) bool {
 	}
 	if s.shard.entry(b, e); e.Kind != KindString {
 		s.shard.found = b
+		prefetchLines(b.p, 2+len(e.Value)/64) // a packed value is searched from its start
 	}
 	if s.shard.layout != nil {
 		s.shard.layout.show(e)

@@ -60,7 +60,7 @@ func (t *tree) find(x *target, p *path, place bool) bool {
 	}
 	p.lo, p.hi = 0, ^uint64(0)
 	n := t.nodes.node(p.leaf)
-	for n.level() > 0 {
+	for range n.level() { // without a look at the leaf, which is not in the cache yet
 		i, l := t.childFor(n, x, p), n.len()
 		if i > 0 {
 			p.lo = n.kids()[i].key
@@ -76,11 +76,15 @@ func (t *tree) find(x *target, p *path, place bool) bool {
 }
 
 func (t *tree) findInLeaf(n node, x *target, p *path, place bool) (found bool) {
-	lines := 3
 	if place || !t.order.hashed() { // most of the leaf will be read
-		lines = min((n.size(t.order)+63)/64, 40)
+		const first = 16 // lines that are requested before its size is known
+		prefetchLines(n.p, first)
+		if lines := min((n.size(t.order)+63)/64, 40); lines > first {
+			prefetchLines(n.ptr(64*first), lines-first)
+		}
+	} else {
+		prefetchLines(n.p, 3)
 	}
-	prefetchLines(n.p, lines)
 	if !t.order.hashed() {
 		p.pos, found = n.search(t.order, x)
 		return found

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"iter"
 	"math"
 )
@@ -86,8 +85,8 @@ func (c *Collection) Scan(cursor uint64, count int, fn func(Element)) (next uint
 			return at
 		}
 		if last = at; c.kind == KindSorted {
-			member, score := cutKey(e)
-			fn(Element{Key: member, Score: scoreOf(binary.BigEndian.Uint64(score))})
+			member, score := cutMember(e)
+			fn(Element{Key: member, Score: scoreOf(score)})
 		} else {
 			fn(read(c.kind, e))
 		}
