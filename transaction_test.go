@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // Clients read a counter, and write the next number unless somebody else was faster. Each success must count once, on three nodes too.
@@ -135,4 +136,15 @@ func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
+}
+
+func TestATransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
+	defer c.Close()
+	eventually(t, func() error {
+		_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+			return p.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"}).Err()
+		})
+		return err
+	})
 }

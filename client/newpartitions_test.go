@@ -59,3 +59,18 @@ func TestVisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 		})
 	}
 }
+
+func TestAClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testing.T) {
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
+		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
+			return true
+		}, nil)
+		c := fc.open(t)
+		defer c.Close()
+		fc.on(nil, nil)
+		if _, err := c.Topology(t.Context()); err != nil || len(c.reachable()) != 3 {
+			t.Errorf("a message would reach %d of 3 nodes: %v", len(c.reachable()), err)
+		}
+	})
+}

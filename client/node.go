@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -316,6 +317,9 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	buf := make([]byte, 0, 1024)
 	for {
 		payload, n, err := wire.ParseHello(buf)
+		if err != nil && refusesConnections(buf) {
+			return hello, nil, l.dialError(wire.Unavailable, errors.New(string(bytes.TrimSpace(buf[1:]))))
+		}
 		if err != nil {
 			return hello, nil, l.dialError(wire.ProtocolError, fmt.Errorf("is this a VegaDB server? %w", err))
 		}

@@ -53,3 +53,8 @@ func (cl *call) batchStatus() wire.Status {
 	}
 	return wire.OK
 }
+
+// refusesConnections reports whether a server has answered the handshake with a RESP error that will pass. It sends these before it knows the protocol.
+func refusesConnections(reply []byte) bool {
+	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) || bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
+}

@@ -1,8 +1,13 @@
 package client
 
 import (
+	"context"
 	"errors"
+	"io"
+	"net"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
@@ -40,4 +45,20 @@ func TestRefusalsInTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 			t.Errorf("%s: without another attempt the error is %v", name, db.failure(cl, nil))
 		}
 	}
+}
+
+func TestAServerThatTakesNoMoreConnectionsIsOnlyUnavailable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := Open(ctx, Options{Addresses: []string{"full:1"}, Dial: func(context.Context, string, string) (net.Conn, error) {
+			here, there := net.Pipe()
+			go io.Copy(io.Discard, there)
+			go io.WriteString(there, "-ERR max number of clients reached\r\n")
+			return here, nil
+		}})
+		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrProtocol) {
+			t.Error(err)
+		}
+	})
 }

@@ -58,6 +58,9 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 	if err != nil {
 		return Topology{}, c.malformed(cl, err)
 	}
+	if cl.via.pushes {
+		c.learn(cl.dst, cl.via) // the server will not push a topology that it has sent as a reply
+	}
 	return publicTopology(&w, slots), nil
 }
 

@@ -47,6 +47,8 @@ func (b *blocked) sendFar(awaits bool, limit time.Duration) {
 	s := b.s
 	if b.cancel != nil {
 		b.cancel() // it has ended
+	} else {
+		s.srv.keyQueues.Leave(&b.Ticket, true) // it may have waited here while this node was alone, and would keep the element from its own request
 	}
 	keys := b.spec.KeysOf(b.args)
 	f := &farRequest{b: b, awaits: awaits, partition: s.slots().Of(keys.At(0))}

@@ -265,6 +265,9 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		if d.broken != nil && (err == nil || errors.Is(err, errRolledBack)) {
 			err = d.broken
 		}
+		if d.wasSplit(j) {
+			err = errSplitMeanwhile
+		}
 		switch {
 		case errors.Is(err, errRolledBack) && n > 1: // its writes are mixed with those of the others, so it begins the next batch
 			return x.attempt(ctx, d, jobs[:n-1])

@@ -27,7 +27,7 @@ func (s *Server) noteRefusal(remote netip.AddrPort, reason CloseReason) {
 }
 
 // refusal returns the reply to a refused connection. Its protocol is still unknown, so it gets a RESP
-// error, which people can read too.
+// error, which people can read too. The Go client knows these texts.
 func (s *Server) refusal(reason CloseReason) []byte {
 	switch reason {
 	case ClosedTooMany, ClosedTooManyFromAddress:

@@ -201,7 +201,7 @@ func (d *scriptData) confirmReads() error {
 		}
 	}
 	for _, j := range d.jobs {
-		if d.home != nil && !ring.Keeps(j.slots, d.srv.slots.Load(), d.home.Number) {
+		if d.wasSplit(j) {
 			return errLeaveEnded
 		}
 	}
@@ -209,6 +209,14 @@ func (d *scriptData) confirmReads() error {
 		return d.srv.node.EndRead(d.home, grant)
 	}
 	return nil
+}
+
+// errSplitMeanwhile lets the client send a job again. Its keys may be in the new partition, and would look like keys of two partitions.
+var errSplitMeanwhile = &wire.Error{Status: wire.Unavailable, Text: "the partition has just been split, and nothing was executed; try again"}
+
+// wasSplit reports whether the partition has given slots away since a job was sent to it.
+func (d *scriptData) wasSplit(j *job) bool {
+	return d.home != nil && !ring.Keeps(j.slots, d.srv.slots.Load(), d.home.Number)
 }
 
 // beginRead waits for the permission for a linearizable read.

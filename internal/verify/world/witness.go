@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
 
 // witness sees every entry that any replica applies. It reports at once when two replicas differ.
@@ -19,6 +20,7 @@ type witness struct {
 	groups   map[uint32]*applied
 	tables   []*store.Table                  // in the order in which they were first seen
 	replicas map[*store.Table]*replica.Group // the replica that uses a table
+	owners   map[*store.Table]seeded.Machine // its process
 	open     map[*replica.Group]*watched     // the entry that a replica is applying
 }
 
@@ -33,14 +35,14 @@ type seenEntry struct {
 
 func newWitness(w *World) *witness {
 	return &witness{
-		w: w, groups: map[uint32]*applied{}, replicas: map[*store.Table]*replica.Group{}, open: map[*replica.Group]*watched{},
+		w: w, groups: map[uint32]*applied{}, replicas: map[*store.Table]*replica.Group{}, owners: map[*store.Table]seeded.Machine{}, open: map[*replica.Group]*watched{},
 	}
 }
 
 // Applies implements replica.Witness.
 func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
 	if v.replicas[t] == nil {
-		v.tables = append(v.tables, t)
+		v.tables, v.owners[t] = append(v.tables, t), seeded.Current()
 	}
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
@@ -104,12 +106,12 @@ func (o *watched) Result(i int, r *command.Result) {
 	}
 }
 
-// newest returns the tables of a group's replicas that have applied the newest entry. Others may be those of ended processes, or incomplete.
+// newest returns the tables of a group's replicas that have applied the newest entry.
 func (v *witness) newest(group uint32) (tables []*store.Table) {
 	last := uint64(0)
 	for _, t := range v.tables {
 		g := v.replicas[t]
-		if at := g.State().Index; g.ID() == group && at >= last {
+		if at := g.State().Index; g.ID() == group && at >= last && v.alive(t) {
 			if at > last {
 				last, tables = at, nil
 			}
@@ -117,6 +119,11 @@ func (v *witness) newest(group uint32) (tables []*store.Table) {
 		}
 	}
 	return tables
+}
+
+// alive reports whether the process of a table still runs. A crash of a single node can undo what the table shows.
+func (v *witness) alive(t *store.Table) bool {
+	return slices.ContainsFunc(v.w.machines, func(m *machine) bool { return m.life != nil && m.life.goroutines == v.owners[t] })
 }
 
 // compare waits until all replicas of each partition have applied everything, and checks that they hold the same data.

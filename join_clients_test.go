@@ -1,0 +1,42 @@
+package vegadb_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestAClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
+	t.Parallel()
+	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.ProxyAddr, c.Partitions = "127.0.0.1:0", 1 })
+	c := redis.NewClient(&redis.Options{Addr: first.ProxyAddr()})
+	defer c.Close()
+	popped := make(chan error, 1)
+	go func() { popped <- c.BLPop(t.Context(), time.Minute, "jobs").Err() }()
+	blocked := func(n int) error {
+		if !strings.Contains(redisClient(t, first).Info(t.Context(), "clients").Val(), fmt.Sprint("blocked_clients:", n)) {
+			return errors.New("the request does not wait yet")
+		}
+		return nil
+	}
+	eventually(t, func() error { return blocked(1) })
+	second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()))
+	eventually(t, func() error { return c.FlushAll(t.Context()).Err() }) // the client looks again, and now asks the leader
+	eventually(t, func() error {
+		if strings.Contains(redisClient(t, second).Info(t.Context(), "clients").Val(), "blocked_clients:1") {
+			return nil // there was an election
+		}
+		return blocked(2)
+	})
+	eventually(t, func() error { return c.RPush(t.Context(), "jobs", "one").Err() })
+	if err := <-popped; errors.Is(err, redis.Nil) {
+		t.Error("the client was not woken")
+	}
+}
