@@ -22,8 +22,6 @@ type Options struct {
 	// MinimiseTime is the time limit for shrinking each illegal history. Default 10 s; negative: do not
 	// shrink.
 	MinimiseTime time.Duration
-	// Objects has the models of the keys that are not a single entry.
-	Objects map[string]Object
 }
 
 func (o Options) withDefaults() Options {
@@ -112,9 +110,6 @@ func judgeKeys(keys map[string]History, o Options) []judged {
 }
 
 func judgeKey(key string, h History, o Options) judged {
-	if object := o.Objects[key]; object != nil {
-		return judgeObject(key, h, object)
-	}
 	j := judged{key: key, verdict: search(h, State{}, o.limits())}
 	j.problems = brokenPromises(key, h, o)
 	if j.verdict == Illegal {

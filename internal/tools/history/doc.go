@@ -20,7 +20,7 @@
 //     sum of its increments. A session read sees the earlier operations of its own session. A bounded read is
 //     not older than requested. A local read returns a value that was written.
 //   - Linearizability of objects: queues, sorted sets, or several keys that transactions use together. The caller passes
-//     their models; see [Object].
+//     their models; see [CheckObject].
 //
 // # Outcomes
 //

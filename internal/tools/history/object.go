@@ -1,8 +1,9 @@
 package history
 
 import (
-	"cmp"
 	"slices"
+
+	"github.com/anishathalye/porcupine"
 )
 
 // Object is the model of something that is more than one entry, such as a queue or several keys that
@@ -12,78 +13,49 @@ import (
 //	func counter(state, request string) (reply, next string) // "incr" in state "3": "4", "4"
 //
 // An operation on an object has the request in Value and the reply in Got. Its kind is Do if it may change the
-// object, and Get otherwise. Its version is its place in the order that the store claims: each Do has its own, and a Get that of the
-// newest Do that it has seen, or a later one. This makes a search unnecessary, which could take for ever for an object with many clients.
-//
-// The history is legal if the operations have their replies in this order, and if no operation comes before one that
-// had ended when it began: the requests are linearizable. If the object is a group of keys, the transactions on them are strictly serializable.
+// object, and Get otherwise.
 type Object func(state, request string) (reply, next string)
 
-// judgeObject checks the history of an object.
-func judgeObject(key string, h History, object Object) judged {
+// CheckObject checks whether the history of one object is linearizable. If the object is a group of keys, the transactions on them are then strictly
+// serializable. The problem is nil unless the verdict is Illegal.
+//
+// Each request with an unknown outcome can double the time of the search. So continue with a new object after a few of them.
+func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	h = slices.DeleteFunc(slices.Clone(h), func(op Op) bool { return op.Outcome == Failed || op.Kind == Get && op.Outcome != OK })
-	if slices.ContainsFunc(h, func(op Op) bool { return op.Outcome != OK || op.Version == 0 }) {
-		return judged{key: key, verdict: Undecided}
-	}
-	slices.SortStableFunc(h, func(a, b Op) int {
-		return cmp.Or(cmp.Compare(a.Version, b.Version), compareBool(a.Kind == Get, b.Kind == Get), cmp.Compare(a.Call, b.Call))
-	})
-	p := checkOrder(h)
-	if p == nil {
-		p = checkReplies(h, object)
-	}
-	if p == nil {
-		return judged{key: key, verdict: Legal}
-	}
-	p.Key = key
-	return judged{key: key, verdict: Illegal, problems: []Problem{*p}}
-}
-
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	}
-	return 1
-}
-
-// checkOrder compares the order of the versions with that of the clock.
-func checkOrder(h History) *Problem {
-	var latest, write Op // with the latest call so far; the last Do
-	for _, op := range h {
-		if op.Kind != Get {
-			if op.Version == write.Version {
-				return broken(promiseUnique, []Op{write, op}, "both have the place %d", op.Version)
-			}
-			write = op
-		}
-		if op.Kind == Get && !op.Level.Linearizes() {
-			continue
-		}
-		if op.Return < latest.Call {
-			return broken(promiseObject, []Op{op, latest}, "the first had ended before the second began, but its place in the order is %d, after %d", op.Version, latest.Version)
-		}
-		if op.Call >= latest.Call {
-			latest = op
-		}
-	}
-	return nil
-}
-
-// checkReplies executes the operations on the model.
-func checkReplies(h History, object Object) *Problem {
-	const shown = 8 // operations before the wrong reply
-	state := ""
+	ops := make([]porcupine.Operation, len(h))
 	for i, op := range h {
-		reply, next := object(state, op.Value)
-		if reply != op.Got {
-			return broken(promiseObject, h[max(0, i-shown):i+1], "the reply to the last request must be %q: the state before it is %q", reply, state)
-		}
-		if op.Kind != Get {
-			state = next
-		}
+		ops[i] = porcupine.Operation{ClientId: op.Client, Input: i, Call: op.Call, Return: op.Return}
 	}
-	return nil
+	most := o.withDefaults().limits()
+	left, reached, before := most.stepsFor(len(h)), 0, ""
+	result := porcupine.CheckOperationsTimeout(porcupine.Model{
+		Init: func() any { return "" },
+		Step: func(state, input, _ any) (bool, any) {
+			if left--; left < 0 {
+				return false, state
+			}
+			i := input.(int)
+			if i > reached {
+				reached, before = i, state.(string)
+			}
+			reply, next := object(state.(string), h[i].Value)
+			return h[i].Outcome == Unknown || reply == h[i].Got, next
+		},
+	}, ops, most.time)
+	switch {
+	case result == porcupine.Ok:
+		return Legal, nil
+	case result == porcupine.Unknown || left < 0:
+		return Undecided, nil
+	}
+	p := broken(promiseObject, endOf(h[:reached+1]), "no order explains the replies up to these; one state before the last request is %q", before)
+	p.Key = h[0].Key
+	return Illegal, p
+}
+
+// endOf returns the last operations of a history, and the earlier ones that were still in progress then.
+func endOf(h History) History {
+	const shown = 12
+	since := h[max(0, len(h)-shown)].Call
+	return slices.DeleteFunc(h, func(op Op) bool { return op.Return < since })
 }

@@ -17,30 +17,32 @@ func bank(state, request string) (reply, next string) {
 }
 
 func TestTransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
-	do := func(place uint64, reply string) Op {
-		return Op{Kind: Do, Value: "move", Reply: Reply{Got: reply, Version: place}}
+	do := func(reply string) Op {
+		return Op{Kind: Do, Value: "move", Reply: Reply{Got: reply}}
 	}
-	read := func(place uint64, reply string) Op {
-		return Op{Kind: Get, Value: "read", Reply: Reply{Got: reply, Version: place}}
+	read := func(reply string) Op {
+		return Op{Kind: Get, Value: "read", Reply: Reply{Got: reply}}
 	}
 	for name, c := range map[string]struct {
 		h    History
 		want Verdict
 	}{
-		"one after the other":              {History{at(0, 1, do(2, "ok")), at(2, 3, do(5, "nothing left")), at(4, 5, read(6, "0 1"))}, Legal},
-		"at the same time":                 {History{at(0, 9, do(3, "nothing left")), at(0, 9, by(1, do(2, "ok")))}, Legal},
-		"a read between two writes":        {History{at(0, 9, do(2, "ok")), at(0, 9, by(1, read(2, "0 1"))), at(0, 9, by(2, do(3, "nothing left")))}, Legal},
-		"a lost update":                    {History{at(0, 9, do(2, "ok")), at(0, 9, by(1, do(3, "ok")))}, Illegal},
-		"half of a transaction":            {History{at(0, 9, do(2, "ok")), at(1, 2, by(1, read(2, "0 0")))}, Illegal},
-		"an old state after a transaction": {History{at(0, 1, do(2, "ok")), at(2, 3, by(1, read(1, "1 0")))}, Illegal},
-		"an old state with a weak read":    {History{at(0, 1, do(2, "ok")), at(2, 3, by(1, level(Local, read(1, "1 0"))))}, Legal},
-		"two transactions at one place":    {History{at(0, 9, do(2, "ok")), at(0, 9, by(1, do(2, "nothing left")))}, Illegal},
-		"a failed transaction with effect": {History{at(0, 1, refused(do(2, ""))), at(3, 4, read(2, "0 1"))}, Illegal},
-		"an unknown outcome":               {History{at(0, 0, lost(do(0, ""))), at(1, 2, read(1, "1 0"))}, Undecided},
+		"one after the other":              {History{at(0, 1, do("ok")), at(2, 3, do("nothing left")), at(4, 5, read("0 1"))}, Legal},
+		"at the same time":                 {History{at(0, 9, do("nothing left")), at(0, 9, by(1, do("ok")))}, Legal},
+		"a read between two writes":        {History{at(0, 9, do("ok")), at(0, 9, by(1, read("0 1"))), at(0, 9, by(2, do("nothing left")))}, Legal},
+		"a lost update":                    {History{at(0, 9, do("ok")), at(0, 9, by(1, do("ok")))}, Illegal},
+		"half of a transaction":            {History{at(0, 9, do("ok")), at(1, 2, by(1, read("0 0")))}, Illegal},
+		"an old state after a transaction": {History{at(0, 1, do("ok")), at(2, 3, by(1, read("1 0")))}, Illegal},
+		"a failed transaction with effect": {History{at(0, 1, refused(do(""))), at(3, 4, read("0 1"))}, Illegal},
+		"an unknown outcome":               {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0"))}, Legal},
+		"an unknown outcome with effect":   {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0")), at(3, 4, read("0 1"))}, Legal},
+		"an effect that is undone":         {History{at(0, 0, lost(do(""))), at(1, 2, read("0 1")), at(3, 4, read("1 0"))}, Illegal},
 	} {
-		r := Check(c.h, Options{Objects: map[string]Object{"k": bank}})
-		if r.Verdict != c.want {
-			t.Errorf("%s: %s", name, r)
+		if got, problem := CheckObject(c.h, bank, Options{}); got != c.want || (problem != nil) != (got == Illegal) {
+			t.Errorf("%s: %s, %v", name, got, problem)
 		}
+	}
+	if got, _ := CheckObject(History{at(0, 1, do("ok")), at(2, 3, read("0 1"))}, bank, Options{Steps: 1}); got != Undecided {
+		t.Errorf("a search that has reached its limit: %s", got)
 	}
 }
