@@ -90,6 +90,8 @@ func (j *job) fail(err error) {
 	j.w.Error(respError(err, j.slot))
 	if own := new(resp.Error); !errors.As(err, &own) {
 		j.err = err
+	} else if own == errShutdown { // a status, so that a native client tries again: an earlier attempt may have been executed
+		j.err = &wire.Error{Status: wire.ShuttingDown, Text: own.Text}
 	}
 }
 

@@ -91,7 +91,7 @@ func (c *redisConn) receive(deadline time.Time) history.Reply {
 // redisReply finds the outcome of a command, by the table of errors in docs/consistency.md.
 func redisReply(text string) history.Reply {
 	switch code, _, _ := strings.Cut(text, " "); code {
-	case "!CLUSTERDOWN", "!TRYAGAIN", "!MOVED", "!LOADING", "!BUSY", "!MISCONF", "!OOM", "!EXECABORT", "!UNBLOCKED":
+	case "!CLUSTERDOWN", "!TRYAGAIN", "!MOVED", "!LOADING", "!BUSY", "!MISCONF", "!OOM", "!EXECABORT", "!UNBLOCKED", "!SHUTDOWN":
 		return history.Reply{Outcome: history.Failed, Error: text}
 	case "!ERR":
 		return history.Reply{Outcome: history.Unknown, Error: text}
