@@ -18,7 +18,7 @@ import (
 // at once would only waste CPU time.
 const acceptPause = 10 * time.Millisecond
 
-// acceptAll accepts connections until the listener is closed, and passes them to serve, which must not block.
+// acceptAll accepts connections until the listener is closed or fails after the end of ctx, and passes them to serve, which must not block.
 func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger, serve func(raw net.Conn, remote, local netip.AddrPort)) {
 	for {
 		raw, err := ln.Accept()
@@ -32,6 +32,7 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger, serve 
 			case <-pause.C:
 			case <-ctx.Done():
 				pause.Stop()
+				return
 			}
 			continue
 		}

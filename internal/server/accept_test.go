@@ -127,6 +127,15 @@ func TestAcceptGoesOnAfterAFailure(t *testing.T) {
 	}
 }
 
+func TestAStoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	ln := &listener{failures: 1000}
+	if acceptAll(ctx, ln, slog.New(slog.DiscardHandler), nil); ln.failures == 0 {
+		t.Error("it has tried a thousand times")
+	}
+}
+
 func TestWhatStopsIsHurriedThenCutOff(t *testing.T) {
 	var none sync.WaitGroup
 	fail := func() { t.Error("nobody was there to hurry or to cut off") }
