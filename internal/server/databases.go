@@ -88,14 +88,19 @@ func moved(args [][]byte) (*command.Spec, [][]byte) {
 }
 
 func handleMove(s *respSession, _ *command.Spec, args [][]byte) {
-	switch _, err := parseDatabase(args[2]); {
-	case s.clusterMode():
+	if s.clusterMode() {
 		s.w.Errorf("ERR", "MOVE is not allowed in cluster mode")
-	case err != nil:
-		s.w.Error(err)
-	default:
-		s.w.Errorf("ERR", "source and destination objects are the same")
+		return
 	}
+	s.w.Error(errMove(args))
+}
+
+// errMove is the error of a MOVE with a wrong database.
+func errMove(args [][]byte) *resp.Error {
+	if _, err := parseDatabase(args[2]); err != nil {
+		return err
+	}
+	return resp.Errorf("ERR", "source and destination objects are the same")
 }
 
 func handleSelect(s *respSession, _ *command.Spec, args [][]byte) {

@@ -64,18 +64,17 @@ func realCluster(t *testing.T, policy wal.SyncPolicy) (servers [3]*Server) {
 		}
 	}
 	h := &harness{t: t}
-	h.await("every partition has three replicas and a leader, and each node leads some", func() bool {
+	h.await("every partition has three replicas and a leader, and no node has a leadership left to give away", func() bool {
 		for _, s := range servers {
 			topology, _ := s.node.Topology()
-			leads := map[uint16]bool{}
+			leads := map[uint16]int{}
 			for _, p := range topology.Partitions {
 				if p.Leader == wire.NoLeader || p.Term == 0 || len(p.Replicas) != 3 {
 					return false
 				}
-				leads[p.Leader] = true
-			}
-			if len(leads) != 3 {
-				return false
+				if leads[p.Leader]++; leads[p.Leader] > 3 {
+					return false
+				}
 			}
 		}
 		return true

@@ -26,6 +26,10 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 		d.w.OK()
 	case "time":
 		writeTime(&d.w, d.time)
+	case "move":
+		return errMove(args)
+	case "command", "command|count", "command|docs", "command|getkeys", "command|getkeysandflags", "command|info", "command|list":
+		command.WriteCommand(&d.w, args)
 	case "lastsave":
 		d.w.Int(d.srv.lastSaveUnix())
 	case "info":

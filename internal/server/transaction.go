@@ -72,6 +72,7 @@ var personal = map[string]bool{
 	"subscribe": true, "unsubscribe": true, "psubscribe": true, "punsubscribe": true, "ssubscribe": true, "sunsubscribe": true, "info": true, "role": true,
 	"config|get": true, "config|set": true, "config|resetstat": true, "client|getname": true, "client|setname": true, "client|setinfo": true,
 	"client|id": true, "client|info": true, "client|list": true, "command": true, "slowlog": true, "vega|info": true, "cluster|info": true,
+	"move": true, // only a wrong one: see moved
 }
 
 // needsJob reports whether a transaction may contain a command without keys if it runs as a job, because the command can take long.
