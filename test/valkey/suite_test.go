@@ -20,13 +20,13 @@ import (
 )
 
 var (
-	files  = flag.String("files", "", "files of the suite, separated by spaces; empty: all that are about commands")
+	files  = flag.String("files", "", "files of the suite, separated by spaces; empty: those in docs/redis-compatibility.md")
 	only   = flag.String("only", "", "regular expression for the names of tests")
 	server = flag.String("server", "", "address of a running server; empty: a node for each file")
 )
 
 const all = "type/string type/incr type/hash type/list type/list-3 type/set type/zset type/stream type/stream-cgroups expire scan sort geo bitops bitfield " +
-	"hyperloglog keyspace multi pubsub scripting functions dump other protocol info-command introspection introspection-2 tracking slowlog quit"
+	"hyperloglog keyspace multi pubsub scripting functions"
 
 // perFile is the time limit for a file. Most take some seconds.
 const perFile = 10 * time.Minute
