@@ -327,7 +327,9 @@ func (x *scripts) run(d *scriptData, j *job, s *script.Script, in script.Input, 
 	in.Seed, in.Call, in.Allowed, in.Control = rand.Int32(), d.call, d.allowed, control
 	err := x.engine.Run(j.w, s, in)
 	switch {
-	case errors.Is(err, script.ErrKilled), errors.Is(err, script.ErrFunctionKilled), errors.Is(err, script.ErrMemory), errors.Is(err, errShutdown), errors.Is(err, errAbandoned):
+	case errors.Is(err, errShutdown):
+		return errShutdown
+	case errors.Is(err, script.ErrKilled), errors.Is(err, script.ErrFunctionKilled), errors.Is(err, script.ErrMemory), errors.Is(err, errAbandoned):
 		return errEnded
 	case !control.BeginWrite():
 		return resp.Errorf("ERR", "%s", control.Cause())

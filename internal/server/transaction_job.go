@@ -51,6 +51,9 @@ func (t *transaction) runCommand(ctx context.Context, d *scriptData, j *job, c q
 	if err == nil {
 		err = run(ctx, d, inner)
 	}
+	if errors.Is(err, errShutdown) {
+		return err
+	}
 	if errors.Is(err, errEnded) { // a killed script has changed nothing, so the transaction has not either
 		j.w.Buf = append(j.w.Buf[:0], inner.w.Buf...)
 		return err
