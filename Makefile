@@ -27,6 +27,9 @@ PROGRAMS    ?= $(CURDIR)/dist/programs
 RACE ?= ./client ./internal/server ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/vfs
 
+# Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
+SIMULATED = ./internal/verify/world/... ./internal/verify/seeded ./internal/verify/lab/... ./internal/cluster/replica ./internal/cluster/raftloop
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -70,7 +73,8 @@ fmt-check: ## fail when a file is not gofmt-ed
 .PHONY: vet
 vet: ## go vet, of the modules of benchmarks and examples too
 	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,faultfs,faketime ./...
+	$(GO) vet -tags invariants,mutants,faultfs ./...
+	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) build -tags faultfs -o /dev/null ./cmd/server
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
@@ -82,8 +86,8 @@ cross: ## compile for other systems
 
 .PHONY: staticcheck
 staticcheck: ## staticcheck at the pinned version
-	$(GO) run $(STATICCHECK) ./...
-	$(GO) run $(STATICCHECK) -tags faketime,mutants ./internal/verify/...
+	$(GO) run $(STATICCHECK) $$($(GO) list ./... | grep -v '/verify/world$$')
+	$(GO) run $(STATICCHECK) -tags faketime,mutants $(SIMULATED)
 	cd bench && $(GO) run $(STATICCHECK) ./...
 
 .PHONY: test-invariants
