@@ -17,7 +17,7 @@ func TestEveryRowAboutAClusterIsNamedOnce(t *testing.T) {
 		seen[r.Name] = true
 	}
 	if len(Cluster()) != 8 {
-		t.Errorf("%d rows, want the 5 of the plan and the dials", len(Cluster()))
+		t.Errorf("%d rows, want 8", len(Cluster()))
 	}
 }
 

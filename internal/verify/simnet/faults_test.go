@@ -37,7 +37,7 @@ func simulate(t *testing.T, f func(w *world)) {
 func (w *world) send(c net.Conn, size int) {
 	w.Helper()
 	if _, err := c.Write(make([]byte, size)); err != nil {
-		w.Fatal(err)
+		w.Error(err)
 	}
 }
 
