@@ -391,6 +391,7 @@ func TestServerWithoutSessionsGetsNone(t *testing.T) {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
 		}
 		fc.nodes[0].dropConnections()
+		synctest.Wait() // until the client has noticed it: a write on the old connection has a session
 		seen := sessionsSeen(fc)
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)

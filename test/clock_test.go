@@ -79,7 +79,7 @@ func TestABuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) 
 		began := time.Now()
 		put("for a moment", client.WithTTL(ttl))
 		gone(t, cl, "for a moment")
-		if lived := time.Since(began); lived < ttl {
+		if lived := time.Since(began); lived < ttl-time.Millisecond { // the server counts whole milliseconds
 			t.Errorf("%s: a key that was to live for %v lived for %v", when, ttl, lived)
 		}
 		is(when, "for ever")

@@ -19,10 +19,8 @@ import (
 // damagedSnapshots kills a node, flips a bit in every snapshot of about half of its partitions, and starts it again. It is
 // over when the other nodes have made up for it.
 func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-	n, err := clustertest.AnyNode(ctx, c, rng)
-	if err != nil {
-		return nil, err
-	}
+	joined := c.Nodes()[1:] // the first node has the whole log, and needs no snapshot
+	n := joined[rng.IntN(len(joined))]
 	if r, err := n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
 		return nil, fmt.Errorf("%s: snapshot: %s %s, %w", n, r.Status, r.Body, err)
 	}

@@ -127,7 +127,7 @@ func TestEvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	}
 	seen.mu.Lock()
 	defer seen.mu.Unlock()
-	if seen.events["$set"] != 500 || seen.events["eevicted"] == 0 || len(seen.events) != 2 {
+	if seen.events["$set"] != 500 || seen.events["nnew"] != 500 || seen.events["eevicted"] == 0 || len(seen.events) != 3 {
 		t.Errorf("%v", seen.events)
 	}
 }
