@@ -9,7 +9,9 @@ import (
 
 func TestAScriptThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
+	h.srv.scripts.holding <- struct{}{} // orders the next line before the first hold
 	h.srv.scripts.holdFor = 20 * time.Millisecond
+	<-h.srv.scripts.holding
 	ctx := t.Context()
 	err := c.Eval(ctx, "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end", nil).Err()
 	if err == nil || err.Error() != errHeldTooLong.Error() {
