@@ -4,6 +4,7 @@ package test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -186,14 +187,19 @@ func puts(t *testing.T, n *clustertest.Node, key, value string) {
 
 const firstSegment = "log/0000000000000001.wal"
 
-// differ returns the range in which a and b differ.
-func differ(a, b string) (begin, end int) {
-	for a[begin] == b[begin] {
-		begin++
+// batchWith returns the range of the batch in a segment that contains text. A node also writes batches of its own, at any
+// time, so a test cannot find a batch by what has changed in the file. Package wal has the layout.
+func batchWith(t *testing.T, segment, text string) (begin, end int) {
+	t.Helper()
+	const commitMarker, commitBytes = "\x70\x17\x44\xc0", 32
+	at := strings.Index(segment, text)
+	if at < 0 {
+		t.Fatalf("the log does not contain %q", text)
 	}
-	for end = len(a); a[end-1] == b[end-1]; end-- {
+	for at -= at % 8; !strings.HasPrefix(segment[at:], commitMarker); at += 8 {
 	}
-	return begin, end
+	recordBytes := binary.LittleEndian.Uint32([]byte(segment[at+4 : at+8]))
+	return at - int(recordBytes), at + commitBytes
 }
 
 func TestABuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
@@ -201,12 +207,12 @@ func TestABuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	rng := drawn(t)
 	n := lone(t, clustertest.Options{})
 	puts(t, n, "before", "stays")
-	without := readFiles(t, n.DataDir())
 	puts(t, n, "last", "torn")
-	with := readFiles(t, n.DataDir()) // at once, because the node sometimes writes records of its own
 	n.Kill()
-	from, to := without[firstSegment], with[firstSegment]
-	begin, end := differ(from, to)
+	with := readFiles(t, n.DataDir())
+	log := with[firstSegment]
+	begin, end := batchWith(t, log, "torn")
+	end = len(strings.TrimRight(log[:end], "\x00")) // zeros at the end of the checksum are there without a write
 	cuts := []int{begin, begin + 1, begin + 2 + rng.IntN(end-begin-3), end - 1, end}
 	if *lasting > 0 {
 		cuts = nil
@@ -215,7 +221,7 @@ func TestABuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 		}
 	}
 	for _, k := range cuts {
-		with.but(firstSegment, from[:begin]+to[begin:k]+from[k:]).write(t, n.DataDir())
+		with.but(firstSegment, log[:k]+strings.Repeat("\x00", len(log)-k)).write(t, n.DataDir())
 		if ok, said := checked(t, n.DataDir()); !ok {
 			t.Errorf("cut at %d of %d to %d: check: %s", k, begin, end, said)
 		}
@@ -240,22 +246,17 @@ func TestABuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 // filled is a stopped node with some log, and the ranges of two of its batches that are of one length.
 func filled(t *testing.T, n *clustertest.Node) (all files, one, two [2]int, values map[string]string) {
 	t.Helper()
-	var marks []string
 	values = map[string]string{}
 	for i := range 40 {
 		key := fmt.Sprint("key-", 10+i)
 		values[key] = strings.Repeat(fmt.Sprint(i%10), 100)
 		puts(t, n, key, values[key])
-		if i < 12 {
-			marks = append(marks, readFiles(t, n.DataDir())[firstSegment])
-		}
 	}
 	n.Kill()
-	batch := func(i int) [2]int {
-		begin, end := differ(marks[i], marks[i+1])
-		return [2]int{begin, end}
-	}
-	return readFiles(t, n.DataDir()), batch(4), batch(8), values
+	all = readFiles(t, n.DataDir())
+	one[0], one[1] = batchWith(t, all[firstSegment], "key-15")
+	two[0], two[1] = batchWith(t, all[firstSegment], "key-19")
+	return all, one, two, values
 }
 
 func TestABuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
