@@ -203,6 +203,9 @@ func (x *scripts) execute(ctx context.Context, d *scriptData, jobs []*job) (n in
 		switch {
 		case errors.Is(err, errConflict):
 			if x.answerRepeated(jobs) || try < scriptTries {
+				if d.home == nil { // on a single node, a shorter batch gives others less time to interfere
+					jobs = jobs[:(len(jobs)+1)/2]
+				}
 				continue
 			}
 			err = errScriptConflict
@@ -355,22 +358,23 @@ func isScript(spec *command.Spec) bool {
 	return spec.Kind == command.KindScript && spec.Group == "scripting" && !managesFunctions(spec)
 }
 
-// sameLane reports whether a script would run in the same lane as the last one, and so after it. The lane of a script without keys is arbitrary.
+// sameLane reports whether a script can run in the same lane as the last one, and so after it. On a single node, any script can. In a cluster, a lane
+// belongs to a partition, and the lane of a script without keys is arbitrary.
 func (s *respSession) sameLane(spec *command.Spec, args [][]byte) bool {
 	last, keys := s.job.Load(), spec.KeysOf(args)
-	return last != nil && keys.Len() > 0 && s.srv.partition(keys.At(0)) == last.home
+	return last != nil && (!s.clustered || keys.Len() > 0 && s.srv.partition(keys.At(0)) == last.home)
 }
 
-// startJob starts a job of this connection, which executes nothing else until the reply is there. Only in a cluster, where a reply takes the time of a
-// commit, scripts of the same lane may follow.
+// startJob starts a job of this connection, which executes nothing else until the reply is there. Only scripts may follow a script, in its lane. So a
+// pipeline of scripts shares one commit and one wake-up of each goroutine.
 func (s *respSession) startJob(spec *command.Spec, j *job) *wait {
 	w := s.newWait()
 	w.resp.spec = spec
 	s.queue.push(w)
-	if s.barrier = j.home == nil || !isScript(spec); !s.barrier {
+	if s.barrier = s.clustered && j.home == nil || !isScript(spec); !s.barrier {
 		s.queue.kind = queuedScripts
 		if last := s.job.Load(); last != nil {
-			j.abandoned = last.abandoned // they do not run at the same time
+			j.lane, j.abandoned = last.lane, last.abandoned // they do not run at the same time
 		}
 	}
 	s.job.Store(j)

@@ -217,11 +217,7 @@ func (x *scripts) parseEval(spec *command.Spec, args [][]byte) (execute func(con
 	case invalid != nil:
 		return nil, invalid
 	case strings.HasPrefix(spec.Name, "evalsha"):
-		loaded := x.engine.Find(string(args[1]))
-		if loaded == nil {
-			return unknownScript, nil
-		}
-		find = func(context.Context, []byte) (*script.Script, error) { return loaded, nil }
+		find = x.cached
 	}
 	in := script.Input{Keys: make([][]byte, keys), Args: args[3+keys:], Elapsed: x.elapsed, Log: x.log}
 	for i := range in.Keys {
@@ -230,6 +226,9 @@ func (x *scripts) parseEval(spec *command.Spec, args [][]byte) (execute func(con
 	readOnly := spec.Flags&command.FlagReadOnly != 0
 	return func(ctx context.Context, d *scriptData, j *job) error {
 		s, err := find(ctx, args[1])
+		if errors.Is(err, errNoScript) {
+			return unknownScript(d, j)
+		}
 		if err == nil {
 			err = cmp.Or(invalid, x.mayRun(s, readOnly))
 		}
@@ -252,6 +251,14 @@ func (x *scripts) load(_ context.Context, source []byte) (*script.Script, error)
 		return nil, errEngine(err)
 	}
 	return s, nil
+}
+
+// cached returns the script with a digest. It is looked up when its turn comes, because an EVAL earlier in the pipeline may load it.
+func (x *scripts) cached(_ context.Context, digest []byte) (*script.Script, error) {
+	if s := x.engine.Find(string(digest)); s != nil {
+		return s, nil
+	}
+	return nil, errNoScript
 }
 
 // countScriptKeys returns the number of keys of EVAL and its relatives, 0 after an error, and the database in which the script begins if it has none.
@@ -287,7 +294,7 @@ func (x *scripts) mayRun(s *script.Script, readOnly bool) error {
 
 // unknownScript answers an EVALSHA of a script that this node does not know. If the request can be a repetition, another leader may have executed it
 // before it failed, so the answer is only valid if the group has not. A client sends EVAL after it, which would execute the script twice.
-func unknownScript(_ context.Context, d *scriptData, j *job) error {
+func unknownScript(d *scriptData, j *job) error {
 	if j.session != nil && j.home == nil && d.srv.node.Clustered() { // without keys, each group could have executed it
 		return d.srv.scripts.askAll(j)
 	}

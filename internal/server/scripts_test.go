@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -317,4 +318,49 @@ func BenchmarkScript(b *testing.B) {
 	if j.failed {
 		b.Errorf("%s", j.w.Buf)
 	}
+}
+
+// Each pipeline appends to one list and to a key of its own, while another client writes to the same list.
+func TestAPipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
+	h, c := scriptClient(t, harnessOptions{})
+	ctx := t.Context()
+	const source, scripts = `redis.call('SET', KEYS[1], ARGV[1]) return redis.call('RPUSH', KEYS[2], ARGV[1])`, 300
+	run := func(list string) {
+		_, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
+			p.Eval(ctx, source, []string{"key0", list}, 0) // loads the script for the others
+			for i := 1; i < scripts; i++ {
+				p.EvalSha(ctx, script.Digest(source), []string{fmt.Sprint("key", i), list}, i)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		next := 0
+		for _, element := range c.LRange(ctx, list, 0, -1).Val() {
+			if element == fmt.Sprint(next) {
+				next++
+			} else if element != "other" {
+				t.Fatalf("%s follows %d", element, next-1)
+			}
+		}
+		if next != scripts {
+			t.Errorf("%d of %d scripts have written", next, scripts)
+		}
+	}
+	p := h.srv.partition([]byte("alone"))
+	before := p.State().Index
+	run("alone")
+	if entries := p.State().Index - before; entries >= scripts {
+		t.Errorf("%d scripts have added %d entries to the log", scripts, entries)
+	}
+
+	var other sync.WaitGroup
+	other.Go(func() {
+		for range 1000 {
+			c.RPush(ctx, "shared", "other")
+		}
+	})
+	run("shared")
+	other.Wait()
 }
