@@ -424,14 +424,19 @@ func (l *loop) readMail() (stop bool) {
 	if len(delivered) > 0 {
 		now = l.srv.nowMs()
 	}
-	for i, w := range delivered {
-		delivered[i] = nil
-		c := w.s.link.(*conn)
+	for rest := delivered; len(rest) > 0; {
+		ses, n := rest[0].s, 1
+		for n < len(rest) && rest[n].s == ses {
+			n++
+		}
+		c := ses.link.(*conn)
 		c.lend()
-		c.ses.Complete(w)
-		c.ses.meta.lastActive.Store(now)
+		ses.Complete(rest[:n]...)
+		ses.meta.lastActive.Store(now)
 		c.touch()
+		rest = rest[n:]
 	}
+	clear(delivered)
 	l.empty = delivered[:0]
 	for _, f := range posted {
 		f()

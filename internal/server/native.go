@@ -21,6 +21,7 @@ type nativeSession struct {
 	spareBatch *writeBatch
 	backups    int           // BACKUP requests in progress
 	waited     time.Duration // time that the present read has waited for permission
+	readsWait  bool          // the last read had to wait for permission, so the next ones probably have to
 	partAt     partIndex     // buffer
 }
 
@@ -241,7 +242,9 @@ func (s *nativeSession) runFramesAhead(data []byte) (took int) {
 	if n < 2 {
 		return 0
 	}
-	fetch(places[:n])
+	if !s.readsWait { // otherwise the memory would leave the cache again before the reads have permission
+		fetch(places[:n])
+	}
 	for i := range n {
 		if s.parked || s.closing || s.native.tooManyWait() || s.crowded() {
 			break

@@ -41,7 +41,9 @@ func (s *nativeSession) get(req *wire.Request, w *wait) error {
 	s.startTiming(req)
 	start := len(s.w.Buf)
 	at := s.place
-	if at.p == nil {
+	if w != nil {
+		at = w.read.place
+	} else if at.p == nil {
 		at = s.placeOf(key)
 	}
 	stripe, ok := s.find(at, key)
@@ -170,7 +172,8 @@ func (s *nativeSession) read(req *wire.Request) error {
 		return s.readOp(req, nil)
 	}
 	w := s.waitFor(req)
-	waits, err := s.askLeaveFor(w, req)
+	waits, err := s.beginReadsOf(w, req)
+	s.readsWait = waits
 	switch {
 	case err == nil && !waits:
 		err = s.readOp(req, w)
@@ -185,13 +188,13 @@ func (s *nativeSession) read(req *wire.Request) error {
 	return nil
 }
 
-// askLeaveFor requests permission to read the partitions of a native request.
-func (s *nativeSession) askLeaveFor(w *wait, req *wire.Request) (waits bool, err error) {
+// beginReadsOf requests permission to read the partitions of a native request.
+func (s *nativeSession) beginReadsOf(w *wait, req *wire.Request) (waits bool, err error) {
 	if err := s.findParts(w, req); err != nil {
 		return false, err
 	}
 	level, arg := s.requestLevel(req)
-	if waits = s.reads.askLeave(w, level, arg); !waits {
+	if waits = s.reads.beginReads(w, level, arg); !waits {
 		err = w.read.refusal()
 	}
 	return waits, err
@@ -204,12 +207,11 @@ var errCursor = &wire.Error{Status: wire.InvalidArgument, Text: "the cursor name
 func (s *nativeSession) findParts(w *wait, req *wire.Request) error {
 	switch req.Op {
 	case wire.OpGet:
-		p := s.place.p
-		if p == nil {
-			p = s.srv.partition(req.Body)
+		if w.read.place = s.place; s.place.p == nil {
+			w.read.place = s.placeOf(req.Body)
 		}
 		w.read.forPartitions(1)
-		w.read.parts[0] = readPart{p: p}
+		w.read.parts[0] = readPart{p: w.read.place.p}
 	case wire.OpScan:
 		var scan wire.ScanBody
 		if err := scan.Decode(req.Body, &s.srv.limits); err != nil {

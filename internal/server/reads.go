@@ -57,7 +57,7 @@ type reading struct {
 	parts []readPart // not empty: the wait is a read
 	one   [1]readPart
 	args  argsCopy // for RESP
-	place place    // for RESP: location of the key, if there is only one
+	place place    // location of the key, if there is only one
 	body  []byte   // for the native protocol
 	bytes int      // size of args and body, included in Session.readBytes
 }
@@ -148,9 +148,9 @@ func (r *clusterReads) noteSeen(p *node.Partition) {
 	}
 }
 
-// askLeave requests permission to read the partitions in w's parts. If it returns true, w must wait. Then
+// beginReads requests permission to read the partitions in w's parts. If it returns true, w must wait. Then
 // the caller must call w.Done when w is completely set up.
-func (r *clusterReads) askLeave(w *wait, level wire.Consistency, arg uint64) (waits bool) {
+func (r *clusterReads) beginReads(w *wait, level wire.Consistency, arg uint64) (waits bool) {
 	w.parts.left.Store(1)
 	for i := range w.read.parts {
 		part := &w.read.parts[i]
@@ -186,7 +186,7 @@ func (r *clusterReads) holdParts(w *wait) {
 // endRead returns an error if the value that was read must not be returned.
 func (r *clusterReads) endRead(part *readPart) error {
 	if now := r.srv.slots.Load(); now != part.slots && !ring.Keeps(part.slots, now, part.p.Number) {
-		return errLeaveEnded
+		return errGrantEnded
 	}
 	grant := part.grant
 	if grant.Wait {
@@ -196,24 +196,24 @@ func (r *clusterReads) endRead(part *readPart) error {
 		return nil
 	}
 	if err := r.srv.node.EndRead(part.p, grant); err != nil {
-		return leaveEnded(err)
+		return grantEnded(err)
 	}
 	return nil
 }
 
-// leaveEnded returns the error for the client when permission has ended too early. It is a separate
+// grantEnded returns the error for the client when permission has ended too early. It is a separate
 // function, so that successful reads do not allocate memory for it.
-func leaveEnded(err error) error {
+func grantEnded(err error) error {
 	var elsewhere *node.NotLeaderError
 	if errors.As(err, &elsewhere) {
 		return err
 	}
-	return errLeaveEnded
+	return errGrantEnded
 }
 
-// errLeaveEnded is the error if permission has ended before the value could be returned and the node knows
+// errGrantEnded is the error if permission has ended before the value could be returned and the node knows
 // no other leader. Never change it.
-var errLeaveEnded = &wire.Error{Status: wire.Unavailable, Text: "the read could not be confirmed in time; try again"}
+var errGrantEnded = &wire.Error{Status: wire.Unavailable, Text: "the read could not be confirmed in time; try again"}
 
 // readWhenGranted executes a RESP read in a cluster. All its keys are in one partition, see route.
 func (s *respSession) readWhenGranted(spec *command.Spec, args [][]byte) {
@@ -228,7 +228,7 @@ func (s *respSession) readWhenGranted(spec *command.Spec, args [][]byte) {
 		}
 	}
 	level, arg := s.readLevel(p)
-	waits := s.reads.askLeave(w, level, arg)
+	waits := s.reads.beginReads(w, level, arg)
 	if !waits && s.queue.head == nil {
 		s.showRead(w, args)
 		s.abandon(w)

@@ -202,7 +202,7 @@ func (d *scriptData) confirmReads() error {
 	}
 	for _, j := range d.jobs {
 		if d.wasSplit(j) {
-			return errLeaveEnded
+			return errGrantEnded
 		}
 	}
 	if grant.Recheck {

@@ -64,8 +64,8 @@ func (l *streamLink) takeBack() {
 	delivered := l.delivered
 	l.delivered = nil
 	l.mail.Unlock()
-	for _, w := range delivered {
-		l.ses.Complete(w)
+	if len(delivered) > 0 {
+		l.ses.Complete(delivered...)
 		l.ses.meta.lastActive.Store(l.driver.srv.nowMs())
 	}
 }

@@ -238,9 +238,9 @@ func (s *Session) abandon(w *wait) {
 	s.queue.recycle(w)
 }
 
-// Maximum buffer sizes that a session keeps for reuse.
+// Maximum buffer sizes that a session keeps for reuse, until it is idle (Session.trim).
 const (
-	freeWaits     = 64
+	freeWaits     = 1024 // a thousand goroutines can share one connection of the Go client
 	keepWaitBytes = 1 << 10
 )
 
@@ -259,12 +259,23 @@ func (q *requestQueue) recycle(w *wait) {
 	q.freeCount++
 }
 
-// Complete processes a wait that was passed to link.deliver, and moves finished replies to the output.
+// Complete processes waits that were passed to link.deliver, and moves finished replies to the output. Reads that
+// follow each other are executed together, so that their memory is prefetched together.
 // After the last of several calls, call Resume.
-func (s *Session) Complete(w *wait) {
+func (s *Session) Complete(waits ...*wait) {
+	for i, w := range waits {
+		together := w.isRead() && i+1 < len(waits) && waits[i+1].isRead()
+		if queued := s.receive(w); queued && !together {
+			s.drain()
+		}
+	}
+}
+
+// receive processes a delivered wait. It returns true if the wait is in the queue, which the caller must drain.
+func (s *Session) receive(w *wait) (queued bool) {
 	if w.push != nil {
 		w.push()
-		return
+		return false
 	}
 	w.done = true
 	if w.asyncFn != nil && !s.closed.Load() {
@@ -276,11 +287,11 @@ func (s *Session) Complete(w *wait) {
 	if s.proto == ProtocolNative {
 		if !w.isRead() {
 			s.emit(w)
-			return
+			return false
 		}
 		s.queue.push(w) // native reads enter the queue when they have permission
 	}
-	s.drain()
+	return true
 }
 
 // drain moves the finished replies at the front of the queue to the output. It also executes reads when it
