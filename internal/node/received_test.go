@@ -123,6 +123,33 @@ func TestOfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
 	}
 }
 
+// A replica that has accepted a snapshot cannot refuse it any more.
+func TestASnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) {
+	t.Parallel()
+	c := startPeers(t, 2, wal.Always)
+	c.settled(2)
+	n, p, hook := c.follower(0)
+	s := makeSending(t, n, p, 100)
+	var opens atomic.Int32
+	hook.set(func(op vfs.Op) error {
+		switch {
+		case op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, snapshot.FileName(groupID(0), s.index)) && opens.Add(1) <= 3:
+			return syscall.EMFILE
+		case op.Kind == vfs.OpRemove && strings.Contains(op.Name, "snapshots/"):
+			return syscall.EIO // older snapshots that stay do no harm
+		}
+		return nil
+	})
+	defer hook.clear()
+	if err := s.to(t.Context(), n); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the snapshot is installed", func() bool { return p.State().Index >= s.index })
+	if opens.Load() < 4 {
+		t.Errorf("the file was opened %d times", opens.Load())
+	}
+}
+
 // TestARefusedSnapshotLeavesNoFile: what is of no use any more when it is complete is
 // not kept on disk.
 func TestARefusedSnapshotLeavesNoFile(t *testing.T) {

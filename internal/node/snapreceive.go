@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
@@ -97,7 +98,7 @@ func (t *snapshotReceiver) store(ctx context.Context, group uint32, size int64, 
 	if free, err := t.fs.Free(t.dir.SnapshotDir()); err == nil && free < uint64(max(size, 0)) {
 		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
 	}
-	return snapshot.Receive(ctx, t.fs, t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
+	return snapshot.Receive(ctx, vfs.Patient(t.ctx, t.fs), t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
 		if m.Group != group || m.Cluster != t.dir.Cluster || int(m.Partitions) != t.dir.Partitions {
 			return errors.New("it is another group's or another cluster's")
 		}
@@ -164,7 +165,9 @@ func (t *snapshotReceiver) install(in replica.Install) {
 	}
 	t.wg.Go(func() {
 		if err := t.load(a); err != nil {
-			t.fatal("install a snapshot", err)
+			if t.ctx.Err() == nil {
+				t.fatal("install a snapshot", err)
+			}
 			return
 		}
 		t.installed.Add(1)
@@ -187,7 +190,7 @@ func (t *snapshotReceiver) load(a arrival) error {
 	p.Table.Clear()
 	p.Table.SetTime(m.Stamp)
 	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.Load) // not to be left half done
-	if _, err := snapshot.Load(t.fs, a.path, func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
+	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path, func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
 	}
 	g, err := replica.RestoreGroup(m.Group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
@@ -207,7 +210,10 @@ func (t *snapshotReceiver) load(a arrival) error {
 		o.Cleared()
 	}
 	t.logger.Debug("a snapshot was installed", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
-	return t.files.prune(m.Group)
+	if err := t.files.prune(m.Group); err != nil {
+		t.logger.Warn("cannot remove older snapshots; the next snapshot tries again", "partition", p.Number, "err", err)
+	}
+	return nil
 }
 
 // addStats adds the snapshots that were received.

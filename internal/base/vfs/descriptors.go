@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"context"
 	"errors"
 	"os"
 	"syscall"
@@ -26,4 +27,40 @@ func openFile(name string, flag int) (f *os.File, err error) {
 			return f, err
 		}
 	}
+}
+
+// Patient returns a file system that waits for a free descriptor as long as ctx lasts, in Open, List and SyncDir. It is for
+// work that cannot be refused or undone, such as the installation of a snapshot.
+func Patient(ctx context.Context, fs FS) FS { return patient{fs, ctx} }
+
+type patient struct {
+	FS
+	ctx context.Context
+}
+
+func (p patient) Open(name string) (f File, err error) {
+	for f, err = p.FS.Open(name); p.again(err); f, err = p.FS.Open(name) {
+	}
+	return f, err
+}
+
+func (p patient) List(dir string) (names []string, err error) {
+	for names, err = p.FS.List(dir); p.again(err); names, err = p.FS.List(dir) {
+	}
+	return names, err
+}
+
+func (p patient) SyncDir(dir string) (err error) {
+	for err = p.FS.SyncDir(dir); p.again(err); err = p.FS.SyncDir(dir) {
+	}
+	return err
+}
+
+// again pauses and returns true if an operation that has failed with err should be repeated.
+func (p patient) again(err error) bool {
+	if !OutOfDescriptors(err) || p.ctx.Err() != nil {
+		return false
+	}
+	time.Sleep(shortagePause)
+	return true
 }
