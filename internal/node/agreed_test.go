@@ -23,6 +23,11 @@ func TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 		c.stop(i)
 		c.opts[i].Cluster.NewestVersion = 0
 		c.start(i)
+		// Any node may lead the meta group, so the test does not wait for the controller.
+		view := c.nodes[i].meta.view.Load()
+		if op := (&controller{c.nodes[i].cluster}).raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != 1) {
+			t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, agreedVersion(view), op)
+		}
 		c.settled(3)
 		if got := c.get("key"); got != "value" {
 			t.Fatalf("after %d upgrades: read %q", i+1, got)
