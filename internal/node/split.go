@@ -148,10 +148,15 @@ func (s *splitter) form(parent, q *Partition, f *fork, id uint64) bool {
 	q.mu.Lock()
 	q.group = f.Group
 	q.mu.Unlock()
+	return s.writeFirst(q) && s.run(q, replica.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}, parent.leads())
+}
+
+// writeFirst writes the first snapshot of a new partition. It returns false if the node closes.
+func (s *splitter) writeFirst(q *Partition) bool {
 	for {
 		_, err := s.files.writePartition(s.ctx, q)
 		if err == nil {
-			break
+			return true
 		}
 		if s.ctx.Err() != nil {
 			return false
@@ -161,7 +166,6 @@ func (s *splitter) form(parent, q *Partition, f *fork, id uint64) bool {
 			return false
 		}
 	}
-	return s.run(q, replica.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}, parent.leads())
 }
 
 // run starts the replica of a new partition, whose first snapshot is durable. It returns false if the node closes.

@@ -3,13 +3,16 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -253,4 +256,55 @@ func TestTheLastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
 		mustPut(t, n, "later", "x")
 		closeNode(t, n)
 	}
+}
+
+// An offered snapshot is on the disk before the log has a hard state of the replica.
+func TestANodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.T) {
+	t.Parallel()
+	c := startPeers(t, 3, wal.Always)
+	c.settled(3)
+	c.put("key", "value")
+	n, parent := c.nodes[2], c.partitionOf("key")
+	c.holdEverywhere(map[string]string{"key": "value"})
+	for _, n := range c.nodes { // the split is reserved, but no node applies it
+		n.worker.ask(func() { n.partitions[parent].ordered = time.Now().Add(time.Hour) })
+	}
+	into := n.slots.Load().Len()
+	first, last := n.slots.Load().Range(parent)
+	eventually(t, "the split is reserved", func() bool {
+		_, err := n.meta.propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
+		return err == nil && len(n.meta.view.Load().Placements) > into
+	})
+	m, img := n.files.imageOf(n.partitions[parent], noSnapshot)
+	m.Group = groupID(into)
+	offered, size, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
+	img.Close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer offered.Close()
+	conf, err := configurationOf(m.Group, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The power is cut when the replica has begun, before the log stores that.
+	disk, left := c.disks[2], make(chan *vfs.Mem, 1)
+	cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
+	c.hooks[2].set(func(op vfs.Op) error {
+		if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].mode.Load() == modeRaft {
+			cut()
+		}
+		return nil
+	})
+	if err := n.receiver.adopt(t.Context(), m.Group, conf.ReplicaOn(n.cluster.self), size, offered); err != nil {
+		t.Fatal(err)
+	}
+	c.disks[2] = <-left
+	if keys := n.partitions[into].Table.Len(); keys != 1 {
+		t.Errorf("the replica has begun with %d keys", keys)
+	}
+	c.hooks[2].clear()
+	c.stop(2)
+	c.start(2)
 }

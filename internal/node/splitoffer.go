@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -60,33 +62,42 @@ func (t *snapshotReceiver) lacks(group uint32, id uint64) bool {
 	return pl != nil && pl.From != nil && t.mayForm(t.partitions[group-1], id) && (pl.Splitting() || slices.ContainsFunc(pl.Actual, mine))
 }
 
+// errLoaded prevents the publication of an offered snapshot that is in the table.
+var errLoaded = errors.New("the snapshot is loaded")
+
 // adopt begins a replica with an offered snapshot, if this node lacks it.
+//
+// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before the replica's first hard state, recovery would take such a
+// file for proof of lost votes, and refuse to start. So the node writes its own first snapshot, as after a split.
 func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
 	lacks, reserved := false, false
 	if !t.worker.ask(func() { lacks = t.lacks(group, id) }) || !lacks {
 		return t.noUse(group, id)
 	}
-	info, err := t.store(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
+	var first snapshot.Meta
+	_, err := t.store(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
 		if conf, err := configurationOf(group, info.Meta); err == nil && conf.ReplicaOn(t.self) == id {
 			reserved = t.reserve(group, id)
 		}
 		if !reserved {
 			return t.noUse(group, id)
 		}
-		return nil
+		first = info.Meta
+		return cmp.Or(t.load(arrival{info.Path, info.Meta}), errLoaded)
 	})
 	if !reserved {
 		return err
 	}
-	if err == nil {
-		err = t.load(arrival{info.Path, info.Meta})
-	}
-	if err != nil { // the parent may already rely on the reservation; a restart undoes it
+	if !errors.Is(err, errLoaded) { // the parent may already rely on the reservation; a restart undoes it
 		t.fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", group-1, err))
 		return err
 	}
-	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split", "partition", group-1, "index", info.Index)
-	t.splitter.run(t.partitions[group-1], replica.HardState{Replica: id, Term: info.Term, Commit: info.Index}, false)
+	q := t.partitions[group-1]
+	q.snapshotIndex.Store(0) // load has counted the offered file
+	if !t.splitter.writeFirst(q) || !t.splitter.run(q, replica.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
+		return ErrClosed
+	}
+	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split", "partition", group-1, "index", first.Index)
 	return nil
 }
 

@@ -83,7 +83,7 @@ type ReceiveOptions struct {
 	// Duty limits the share of a core that the reception uses.
 	Duty *Duty
 	// BeforePublish is called when the file is complete, verified, and durable under its temporary name.
-	// info includes State, and Path is the final path. An error prevents the publication.
+	// info includes State, and Path is that name. After an error, the file is removed instead of published.
 	BeforePublish func(ctx context.Context, info Info) error
 	// Rand is the source of unique temporary names. Default: crypto/rand.Reader.
 	Rand io.Reader
@@ -177,12 +177,12 @@ func (in *incoming) finish(ctx context.Context) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	info.Path = filepath.Join(in.dir, FileName(in.h.Group, in.h.Index))
 	if in.o.BeforePublish != nil {
 		if err := in.o.BeforePublish(ctx, info); err != nil {
 			return Info{}, err
 		}
 	}
+	info.Path = filepath.Join(in.dir, FileName(in.h.Group, in.h.Index))
 	return info, in.fs.Rename(in.tmp, info.Path)
 }
 

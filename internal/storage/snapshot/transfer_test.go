@@ -263,7 +263,7 @@ func TestAReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
 		if !bytes.Equal(readFile(t, fs.CrashClone(nil), testDir+"/"+names[0]), file) {
 			t.Error("it is not durable yet")
 		}
-		if info.Path != pathOf(1, 40) || !bytes.Equal(info.State, sent.State) || info.Entries != 5 {
+		if info.Path != testDir+"/"+names[0] || !bytes.Equal(info.State, sent.State) || info.Entries != 5 {
 			t.Errorf("asked about %+v", info)
 		}
 		return no
