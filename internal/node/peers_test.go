@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -346,5 +347,23 @@ func TestFlushAllRemovesTheKeysOfAllNodes(t *testing.T) {
 				t.Errorf("flushed at node %d: %s is %q", round, key, got)
 			}
 		}
+	}
+}
+
+func TestWritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T) {
+	t.Parallel()
+	c := startPeers(t, 1, wal.Never)
+	eventually(t, "the setting is stored", func() bool {
+		r, err := c.nodes[0].meta.propose(t.Context(), &meta.SetSetting{Key: settingMoveRate, Value: "7"})
+		return err == nil && r.Code == meta.OK
+	})
+	c.stop(0)
+	c.start(0)
+	eventually(t, "the meta group has applied its log", func() bool {
+		_, err := c.nodes[0].meta.propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].cluster.describe()})
+		return err == nil
+	})
+	if got := c.nodes[0].meta.view.Load().Setting(settingMoveRate); got != "7" {
+		t.Errorf("the setting is %q", got)
 	}
 }

@@ -28,8 +28,8 @@
 //   - Records reach the log in the order in which the host returned them, including the node's own records
 //     ([Driver.Record]). No record overtakes records that wait for room.
 //   - A batch is reported to the host ([replica.Host.Persisted]) only when its last record is durable. With
-//     a policy that does not wait for the disk, it must only be written. Terms and votes are synced with
-//     every policy.
+//     a policy that does not wait for the disk, it must only be written. Terms, votes, configurations and
+//     entries of the meta group are synced with every policy.
 //   - Messages are sent after the records of the same step were passed to the log, or put into the backlog.
 //   - Each proposal, read or function is processed once, and each waiter gets an answer or is kept by the
 //     host.

@@ -367,7 +367,7 @@ func (d *Driver) sendFrames(node ring.NodeID, messages []byte) bool {
 }
 
 // keep makes records as durable as the policy requires (the policy is not always). If sync is true, the
-// records contain a term or a vote and are synced with every policy.
+// records are synced with every policy: see replica.Effects.
 func (d *Driver) keep(pos uint64, sync bool) error {
 	if sync {
 		return d.log.Sync(context.Background()) // returns at the latest when the log is closed

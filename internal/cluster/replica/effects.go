@@ -12,8 +12,8 @@ import (
 // Effects are the actions that the caller must execute after Work. Then it calls Reset.
 type Effects struct {
 	// Append Records to the log in order. Batch is their number for Persisted; 0: no records. If Sync is
-	// set, they need an fsync under every policy, because they contain a term, a vote, or an installed
-	// snapshot.
+	// set, they need an fsync under every policy, because they contain a term, a vote, an installed
+	// snapshot, a configuration, or an entry of the meta group.
 	Records []wal.Record
 	Batch   uint64
 	Sync    bool

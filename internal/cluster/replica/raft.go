@@ -329,6 +329,8 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 	}
 	for _, e := range m.GetEntries() {
 		fx.Records = append(fx.Records, wal.Record{Group: group, Type: recordType(e), Term: e.GetTerm(), Index: e.GetIndex(), Payload: e.Data})
+		// A policy may give up data in a power cut, but not members: without them, no leader can be elected.
+		fx.Sync = fx.Sync || group == 0 || e.GetType() == raftpb.EntryConfChangeV2
 		r.noteStamp(e)
 		r.index(e)
 	}

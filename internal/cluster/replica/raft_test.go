@@ -196,6 +196,12 @@ func TestTermsVotesAndResetsAreToBeSynced(t *testing.T) {
 	}{
 		{"a vote", func() { b.hear(ask) }, true},
 		{"entries", func() { b.appends(3, 3, 1, 1, 1, 3) }, false},
+		{"a configuration", func() {
+			m := newMessage(raftpb.MsgApp, 3, 3)
+			m.Index, m.LogTerm = proto.Uint64(2), proto.Uint64(3)
+			m.Entries = []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: proto.Uint64(3), Index: proto.Uint64(3)}}
+			b.hear(m)
+		}, true},
 		{"a snapshot", func() { b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, 3, 50, 3, voters(3)) }, true},
 	} {
 		event.do()
