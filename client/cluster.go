@@ -14,7 +14,7 @@ import (
 )
 
 // Count returns the number of entries on all nodes, of all databases or that of WithDatabase. It may include expired entries that are not deleted
-// yet. The nodes count at slightly different times.
+// yet. During a split, it may count the moving entries twice. The nodes count at slightly different times.
 func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err error) {
 	err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, func(calls []*call) error {
 		total = 0
@@ -251,6 +251,10 @@ func (c *Client) onLeadersOnce(ctx context.Context, op wire.Op, opts []Option, a
 		cl := calls[i]
 		retry := cl.fixed && !cl.uncertain() && (cl.try.Outcome == retry.Untried || c.worthRetrying(cl)) && ctx.Err() == nil
 		return retry, err
+	}
+	// A node counts only the partitions that it leads, so a new one could be missing: see learnPartitions. In a flush, the nodes look for it themselves.
+	if op == wire.OpCount && r != nil && slices.ContainsFunc(calls, func(cl *call) bool { return !c.askOn(ctx, cl.via) }) {
+		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Cause: errNoTopology}
 	}
 	if after, _ := c.routes.Load().leaders(); !slices.Equal(leaders, after) {
 		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Message: "a leader changed during the call"}

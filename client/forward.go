@@ -26,6 +26,11 @@ const AnyPartition = -1
 // the request. Ignore the id in reply. If no node answered, Forward returns an *Error. ErrUnknownOutcome
 // means that req may have been executed.
 func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+	if req.Op == wire.OpScan && c.lookFor(ctx, partition) && ctx.Err() == nil { // the cursor is behind the last partition
+		*reply = wire.Response{Status: wire.OK, Body: wire.BeginScanPage(nil)}
+		wire.FinishScanPage(reply.Body, 0, 0, 0)
+		return nil
+	}
 	cl := c.begin(req.Op, "")
 	defer c.release(cl)
 	cl.raw, cl.value, cl.partition = true, req.Body, partition

@@ -3,13 +3,14 @@ package client
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Scans, backups and watches of a prefix visit all partitions. If one of them was just split, it no longer shows the keys of the new partition, which only its own
+// Counts, scans, backups and watches of a prefix visit all partitions. If one of them was just split, it no longer shows the keys of the new partition, which only its own
 // replicas know of yet. So the client asks the node that has answered for its topology, before it relies on the number of partitions.
 
 // coversPartition reports whether the successful call is the last page of a partition, or the beginning of its backup or of a watch of a prefix.
@@ -39,11 +40,35 @@ func (c *Client) learnPartitions(ctx context.Context, cl *call, deadline time.Ti
 			return err
 		}
 	}
-	if r := c.routes.Load(); r != nil && cl.req.Op == wire.OpScan && cl.partition >= 0 && cl.partition+1 < len(r.parts) {
-		var page wire.ScanPage
-		if page.Decode(cl.req.OpFlags, cl.dst) == nil && page.NextCursor == 0 { // this node does not know the next partition yet
-			wire.FinishScanPage(cl.dst, 0, uint64(cl.partition+1)<<cursorBits, page.Len())
-		}
+	var page wire.ScanPage
+	if cl.req.Op != wire.OpScan || cl.partition < 0 || page.Decode(cl.req.OpFlags, cl.dst) != nil || page.NextCursor != 0 {
+		return nil
+	}
+	if cl.raw {
+		c.lookFor(ctx, cl.partition+1)
+	}
+	if r := c.routes.Load(); r != nil && cl.partition+1 < len(r.parts) { // this node does not know the next partition yet
+		wire.FinishScanPage(cl.dst, 0, uint64(cl.partition+1)<<cursorBits, page.Len())
 	}
 	return nil
+}
+
+// lookFor asks all reachable nodes for their topology if the client does not know a partition, and reports whether the partition is still missing. A proxy
+// needs that before it ends a scan: the earlier pages may have come through another proxy, which alone has heard of a split.
+func (c *Client) lookFor(ctx context.Context, partition int) (missing bool) {
+	unknown := func() bool {
+		r := c.routes.Load()
+		return r != nil && partition >= len(r.parts)
+	}
+	if !unknown() {
+		return false
+	}
+	var wg sync.WaitGroup
+	for _, n := range c.reachableNodes() {
+		if !n.silent() {
+			wg.Go(func() { c.ask(ctx, n) })
+		}
+	}
+	wg.Wait()
+	return unknown()
 }

@@ -60,6 +60,61 @@ func TestVisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 	}
 }
 
+func TestACountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
+	clusterBubble(t, 3, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
+		for _, key := range fc.keysIn(0, 20) {
+			_, err := c.Put(t.Context(), key, nil)
+			must(t, err)
+		}
+		fc.mu.Lock()
+		fc.pushing = false
+		fc.mu.Unlock()
+		fc.split(0, 1) // this node has led nothing before
+		if n, err := c.Count(t.Context()); n != 20 || err != nil {
+			t.Errorf("%d of 20 keys: %v", n, err)
+		}
+	})
+}
+
+// The earlier pages of a scan may have come through another proxy, which alone has heard of the split.
+func TestAProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
+	for _, want := range []struct {
+		partition, keys int
+		next            uint64
+	}{{2, 0, 3 << cursorBits}, {3, 1, 0}, {4, 0, 0}} {
+		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+			fc.mu.Lock()
+			before := fc.topology().Append(nil)
+			fc.mu.Unlock()
+			unnoticedSplit(fc)
+			fc.on(func(node int, fs *fakeSession, r *wire.Request) bool { // only node 0 knows partition 3
+				switch {
+				case r.Op == wire.OpTopology && node != 0:
+					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, before)
+				case r.Op == wire.OpScan:
+					page, keys := wire.BeginScanPage(nil), 0
+					if node == 0 {
+						page, keys = wire.AppendScanKey(page, []byte("moved")), 1
+					}
+					wire.FinishScanPage(page, 0, 0, keys)
+					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, page)
+				default:
+					return false
+				}
+				return true
+			}, nil)
+			req := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly, Body: wire.AppendScan(nil, uint64(want.partition)<<cursorBits, 10, "")}
+			var reply wire.Response
+			var page wire.ScanPage
+			must(t, c.Forward(t.Context(), want.partition, &req, &reply))
+			must(t, page.Decode(req.OpFlags, reply.Body))
+			if page.Len() != want.keys || page.NextCursor != want.next {
+				t.Errorf("partition %d: %d keys, next cursor %#x", want.partition, page.Len(), page.NextCursor)
+			}
+		})
+	}
+}
+
 func TestAClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {

@@ -61,10 +61,7 @@ func literalPrefix(pattern []byte) []byte {
 // page visits about limit keys of the database from cursor on and returns the cursor to go on from, 0 at the end. The leader is asked
 // whatever the connection's consistency level is: each replica has an order of its own.
 func (c *clusterWalk) page(ctx context.Context, cursor uint64, limit int, visit func(key []byte)) (next uint64, err error) {
-	partition, _ := cursorAt(cursor)
-	if v := c.cluster.View(); partition >= v.Slots.Len() {
-		return 0, nil
-	}
+	partition, _ := cursorAt(cursor) // after a split, the View may not have it yet
 	ctx, cancel := context.WithTimeout(ctx, c.cluster.RequestTimeout())
 	defer cancel()
 	req := wire.Request{

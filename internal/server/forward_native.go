@@ -37,7 +37,7 @@ func (s *forwarding) request(req *wire.Request) error {
 	case wire.OpWriteBatch:
 		return s.writeBatch(req, v.Slots)
 	case wire.OpScan:
-		return s.scan(req, v.Slots.Len())
+		return s.scan(req)
 	case wire.OpCommand:
 		return s.native.command(req)
 	case wire.OpCount:
@@ -168,7 +168,7 @@ func (s *forwarding) commandRequest(req *wire.Request) error {
 
 // scan requests a page from the cursor's partition. It removes keys for which the user has no
 // permission.
-func (s *forwarding) scan(req *wire.Request, partitions int) error {
+func (s *forwarding) scan(req *wire.Request) error {
 	var scan wire.ScanBody
 	if err := scan.Decode(req.Body, &s.srv.limits); err != nil {
 		return err
@@ -176,13 +176,7 @@ func (s *forwarding) scan(req *wire.Request, partitions int) error {
 	if req.Flags&wire.FlagConsistency != 0 && req.Consistency >= wire.SessionReads {
 		req.Flags &^= wire.FlagConsistency // different replicas could answer, and each would start the partition again
 	}
-	partition, _ := cursorAt(scan.Cursor)
-	if partition >= partitions {
-		page := wire.BeginScanPage(nil)
-		wire.FinishScanPage(page, 0, 0, 0)
-		s.native.reply(req, wire.OK, 0, page)
-		return nil
-	}
+	partition, _ := cursorAt(scan.Cursor) // after a split, the View may not have it yet
 	if !s.login.required || s.login.user.AllKeys() {
 		return s.asIs(req, partition, (*forward).replyNative)
 	}

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sort"
@@ -24,6 +25,7 @@ import (
 type fakeCluster struct {
 	t       testing.TB
 	slots   *ring.Table
+	shown   *ring.Table   // the result of View, if it is older than slots
 	timeout time.Duration // of a request; 0: none
 
 	// before is called with every request before it is executed, concurrently; done
@@ -44,7 +46,7 @@ func newFakeCluster(t testing.TB) *fakeCluster {
 }
 
 func (f *fakeCluster) View(context.Context) (*remote.View, error) {
-	return &remote.View{ClusterID: "fake", Slots: f.slots, Epoch: 7, Nodes: 3, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
+	return &remote.View{ClusterID: "fake", Slots: cmp.Or(f.shown, f.slots), Epoch: 7, Nodes: 3, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
 }
 
 func (f *fakeCluster) Count(context.Context, int) (int64, error) {
@@ -337,7 +339,7 @@ func (f *fakeCluster) scan(partition int, req *wire.Request, lim *wire.Limits) (
 	}
 	next := startOf(partition) | uint64(at)
 	if at >= len(keys) {
-		if next = startOf(partition + 1); partition+1 == f.slots.Len() {
+		if next = startOf(partition + 1); partition+1 >= f.slots.Len() {
 			next = 0
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
@@ -96,6 +97,20 @@ func TestEveryCommandIsAnsweredOrRefused(t *testing.T) {
 		}
 		c.Close()
 	}
+}
+
+// A router renews its view once a second. A listing must not end at the last partition of that view.
+func TestListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
+	f := newFakeCluster(t)
+	var err error
+	f.shown = ring.Even(1)
+	if f.slots, err = f.shown.Split(ring.Slots/2, 1); err != nil {
+		t.Fatal(err)
+	}
+	f.data["a"] = "x" // in slot 15495
+	c := startRouter(t, f).dial()
+	c.ask("KEYS *", "[a]")
+	c.ask("SCAN 0", "[0 [a]]")
 }
 
 func TestScanFindsEveryKeyOnceAndOnlyThose(t *testing.T) {
