@@ -176,11 +176,11 @@
 //     monoclock).
 //   - What waits is bounded in bytes: by the log's queue until it is written, by what the worker holds for its
 //     groups (ErrBusy beyond), and by its inbox for what peers send.
-//   - The invariants of package truncation for snapshots and the log.
+//   - The invariants of truncation.go for snapshots and the log.
 //   - A snapshot is put in place only when the log is durable up to its index. So an older snapshot and the
 //     log always fit together.
-//   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries (package
-//     replay). Otherwise it could serve old data.
+//   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries (whole.go).
+//     Otherwise it could serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the replica is not loaded.
 //     Its files do not change until its group has removed it (heal.go).
 //   - The files of a removed replica are deleted only after the log durably records the removal. A node never
@@ -188,13 +188,13 @@
 //
 // # Files
 //
-//	node, life, recover, restore,      from Open to Close; loading data, with package replay
-//	replayer, whole
+//	node, life, recover, restore,      from Open to Close; loading data
+//	replay, replayer, whole
 //	importer                           a new node begins with a snapshot of Redis
 //	partition, submit, solo, positions writes without a cluster
 //	sideloads                          large collections that move between partitions, with package sideload
 //	worker, shell, requests, propose,  writes and reads in Raft groups, with package raftloop
-//	reads, memory
+//	reads, readstate, memory
 //	lastcopy                           a new cluster from one node's data, after an emergency
 //	bootstrap, claim                   which cluster a node with a new data directory belongs to
 //	cluster                            what the parts in the next six rows have in common
@@ -205,8 +205,8 @@
 //	split, fork, splitoffer            partitions are made from others
 //	snapsend, snapreceive              snapshots between nodes
 //	admin, status                      requests of administrators; the status of the whole cluster
-//	snapfiles, snapshotter, shorten,   snapshots and truncation of the log, with package truncation
-//	spare, backup, openbackups
+//	snapfiles, snapshotter, shorten,   snapshots and truncation of the log
+//	truncation, spare, backup, openbackups
 //	sweeper, keyspace                  expiry; operations on all keys
 //	stats, clusterstats, workerstats   statistics and metrics
 package node

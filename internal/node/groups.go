@@ -14,7 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 )
 
 // groups creates this node's replicas of Raft groups: after recovery, when a cluster begins, and when a group first
@@ -27,8 +26,8 @@ type groups struct {
 }
 
 // restore creates the replicas that the node had before it stopped. The worker is not running yet.
-func (g *groups) restore(ctx context.Context, recovered []*replay.Group) error {
-	what := &replay.Node{
+func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) error {
+	what := &recoveredNode{
 		ID: ring.NodeID(g.dir.Node), Joined: !g.dir.Joined.IsZero(), Clustered: g.dir.Clustered(), View: g.meta.view.Load(),
 		Founding:      g.dir.Partitions,
 		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
@@ -47,7 +46,7 @@ func (g *groups) restore(ctx context.Context, recovered []*replay.Group) error {
 }
 
 // refusePeers returns an error if a node without a peer address has groups with replicas on other nodes.
-func refusePeers(dir *datadir.Dir, groups []*replay.Group) error {
+func refusePeers(dir *datadir.Dir, groups []*recoveringGroup) error {
 	const why = "the data directory belongs to a cluster of several nodes: start it with --peer-addr, and the --cluster-secret-file or certificates of its cluster"
 	if dir.Clustered() {
 		return errors.New(why)
@@ -61,17 +60,17 @@ func refusePeers(dir *datadir.Dir, groups []*replay.Group) error {
 }
 
 // setUpPartition sets the mode of a recovered partition.
-func (g *groups) setUpPartition(r *replay.Group, fate replay.Fate) error {
+func (g *groups) setUpPartition(r *recoveringGroup, f fate) error {
 	p := g.partitions[r.Group()-1]
 	hard, _ := r.Raft()
 	g.lost.setGone(r.Group(), r.Gone())
-	switch fate {
-	case replay.Damaged:
+	switch f {
+	case fateDamaged:
 		p.mode.Store(modeAbsent)
 		g.clustered.Store(true)
-	case replay.Peers:
+	case fatePeers:
 		return g.addRaft(p, hard, r.Tail(), r.Apart(), false)
-	case replay.Absent:
+	case fateAbsent:
 		if p.Number >= g.dir.Partitions && r.Last() == 0 && r.Gone() == 0 {
 			return nil // no split has made it, or at least not here
 		}
@@ -104,7 +103,7 @@ func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.En
 const entryStampAt = 8
 
 // setUpMeta restores the meta group, or creates it.
-func (g *groups) setUpMeta(ctx context.Context, r *replay.Group, joined bool) error {
+func (g *groups) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool) error {
 	hard, raft := r.Raft()
 	if !raft {
 		if joined {

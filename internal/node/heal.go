@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -51,7 +50,7 @@ type remover struct {
 
 // setApart records a group as damaged, if other nodes can replace its replica. Otherwise refusal says why
 // not; it is "" if that is never possible for this kind of damage.
-func (r *remover) setApart(g *replay.Group, why error, problems []snapshot.Problem) (apart bool, refusal string) {
+func (r *remover) setApart(g *recoveringGroup, why error, problems []snapshot.Problem) (apart bool, refusal string) {
 	if !r.dir.Clustered() || g.Damage == nil {
 		return false, ""
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -87,7 +86,7 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	if !datadir.IsReadOnly(err) {
 		return nil, fmt.Errorf("read the log in %s: %w", r.dir.LogDir(), err)
 	}
-	if err := replay.Finish(groups, nil); err != nil {
+	if err := finishRecovery(groups, nil); err != nil {
 		return nil, err
 	}
 	report := &LastCopy{Node: r.dir.Node.String(), Cluster: r.dir.Cluster.String()}
@@ -106,14 +105,14 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 		return nil, err
 	}
 	report.Partitions, report.later = r.dir.Partitions+len(later), later
-	what := &replay.Node{
+	what := &recoveredNode{
 		ID: ring.NodeID(r.dir.Node), Joined: !r.dir.Joined.IsZero(), Clustered: r.dir.Clustered(), Founding: r.dir.Partitions,
 		Configuration: func(group uint32) *replica.Configuration { return r.partitions[group-1].group.Configuration() },
 	}
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.group.Configuration().Voters)
 		switch {
-		case what.FateOf(groups[i+1]) == replay.Absent && !slices.Contains(made, i) || voters == 0 && p.group.State().Index == 0 && r.dir.Clustered():
+		case what.FateOf(groups[i+1]) == fateAbsent && !slices.Contains(made, i) || voters == 0 && p.group.State().Index == 0 && r.dir.Clustered():
 			report.Missing = append(report.Missing, i)
 			p.void()
 		case voters > 2:

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 )
 
 // metaReplica is this node's replica of the meta group. The meta group stores the state of the cluster:
@@ -116,7 +115,7 @@ func (m *metaReplica) void() {
 
 // replay applies a log entry during recovery.
 func (m *metaReplica) replay(e replica.Entry) error {
-	err := replay.Replay(m.group.Configuration(), e, func() error { return m.Apply(e.Index, e.Term, e.Payload, nil) }, m.group.Advance)
+	err := replayEntry(m.group.Configuration(), e, func() error { return m.Apply(e.Index, e.Term, e.Payload, nil) }, m.group.Advance)
 	if err != nil {
 		return fmt.Errorf("meta group, index %d of its log: written by a newer version? Start that version: %w", e.Index, err)
 	}

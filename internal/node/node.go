@@ -18,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -114,7 +113,7 @@ type Node struct {
 	backups   backups
 
 	restorer  restorer
-	recovered []*replay.Group // index: group; used by Load until the groups are set up
+	recovered []*recoveringGroup // index: group; used by Load until the groups are set up
 	progress  loadProgress
 	joining   atomic.Bool // Load is waiting for the cluster's state
 	ready     atomic.Bool

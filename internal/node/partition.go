@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/readindex"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -40,7 +39,7 @@ type Partition struct {
 	mode atomic.Int32
 	// view holds the leadership state that reads check. Only the worker writes it, and its times are those
 	// of the worker's clock.
-	view readindex.Replica
+	view readState
 
 	positions positions // what replies depend on
 

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -150,7 +149,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	replayErr := r.finish()
 	if err == nil {
 		if replayErr == nil {
-			replayErr = replay.Finish(groups, func(i int, err error) (apart bool, refusal string) {
+			replayErr = finishRecovery(groups, func(i int, err error) (apart bool, refusal string) {
 				if n.remover == nil {
 					return false, ""
 				}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -15,7 +14,7 @@ import (
 // replayer applies log records on several goroutines. Each group belongs to one of them, so the order of
 // every group is kept.
 type replayer struct {
-	groups  []*replay.Group // index: group number
+	groups  []*recoveringGroup // index: group number
 	workers []*replayWorker
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
@@ -42,7 +41,7 @@ const (
 	replayBatches    = 4 // per worker
 )
 
-func newReplayer(groups []*replay.Group, partitions []*Partition, sideloaded *sideload.Files, workers int) *replayer {
+func newReplayer(groups []*recoveringGroup, partitions []*Partition, sideloaded *sideload.Files, workers int) *replayer {
 	r := &replayer{groups: groups, partitions: partitions, sideloads: sideloaded.Replay()}
 	for range min(workers, len(groups)) {
 		w := &replayWorker{in: make(chan *replayBatch, replayBatches), free: make(chan *replayBatch, replayBatches)}

@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
-	"github.com/prakashpandey/vegadb/internal/cluster/readindex"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -92,14 +91,14 @@ func (r *raftRequests) beginRead(p *Partition, level wire.Consistency, arg uint6
 	mode := p.mode.Load()
 	answer, g := p.view.Begin(level, arg)
 	switch {
-	case answer == readindex.Now && mode == modeRaft:
-		return ReadGrant{Recheck: g.Recheck, Level: g.Level, mark: g.Mark}, nil
-	case answer == readindex.Wait && mode == modeRaft:
-		if !r.worker.read(groupID(p.Number), g.Mark, g.Lease, w) {
+	case answer == readNow && mode == modeRaft:
+		return g, nil
+	case answer == readWait && mode == modeRaft:
+		if !r.worker.read(groupID(p.Number), g.mark, g.lease, w) {
 			return ReadGrant{}, wal.ErrClosed
 		}
-		return ReadGrant{Wait: true, Level: g.Level}, nil
-	case answer == readindex.NotLeader:
+		return g, nil
+	case answer == readNotLeader:
 		return ReadGrant{}, r.leaderOr(p, ErrNoLeader)
 	}
 	return ReadGrant{}, r.leaderOr(p, ErrNotHere)
@@ -113,10 +112,10 @@ func (r *raftRequests) leaderOr(p *Partition, otherwise error) error {
 }
 
 func (r *raftRequests) endRead(p *Partition, g ReadGrant) error {
-	switch p.view.End(readindex.Grant{Recheck: g.Recheck, Level: g.Level, Mark: g.mark}) {
-	case readindex.NotLeader:
+	switch p.view.End(g) {
+	case readNotLeader:
 		return r.leaderOr(p, errLease)
-	case readindex.NotHere:
+	case readNotHere:
 		return r.leaderOr(p, ErrNotHere)
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/replay"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -86,12 +85,12 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 }
 
 // recovering returns the parameters for the recovery of each group.
-func (r *restorer) recovering(loaded []snapshot.Loaded) []*replay.Group {
+func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 	floors := r.dir.Floors()
-	groups := make([]*replay.Group, len(loaded))
+	groups := make([]*recoveringGroup, len(loaded))
 	for i := range loaded {
 		group := loaded[i].Group
-		groups[i] = replay.New(&loaded[i], floors[group], group == 0 && r.alone())
+		groups[i] = newRecoveringGroup(&loaded[i], floors[group], group == 0 && r.alone())
 		if group == 0 {
 			groups[i].Apply, groups[i].Void = r.meta.replay, r.meta.void
 			continue
@@ -124,7 +123,7 @@ func (p *Partition) void() {
 
 // replay applies a log entry during recovery. No other goroutine may use p.
 func (p *Partition) replay(e replica.Entry) error {
-	err := replay.Replay(p.group.Configuration(), e, func() error {
+	err := replayEntry(p.group.Configuration(), e, func() error {
 		f, err := p.apply(e.Index, e.Term, e.Payload, nil)
 		if f != nil {
 			p.forks = append(p.forks, f)

@@ -8,12 +8,11 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/truncation"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// keeperNode is the node as package truncation sees it. That package decides when to write snapshots and
+// keeperNode implements truncatedNode. The truncator decides when to write snapshots and
 // how much of the log to delete.
 type keeperNode Node
 
@@ -133,7 +132,7 @@ func (k *keeperNode) AppendEmpty(group uint32) (bytes int64, err error) {
 	return n.files.writePartition(n.snapshots.ctx, p)
 }
 
-// appendToMeta appends an entry without effect to the meta group's log. It returns truncation.ErrCannotAppend if
+// appendToMeta appends an entry without effect to the meta group's log. It returns errCannotAppend if
 // there is no majority.
 func (k *keeperNode) appendToMeta() error {
 	n := (*Node)(k)
@@ -141,7 +140,7 @@ func (k *keeperNode) appendToMeta() error {
 	defer cancel()
 	// This repeats what the state already says about this node, so it changes nothing.
 	if _, err := n.meta.propose(ctx, &meta.UpdateMember{Node: n.cluster.describe()}); err != nil {
-		return fmt.Errorf("%w: %w", truncation.ErrCannotAppend, err)
+		return fmt.Errorf("%w: %w", errCannotAppend, err)
 	}
 	return nil
 }

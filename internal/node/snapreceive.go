@@ -68,7 +68,7 @@ func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header
 			return err
 		}
 		// The replica's first hard state was appended before the worker answered. Make it durable now: a
-		// start that finds a snapshot of a Raft group needs a hard state too. See replay.Node.CheckWhole.
+		// start that finds a snapshot of a Raft group needs a hard state too. See recoveredNode.CheckWhole.
 		return t.log.Sync(ctx)
 	})
 	if errors.Is(err, errHasIt) {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/node/truncation"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -49,16 +48,16 @@ type snapshotter struct {
 	cancel  context.CancelFunc
 
 	mu      sync.Mutex
-	status  SnapshotStatus     // guarded by mu
-	waiters []chan error       // guarded by mu; notified when the present round ends
-	queued  []chan error       // guarded by mu; notified when the next round ends
-	closed  bool               // guarded by mu
-	keeper  *truncation.Keeper // used first by Load, then only by the snapshotter's goroutine
+	status  SnapshotStatus // guarded by mu
+	waiters []chan error   // guarded by mu; notified when the present round ends
+	queued  []chan error   // guarded by mu; notified when the next round ends
+	closed  bool           // guarded by mu
+	keeper  *truncator     // used first by Load, then only by the snapshotter's goroutine
 }
 
 func (s *snapshotter) init(n *Node) {
 	o := &n.opts
-	s.keeper = truncation.New((*keeperNode)(n), truncation.Options{
+	s.keeper = newTruncator((*keeperNode)(n), truncationOptions{
 		Keep: o.SnapshotKeep, LogBytes: o.SnapshotLogBytes,
 		RetryMs: snapshotRetryAfter.Milliseconds(), CrampedMs: crampedRetryAfter.Milliseconds(),
 	})
@@ -144,10 +143,10 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 
 func (s *snapshotter) nowMs() int64 { return s.files.opts.Clock().UnixMilli() }
 
-// disk returns the state of the disk for package truncation.
-func (s *snapshotter) disk() truncation.Disk {
+// disk returns the state of the disk for the truncator.
+func (s *snapshotter) disk() diskSpace {
 	f := s.files
-	return truncation.Disk{Cramped: s.isCramped(), Free: func() (uint64, error) { return f.fs.Free(f.dir.SnapshotDir()) }}
+	return diskSpace{Cramped: s.isCramped(), Free: func() (uint64, error) { return f.fs.Free(f.dir.SnapshotDir()) }}
 }
 
 func (s *snapshotter) begin() {

@@ -13,7 +13,7 @@ var layers = [][]string{
 	{"."},
 	{"internal/server", "internal/server/admin"},
 	{"internal/node"},
-	{"internal/node/datadir", "internal/cluster/transport", "internal/cluster/reconfig", "internal/cluster/raftloop", "internal/cluster/readindex", "internal/node/truncation", "internal/node/replay", "internal/node/sideload"},
+	{"internal/node/datadir", "internal/cluster/transport", "internal/cluster/reconfig", "internal/cluster/raftloop", "internal/node/sideload"},
 	{"internal/cluster/replica", "internal/cluster/meta", "internal/storage/wal", "internal/storage/snapshot"},
 	{"internal/command"},
 	{"internal/storage/store", "internal/storage/hyperloglog", "internal/cluster/ring", "internal/protocol/wire", "internal/protocol/resp", "internal/protocol/rdb"},
@@ -168,21 +168,18 @@ var siblings = map[string][]string{
 // purity lists the packages that promise to have no clock, randomness, files or sockets; they receive these
 // through constructors and arguments. Test files are not checked.
 var purity = map[string][]string{
-	"internal/cluster/replica":   {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "io/ioutil"},
-	"internal/node/replay":       {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
-	"internal/node/truncation":   {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
-	"internal/cluster/readindex": {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand"},
-	"internal/cluster/raftloop":  {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
-	"internal/cluster/reconfig":  {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
-	"internal/retry":             {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync", "context"},
-	"internal/cluster/meta":      {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand"},
-	"internal/script":            {"os", "net", "math/rand", "math/rand/v2", "crypto/rand"},
-	"internal/command":           {"os", "net", "math/rand", "math/rand/v2", "crypto/rand"},
-	"internal/protocol/wire":     {"os", "net", "math/rand", "math/rand/v2"},
-	"internal/protocol/resp":     {"os", "net", "math/rand", "math/rand/v2"},
-	"internal/cluster/ring":      {"os", "net", "time", "math/rand", "math/rand/v2"},
-	"internal/storage/snapshot":  {"net", "math/rand"},
-	"internal/storage/wal":       {"net", "math/rand"},
+	"internal/cluster/replica":  {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "io/ioutil"},
+	"internal/cluster/raftloop": {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
+	"internal/cluster/reconfig": {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync"},
+	"internal/retry":            {"os", "net", "math/rand", "math/rand/v2", "crypto/rand", "sync", "context"},
+	"internal/cluster/meta":     {"os", "net", "time", "math/rand", "math/rand/v2", "crypto/rand"},
+	"internal/script":           {"os", "net", "math/rand", "math/rand/v2", "crypto/rand"},
+	"internal/command":          {"os", "net", "math/rand", "math/rand/v2", "crypto/rand"},
+	"internal/protocol/wire":    {"os", "net", "math/rand", "math/rand/v2"},
+	"internal/protocol/resp":    {"os", "net", "math/rand", "math/rand/v2"},
+	"internal/cluster/ring":     {"os", "net", "time", "math/rand", "math/rand/v2"},
+	"internal/storage/snapshot": {"net", "math/rand"},
+	"internal/storage/wal":      {"net", "math/rand"},
 }
 
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can simulate

@@ -51,10 +51,10 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	switch {
 	case t.order.Brief || n.snapshot > 0:
 	case t.snapped:
-		t.step("", "truncation.Keeper.Round", "%s writes a snapshot, too. Each node does that when its own log has become long.", nodeName(n.at))
+		t.step("", "node.truncator.Round", "%s writes a snapshot, too. Each node does that when its own log has become long.", nodeName(n.at))
 	default:
 		t.snapped = true
-		t.step("", "truncation.Keeper.Round", "%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.", nodeName(n.at))
+		t.step("", "node.truncator.Round", "%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.", nodeName(n.at))
 	}
 	n.snapshot = index
 	t.addState(n)

@@ -42,8 +42,8 @@ func snapshots() *Experiment {
 		},
 		Moral: "Without snapshots a log grows for ever, and a start takes longer every day. With them, what a node reads again stays below a limit, however long it has run. And the log before a snapshot can be deleted.",
 		Code: []Source{
-			{"internal/node/truncation/retention.go", "Keeper.Round", "writes snapshots, and deletes the old log"},
-			{"internal/node/replay/recovery.go", "Group.Add", "reads the log after a snapshot"},
+			{"internal/node/truncation.go", "truncator.Round", "writes snapshots, and deletes the old log"},
+			{"internal/node/replay.go", "recoveringGroup.Add", "reads the log after a snapshot"},
 		},
 		Read: []Link{
 			{"What is on the disk", "docs/operations.md"},

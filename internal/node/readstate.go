@@ -1,4 +1,4 @@
-package readindex
+package node
 
 import (
 	"sync/atomic"
@@ -7,9 +7,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Replica is the state of one replica that decides about reads. The goroutine that drives the group's host
+// Reads of a replica with peers. This file decides whether the replica may answer a read: by a ReadIndex round, a leader lease, or the
+// age of its data. The sessions' goroutines call readState.Begin and End, while the worker reports changes of the replica.
+//
+// What the levels need:
+//
+//	linearizable   the leader, and a ReadIndex round that confirms it
+//	lease          the leader, while it has a lease; then End. Otherwise the same as linearizable
+//	session        any replica that has applied a given index
+//	bounded        any replica that was up to date recently enough; otherwise after a round
+//	local          any replica with data
+//
+// Invariants:
+//
+//   - The lease is checked after the value was read, because the reader may have been paused until after
+//     the end of the lease.
+//   - A lease is valid only in the term in which the read began. If a node loses the leadership and gets it
+//     back, it needs a new lease.
+//   - With the last three levels, a value is discarded if a snapshot has begun to replace the replica's
+//     data since Begin, or if the replica was dropped.
+//   - While a replica is being replaced or dropped, or has no data yet, it is not Readable.
+
+// readState is the state of one replica that decides about reads. The goroutine that drives the group's host
 // reports changes; all other methods are safe for concurrent use. Times are in ms on the clock of the host.
-type Replica struct {
+type readState struct {
 	nowMs    func() int64
 	unled    func() bool
 	leads    atomic.Bool
@@ -22,34 +43,20 @@ type Replica struct {
 	handing  atomic.Int64  // after a leader transfer, requests may wait for the new leader until this time
 }
 
-// Answer is the result of Begin and End.
-type Answer uint8
+// readAnswer is the result of Begin and End.
+type readAnswer uint8
 
 // The answers.
 const (
-	Now       Answer = iota // read the value, or return it
-	Wait                    // ask the host first
-	NotLeader               // only the leader may answer
-	NotHere                 // this replica may not answer
+	readNow       readAnswer = iota // read the value, or return it
+	readWait                        // ask the host first
+	readNotLeader                   // only the leader may answer
+	readNotHere                     // this replica may not answer
 )
-
-// Grant is the permission to read or, with Wait, the parameters for the host.
-type Grant struct {
-	// Recheck: call End after reading the value and before returning it to a client.
-	Recheck bool
-	// Level is the consistency level that the read gets: at least the requested one.
-	Level wire.Consistency
-	// Lease, with Wait: the round should also begin a lease.
-	Lease bool
-	// With Wait, Mark is the index that must be applied; 0 means that a ReadIndex round is needed.
-	// Otherwise Mark is the value for End: the term for a lease, and the number of replacements for other
-	// levels.
-	Mark uint64
-}
 
 // Init sets the clock, and a function that reports whether the group has no known leader. Call it before
 // all other methods.
-func (r *Replica) Init(nowMs func() int64, unled func() bool) { r.nowMs, r.unled = nowMs, unled }
+func (r *readState) Init(nowMs func() int64, unled func() bool) { r.nowMs, r.unled = nowMs, unled }
 
 // leaseSpareMs is how much of a lease must remain for a read to use it.
 const leaseSpareMs = 20
@@ -57,105 +64,105 @@ const leaseSpareMs = 20
 // Begin decides whether the replica may answer a read with the given level, which must not be the default
 // level. arg is the argument of the level: for SessionReads the lowest index that must be applied, for
 // Bounded the maximum age in ms.
-func (r *Replica) Begin(level wire.Consistency, arg uint64) (Answer, Grant) {
+func (r *readState) Begin(level wire.Consistency, arg uint64) (readAnswer, ReadGrant) {
 	if level == wire.Linearizable || level == wire.Lease {
 		if !r.leads.Load() && !r.HandsOver() {
-			return NotLeader, Grant{}
+			return readNotLeader, ReadGrant{}
 		}
 		if level == wire.Lease && r.leased.Load() > r.nowMs()+leaseSpareMs {
-			return Now, Grant{Recheck: true, Level: wire.Lease, Mark: r.term.Load()}
+			return readNow, ReadGrant{Recheck: true, Level: wire.Lease, mark: r.term.Load()}
 		}
-		return Wait, Grant{Level: wire.Linearizable, Lease: level == wire.Lease}
+		return readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: level == wire.Lease}
 	}
 	if !r.readable.Load() {
-		return NotHere, Grant{}
+		return readNotHere, ReadGrant{}
 	}
 	mark := r.installs.Load()
 	switch level {
 	case wire.SessionReads:
 		if r.applied.Load() < arg {
-			return Wait, Grant{Level: level, Mark: arg}
+			return readWait, ReadGrant{Wait: true, Level: level, mark: arg}
 		}
 	case wire.Bounded:
 		if fresh := r.fresh.Load(); fresh == 0 || uint64(r.nowMs()-fresh) > arg {
-			return Wait, Grant{Level: level}
+			return readWait, ReadGrant{Wait: true, Level: level}
 		}
 	}
-	return Now, Grant{Recheck: true, Level: level, Mark: mark}
+	return readNow, ReadGrant{Recheck: true, Level: level, mark: mark}
 }
 
-// End decides whether the value may be returned, for a Grant with Recheck. If the result is not Now, the
+// End decides whether the value may be returned, for a ReadGrant with Recheck. If the result is not readNow, the
 // value must be discarded.
-func (r *Replica) End(g Grant) Answer {
+func (r *readState) End(g ReadGrant) readAnswer {
 	switch {
 	case !g.Recheck:
 	case g.Level == wire.Lease:
-		if !replica.LeaseHolds(r.leased.Load(), r.nowMs(), g.Mark, r.term.Load(), r.leads.Load()) {
-			return NotLeader
+		if !replica.LeaseHolds(r.leased.Load(), r.nowMs(), g.mark, r.term.Load(), r.leads.Load()) {
+			return readNotLeader
 		}
-	case r.installs.Load() != g.Mark || !r.readable.Load():
-		return NotHere
+	case r.installs.Load() != g.mark || !r.readable.Load():
+		return readNotHere
 	}
-	return Now
+	return readNow
 }
 
 // Leads reports whether this replica is the leader of its group, according to this node.
-func (r *Replica) Leads() bool { return r.leads.Load() }
+func (r *readState) Leads() bool { return r.leads.Load() }
 
 // Readable reports whether the replica has data that may be read.
-func (r *Replica) Readable() bool { return r.readable.Load() }
+func (r *readState) Readable() bool { return r.readable.Load() }
 
 // Term returns the group's term, Applied the index up to which entries are applied.
-func (r *Replica) Term() uint64    { return r.term.Load() }
-func (r *Replica) Applied() uint64 { return r.applied.Load() }
+func (r *readState) Term() uint64    { return r.term.Load() }
+func (r *readState) Applied() uint64 { return r.applied.Load() }
 
 // HandsOver reports whether this node has just started a leader transfer and the new leader is not known
 // yet. Requests then wait on this node until the new leader is known, which takes as long as an election,
 // and are redirected at once. Otherwise clients would have to guess when to try again.
-func (r *Replica) HandsOver() bool {
+func (r *readState) HandsOver() bool {
 	handing := r.handing.Load()
 	return handing != 0 && handing >= r.nowMs() && r.unled()
 }
 
 // Begun reports that the replica exists now, with its applied index. The replica can be read if its
 // configuration has a voter, because a new replica without a configuration has no data.
-func (r *Replica) Begun(applied uint64, voters int) {
+func (r *readState) Begun(applied uint64, voters int) {
 	r.applied.Store(applied)
 	r.readable.Store(voters > 0)
 }
 
 // Changed reports a new role or configuration.
-func (r *Replica) Changed(st *replica.Status) {
+func (r *readState) Changed(st *replica.Status) {
 	r.term.Store(st.Term)
 	r.leads.Store(st.Leads)
 	r.readable.Store(len(st.Conf.Voters) > 0 && !st.Installing)
 }
 
 // Reached reports that the table contains all entries up to index. Call it after they have been applied.
-func (r *Replica) Reached(index uint64) { r.applied.Store(index) }
+func (r *readState) Reached(index uint64) { r.applied.Store(index) }
 
 // Leased sets the end of the leader's lease. 0 means that each read needs a round from now on.
-func (r *Replica) Leased(until int64) {
+func (r *readState) Leased(until int64) {
 	if until == 0 || until > r.leased.Load() {
 		r.leased.Store(until)
 	}
 }
 
 // Complete reports that the applied data was up to date at the given time.
-func (r *Replica) Complete(at int64) { r.fresh.Store(max(r.fresh.Load(), at)) }
+func (r *readState) Complete(at int64) { r.fresh.Store(max(r.fresh.Load(), at)) }
 
 // Handed reports that a leader transfer has begun. Requests may wait for the new leader until the given
 // time.
-func (r *Replica) Handed(until int64) { r.handing.Store(until) }
+func (r *readState) Handed(until int64) { r.handing.Store(until) }
 
 // Replacing must be called before a received snapshot begins to replace the data.
-func (r *Replica) Replacing() {
+func (r *readState) Replacing() {
 	r.readable.Store(false)
 	r.installs.Add(1)
 }
 
 // Dropped must be called before the replica is removed.
-func (r *Replica) Dropped() {
+func (r *readState) Dropped() {
 	r.Replacing()
 	r.leads.Store(false)
 }

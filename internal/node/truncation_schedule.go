@@ -1,4 +1,4 @@
-package truncation
+package node
 
 import (
 	"errors"
@@ -6,15 +6,15 @@ import (
 	"syscall"
 )
 
-// schedule determines when the next round starts.
-type schedule struct {
+// truncationSchedule determines when the next round starts.
+type truncationSchedule struct {
 	notBefore int64  // ms
 	vain      int    // number of rounds that did not help a log without room
 	left      uint64 // free bytes on the disk when the last round failed because the disk was full
 }
 
-// Disk is the state of the disk.
-type Disk struct {
+// diskSpace is the state of the disk.
+type diskSpace struct {
 	Cramped bool                   // the log has no room on the disk
 	Free    func() (uint64, error) // returns the number of free bytes
 }
@@ -25,12 +25,12 @@ const worthATry = 1 << 20
 
 // HasGrown reports whether the log has grown since the last round by more than LogBytes and by more than
 // usedBytes, the size of the data.
-func (k *Keeper) HasGrown(usedBytes int64) bool {
+func (k *truncator) HasGrown(usedBytes int64) bool {
 	return k.o.LogBytes > 0 && k.Grown(int64(k.log.Stats().RecordBytes)) > max(k.o.LogBytes, usedBytes)
 }
 
 // Due reports whether a round should start now, because the log has grown or has no room.
-func (k *Keeper) Due(nowMs, usedBytes int64, disk Disk) bool {
+func (k *truncator) Due(nowMs, usedBytes int64, disk diskSpace) bool {
 	if !k.HasGrown(usedBytes) && !disk.Cramped {
 		return false
 	}
@@ -38,7 +38,7 @@ func (k *Keeper) Due(nowMs, usedBytes int64, disk Disk) bool {
 }
 
 // hasMore reports whether enough additional space is free that a snapshot may succeed now.
-func (s *schedule) hasMore(disk Disk) bool {
+func (s *truncationSchedule) hasMore(disk diskSpace) bool {
 	free, err := disk.Free()
 	return err == nil && free > s.left && free-s.left >= worthATry
 }
@@ -46,7 +46,7 @@ func (s *schedule) hasMore(disk Disk) bool {
 // Ended records the result of a round. again means that the next round should start at once: a log without
 // room may need as many rounds as there are kept snapshots, because it can be truncated only up to the
 // oldest of them.
-func (k *Keeper) Ended(nowMs int64, err error, disk Disk) (again bool) {
+func (k *truncator) Ended(nowMs int64, err error, disk diskSpace) (again bool) {
 	s := &k.schedule
 	s.vain++
 	s.left = math.MaxUint64

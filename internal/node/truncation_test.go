@@ -1,4 +1,4 @@
-package truncation
+package node
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// world is a Node and a Log that write down what happens to them.
-type world struct {
+// notedNode is a truncatedNode and a truncatedLog that write down what happens to them.
+type notedNode struct {
 	events      []string
 	infos       []snapshot.Info
 	idle        map[uint32]bool
@@ -24,29 +24,29 @@ type world struct {
 	recordBytes uint64
 }
 
-func (w *world) tell(format string, args ...any) error {
+func (w *notedNode) tell(format string, args ...any) error {
 	e := fmt.Sprintf(format, args...)
 	w.events = append(w.events, e)
 	return w.fails[e]
 }
 
-func (w *world) Groups() []uint32 { return []uint32{0, 1, 2} }
-func (w *world) Idle(group uint32) (uint64, bool, bool) {
+func (w *notedNode) Groups() []uint32 { return []uint32{0, 1, 2} }
+func (w *notedNode) Idle(group uint32) (uint64, bool, bool) {
 	return 10 * uint64(group+1), group > 0, w.idle[group]
 }
-func (w *world) WriteSnapshot(group uint32) (int64, error) { return 100, w.tell("write %d", group) }
-func (w *world) Snapshots() ([]snapshot.Info, error)       { return w.infos, nil }
-func (w *world) SetFloors(floors map[uint32]uint64) error  { return w.tell("floors %v", floors) }
-func (w *world) RecordStates() (uint64, error)             { return 77, w.tell("record") }
-func (w *world) AppendEmpty(group uint32) (int64, error)   { return 10, w.tell("move %d", group) }
-func (w *world) Shortening() func() {
+func (w *notedNode) WriteSnapshot(group uint32) (int64, error) { return 100, w.tell("write %d", group) }
+func (w *notedNode) Snapshots() ([]snapshot.Info, error)       { return w.infos, nil }
+func (w *notedNode) SetFloors(floors map[uint32]uint64) error  { return w.tell("floors %v", floors) }
+func (w *notedNode) RecordStates() (uint64, error)             { return 77, w.tell("record") }
+func (w *notedNode) AppendEmpty(group uint32) (int64, error)   { return 10, w.tell("move %d", group) }
+func (w *notedNode) Shortening() func() {
 	w.tell("(")
 	return func() { w.tell(")") }
 }
-func (w *world) Progress(done, groups int) {}
+func (w *notedNode) Progress(done, groups int) {}
 
-func (w *world) SetFloor(group uint32, index uint64) { w.tell("floor %d %d", group, index) }
-func (w *world) Laggards() []uint32 {
+func (w *notedNode) SetFloor(group uint32, index uint64) { w.tell("floor %d %d", group, index) }
+func (w *notedNode) Laggards() []uint32 {
 	if len(w.laggards) == 0 {
 		return nil
 	}
@@ -56,20 +56,20 @@ func (w *world) Laggards() []uint32 {
 	}
 	return now
 }
-func (w *world) Truncatable() bool { return w.truncatable }
-func (w *world) TruncateBefore(pos uint64) (int, error) {
+func (w *notedNode) Truncatable() bool { return w.truncatable }
+func (w *notedNode) TruncateBefore(pos uint64) (int, error) {
 	return 1, w.tell("truncate before %d", pos)
 }
-func (w *world) Stats() wal.Stats { return wal.Stats{RecordBytes: w.recordBytes} }
+func (w *notedNode) Stats() wal.Stats { return wal.Stats{RecordBytes: w.recordBytes} }
 
-func (w *world) keeper(o Options) *Keeper {
-	k := New(w, o)
+func (w *notedNode) keeper(o truncationOptions) *truncator {
+	k := newTruncator(w, o)
 	k.Begin(w, 0)
 	return k
 }
 
 // images are so many snapshots of a group, the newest at index.
-func images(group uint32, index uint64, count int) (infos []snapshot.Info) {
+func snapshotInfos(group uint32, index uint64, count int) (infos []snapshot.Info) {
 	for i := range count {
 		infos = append(infos, snapshot.Info{Meta: snapshot.Meta{Group: group, Index: index - 5*uint64(i)}})
 	}
@@ -77,8 +77,8 @@ func images(group uint32, index uint64, count int) (infos []snapshot.Info) {
 }
 
 func TestTheLogGoesAfterItIsDurableThatItMayAndWhatMustStayIsThereAgain(t *testing.T) {
-	w := &world{truncatable: true, infos: slices.Concat(images(0, 10, 2), images(1, 20, 3), images(2, 30, 1))}
-	if err := w.keeper(Options{Keep: 2}).Truncate(); err != nil {
+	w := &notedNode{truncatable: true, infos: slices.Concat(snapshotInfos(0, 10, 2), snapshotInfos(1, 20, 3), snapshotInfos(2, 30, 1))}
+	if err := w.keeper(truncationOptions{Keep: 2}).Truncate(); err != nil {
 		t.Fatal(err)
 	}
 	// Group 2 has fewer snapshots than are kept: all of its log stays.
@@ -90,8 +90,8 @@ func TestTheLogGoesAfterItIsDurableThatItMayAndWhatMustStayIsThereAgain(t *testi
 
 func TestNothingOfTheLogGoesAfterAFailure(t *testing.T) {
 	for _, step := range []string{"floors map[1:15]", "record"} {
-		w := &world{truncatable: true, infos: images(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
-		if err := w.keeper(Options{Keep: 2}).Truncate(); err == nil {
+		w := &notedNode{truncatable: true, infos: snapshotInfos(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
+		if err := w.keeper(truncationOptions{Keep: 2}).Truncate(); err == nil {
 			t.Errorf("%s fails, and nobody hears of it", step)
 		}
 		if slices.ContainsFunc(w.events, func(e string) bool { return strings.HasPrefix(e, "truncate") }) {
@@ -101,15 +101,15 @@ func TestNothingOfTheLogGoesAfterAFailure(t *testing.T) {
 }
 
 func TestNothingIsWrittenForALogThatCannotBecomeShorter(t *testing.T) {
-	w := &world{infos: images(1, 20, 2)}
-	if err := w.keeper(Options{Keep: 2}).Truncate(); err != nil || slices.Contains(w.events, "record") {
+	w := &notedNode{infos: snapshotInfos(1, 20, 2)}
+	if err := w.keeper(truncationOptions{Keep: 2}).Truncate(); err != nil || slices.Contains(w.events, "record") {
 		t.Errorf("%q, %v", w.events, err)
 	}
 }
 
 func TestARoundWritesThenShortensThenMovesOnWhoeverIsIdleAndPinsTheLog(t *testing.T) {
-	w := &world{idle: map[uint32]bool{0: true, 2: true}, laggards: [][]uint32{{0, 2}, {0}}}
-	bytes, err := w.keeper(Options{Keep: 2}).Round()
+	w := &notedNode{idle: map[uint32]bool{0: true, 2: true}, laggards: [][]uint32{{0, 2}, {0}}}
+	bytes, err := w.keeper(truncationOptions{Keep: 2}).Round()
 	want := []string{
 		"floor 2 30", // it has peers to get another snapshot from
 		"write 0", "write 1", "write 2",
@@ -122,28 +122,28 @@ func TestARoundWritesThenShortensThenMovesOnWhoeverIsIdleAndPinsTheLog(t *testin
 }
 
 func TestIdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T) {
-	w := &world{idle: map[uint32]bool{2: true}, laggards: [][]uint32{{1, 2}}}
-	if _, err := w.keeper(Options{Keep: 2}).Round(); err != nil || slices.Contains(w.events, "move 2") {
+	w := &notedNode{idle: map[uint32]bool{2: true}, laggards: [][]uint32{{1, 2}}}
+	if _, err := w.keeper(truncationOptions{Keep: 2}).Round(); err != nil || slices.Contains(w.events, "move 2") {
 		t.Errorf("%v, %q", err, w.events)
 	}
 }
 
 func TestAGroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
-	for _, why := range []error{ErrCannotAppend, wal.ErrNoSpace} {
-		w := &world{idle: map[uint32]bool{0: true}, laggards: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
-		if _, err := w.keeper(Options{Keep: 2}).Round(); err != nil {
+	for _, why := range []error{errCannotAppend, wal.ErrNoSpace} {
+		w := &notedNode{idle: map[uint32]bool{0: true}, laggards: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
+		if _, err := w.keeper(truncationOptions{Keep: 2}).Round(); err != nil {
 			t.Errorf("%v", err)
 		}
 	}
-	w := &world{idle: map[uint32]bool{0: true}, laggards: [][]uint32{{0}}, fails: map[string]error{"move 0": syscall.EIO}}
-	if _, err := w.keeper(Options{Keep: 2}).Round(); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "meta group") {
+	w := &notedNode{idle: map[uint32]bool{0: true}, laggards: [][]uint32{{0}}, fails: map[string]error{"move 0": syscall.EIO}}
+	if _, err := w.keeper(truncationOptions{Keep: 2}).Round(); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "meta group") {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestOnlyARoundThatEndsWellCountsAsSuch(t *testing.T) {
-	w := &world{fails: map[string]error{}}
-	k := New(w, Options{Keep: 2, LogBytes: 1000})
+	w := &notedNode{fails: map[string]error{}}
+	k := newTruncator(w, truncationOptions{Keep: 2, LogBytes: 1000})
 	k.Begin(w, 600) // replayed
 	grown := func(want bool) {
 		t.Helper()
@@ -174,19 +174,19 @@ func TestOnlyARoundThatEndsWellCountsAsSuch(t *testing.T) {
 
 func TestWhenARoundIsDue(t *testing.T) {
 	const free = 10 << 20
-	disk := func(cramped bool, bytes uint64) Disk {
-		return Disk{Cramped: cramped, Free: func() (uint64, error) { return bytes, nil }}
+	disk := func(cramped bool, bytes uint64) diskSpace {
+		return diskSpace{Cramped: cramped, Free: func() (uint64, error) { return bytes, nil }}
 	}
 	type step struct {
 		nowMs int64
-		disk  Disk
+		disk  diskSpace
 		due   bool
 	}
 	full := fmt.Errorf("write: %w", syscall.ENOSPC)
 	for _, c := range []struct {
 		name   string
 		rounds []error // that have ended at 1000
-		disk   Disk
+		disk   diskSpace
 		again  bool // after the last
 		steps  []step
 	}{
@@ -198,8 +198,8 @@ func TestWhenARoundIsDue(t *testing.T) {
 		{"after one that has not helped", []error{nil}, disk(true, free), true, []step{{1000, disk(true, free), true}}},
 		{"after as many as are kept", []error{nil, nil}, disk(true, free), false, []step{{1009, disk(true, free), false}, {1010, disk(true, free), true}}},
 	} {
-		w := &world{}
-		k := w.keeper(Options{Keep: 2, RetryMs: 100, CrampedMs: 10})
+		w := &notedNode{}
+		k := w.keeper(truncationOptions{Keep: 2, RetryMs: 100, CrampedMs: 10})
 		again := false
 		for _, err := range c.rounds {
 			again = k.Ended(1000, err, c.disk)

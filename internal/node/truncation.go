@@ -1,4 +1,4 @@
-package truncation
+package node
 
 import (
 	"errors"
@@ -11,8 +11,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log is the part of the node's log that a Keeper needs. *wal.Log implements it.
-type Log interface {
+// Log truncation, also called log compaction. This file decides how much of the log the node can delete, and truncation_schedule.go when it
+// writes the snapshots for that. A round waits for the disk and for the worker, so it has a goroutine of its own (snapshotter.go).
+//
+// A round:
+//
+//  1. Write a snapshot of every group that has changed since its newest snapshot, the meta group first.
+//  2. Truncate the log, up to the oldest kept snapshot of each group.
+//  3. Release segments that are needed only by idle groups: append an entry without effect to such a group
+//     and write a new snapshot, as long as this frees a segment.
+//
+// Invariants:
+//
+//   - The log starts at the oldest kept snapshot or earlier, so that the node can start even if all
+//     snapshots but one are damaged. While a group has fewer snapshots than truncationOptions.Keep, its log is not
+//     truncated. An idle Raft replica is an exception, because it can get a snapshot from its peers.
+//   - The new floor is durable (truncatedNode.SetFloors) before any record is deleted. So a start can distinguish
+//     truncated records from missing ones.
+//   - The Raft hard states and the list of removed replicas must survive the truncation. They are appended
+//     again and synced before the log is truncated, and nothing after that position is deleted
+//     (truncatedNode.RecordStates).
+//   - If the log cannot become shorter, nothing is written, because a full disk has no room for it.
+
+// truncatedLog is the part of the node's log that a truncator needs. *wal.Log implements it.
+type truncatedLog interface {
 	SetFloor(group uint32, index uint64)
 	Laggards() []uint32
 	Truncatable() bool
@@ -20,8 +42,8 @@ type Log interface {
 	Stats() wal.Stats
 }
 
-// Node is the part of the node that a Keeper needs.
-type Node interface {
+// truncatedNode is the part of the node that a truncator needs.
+type truncatedNode interface {
 	// Groups returns the groups of which the node may have a replica, ascending. The meta group is 0.
 	Groups() []uint32
 	// Idle reports whether a group's newest snapshot contains all its data, and no write is in progress.
@@ -41,17 +63,17 @@ type Node interface {
 	// Shortening prevents the removal of snapshots and floors of removed replicas until release is called.
 	Shortening() (release func())
 	// AppendEmpty appends an entry without effect to an idle group and then writes a snapshot. It returns
-	// ErrCannotAppend if this is not possible now.
+	// errCannotAppend if this is not possible now.
 	AppendEmpty(group uint32) (bytes int64, err error)
 	// Progress receives the number of groups that a round has finished.
 	Progress(done, groups int)
 }
 
-// ErrCannotAppend means that the group accepts no entry at present.
-var ErrCannotAppend = errors.New("the group accepts no entry now")
+// errCannotAppend means that the group accepts no entry at present.
+var errCannotAppend = errors.New("the group accepts no entry now")
 
-// Options configure a Keeper.
-type Options struct {
+// truncationOptions configure a truncator.
+type truncationOptions struct {
 	Keep     int   // number of snapshots to keep of each group
 	LogBytes int64 // growth of the log that starts a round; 0: only if the disk is full, or on request
 	// RetryMs is the pause after a failed round. CrampedMs is the pause when Keep rounds have not helped a
@@ -59,49 +81,49 @@ type Options struct {
 	RetryMs, CrampedMs int64
 }
 
-// Keeper writes the snapshots of a node and truncates its log. Only Grown and Sideloaded are safe for concurrent use.
-type Keeper struct {
-	node Node
-	log  Log
-	o    Options
+// truncator writes the snapshots of a node and truncates its log. Only Grown and Sideloaded are safe for concurrent use.
+type truncator struct {
+	node truncatedNode
+	log  truncatedLog
+	o    truncationOptions
 	// mark is the value of RecordBytes of the log at the last successful round: snapshots contain
 	// everything before it. After a start it is negative, by the size of the replayed records.
 	mark       atomic.Int64
 	sideloaded atomic.Int64 // bytes since then
-	schedule   schedule
+	schedule   truncationSchedule
 }
 
-// New returns the Keeper of a node.
-func New(node Node, o Options) *Keeper {
-	return &Keeper{node: node, o: o, schedule: schedule{left: math.MaxUint64}}
+// newTruncator returns the truncator of a node.
+func newTruncator(node truncatedNode, o truncationOptions) *truncator {
+	return &truncator{node: node, o: o, schedule: truncationSchedule{left: math.MaxUint64}}
 }
 
-// Begin passes the recovered log to the Keeper. replayed is the size of the records that no snapshot
+// Begin passes the recovered log to the truncator. replayed is the size of the records that no snapshot
 // contains. Call Begin before all other methods except Grown.
-func (k *Keeper) Begin(log Log, replayed int64) {
+func (k *truncator) Begin(log truncatedLog, replayed int64) {
 	k.log = log
 	k.mark.Store(-replayed)
 }
 
 // Grown returns by how much the log has grown since the last successful round, if its size is now
 // recordBytes.
-func (k *Keeper) Grown(recordBytes int64) int64 {
+func (k *truncator) Grown(recordBytes int64) int64 {
 	return recordBytes - k.mark.Load() + k.sideloaded.Load()
 }
 
 // Sideloaded counts a file that belongs to an entry as growth of the log.
-func (k *Keeper) Sideloaded(bytes int64) { k.sideloaded.Add(bytes) }
+func (k *truncator) Sideloaded(bytes int64) { k.sideloaded.Add(bytes) }
 
 // Round writes a snapshot of each group that has changed since its last one, and then truncates the log. It
 // returns the number of bytes written.
-func (k *Keeper) Round() (bytes int64, err error) {
+func (k *truncator) Round() (bytes int64, err error) {
 	mark, sideloaded := int64(k.log.Stats().RecordBytes), k.sideloaded.Load()
 	idle := k.idle()
 	groups := k.node.Groups()
 	for i, group := range groups {
 		size, err := k.node.WriteSnapshot(group)
 		if err != nil {
-			return bytes, fmt.Errorf("%s: %w", name(group), err)
+			return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)
 		}
 		bytes += size
 		k.node.Progress(i+1, len(groups))
@@ -118,8 +140,8 @@ func (k *Keeper) Round() (bytes int64, err error) {
 	return bytes + size, nil
 }
 
-// name returns the name of a group for error messages.
-func name(group uint32) string {
+// groupTitle returns the name of a group for error messages.
+func groupTitle(group uint32) string {
 	if group == 0 {
 		return "meta group"
 	}
@@ -128,7 +150,7 @@ func name(group uint32) string {
 
 // Truncate deletes the part of the log that snapshots contain, up to the oldest kept snapshot of each
 // group.
-func (k *Keeper) Truncate() error {
+func (k *truncator) Truncate() error {
 	defer k.node.Shortening()()
 	infos, err := k.node.Snapshots()
 	if err != nil {
@@ -161,7 +183,7 @@ func (k *Keeper) Truncate() error {
 }
 
 // idle returns the groups whose newest snapshot contains all their data.
-func (k *Keeper) idle() (groups []uint32) {
+func (k *truncator) idle() (groups []uint32) {
 	for _, group := range k.node.Groups() {
 		index, peers, idle := k.node.Idle(group)
 		if !idle {
@@ -181,7 +203,7 @@ func (k *Keeper) idle() (groups []uint32) {
 // unpin moves a group only if this frees a segment. If an active group needs the same segment, the idle
 // groups can wait, because the next round writes a snapshot of the active group. Each group is written at
 // most once per round. If no segment is blocked, nothing is written.
-func (k *Keeper) unpin(idle []uint32) (bytes int64, err error) {
+func (k *truncator) unpin(idle []uint32) (bytes int64, err error) {
 	for {
 		pinning := k.log.Laggards()
 		busy := slices.ContainsFunc(pinning, func(group uint32) bool { return !slices.Contains(idle, group) })
@@ -190,11 +212,11 @@ func (k *Keeper) unpin(idle []uint32) (bytes int64, err error) {
 		}
 		for _, group := range pinning {
 			size, err := k.node.AppendEmpty(group)
-			if errors.Is(err, ErrCannotAppend) || errors.Is(err, wal.ErrNoSpace) {
+			if errors.Is(err, errCannotAppend) || errors.Is(err, wal.ErrNoSpace) {
 				return bytes, nil // the next round will do it
 			}
 			if err != nil {
-				return bytes, fmt.Errorf("%s: %w", name(group), err)
+				return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)
 			}
 			bytes += size
 			idle = slices.DeleteFunc(idle, func(g uint32) bool { return g == group })

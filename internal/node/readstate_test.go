@@ -1,0 +1,135 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const (
+	noArg    = 0
+	readTime = 1000
+)
+
+func atReadTime() int64 { return readTime }
+func unled() bool       { return true }
+func led() bool         { return false }
+
+// followerStatus, leaderStatus and emptyStatus are statuses of a replica with a state, and of one without.
+var (
+	oneVoter       = replica.Alone(ring.NodeID{1})
+	followerStatus = &replica.Status{Term: 3, Conf: oneVoter}
+	leaderStatus   = &replica.Status{Term: 3, Leads: true, Conf: oneVoter}
+	emptyStatus    = &replica.Status{Term: 3, Conf: replica.Among()}
+)
+
+func TestWhatEachLevelNeeds(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		is     func(r *readState)
+		level  wire.Consistency
+		arg    uint64
+		unled  func() bool
+		answer readAnswer
+		grant  ReadGrant // with readNow but for its mark
+	}{
+		{"a follower", func(r *readState) { r.Changed(followerStatus) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
+		{"a leader", func(r *readState) { r.Changed(leaderStatus) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
+		{"one that hands over", func(r *readState) { r.Handed(readTime) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
+		{"one that has handed over, and it is known to whom", func(r *readState) { r.Handed(readTime) }, wire.Linearizable, noArg, led, readNotLeader, ReadGrant{}},
+		{"one that handed over long ago", func(r *readState) { r.Handed(readTime - 1) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
+		{"a leader without a lease", func(r *readState) { r.Changed(leaderStatus) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
+		{"a leader with a lease", func(r *readState) { r.Changed(leaderStatus); r.Leased(readTime + leaseSpareMs + 1) }, wire.Lease, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Lease}},
+		{"a lease that is about to end", func(r *readState) { r.Changed(leaderStatus); r.Leased(readTime + leaseSpareMs) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
+		{"a lease that was given up", func(r *readState) { r.Changed(leaderStatus); r.Leased(readTime * 2); r.Leased(0) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
+		{"a follower's own", func(r *readState) { r.Changed(followerStatus) }, wire.Local, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Local}},
+		{"one that is empty", func(r *readState) { r.Changed(emptyStatus) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that has begun empty", func(r *readState) { r.Begun(0, 0) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that is about to install a snapshot", func(r *readState) { r.Changed(&replica.Status{Conf: oneVoter, Installing: true}) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that is being replaced", func(r *readState) { r.Changed(followerStatus); r.Replacing() }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that has what the client has seen", func(r *readState) { r.Begun(7, 1) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
+		{"one that has not", func(r *readState) { r.Begun(6, 1) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
+		{"one of an unknown age", func(r *readState) { r.Changed(followerStatus) }, wire.Bounded, 1 << 40, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
+		{"one that is fresh enough", func(r *readState) { r.Changed(followerStatus); r.Complete(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
+		{"one that is not", func(r *readState) { r.Changed(followerStatus); r.Complete(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
+	} {
+		var r readState
+		r.Init(atReadTime, c.unled)
+		c.is(&r)
+		answer, g := r.Begin(c.level, c.arg)
+		if answer == readNow {
+			g.mark = 0
+		}
+		if answer != c.answer || g != c.grant {
+			t.Errorf("%s, %v: %d, %+v", c.name, c.level, answer, g)
+		}
+	}
+}
+
+func TestWhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
+	for _, c := range []struct {
+		level   wire.Consistency
+		name    string
+		happens func(r *readState)
+		want    readAnswer
+	}{
+		{wire.Lease, "nothing", func(*readState) {}, readNow},
+		{wire.Lease, "the lease is renewed", func(r *readState) { r.Leased(3 * readTime) }, readNow},
+		{wire.Lease, "the lease is given up", func(r *readState) { r.Leased(0) }, readNotLeader},
+		{wire.Lease, "leadership is lost", func(r *readState) { r.Changed(followerStatus) }, readNotLeader},
+		{wire.Lease, "leadership is lost and won again", func(r *readState) { r.Changed(&replica.Status{Term: 5, Leads: true, Conf: oneVoter}) }, readNotLeader},
+		{wire.Local, "nothing", func(*readState) {}, readNow},
+		{wire.Local, "leadership is lost", func(r *readState) { r.Changed(followerStatus) }, readNow},
+		{wire.Local, "a snapshot begins to replace it", func(r *readState) { r.Replacing() }, readNotHere},
+		{wire.Local, "a snapshot has replaced it", func(r *readState) { r.Replacing(); r.Changed(followerStatus) }, readNotHere},
+		{wire.Local, "it is dropped", func(r *readState) { r.Dropped() }, readNotHere},
+	} {
+		var r readState
+		r.Init(atReadTime, unled)
+		r.Changed(leaderStatus)
+		r.Leased(2 * readTime)
+		answer, g := r.Begin(c.level, noArg)
+		if answer != readNow {
+			t.Fatalf("%v: %d", c.level, answer)
+		}
+		c.happens(&r)
+		if got := r.End(g); got != c.want {
+			t.Errorf("%v, %s: %d, want %d", c.level, c.name, got, c.want)
+		}
+	}
+}
+
+func TestTheChecksOfAReadAllocateNothing(t *testing.T) {
+	var r readState
+	r.Init(atReadTime, unled)
+	r.Changed(leaderStatus)
+	r.Leased(2 * readTime)
+	r.Complete(readTime)
+	for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
+		if n := testing.AllocsPerRun(100, func() {
+			_, g := r.Begin(level, noArg)
+			r.End(g)
+		}); n != 0 {
+			t.Errorf("%v: %v allocations", level, n)
+		}
+	}
+}
+
+func BenchmarkReadState(b *testing.B) {
+	for _, level := range []wire.Consistency{wire.Lease, wire.Local} {
+		b.Run(fmt.Sprintf("level=%d", level), func(b *testing.B) {
+			var r readState
+			r.Init(atReadTime, unled)
+			r.Changed(leaderStatus)
+			r.Leased(2 * readTime)
+			b.ReportAllocs()
+			for b.Loop() {
+				_, g := r.Begin(level, noArg)
+				r.End(g)
+			}
+		})
+	}
+}

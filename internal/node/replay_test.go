@@ -1,0 +1,135 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+var recoveredID = ring.NodeID{7}
+
+// recoveredFrom returns the recovery of a group of which the log has records and no snapshot holds anything.
+func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *recoveringGroup {
+	t.Helper()
+	g := newRecoveringGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
+	g.Void = func() {}
+	g.Apply = func(replica.Entry) error { return nil }
+	for i := range records {
+		if err := g.Add(&records[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return g
+}
+
+func stateRecord(number uint32, id uint64) wal.Record {
+	return replica.StateRecord(number, replica.HardState{Replica: id, Term: 1})
+}
+
+// reportedView is what a cluster that has had a group's configuration reported agrees on.
+func reportedView() *meta.State {
+	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: recoveredID}, 1, 3)
+	st.Placements[0].ActualIndex = 4
+	return st
+}
+
+func TestALogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
+	const lost = "the log has no record of its replica of the meta group"
+	for _, c := range []struct {
+		name    string
+		node    recoveredNode
+		meta    []wal.Record
+		records []wal.Record      // of partition 0
+		has     []replica.Replica // as its snapshot says
+		finds   string            // "": nothing
+		fate    fate
+	}{
+		{"a new node", recoveredNode{}, nil, nil, nil, "", fateAlone},
+		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", fateAbsent},
+		{"a member", recoveredNode{Joined: true, Clustered: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3)}, nil, "", fatePeers},
+		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3)}, nil, "", fateAbsent},
+		{"a founder whose replica was removed", recoveredNode{Clustered: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), replica.GoneRecord(1, 1)}, nil, "", fateAbsent},
+		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, fatePeers},
+		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{replica.GoneRecord(1, 3)}, nil, lost, fateAbsent},
+		{"others rely on it, and nothing is left", recoveredNode{Clustered: true}, nil, nil, nil, lost, fateAlone},
+		{"the cluster knows others", recoveredNode{Clustered: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", fateAlone},
+		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{replica.GoneRecord(1, 3)},
+			[]replica.Replica{{ID: 5, Node: recoveredID, Role: replica.Voter}}, "its snapshot contains replica 5", fateAbsent},
+		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", fateDamaged},
+		{"a damaged replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, fateDamaged},
+		{"a snapshot of the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{replica.GoneRecord(1, 3)},
+			[]replica.Replica{{ID: 3, Node: recoveredID, Role: replica.Voter}}, "", fateAbsent},
+	} {
+		c.node.ID = recoveredID
+		c.node.Configuration = func(uint32) *replica.Configuration { return replica.Among(c.has...) }
+		groups := []*recoveringGroup{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
+		err := c.node.CheckWhole(groups)
+		if err == nil != (c.finds == "") || err != nil && !strings.Contains(err.Error(), c.finds) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+		if got := c.node.FateOf(groups[1]); got != c.fate {
+			t.Errorf("%s: its fate is %d, want %d", c.name, got, c.fate)
+		}
+	}
+}
+
+func TestARemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
+	var events []string
+	g := newRecoveringGroup(&snapshot.Loaded{Group: 1}, 0, false)
+	g.Void = func() { events = append(events, "void") }
+	g.Apply = func(e replica.Entry) error { events = append(events, "apply"); return nil }
+	for _, rec := range []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3), stateRecord(1, 4)} {
+		if err := g.Add(&rec); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(events) == 0 || events[0] != "void" {
+		t.Errorf("%v", events)
+	}
+}
+
+func TestWhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
+	for _, c := range []struct {
+		loaded snapshot.Loaded
+		floor  uint64
+		whole  bool
+	}{
+		{snapshot.Loaded{Group: 1}, 0, true},
+		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 5, true},
+		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 6, false},
+		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}, MustReach: 6}, 0, false},
+	} {
+		err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), newRecoveringGroup(&c.loaded, c.floor, false)}, nil)
+		if err == nil != c.whole {
+			t.Errorf("%+v, floor %d: %v", c.loaded, c.floor, err)
+		}
+	}
+	bad := newRecoveringGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
+	worse := newRecoveringGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
+	err := finishRecovery([]*recoveringGroup{bad, worse}, nil)
+	if one, ok := err.(interface{ Unwrap() []error }); !ok || len(one.Unwrap()) != 2 {
+		t.Errorf("of two that are incomplete one is named: %v", err)
+	}
+}
+
+func TestAPartitionIsSetApartOnlyIfTheMetaGroupIsWhole(t *testing.T) {
+	incomplete := func(number uint32) *recoveringGroup {
+		return newRecoveringGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
+	}
+	apart := func(int, error) (bool, string) { return true, "" }
+	if err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), incomplete(1)}, apart); err != nil {
+		t.Errorf("not set apart: %v", err)
+	}
+	if err := finishRecovery([]*recoveringGroup{incomplete(0), incomplete(1)}, apart); err == nil {
+		t.Error("what the cluster has agreed on is not known, and a replica is set apart by it")
+	}
+	refused := func(int, error) (bool, string) { return false, "nobody else has it" }
+	if err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {
+		t.Errorf("%v", err)
+	}
+}
