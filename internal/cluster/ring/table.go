@@ -13,9 +13,16 @@ import (
 // Every partition is one range of slots, and keeps its first slot for ever, because a split gives the upper part of a partition to a new one. So a
 // table is described by the first slots, and it does not matter in which order a node hears of splits.
 type Table struct {
+	// blocks has the partition of each blockSlots slots, or mixed. Unlike of, it stays in the processor's first cache while a server works.
+	blocks [Slots / blockSlots]uint16
 	of     [Slots]uint16
 	ranges []slotRange // index: partition; empty ones have first > last
 }
+
+const (
+	blockSlots = 64
+	mixed      = 1<<16 - 1 // a block with a border between partitions
+)
 
 type slotRange struct{ first, last uint16 }
 
@@ -85,6 +92,11 @@ func tableOf(firsts []uint16) (*Table, error) {
 			t.of[slot] = uint16(p)
 		}
 	}
+	for i := range t.blocks {
+		if t.blocks[i] = t.of[i*blockSlots]; t.blocks[i] != t.of[(i+1)*blockSlots-1] {
+			t.blocks[i] = mixed
+		}
+	}
 	return t, nil
 }
 
@@ -95,7 +107,13 @@ func (t *Table) Len() int { return len(t.ranges) }
 func (t *Table) Of(key []byte) int { return t.OfSlot(Slot(key)) }
 
 // OfSlot returns the partition of a slot, slot < Slots.
-func (t *Table) OfSlot(slot uint16) int { return int(t.of[slot&(Slots-1)]) } // the mask saves the check of the index
+func (t *Table) OfSlot(slot uint16) int {
+	slot &= Slots - 1 // saves the checks of the indexes
+	if p := t.blocks[slot/blockSlots]; p != mixed {
+		return int(p)
+	}
+	return int(t.of[slot])
+}
 
 // Range returns the first and the last slot of a partition; first is greater than last if it has none.
 func (t *Table) Range(p int) (first, last uint16) { return t.ranges[p].first, t.ranges[p].last }
