@@ -12,12 +12,12 @@ import (
 
 // Commands of Spec.Do: those on data types, and those with keys in different roles, such as RENAME.
 
-// sessionData lets a read find its keys in the node's tables.
-type sessionData struct{ *Session }
+// sessionData lets a read find the keys that it has locked with multiKey.collect and lock.
+type sessionData struct{ *respSession }
 
 // Find implements command.Data.
 func (d sessionData) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
-	return d.findAt(d.placeOf(key), key, e)
+	return d.findAt(d.multi.placeOf(d.srv, key), key, e)
 }
 
 func (s *Session) findAt(at place, key []byte, e *store.Entry) (*store.Stripe, uint64, bool) {
@@ -32,16 +32,15 @@ type callData struct {
 	s    *Session
 	keys *multiKey
 	// A read of one key needs its place twice, and keys is empty.
-	key    []byte
 	at     place
-	locked bool // the stripe of key
+	locked bool // the stripe of at
 }
 
 // Find implements command.Data.
 func (d *callData) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	at := d.at
-	if len(key) == 0 || len(key) != len(d.key) || &key[0] != &d.key[0] {
-		at = d.s.placeOf(key)
+	if at.p == nil {
+		at = d.keys.placeOf(d.s.srv, key)
 	}
 	if s, h, found = d.s.findAt(at, key, e); !found {
 		d.s.srv.notifyMiss(key)
@@ -61,19 +60,16 @@ func (d *callData) Unlock() {
 // lock locks the stripes of all keys of a read.
 func (d *callData) lock(spec *command.Spec, args [][]byte) {
 	if spec.OneKey() {
-		d.key = args[1]
 		if d.at = d.s.place; d.at.p == nil {
-			d.at = d.s.placeOf(d.key)
+			d.at = d.s.placeOf(args[1])
 		}
 		d.at.p.Table.Stripe(d.at.hash).Lock()
 		d.locked = true
 		return
 	}
-	m, keys, patterns := d.keys, spec.KeysOf(args), len(spec.PatternsOf(args)) > 0
-	for i := range keys.Len() {
-		m.keys = append(m.keys, keyPlace{d.s.srv.partition(keys.At(i)), keys.Place(i)})
-	}
-	if patterns { // all keys are in one partition: see together
+	m := d.keys
+	m.collect(d.s.srv, spec, args)
+	if len(spec.PatternsOf(args)) > 0 { // all keys are in one partition: see together
 		m.lockAll(m.keys[0].p)
 	} else {
 		m.lock(args)
@@ -83,7 +79,7 @@ func (d *callData) lock(spec *command.Spec, args [][]byte) {
 func (d *callData) release() {
 	d.Unlock()
 	d.keys.release()
-	d.key, d.at = nil, place{}
+	d.at = place{}
 }
 
 func (s *respSession) reader() *callData {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -471,5 +472,30 @@ func TestAdminRequestsGoToTheNode(t *testing.T) {
 	}
 	if r := ask(string(make([]byte, wire.MaxAdminRequest+1))); r.Status != wire.TooLarge {
 		t.Errorf("a request larger than the limit: %+v", r.Status)
+	}
+}
+
+// The permission is for the old partition, so every kind of read has to be repeated.
+func TestAReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c := h.connectNative()
+	const key = "moves"
+	before := ring.Even(1)
+	after, err := before.Split(ring.Slot([]byte(key)), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, req := range map[string]wire.Request{
+		"GET": {Op: wire.OpGet, Body: []byte(key)}, "GETBATCH": {Op: wire.OpGetBatch, Body: keysBody(key, key)},
+		"HLEN": commandOf(wire.CommandReads, 2, "HLEN", key), "SUNION": commandOf(wire.CommandReads, 2, "SUNION", key, key),
+	} {
+		h.srv.slots.Store(before)
+		c.ask(req)
+		h.srv.slots.Store(after)
+		p.grant(0, nil)
+		c.bring()
+		if r := c.one(c.frames()); r.Status != wire.Unavailable {
+			t.Errorf("%s: %+v", name, r)
+		}
 	}
 }

@@ -120,7 +120,12 @@ func (s *nativeSession) getBatch(req *wire.Request, w *wait) error {
 			at := group.places[i]
 			var refusal error
 			if w != nil {
-				refusal = w.read.parts[s.partAt.place(at.p.Number)].err
+				part := s.partAt.place(at.p.Number)
+				if part >= len(w.read.parts) { // the key's partition was split while the read waited
+					s.w.Buf = buf[:mark]
+					return errGrantEnded
+				}
+				refusal = w.read.parts[part].err
 			}
 			if buf = s.appendItem(buf, at, key, refusal, mark+int(s.srv.limits.MaxFrame)); buf == nil {
 				return errReplyFrame
@@ -236,6 +241,7 @@ func (s *nativeSession) findParts(w *wait, req *wire.Request) error {
 // findBatchParts finds the partitions of a GETBATCH, without duplicates.
 func (s *nativeSession) findBatchParts(w *wait, req *wire.Request) error {
 	s.partAt.reset(len(s.srv.partitions))
+	slots := s.srv.slots.Load() // the same for both passes
 	for pass := range 2 {
 		if pass == 1 {
 			w.read.forPartitions(s.partAt.n)
@@ -252,7 +258,7 @@ func (s *nativeSession) findBatchParts(w *wait, req *wire.Request) error {
 			if !ok {
 				break
 			}
-			p := s.srv.partition(key)
+			p := s.srv.partitions[slots.Of(key)]
 			if at := s.partAt.place(p.Number); pass == 1 {
 				w.read.parts[at] = readPart{p: p}
 			}

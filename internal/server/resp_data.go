@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -186,6 +187,7 @@ type multiKey struct {
 	keys  []keyPlace
 	parts []node.Part
 	locks []tableLock // of a read, in ascending order
+	slots *ring.Table // by which collect has found the partitions
 }
 
 // keyPlace is a key of a command: its partition, and the position of its arguments.
@@ -213,6 +215,21 @@ func (m *multiKey) locate(s *Server, spec *command.Spec, args [][]byte) {
 	for i := spec.FirstKey; i < len(args); i += spec.KeyStep {
 		m.keys = append(m.keys, keyPlace{s.partition(args[i]), i})
 	}
+}
+
+// collect is locate for a command of Spec.Do.
+func (m *multiKey) collect(s *Server, spec *command.Spec, args [][]byte) {
+	m.slots = s.slots.Load()
+	keys := spec.KeysOf(args)
+	for i := range keys.Len() {
+		m.keys = append(m.keys, keyPlace{s.partitions[m.slots.Of(keys.At(i))], keys.Place(i)})
+	}
+}
+
+// placeOf returns the location that a key had at collect. After a split, the key may belong to a partition that is not locked.
+func (m *multiKey) placeOf(s *Server, key []byte) place {
+	p := s.partitions[m.slots.Of(key)]
+	return place{p, p.Table.Hash(key)}
 }
 
 // readKeys executes a read with several keys, at one moment.

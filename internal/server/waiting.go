@@ -98,14 +98,11 @@ func (r *waiting) look() (found [][]byte, refusal []byte) {
 // find calls then with what a command such as BLPOP would find, while its keys are locked. See command.Call.Ready.
 func (s *respSession) find(spec *command.Spec, args [][]byte, again bool, then func(f command.Found, refused bool)) (refusal []byte) {
 	m := &s.multi
-	keys := spec.KeysOf(args)
-	for i := range keys.Len() {
-		m.keys = append(m.keys, keyPlace{s.srv.partition(keys.At(i)), keys.Place(i)})
-	}
+	m.collect(s.srv, spec, args)
 	m.lock(args)
 	defer m.release()
 	defer m.unlock()
-	f, refusal := s.reader().call.Ready(spec, args, sessionData{s.Session}, s.now, again)
+	f, refusal := s.reader().call.Ready(spec, args, sessionData{s}, s.now, again)
 	then(f, refusal != nil)
 	return refusal
 }
