@@ -47,6 +47,10 @@ func TestAPipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
+				h.await("the refusal", func() bool { return h.srv.stats.closed[test.reason].Load() > 0 })
+				if held := h.srv.Stats().OutputHeld; held < 3<<20 || held > 12<<20 {
+					t.Errorf("%d bytes count as held", held)
+				}
 				out, err := io.ReadAll(conn)
 				reply := len(fmt.Sprintf("$%d\r\n\r\n", size)) + size
 				whole := len(out) / reply
