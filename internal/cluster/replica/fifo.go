@@ -10,6 +10,8 @@ type fifo[T any] struct {
 
 func (q *fifo[T]) items() []T { return q.all[q.head:] }
 
+func (q *fifo[T]) len() int { return len(q.all) - q.head }
+
 func (q *fifo[T]) push(v T) {
 	if len(q.all) == cap(q.all) && q.head > len(q.all)/2 {
 		n := copy(q.all, q.items())
@@ -23,6 +25,14 @@ func (q *fifo[T]) push(v T) {
 func (q *fifo[T]) pop() (v T) {
 	v, q.all[q.head] = q.all[q.head], v
 	q.head++
+	return v
+}
+
+// popNewest removes the newest element. There must be one.
+func (q *fifo[T]) popNewest() (v T) {
+	last := len(q.all) - 1
+	v, q.all[last] = q.all[last], v
+	q.all = q.all[:last]
 	return v
 }
 

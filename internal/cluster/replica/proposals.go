@@ -87,24 +87,27 @@ func (r *Raft) fail(w Waiter, err error) {
 
 // failStepped fails proposals that Raft has accepted in a term that is over.
 func (r *Raft) failStepped() {
-	for i := range r.stepped {
-		r.waitingBytes -= int64(len(r.stepped[i].entry))
-		r.fail(r.stepped[i].w, ErrUnknown)
+	for r.stepped.len() > 0 {
+		p := r.stepped.pop()
+		r.waitingBytes -= int64(len(p.entry))
+		r.fail(p.w, ErrUnknown)
 	}
-	clear(r.stepped)
-	r.stepped = r.stepped[:0]
+}
+
+// lose fails a proposal that was taken out of Raft.pending with an unknown outcome.
+func (r *Raft) lose(p pending) {
+	r.waitingBytes -= p.size
+	r.fail(p.w, ErrUnknown)
 }
 
 // takePending returns the waiter of the committed entry at index, if it was proposed here. If another entry
 // has that index, the proposal here is lost.
 func (r *Raft) takePending(index, term uint64) Waiter {
 	r.skipPending(index - 1)
-	if len(r.pending) == 0 || r.pending[0].index != index {
+	if r.pending.len() == 0 || r.pending.items()[0].index != index {
 		return nil
 	}
-	p := r.pending[0]
-	r.pending[0] = pending{}
-	r.pending = r.pending[1:]
+	p := r.pending.pop()
 	r.waitingBytes -= p.size
 	if p.term == term {
 		return p.w
@@ -116,11 +119,8 @@ func (r *Raft) takePending(index, term uint64) Waiter {
 // skipPending fails the proposals up to index with an unknown outcome, because a snapshot has replaced
 // these entries.
 func (r *Raft) skipPending(index uint64) {
-	for len(r.pending) > 0 && r.pending[0].index <= index {
-		r.waitingBytes -= r.pending[0].size
-		r.fail(r.pending[0].w, ErrUnknown)
-		r.pending[0] = pending{}
-		r.pending = r.pending[1:]
+	for r.pending.len() > 0 && r.pending.items()[0].index <= index {
+		r.lose(r.pending.pop())
 	}
 }
 
@@ -163,7 +163,9 @@ func (r *Raft) proposeQueued() {
 		}
 		r.blocked = 0
 		if r.role == raft.StateLeader && !r.c.Forward {
-			r.stepped = append(r.stepped, r.queue[:n]...)
+			for _, p := range r.queue[:n] {
+				r.stepped.push(p)
+			}
 		} else { // another replica will answer it
 			r.waitingBytes -= int64(size)
 		}
@@ -190,13 +192,9 @@ func cmpZero(v, otherwise int64) int64 {
 // meantime, and another leader may have overwritten the entries here.
 func (r *Raft) giveUp() {
 	r.giveUpAt = 0
-	n := 0
-	for n < len(r.pending) && (r.role != raft.StateLeader || r.pending[n].term != r.term) {
-		r.waitingBytes -= r.pending[n].size
-		r.fail(r.pending[n].w, ErrUnknown)
-		n++
+	for r.pending.len() > 0 && (r.role != raft.StateLeader || r.pending.items()[0].term != r.term) {
+		r.lose(r.pending.pop())
 	}
-	r.pending = slices.Delete(r.pending, 0, n)
 }
 
 func (r *Raft) failQueue(err error) {

@@ -97,10 +97,10 @@ type Raft struct {
 	queue      []proposal
 	queueBytes int64
 	blocked    int64
-	stepped    []proposal // accepted by Raft in this term, without an index yet
+	stepped    fifo[proposal] // accepted by Raft in this term, without an index yet
 	// splitAt is the index of the newest split in the log. The writes after it may be refused when it is applied.
 	splitAt uint64
-	pending []pending // appended here as leader, by ascending index
+	pending fifo[pending] // appended here as leader, by ascending index
 	// waitingBytes is the size of all entries in queue, stepped and pending.
 	waitingBytes int64
 	giveUpAt     int64 // time at which proposals of a lost leadership fail; 0: none
@@ -402,27 +402,23 @@ func (r *Raft) follow(entry []byte) {
 
 // index assigns the index to the oldest proposal that Raft has accepted.
 func (r *Raft) index(e *raftpb.Entry) {
-	if len(r.stepped) == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
+	if r.stepped.len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
 		return
 	}
-	p := r.stepped[0]
-	r.stepped[0] = proposal{}
-	r.stepped = r.stepped[1:]
+	p := r.stepped.pop()
 	if invariants.Enabled {
 		invariants.Check(string(p.entry) == string(e.Data), "proposals are appended in the order in which they were made")
 	}
-	for n := len(r.pending); n > 0 && r.pending[n-1].index >= e.GetIndex(); n-- {
+	for n := r.pending.len(); n > 0 && r.pending.items()[n-1].index >= e.GetIndex(); n-- {
 		// Another leader has overwritten the entry here. Another replica may still have it, become leader,
 		// and commit it.
-		r.waitingBytes -= r.pending[n-1].size
-		r.fail(r.pending[n-1].w, ErrUnknown)
-		r.pending = r.pending[:n-1]
+		r.lose(r.pending.popNewest())
 	}
 	if early, _ := p.w.(EarlyWaiter); p.early && early != nil && r.applied >= r.splitAt {
 		r.host.early = append(r.host.early, earlyWait{r.host.batch + 1, r, e.GetIndex(), early})
 		p.w = nil
 	}
-	r.pending = append(r.pending, pending{e.GetIndex(), e.GetTerm(), p.w, int64(len(p.entry))})
+	r.pending.push(pending{e.GetIndex(), e.GetTerm(), p.w, int64(len(p.entry))})
 }
 
 // apply applies committed entries.
@@ -575,10 +571,8 @@ func (r *Raft) compact() {
 func (r *Raft) close(err error) {
 	r.failQueue(err)
 	r.failStepped()
-	for i := range r.pending {
-		r.fail(r.pending[i].w, ErrUnknown)
-	}
-	r.stepped, r.pending, r.waitingBytes = nil, nil, 0
+	r.skipPending(math.MaxUint64)
+	r.waitingBytes = 0
 	r.reads.fail(r, err)
 	r.c.Machine.Lease(0)
 }

@@ -86,7 +86,7 @@ func (s *Stats) add(r *Raft) {
 	}
 	s.LogBytes += r.log.bytes
 	s.QueueBytes += r.queueBytes
-	s.Proposals += len(r.queue) + len(r.stepped) + len(r.pending)
+	s.Proposals += len(r.queue) + r.stepped.len() + r.pending.len()
 	s.Reads += len(r.reads.fresh) + len(r.reads.waiting)
 	for i := range r.reads.rounds {
 		s.Reads += len(r.reads.rounds[i].readers)
