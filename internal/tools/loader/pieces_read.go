@@ -16,7 +16,7 @@ import (
 // Entries is like Client.Scan with WithAllTypes, but reads large collections in pieces.
 //
 // Such a hash, set or sorted set has all elements that exist during the whole time, as with HSCAN. A list is read again if it has changed meanwhile. A stream
-// must fit into one frame.
+// has the entries that existed at the beginning, and were not deleted meanwhile.
 func Entries(ctx context.Context, db *client.Client, options ...client.Option) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
 		for e, err := range db.Scan(ctx, append(slices.Clip(options), client.WithAllTypes(), client.WithoutLargeValues())...) {
@@ -46,13 +46,15 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 	case "hash":
 		v = k.scan(rdb.Hash, "HSCAN", 2)
 		v.Elements = k.withExpiries(v.Elements)
+	case "stream":
+		v = rdb.Value{Type: rdb.StreamType, Stream: k.stream()}
 	default:
 		payload = k.read("DUMP").Bulk
 	}
 	if k.err != nil {
 		return nil, fmt.Errorf("read the large key %.64q: %w", key, k.err)
 	}
-	if len(v.Elements) > 0 {
+	if len(v.Elements) > 0 || v.Stream != nil {
 		payload = rdb.Dump(&v)
 	}
 	return payload, nil
@@ -60,11 +62,15 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 
 // nextCount returns how many elements to request after a reply with these parts, so that replies have about pieceBytes.
 func nextCount(count int, parts []resp.Value) int {
-	size := 1
+	return max(1, min(2*count, pieceElements, count*pieceBytes/(1+bulkBytes(parts))))
+}
+
+// bulkBytes returns the length of all strings in parts, also of those in nested arrays.
+func bulkBytes(parts []resp.Value) (size int) {
 	for i := range parts {
-		size += len(parts[i].Bulk)
+		size += len(parts[i].Bulk) + bulkBytes(parts[i].Elements)
 	}
-	return max(1, min(2*count, pieceElements, count*pieceBytes/size))
+	return size
 }
 
 // scan reads all elements with a command like HSCAN, whose reply has so many parts for each.

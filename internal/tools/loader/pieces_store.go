@@ -2,7 +2,6 @@ package loader
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -91,7 +90,7 @@ func (k *remoteKey) addElements(t rdb.Type, all []rdb.Element) {
 
 // addEntries adds all entries but the first, and then sets the counters of the stream.
 func (k *remoteKey) addEntries(s *rdb.Stream) {
-	id := func(id rdb.StreamID) []byte { return fmt.Appendf(nil, "%d-%d", id.Ms, id.Seq) }
+	id := func(id rdb.StreamID) []byte { return appendStreamID(nil, id) }
 	inPieces(s.Entries[min(1, len(s.Entries)):], func(args [][]byte, e *rdb.StreamEntry) [][]byte {
 		return append(append(args, decimal(1+len(e.Fields)), id(e.ID)), e.Fields...)
 	}, func(args [][]byte) { k.writeEach("XADD", args) })

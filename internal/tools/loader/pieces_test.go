@@ -67,6 +67,22 @@ func TestEachTypeIsTheSameInPieces(t *testing.T) {
 	}
 }
 
+func TestAStreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
+	k := &remoteKey{ctx: t.Context(), db: openNode(t), key: []byte("large")}
+	k.addEntries(manyPieces(rdb.StreamType).Stream)
+	for _, command := range []string{
+		"XGROUP CREATE large busy 0", "XGROUP CREATE large idle $", "XGROUP CREATECONSUMER large idle nobody",
+		"XREADGROUP GROUP busy b COUNT 5000 STREAMS large >", "XREADGROUP GROUP busy a COUNT 10 STREAMS large >", "XDEL large 2-0 17-0",
+	} {
+		k.do(false, bytes.Fields([]byte(command)))
+	}
+	want := k.read("DUMP").Bulk
+	got, err := readInPieces(t.Context(), k.db, "large")
+	if k.err != nil || err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%d bytes differ from the %d of DUMP: %v, %v", len(got), len(want), k.err, err)
+	}
+}
+
 func TestAListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
 	db, v := openNode(t), rdb.Value{Type: rdb.List}
 	for i := range 130 {

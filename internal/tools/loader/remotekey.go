@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -53,6 +54,15 @@ func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 	}
 	k.err = err
 	return v
+}
+
+// ignore clears the error if it is a reply with this prefix, and reports whether it was.
+func (k *remoteKey) ignore(prefix string) bool {
+	refused, ok := k.err.(replyError)
+	if ok = ok && strings.HasPrefix(string(refused), prefix); ok {
+		k.err = nil
+	}
+	return ok
 }
 
 func decimal[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n), 10) }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -22,62 +23,92 @@ import (
 
 var typeNames = [...]string{rdb.String: "string", rdb.List: "list", rdb.Set: "set", rdb.Sorted: "zset", rdb.Hash: "hash", rdb.StreamType: "stream"}
 
-// typedJSON returns the name of a payload's type, and its readable form, or nil if there is none.
+// typedJSON returns the name of a payload's type, and its readable form, or nil if that would lose something.
 func typedJSON(payload []byte) (name string, readable json.RawMessage, err error) {
 	v, err := rdb.Restore(payload)
 	if err != nil {
 		return "", nil, err
 	}
-	if name = typeNames[v.Type]; v.Type == rdb.StreamType {
-		return name, nil, nil
+	if v.Type != rdb.StreamType && !slices.ContainsFunc(v.Elements, func(e rdb.Element) bool { return e.ExpireAt != 0 }) {
+		readable = elementsJSON(v)
 	}
-	var b bytes.Buffer
-	text := func(s []byte) {
-		quoted, _ := json.Marshal(string(s)) // a string has no error
-		b.Write(quoted)
-	}
-	open, end := byte('['), byte(']')
-	if v.Type == rdb.Hash {
-		open, end = '{', '}'
-	}
-	b.WriteByte(open)
-	for i := range v.Elements {
-		e := &v.Elements[i]
-		if e.ExpireAt != 0 || !utf8.Valid(e.Key) || !utf8.Valid(e.Value) {
-			return name, nil, nil
-		}
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		switch v.Type {
-		case rdb.List:
-			text(e.Value)
-		case rdb.Set:
-			text(e.Key)
-		case rdb.Hash:
-			text(e.Key)
-			b.WriteByte(':')
-			text(e.Value)
-		case rdb.Sorted:
-			b.WriteByte('[')
-			text(e.Key)
-			fmt.Fprintf(&b, `,"%s"]`, strconv.FormatFloat(e.Score, 'g', -1, 64))
-		}
-	}
-	b.WriteByte(end)
-	return name, b.Bytes(), nil
+	return typeNames[v.Type], readable, nil
 }
 
-// Describe returns a payload of DUMP as people read it: its type, and its elements as in JSONL.
+// Describe returns a payload of DUMP as people read it: its type, and its elements as in JSONL. It leaves out the expiry of fields, and the consumer
+// groups of a stream. Example:
+//
+//	stream {"1-0":{"sensor":"a"},"2-0":{"sensor":"b"}}
 func Describe(payload []byte) string {
-	name, readable, err := typedJSON(payload)
-	switch {
-	case err != nil:
+	v, err := rdb.Restore(payload)
+	if err != nil {
 		return err.Error()
-	case readable == nil:
-		return fmt.Sprintf("%s of %d bytes", name, len(payload))
 	}
-	return name + " " + string(readable)
+	if readable := elementsJSON(v); readable != nil {
+		return typeNames[v.Type] + " " + string(readable)
+	}
+	return fmt.Sprintf("%s of %d bytes", typeNames[v.Type], len(payload))
+}
+
+// elementsJSON returns the elements of a collection, or nil if they are not UTF-8.
+func elementsJSON(v *rdb.Value) json.RawMessage {
+	var w orderedJSON
+	switch all := v.Elements; v.Type {
+	case rdb.List:
+		w.join("[]", len(all), func(i int) { w.text(all[i].Value) })
+	case rdb.Set:
+		w.join("[]", len(all), func(i int) { w.text(all[i].Key) })
+	case rdb.Hash:
+		w.join("{}", len(all), func(i int) { w.pair(all[i].Key, all[i].Value) })
+	case rdb.Sorted:
+		w.join("[]", len(all), func(i int) {
+			w.WriteByte('[')
+			w.text(all[i].Key)
+			fmt.Fprintf(&w, `,"%s"]`, strconv.FormatFloat(all[i].Score, 'g', -1, 64))
+		})
+	case rdb.StreamType:
+		w.join("{}", len(v.Stream.Entries), func(i int) { w.streamEntry(&v.Stream.Entries[i]) })
+	}
+	if w.binary {
+		return nil
+	}
+	return w.Bytes()
+}
+
+// orderedJSON writes JSON in which objects keep their order.
+type orderedJSON struct {
+	bytes.Buffer
+	binary bool // a text was not UTF-8
+}
+
+// join writes n items with commas between two brackets.
+func (w *orderedJSON) join(brackets string, n int, item func(i int)) {
+	w.WriteByte(brackets[0])
+	for i := 0; i < n && !w.binary; i++ {
+		if i > 0 {
+			w.WriteByte(',')
+		}
+		item(i)
+	}
+	w.WriteByte(brackets[1])
+}
+
+func (w *orderedJSON) text(s []byte) {
+	w.binary = w.binary || !utf8.Valid(s)
+	quoted, _ := json.Marshal(string(s)) // a string has no error
+	w.Write(quoted)
+}
+
+func (w *orderedJSON) pair(name, value []byte) {
+	w.text(name)
+	w.WriteByte(':')
+	w.text(value)
+}
+
+func (w *orderedJSON) streamEntry(e *rdb.StreamEntry) {
+	w.text(appendStreamID(nil, e.ID))
+	w.WriteByte(':')
+	w.join("{}", len(e.Fields)/2, func(i int) { w.pair(e.Fields[2*i], e.Fields[2*i+1]) })
 }
 
 // typedPayload is the opposite of typedJSON.

@@ -87,3 +87,20 @@ func TestWhatJSONCannotHoldIsAPayload(t *testing.T) {
 		t.Error("a set in TSV")
 	}
 }
+
+func TestDescribeShowsTheElements(t *testing.T) {
+	entries := []rdb.StreamEntry{
+		{ID: rdb.StreamID{Ms: 1}, Fields: bytes.Fields([]byte("b 1 a 2"))},
+		{ID: rdb.StreamID{Ms: 1, Seq: 1}, Fields: bytes.Fields([]byte("c 3"))},
+	}
+	for want, v := range map[string]rdb.Value{
+		`stream {"1-0":{"b":"1","a":"2"},"1-1":{"c":"3"}}`: {Type: rdb.StreamType, Stream: &rdb.Stream{Entries: entries, Last: entries[1].ID, Added: 2}},
+		`stream {}`:       {Type: rdb.StreamType, Stream: &rdb.Stream{}},
+		`hash {"f":"v"}`:  {Type: rdb.Hash, Elements: []rdb.Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: farFuture}}},
+		`set of 14 bytes`: {Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}},
+	} {
+		if got := Describe(rdb.Dump(&v)); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}

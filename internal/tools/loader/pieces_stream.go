@@ -1,0 +1,132 @@
+package loader
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// stream reads a stream in pieces, or returns nil if the key does not exist. The counters and the positions of the groups are those of the first request.
+// So a group never skips an entry: after a load, it gets the entries again that it has read during the dump.
+func (k *remoteKey) stream() *rdb.Stream {
+	info := k.do(true, [][]byte{[]byte("XINFO"), []byte("STREAM"), k.key, []byte("FULL"), []byte("COUNT"), decimal(1)})
+	if k.ignore("ERR no such key") {
+		return nil
+	}
+	s := &rdb.Stream{
+		Last:       k.streamID(named(info, "last-generated-id")),
+		MaxDeleted: k.streamID(named(info, "max-deleted-entry-id")),
+		Added:      uint64(named(info, "entries-added").N),
+	}
+	for _, about := range named(info, "groups").Elements {
+		g := k.group(about)
+		if named(about, "pel-count").N > 0 {
+			k.readPending(&g, s.Last)
+		}
+		s.Groups = append(s.Groups, g)
+	}
+	if s.Entries = k.entries(s.Last); len(s.Entries) > 0 {
+		s.First = s.Entries[0].ID
+	}
+	return s
+}
+
+// group converts a group of XINFO STREAM FULL, without its pending entries.
+func (k *remoteKey) group(about resp.Value) rdb.Group {
+	g := rdb.Group{Name: named(about, "name").Bulk, Last: k.streamID(named(about, "last-delivered-id")), Read: -1}
+	if read := named(about, "entries-read"); read.Kind == ':' {
+		g.Read = read.N
+	}
+	for _, c := range named(about, "consumers").Elements {
+		g.Consumers = append(g.Consumers, rdb.Consumer{Name: named(c, "name").Bulk, Seen: named(c, "seen-time").N, Active: named(c, "active-time").N})
+	}
+	return g
+}
+
+// entries reads the entries up to an ID.
+func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
+	for from, count := []byte("-"), 1; ; {
+		page := k.read("XRANGE", from, appendStreamID(nil, last), []byte("COUNT"), decimal(count)).Elements
+		for _, e := range page {
+			entry := rdb.StreamEntry{ID: k.streamID(nth(e, 0))}
+			for _, part := range nth(e, 1).Elements {
+				entry.Fields = append(entry.Fields, part.Bulk)
+			}
+			all = append(all, entry)
+		}
+		if len(page) < count || all[len(all)-1].ID == last {
+			return all
+		}
+		from, count = appendStreamID([]byte("("), all[len(all)-1].ID), nextCount(count, page)
+	}
+}
+
+// pendingScript is XPENDING with the time of delivery instead of the idle time. The server's time stands still during a script.
+const pendingScript = `local t = redis.call('TIME')
+local page = redis.call('XPENDING', KEYS[1], unpack(ARGV))
+for _, p in ipairs(page) do p[3] = t[1] * 1000 + math.floor(t[2] / 1000) - p[3] end
+return page`
+
+// readPending adds the pending entries up to an ID to a group.
+func (k *remoteKey) readPending(g *rdb.Group, last rdb.StreamID) {
+	for from := []byte("-"); ; {
+		const readOnly = false // the native protocol has no scripts among its reads
+		page := k.do(readOnly, [][]byte{[]byte("EVAL_RO"), []byte(pendingScript), decimal(1), k.key, g.Name, from, appendStreamID(nil, last), decimal(pieceElements)}).Elements
+		k.ignore("NOGROUP") // deleted meanwhile
+		for _, p := range page {
+			delivered := nth(p, 2).N
+			g.Pending = append(g.Pending, rdb.Pending{ID: k.streamID(nth(p, 0)), Consumer: consumerOf(g, nth(p, 1).Bulk, delivered), Delivered: delivered, Count: uint64(nth(p, 3).N)})
+		}
+		if len(page) < pieceElements || g.Pending[len(g.Pending)-1].ID == last {
+			return
+		}
+		from = appendStreamID([]byte("("), g.Pending[len(g.Pending)-1].ID)
+	}
+}
+
+// consumerOf returns the index of a consumer. It adds a consumer that has joined during the dump.
+func consumerOf(g *rdb.Group, name []byte, seen int64) int {
+	if i := slices.IndexFunc(g.Consumers, func(c rdb.Consumer) bool { return bytes.Equal(c.Name, name) }); i >= 0 {
+		return i
+	}
+	g.Consumers = append(g.Consumers, rdb.Consumer{Name: name, Seen: seen, Active: seen})
+	return len(g.Consumers) - 1
+}
+
+// streamID parses an ID such as 1700000000000-0.
+func (k *remoteKey) streamID(v resp.Value) (id rdb.StreamID) {
+	ms, seq, _ := bytes.Cut(v.Bulk, []byte("-"))
+	if k.err == nil {
+		id.Ms, k.err = strconv.ParseUint(string(ms), 10, 64)
+	}
+	if k.err == nil {
+		id.Seq, k.err = strconv.ParseUint(string(seq), 10, 64)
+	}
+	return id
+}
+
+func appendStreamID(dst []byte, id rdb.StreamID) []byte {
+	return fmt.Appendf(dst, "%d-%d", id.Ms, id.Seq)
+}
+
+// nth returns an element of an array, or an empty value if the array is shorter.
+func nth(array resp.Value, i int) resp.Value {
+	if i >= len(array.Elements) {
+		return resp.Value{}
+	}
+	return array.Elements[i]
+}
+
+// named returns a value of an array of names and values, or an empty value if the name is absent.
+func named(pairs resp.Value, name string) resp.Value {
+	for i := 0; i < len(pairs.Elements); i += 2 {
+		if string(pairs.Elements[i].Bulk) == name {
+			return nth(pairs, i+1)
+		}
+	}
+	return resp.Value{}
+}
