@@ -39,6 +39,9 @@ func TestClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 		c.asks("CLIENT TRACKING off\r\nCLIENT TRACKING on optin\r\nGET a\r\nCLIENT CACHING yes\r\nGET b\r\nGET c\r\n", "+OK", "+OK", "_", "+OK", "_", "_")
 		other.asks("MSET a 1 c 1\r\nSET b 1\r\n", "+OK", "+OK")
 		invalidated("b")
+		c.asks("CLIENT TRACKING off\r\nCLIENT TRACKING on optout\r\nCLIENT CACHING no\r\nGET skipped\r\nGET cached\r\n", "+OK", "+OK", "+OK", "_", "_")
+		other.asks("SET skipped 1\r\nSET cached 1\r\n", "+OK", "+OK")
+		invalidated("cached")
 		c.asks("CLIENT TRACKING off\r\nCLIENT TRACKING on bcast prefix user: noloop\r\nSET user:1 x\r\n", "+OK", "+OK", "+OK")
 		other.asks("MSET a 1 user:2 1\r\n", "+OK")
 		invalidated("user:2")
@@ -47,6 +50,22 @@ func TestClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 		if n := h.srv.tracking.active.Load(); n != 0 {
 			t.Errorf("%d clients are tracked", n)
 		}
+	})
+}
+
+func TestAFullTrackingTableInvalidatesAnotherKey(t *testing.T) {
+	onServers(t, func(t *testing.T, h *harness) {
+		c := h.talker(t)
+		c.asks("HELLO 3\r\nECHO ready\r\n", "%")
+		for line := ""; line != "ready\r\n"; {
+			line, _ = c.in.ReadString('\n')
+		}
+		table := &h.srv.tracking
+		table.mu.Lock()
+		table.pairs = maxTracked - 1 // as if other clients had read so many keys
+		table.mu.Unlock()
+		c.asks("CLIENT TRACKING on\r\nGET a\r\n", "+OK", "_")
+		c.asks("GET b\r\n", ">2", "invalidate", "*1", "a", "_")
 	})
 }
 

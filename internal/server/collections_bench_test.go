@@ -1,0 +1,64 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// BenchmarkCollections sends pipelines of 100 commands, with the work of the rows about data types in bench. It reports CPU time, which other
+// programs disturb less than the duration. Run it with -benchtime 10000x for a million commands.
+func BenchmarkCollections(b *testing.B) {
+	const value = " v-23456789abcdefghijklmnopqrstuv"
+	fields := ""
+	for i := range 10 {
+		fields += fmt.Sprintf(" field%d value--%d", i, i)
+	}
+	for _, work := range []struct {
+		name, fill, request string
+		numbers             int
+	}{
+		{"RPUSH", "", "RPUSH big elt:#", 1_000_000},
+		{"LPUSH", "", "LPUSH big elt:#", 1_000_000},
+		{"HSET-create", "", "HSET hash:#" + fields, 100_000}, // with -benchtime 1000x
+		{"HSET-small", "HSET hash:#" + fields, "HSET hash:# field5 value--x", 100_000},
+		{"HSET-new", "", "HSET big fld:#" + value, 1_000_000},
+		{"HSET-old", "HSET big fld:#" + value, "HSET big fld:#" + value, 1_000_000},
+		{"HSET-ten", "", "HSET big a# v b# v c# v d# v e# v f# v g# v h# v i# v j# v", 1_000_000},
+		{"SADD", "", "SADD big mbr:#", 1_000_000},
+		{"ZADD", "", "ZADD big 1# members:#", 1_000_000},
+	} {
+		b.Run(work.name, func(b *testing.B) {
+			c := newHarness(b, harnessOptions{}).connect()
+			for _, pipeline := range pipelinesOf(work.fill, work.numbers) {
+				c.ses.Input(pipeline)
+				c.sent()
+			}
+			pipelines := pipelinesOf(work.request, work.numbers)
+			user, system := cpuSeconds()
+			for i := 0; b.Loop(); i++ {
+				c.ses.Input(pipelines[i%len(pipelines)])
+				c.sent()
+			}
+			userAfter, systemAfter := cpuSeconds()
+			b.ReportMetric((userAfter-user+systemAfter-system)*1e9/float64(b.N)/100, "cpu-ns/command")
+		})
+	}
+}
+
+// pipelinesOf returns a request for each of so many numbers, in a scattered order. The number replaces each #.
+func pipelinesOf(request string, numbers int) (all [][]byte) {
+	if request == "" {
+		return nil
+	}
+	words := strings.Fields(strings.ReplaceAll(request, "#", "############"))
+	form := fmt.Sprintf("*%d\r\n", len(words))
+	for _, w := range words {
+		form += fmt.Sprintf("$%d\r\n%s\r\n", len(w), strings.Replace(w, "############", "%012[1]d", 1))
+	}
+	all = make([][]byte, numbers/100)
+	for i := range numbers {
+		all[i/100] = fmt.Appendf(all[i/100], form, uint64(i)*2_654_435_761%uint64(numbers))
+	}
+	return all
+}
