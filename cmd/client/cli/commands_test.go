@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -269,4 +270,22 @@ func TestSnapshotNeedsADurableNode(t *testing.T) {
 	w.run(t, "put", "k", "v")
 	w.run(t, "snapshot", "--wait").want(t, exitOK, "the snapshot is complete\n", "")
 	w.run(t, "--json", "snapshot").want(t, exitOK, `{"complete":false}`+"\n", "")
+}
+
+func TestGetAndScanShowTheElementsOfCollections(t *testing.T) {
+	w := serve(t)
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{w.env["VEGA_ADDR"]}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for _, command := range []string{"XADD events 1-1 sensor a", "HSET user name Ada"} {
+		if _, err := db.Do(t.Context(), bytes.Fields([]byte(command)), false, 2); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const events = `stream {"1-1":{"sensor":"a"}}` + "\n"
+	w.run(t, "get", "user").want(t, exitOK, `hash {"name":"Ada"}`+"\n", "")
+	w.run(t, "get", "events").want(t, exitOK, events, "")
+	w.run(t, "scan", "--prefix", "events", "--values-only").want(t, exitOK, events, "")
 }
