@@ -31,7 +31,14 @@ func (c *Call) setFields() (created int64, ok bool) {
 	if h == nil {
 		return 0, false
 	}
+	if len(fields) > 2 && h.Len() == 0 && !h.Changed() { // a new hash is written once, and not once per field
+		h.Fill(len(fields)/2, func(i int) store.Element { return store.Element{Key: fields[2*i], Value: fields[2*i+1]} })
+		return int64(h.Len()), true
+	}
 	for i := 0; i < len(fields); i += 2 {
+		if i%(2*store.PrefetchAtOnce) == 0 {
+			h.Prefetch(fields[i:], 2)
+		}
 		created += oneIf(h.Set(fields[i], fields[i+1]))
 	}
 	return created, true

@@ -43,6 +43,9 @@ type addition struct {
 }
 
 func (a *addition) option(word []byte) (known bool) {
+	if len(word) > 0 && word[0] <= '9' { // a score
+		return false
+	}
 	for _, o := range []struct {
 		name string
 		set  *bool
@@ -100,6 +103,10 @@ func (a *addition) add(c *Call, scores []float64, args [][]byte) {
 	added, updated, width := int64(0), int64(0), len(args)/len(scores)
 	for i, score := range scores {
 		member := args[(i+1)*width-1]
+		if *a == (addition{}) { // the old score does not matter, so one search is enough
+			added += oneIf(z.SetScore(member, score))
+			continue
+		}
 		old, exists := z.Get(member)
 		if a.increment && exists {
 			score += old.Score

@@ -201,9 +201,7 @@ func (c *Collection) Close(m Meta) {
 func (c *Collection) Detach() {
 	switch {
 	case !c.large:
-		c.packed = append(c.rooms[c.turn][:0], c.packed...)
-		c.rooms[c.turn] = c.packed
-		c.turn ^= 1
+		c.copyPacked()
 	case !c.owns:
 		r := c.roots()
 		r.each(c.main.nodes.retain)
@@ -304,6 +302,25 @@ func (c *Collection) release() {
 func (c *Collection) splice(from, to int, e ...[]byte) {
 	c.changes++
 	c.packed = c.packed.splice(c.rooms[c.turn], from, to, e...)
+	c.rooms[c.turn] = c.packed
+	c.turn ^= 1
+}
+
+// overwritePacked is splice for one element that keeps its length, so that all starts stay. It returns false if the length changes.
+func (c *Collection) overwritePacked(i int, e []byte) bool {
+	from := c.packed.start(i)
+	if c.packed.start(i+1)-from != len(e) {
+		return false
+	}
+	c.changes++
+	c.copyPacked()
+	copy(c.packed[from:], e)
+	return true
+}
+
+// copyPacked makes the packed value a copy in one of the rooms.
+func (c *Collection) copyPacked() {
+	c.packed = append(c.rooms[c.turn][:0], c.packed...)
 	c.rooms[c.turn] = c.packed
 	c.turn ^= 1
 }
@@ -415,6 +432,9 @@ func (c *Collection) add(key, e []byte) (created bool) {
 		if ok {
 			to++
 		}
+		if ok && c.overwritePacked(i, e) {
+			return false
+		}
 		if c.packed.fits(i, to, e) {
 			c.splice(i, to, e)
 			return !ok
@@ -483,6 +503,9 @@ func (c *Collection) Insert(i int, value []byte) {
 func (c *Collection) Replace(i int, value []byte) {
 	e := c.write(nil, value, 0)
 	if !c.large {
+		if c.overwritePacked(i, e) {
+			return
+		}
 		if c.packed.fits(i, i+1, e) {
 			c.splice(i, i+1, e)
 			return

@@ -99,6 +99,13 @@ func BenchmarkCollection(b *testing.B) {
 				})
 			}
 		})
+		b.Run(name+"/walk", func(b *testing.B) {
+			x.do(func(c *Collection) {
+				for i := range b.N {
+					c.At(i % benchElements)
+				}
+			})
+		})
 		x.table.Close()
 	}
 }

@@ -6,21 +6,31 @@ import (
 )
 
 // A leaf contains elements in order, one after the other. starts are their offsets. tags are the low bytes of their
-// hashes, in hashed orders only: a search for a key compares eight tags at once, and then usually one element.
+// hashes, in hashed orders only: a search for a key compares eight tags at once, and then usually one element. The leaves of
+// lists have lengths as tags, and no starts: see leaf_list.go.
 
 // perElement returns the bytes that a leaf needs for each element besides the element itself.
-func (o order) perElement() int { return 2 + o.tags() }
+func (o order) perElement() int {
+	if o == byPlace {
+		return 1
+	}
+	return 2 + o.tags()
+}
 
 // tags returns the number of tags per element.
 func (o order) tags() int {
-	if o.hashed() {
+	if o.hashed() || o == byPlace {
 		return 1
 	}
 	return 0
 }
 
+// dataAt returns the offset of the elements in a leaf that has n of them. It is a multiple of 16, so that most insertions and
+// removals do not move the elements before their place.
+func (o order) dataAt(n int) int { return (leafHead + o.perElement()*n + 15) &^ 15 }
+
 // leafSize returns the size of a leaf with n elements of together used bytes.
-func (o order) leafSize(n, used int) int { return max(leafHead+o.perElement()*n+used, leafLeast) }
+func (o order) leafSize(n, used int) int { return max(o.dataAt(n)+used, leafLeast) }
 
 func (n node) used() int     { return int(*(*uint32)(n.ptr(8))) }
 func (n node) setUsed(u int) { *(*uint32)(n.ptr(8)) = uint32(u) }
@@ -28,7 +38,7 @@ func (n node) setUsed(u int) { *(*uint32)(n.ptr(8)) = uint32(u) }
 // size returns the size that the leaf needs.
 func (n node) size(o order) int { return o.leafSize(n.len(), n.used()) }
 
-// start returns the offset of element i of a leaf that has l elements.
+// start returns the offset of element i of a leaf that has l elements. It is not for lists.
 func (n node) start(o order, l, i int) int {
 	return int(binary.LittleEndian.Uint16(n.at(leafHead+o.tags()*l+2*i, 2)))
 }
@@ -43,6 +53,9 @@ func (n node) bounds(o order, from, to int) (a, b int) {
 	if from == to {
 		return 0, 0
 	}
+	if o == byPlace {
+		return n.listStart(from), n.listStart(to)
+	}
 	a, b = n.start(o, l, from), n.used()
 	if to < l {
 		b = n.start(o, l, to)
@@ -52,8 +65,12 @@ func (n node) bounds(o order, from, to int) (a, b int) {
 
 // elem returns a view of an element.
 func (n node) elem(o order, i int) []byte {
+	if o == byPlace {
+		e, _ := n.listElem(i, n.listStart(i))
+		return e
+	}
 	a, b := n.bounds(o, i, i+1)
-	e := n.at(leafHead+o.perElement()*n.len()+a, b-a)
+	e := n.at(o.dataAt(n.len())+a, b-a)
 	return e[:len(e):len(e)]
 }
 
@@ -99,13 +116,27 @@ func (n node) search(o order, t *target) (pos int, found bool) {
 func (n node) near(o order, t *target, lo, hi uint64) int {
 	l := n.len()
 	pos := guess(t.key, lo, hi, l)
-	for pos < l && o.compare(n.elem(o, pos), t) < 0 {
-		pos++
+	n.prefetchFrom(o, o.dataAt(l)+n.start(o, l, max(pos-nearBy, 0))) // an insertion moves all elements behind its place
+	if o.compare(n.elem(o, pos), t) < 0 {
+		for pos++; pos < l && o.compare(n.elem(o, pos), t) < 0; {
+			pos++
+		}
+		return pos
 	}
 	for pos > 0 && o.compare(n.elem(o, pos-1), t) >= 0 {
 		pos--
 	}
 	return pos
+}
+
+// nearBy is the number of places by which a guess is usually wrong at most.
+const nearBy = 4
+
+// prefetchFrom loads the leaf into the cache, from an offset on.
+func (n node) prefetchFrom(o order, offset int) {
+	if lines := (min(n.size(o), leafMost) - offset + 63) / 64; lines > 0 {
+		prefetchLines(n.ptr(offset), lines)
+	}
 }
 
 // guess returns the probable place of a key among l keys that are spread evenly from lo to hi.
@@ -119,36 +150,39 @@ func guess(key, lo, hi uint64, l int) int {
 // insertInto writes the elements of n and one more, at pos, to dst. dst may be n. tag is the low byte of the element's
 // hash.
 func (n node) insertInto(dst node, o order, pos int, e []byte, tag uint8) {
-	l, used := n.len(), n.used()
-	per, tags := o.perElement(), o.tags()
+	l, used, size, tags := n.len(), n.used(), o.sizeOf(e), o.tags()
 	at := used
 	if pos < l {
-		at = n.start(o, l, pos)
+		at, _ = n.bounds(o, pos, l)
 	}
 	// Everything moves to higher addresses, so the last bytes are copied first.
-	from, to := leafHead+per*l, leafHead+per*(l+1)
-	copy(dst.at(to+at+len(e), used-at), n.at(from+at, used-at))
+	from, to := o.dataAt(l), o.dataAt(l+1)
+	copy(dst.at(to+at+size, used-at), n.at(from+at, used-at))
 	copy(dst.at(to, at), n.at(from, at))
-	copy(dst.at(to+at, len(e)), e)
-	from, to = leafHead+tags*l, leafHead+tags*(l+1)
-	n.moveStarts(dst, from+2*pos, to+2*pos+2, l-pos, len(e))
-	copy(dst.at(to, 2*pos), n.at(from, 2*pos))
-	binary.LittleEndian.PutUint16(dst.at(to+2*pos, 2), uint16(at))
+	if o == byPlace {
+		_, tag = appendListElement(dst.at(to+at, size)[:0], e)
+	} else {
+		copy(dst.at(to+at, size), e)
+		from, to = leafHead+tags*l, leafHead+tags*(l+1)
+		n.moveStarts(dst, from+2*pos, to+2*pos+2, l-pos, size)
+		copy(dst.at(to, 2*pos), n.at(from, 2*pos))
+		binary.LittleEndian.PutUint16(dst.at(to+2*pos, 2), uint16(at))
+	}
 	if tags != 0 {
 		copy(dst.at(leafHead+pos+1, l-pos), n.at(leafHead+pos, l-pos))
 		copy(dst.at(leafHead, pos), n.at(leafHead, pos))
 		dst.at(leafHead+pos, 1)[0] = tag
 	}
 	dst.setLen(l + 1)
-	dst.setUsed(used + len(e))
+	dst.setUsed(used + size)
 }
 
 // copyTo replaces the elements of dst, another leaf, by the elements from … to-1 of n.
 func (n node) copyTo(dst node, o order, from, to int) {
 	l, m := n.len(), to-from
 	a, b := n.bounds(o, from, to)
-	copy(dst.at(leafHead+o.perElement()*m, b-a), n.at(leafHead+o.perElement()*l+a, b-a))
-	for i := range m {
+	copy(dst.at(o.dataAt(m), b-a), n.at(o.dataAt(l)+a, b-a))
+	for i := 0; i < m && o != byPlace; i++ {
 		dst.setStart(o, m, i, n.start(o, l, from+i)-a)
 	}
 	if o.tags() != 0 {
@@ -160,18 +194,19 @@ func (n node) copyTo(dst node, o order, from, to int) {
 
 // remove removes the elements from … to-1.
 func (n node) remove(o order, from, to int) {
-	l, used := n.len(), n.used()
+	l, used, tags := n.len(), n.used(), o.tags()
 	m := l - (to - from)
 	a, b := n.bounds(o, from, to)
-	per, tags := o.perElement(), o.tags()
 	// Everything moves to lower addresses, so the first bytes are copied first.
 	if tags != 0 {
 		copy(n.at(leafHead+from, l-to), n.at(leafHead+to, l-to))
 	}
-	src, dst := leafHead+tags*l, leafHead+tags*m
-	copy(n.at(dst, 2*from), n.at(src, 2*from))
-	n.moveStarts(n, src+2*to, dst+2*from, l-to, a-b)
-	src, dst = leafHead+per*l, leafHead+per*m
+	if o != byPlace {
+		src, dst := leafHead+tags*l, leafHead+tags*m
+		copy(n.at(dst, 2*from), n.at(src, 2*from))
+		n.moveStarts(n, src+2*to, dst+2*from, l-to, a-b)
+	}
+	src, dst := o.dataAt(l), o.dataAt(m)
 	copy(n.at(dst, a), n.at(src, a))
 	copy(n.at(dst+a, used-b), n.at(src+b, used-b))
 	n.setLen(m)
@@ -180,13 +215,14 @@ func (n node) remove(o order, from, to int) {
 
 // join appends the elements of another leaf to n, which has room for them.
 func (n node) join(other node, o order) {
-	l, m, used := n.len(), other.len(), n.used()
-	per, tags := o.perElement(), o.tags()
-	copy(n.at(leafHead+per*(l+m), used), n.at(leafHead+per*l, used))
-	copy(n.at(leafHead+per*(l+m)+used, other.used()), other.at(leafHead+per*m, other.used()))
-	copy(n.at(leafHead+tags*(l+m), 2*l), n.at(leafHead+tags*l, 2*l))
-	for i := range m {
-		n.setStart(o, l+m, l+i, other.start(o, m, i)+used)
+	l, m, used, tags := n.len(), other.len(), n.used(), o.tags()
+	copy(n.at(o.dataAt(l+m), used), n.at(o.dataAt(l), used))
+	copy(n.at(o.dataAt(l+m)+used, other.used()), other.at(o.dataAt(m), other.used()))
+	if o != byPlace {
+		copy(n.at(leafHead+tags*(l+m), 2*l), n.at(leafHead+tags*l, 2*l))
+		for i := range m {
+			n.setStart(o, l+m, l+i, other.start(o, m, i)+used)
+		}
 	}
 	if tags != 0 {
 		copy(n.at(leafHead+l, m), other.at(leafHead, m))

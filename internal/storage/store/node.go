@@ -4,7 +4,7 @@ import "unsafe"
 
 // node is a block of a tree:
 //
-//	leaf   refs u32 | len u16 | class u8 | level u8 = 0 | used u32 | [tags u8 × len] | starts u16 × len | elements
+//	leaf   refs u32 | len u16 | class u8 | level u8 = 0 | used u32 | [tags u8 × len] | [starts u16 × len] | padding | elements
 //	inner  refs u32 | len u16 | class u8 | level u8 ≥ 1 | (key u64 | child u32 | count u32) × len
 type node struct{ p unsafe.Pointer }
 

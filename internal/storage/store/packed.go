@@ -70,6 +70,9 @@ func (v packed) elem(i int) []byte {
 
 // find returns the place of an element by its key, or the place where a new one belongs.
 func (v packed) find(o order, key []byte) (pos int, ok bool) {
+	if o == byField && len(key) > 0 && len(key) < expiring {
+		return v.findField(key)
+	}
 	n, data := v.len(), v.data()
 	for i, from := 0, data; i < n; i++ {
 		to := len(v)
@@ -81,6 +84,25 @@ func (v packed) find(o order, key []byte) (pos int, ok bool) {
 			return i, true
 		}
 		from = to
+	}
+	return n, false
+}
+
+// findField is find for a field whose length takes one byte. Nearly always, two bytes of an element show that it has another field.
+func (v packed) findField(key []byte) (pos int, ok bool) {
+	n, data := v.len(), v.data()
+	length, last := uint8(len(key)), key[len(key)-1]
+	for i := range n {
+		e := v[data:]
+		if i > 0 {
+			e = e[v.offset(i):]
+		}
+		if e[0] == expiring {
+			e = e[expiringHead:]
+		}
+		if e[0] == length && e[len(key)] == last && string(e[1:1+len(key)]) == string(key) {
+			return i, true
+		}
 	}
 	return n, false
 }
@@ -127,11 +149,6 @@ func (v packed) splice(dst []byte, from, to int, e ...[]byte) packed {
 	n, size := v.sizeWith(from, to, e...)
 	if n == 0 {
 		return dst[:0]
-	}
-	if len(e) == 1 && n == v.len() && size == len(v)-v.data() { // all starts stay
-		dst = append(dst[:0], v...)
-		copy(dst[v.start(from):], e[0])
-		return dst
 	}
 	w := newPackedWriter(dst, n, size)
 	w.addAll(v, 0, from)

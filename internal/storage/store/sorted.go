@@ -50,12 +50,14 @@ func (c *Collection) moveMember(e []byte) (created bool) {
 		c.take()
 		c.main.find(&target{old, x.rest}, &c.p, false)
 		c.main.remove(&c.p)
+		c.main.descend(&x, &c.p)
 		c.members.replace(&c.q, c.memberOf(e), uint8(member.key))
 	} else {
 		c.take()
+		c.main.descend(&x, &c.p) // its leaf arrives in the cache while the other tree changes
 		c.members.insert(&c.q, c.memberOf(e), uint8(member.key))
 	}
-	c.main.find(&x, &c.p, true)
+	c.main.findInLeaf(&x, &c.p, true)
 	c.main.insert(&c.p, e, 0)
 	return !ok
 }

@@ -54,9 +54,15 @@ func (p *path) add(ref uint32, i int) {
 // find searches for the target and reports whether it exists. p then leads to it. If place is true, p leads otherwise to
 // the place where it belongs.
 func (t *tree) find(x *target, p *path, place bool) bool {
+	t.descend(x, p)
+	return t.findInLeaf(x, p, place)
+}
+
+// descend makes p lead to the leaf for the target, and begins to load the leaf into the cache.
+func (t *tree) descend(x *target, p *path) {
 	p.depth, p.leaf, p.pos = 0, t.root, 0
 	if t.root == 0 {
-		return false
+		return
 	}
 	p.lo, p.hi = 0, ^uint64(0)
 	n := t.nodes.node(p.leaf)
@@ -72,20 +78,24 @@ func (t *tree) find(x *target, p *path, place bool) bool {
 		p.leaf = n.child(i)
 		n = t.nodes.node(p.leaf)
 	}
-	return t.findInLeaf(n, x, p, place)
+	if t.order.hashed() {
+		prefetchLines(n.p, 3)
+	} else {
+		prefetchLines(n.p, firstLines)
+	}
 }
 
-func (t *tree) findInLeaf(n node, x *target, p *path, place bool) (found bool) {
-	if place || !t.order.hashed() { // most of the leaf will be read
-		const first = 16 // lines that are requested before its size is known
-		prefetchLines(n.p, first)
-		if lines := min((n.size(t.order)+63)/64, 40); lines > first {
-			prefetchLines(n.ptr(64*first), lines-first)
-		}
-	} else {
-		prefetchLines(n.p, 3)
+// firstLines is how many cache lines of a leaf without tags are loaded before its size is known.
+const firstLines = 16
+
+// findInLeaf is the rest of find after descend.
+func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
+	if t.root == 0 {
+		return false
 	}
+	n := t.nodes.node(p.leaf)
 	if !t.order.hashed() {
+		n.prefetchFrom(t.order, 64*firstLines)
 		p.pos, found = n.search(t.order, x)
 		return found
 	}

@@ -13,13 +13,20 @@ type filler struct {
 
 // add adds the next element, which has this number.
 func (f *filler) add(e []byte, number uint64) {
-	if l := len(f.starts); l > 0 && f.order.leafSize(l+1, len(f.data)+len(e)) > leafMost {
+	if l := len(f.starts); l > 0 && f.order.leafSize(l+1, len(f.data)+f.order.sizeOf(e)) > leafMost {
 		f.endLeaf()
 	}
 	if len(f.starts) == 0 {
 		f.key = number
 	}
-	f.starts, f.tags, f.data = append(f.starts, len(f.data)), append(f.tags, uint8(number)), append(f.data, e...)
+	f.starts = append(f.starts, len(f.data))
+	tag := uint8(number)
+	if f.order == byPlace {
+		f.data, tag = appendListElement(f.data, e)
+	} else {
+		f.data = append(f.data, e...)
+	}
+	f.tags = append(f.tags, tag)
 }
 
 func (f *filler) endLeaf() {
@@ -28,10 +35,10 @@ func (f *filler) endLeaf() {
 	n.setLen(l)
 	n.setUsed(len(f.data))
 	copy(n.at(leafHead, o.tags()*l), f.tags)
-	for i, start := range f.starts {
-		n.setStart(o, l, i, start)
+	for i := 0; i < l && o != byPlace; i++ {
+		n.setStart(o, l, i, f.starts[i])
 	}
-	copy(n.at(leafHead+o.perElement()*l, len(f.data)), f.data)
+	copy(n.at(o.dataAt(l), len(f.data)), f.data)
 	f.row = append(f.row, child{f.key, ref, uint32(l)})
 	f.count += uint32(l)
 	f.data, f.starts, f.tags = f.data[:0], f.starts[:0], f.tags[:0]

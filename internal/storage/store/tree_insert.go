@@ -70,7 +70,7 @@ func (t *tree) add(p *path, by int) {
 // must not be a view into the tree.
 func (t *tree) insert(p *path, e []byte, tag uint8) {
 	if t.root == 0 {
-		ref, n := t.nodes.newNode(t.order.leafSize(1, len(e)))
+		ref, n := t.nodes.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
 		n.insertInto(n, t.order, 0, e, tag)
 		t.root, t.count = ref, 1
 		return
@@ -78,7 +78,7 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	t.own(p)
 	t.add(p, 1)
 	n := t.nodes.node(p.leaf)
-	switch size := t.order.leafSize(n.len()+1, n.used()+len(e)); {
+	switch size := t.order.leafSize(n.len()+1, n.used()+t.order.sizeOf(e)); {
 	case size > leafMost:
 		t.split(p, e, tag)
 	case size <= n.room():
@@ -106,7 +106,7 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	alone := len(e) > leafMost/2-leafLeast || l == 1 || t.inOrder(p, e) // elements that come in order leave full leaves behind
 	from, to := p.pos, p.pos                                            // old elements in the leaf of the new one
 	if !alone {
-		if m := t.middle(n, p.pos, len(e)); p.pos < m {
+		if m := t.middle(n, p.pos, t.order.sizeOf(e)); p.pos < m {
 			from, to = 0, m-1
 		} else {
 			from, to = m, l
@@ -115,24 +115,24 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	var room [3]uint32
 	parts := room[:0]
 	if from > 0 {
-		parts = append(parts, t.newLeaf(n, 0, from, 0, !alone))
+		parts = append(parts, t.newLeaf(n, 0, from, 0, 0, !alone))
 	}
-	ref := t.newLeaf(n, from, to, t.order.perElement()+len(e), !alone)
+	ref := t.newLeaf(n, from, to, 1, t.order.sizeOf(e), !alone)
 	into := t.nodes.node(ref)
 	into.insertInto(into, t.order, p.pos-from, e, tag)
 	parts = append(parts, ref)
 	if to < l {
-		parts = append(parts, t.newLeaf(n, to, l, 0, !alone))
+		parts = append(parts, t.newLeaf(n, to, l, 0, 0, !alone))
 	}
 	t.nodes.free(p.leaf)
 	t.spread(p, p.depth, parts)
 }
 
-// newLeaf returns a leaf with the elements from … to-1 of n and room for more bytes. If it will grow, it has some room to
-// spare.
-func (t *tree) newLeaf(n node, from, to, more int, grows bool) uint32 {
+// newLeaf returns a leaf with the elements from … to-1 of n and room for more elements of together moreBytes. If it will grow,
+// it has some room to spare.
+func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32 {
 	a, b := n.bounds(t.order, from, to)
-	size := t.order.leafSize(to-from, b-a+more)
+	size := t.order.leafSize(to-from+more, b-a+moreBytes)
 	if grows {
 		size = roomy(size)
 	}
@@ -272,7 +272,7 @@ func (t *tree) replace(p *path, e []byte, tag uint8) {
 		return
 	}
 	if n.len() == 1 {
-		ref, o := t.nodes.newNode(t.order.leafSize(1, len(e)))
+		ref, o := t.nodes.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
 		o.insertInto(o, t.order, 0, e, tag)
 		t.nodes.free(p.leaf)
 		t.point(p, p.depth, ref)

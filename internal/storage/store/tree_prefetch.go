@@ -28,7 +28,18 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 		return
 	}
 	b := s.shard.block(f.ref)
-	r, o := b.roots(), orderOf(b.u8(1)&kindMask)
+	r := b.roots()
+	s.shard.nodesOf(&r).prefetchElements(r, orderOf(b.u8(1)&kindMask), elements, 1)
+}
+
+// Prefetch is PrefetchElements for the arguments of one command. It looks at every step-th argument, and at PrefetchAtOnce of them at most.
+func (c *Collection) Prefetch(args [][]byte, step int) {
+	if c.large && len(args) > 2*step {
+		c.main.nodes.prefetchElements(c.roots(), c.main.order, args, step)
+	}
+}
+
+func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step int) {
 	if o == byScore {
 		r.main, o = r.members, byField
 	}
@@ -36,25 +47,32 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 		return
 	}
 	var room [PrefetchAtOnce]descent
-	nodes, all := s.shard.nodesOf(&r), room[:len(elements)]
+	all := room[:min(len(elements)/step, len(room))]
 	for i := range all {
-		all[i] = descent{at: nodes.node(r.main), hash: elementHash(elements[i]), hi: ^uint64(0)}
+		all[i] = descent{at: h.node(r.main), hash: elementHash(elements[i*step]), hi: ^uint64(0)}
 	}
-	for range nodes.node(r.main).level() {
+	for range h.node(r.main).level() {
 		for i := range all {
 			d := &all[i]
 			prefetchLines(unsafe.Pointer(&d.at.kids()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
 		}
 		for i := range all {
-			all[i].down(nodes)
+			all[i].down(h)
 		}
 	}
 	for i := range all {
-		n := all[i].at
-		if pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(all[i].hash)); pos >= 0 {
-			prefetchLines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), 2)
-		}
+		all[i].inLeaf(o)
 	}
+}
+
+// inLeaf loads the element. If the leaf does not have it, inLeaf loads the neighbours with which an insertion compares it.
+func (d *descent) inLeaf(o order) {
+	n, lines := d.at, 2
+	pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(d.hash))
+	if pos < 0 {
+		pos, lines = max(guess(d.hash, d.lo, d.hi, n.len())-nearBy/2, 0), 4
+	}
+	prefetchLines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), lines)
 }
 
 // down goes to the child that probably has the element.

@@ -73,7 +73,7 @@ func (w *treeChecker) leaf(n node, least uint64) {
 		if w.order != byPlace && w.last != nil && w.order.compare(w.last, &target{number, w.order.keyOf(e)}) >= 0 {
 			w.Fatalf("%q comes before %q", w.last, e)
 		}
-		if w.order.tags() != 0 && n.at(leafHead+i, 1)[0] != uint8(number) {
+		if w.order.hashed() && n.at(leafHead+i, 1)[0] != uint8(number) {
 			w.Fatal("wrong tag")
 		}
 		w.last = e

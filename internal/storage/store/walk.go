@@ -9,6 +9,7 @@ import (
 type walk struct {
 	p       path
 	at      int
+	next    int // list: the offset of the next element in the leaf
 	changes int // of the collection; p is valid if they are the same
 	valid   bool
 }
@@ -19,14 +20,27 @@ func (c *Collection) raw(place int, w *walk) []byte {
 		return c.packed.elem(place)
 	}
 	pos := w.p.pos + place - w.at
+	follows := false
 	if w.valid && w.changes == c.changes && pos >= 0 && pos < c.main.nodes.node(w.p.leaf).len() {
-		w.p.pos = pos
+		w.p.pos, follows = pos, place == w.at+1
 	} else {
 		c.main.seek(place, &w.p)
 		w.valid, w.changes = true, c.changes
 	}
 	w.at = place
+	if c.main.order == byPlace {
+		return w.listElem(c.main.nodes.node(w.p.leaf), follows)
+	}
 	return c.main.elem(&w.p)
+}
+
+// listElem returns the element of a list at w.p. If it follows the one before, its offset is known.
+func (w *walk) listElem(leaf node, follows bool) (e []byte) {
+	if !follows {
+		w.next = leaf.listStart(w.p.pos)
+	}
+	e, w.next = leaf.listElem(w.p.pos, w.next)
+	return e
 }
 
 // At returns the element at place i, from 0. Lists begin with their head, sorted sets with the lowest score (equal

@@ -1,0 +1,50 @@
+package store
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// The model test has leaves that are too small for a long element beside others.
+func TestShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
+	rng, x := rand.New(rand.NewPCG(1, 2)), newBenchCollection(KindList)
+	defer x.table.Close()
+	lengths := []int{0, 1, 16, 253, longElement - 1, longElement, longElement + 1, 257, 700, 1<<16 + 5}
+	element := func() []byte {
+		n := rng.IntN(20)
+		if rng.IntN(12) == 0 {
+			n = lengths[rng.IntN(len(lengths))]
+		}
+		return bytes.Repeat([]byte{byte(rng.Uint32())}, n)
+	}
+	want := make([][]byte, 500)
+	for i := range want {
+		want[i] = element()
+	}
+	x.do(func(c *Collection) { c.Fill(len(want), func(i int) Element { return Element{Value: want[i]} }) })
+	for step := range 2000 {
+		x.do(func(c *Collection) {
+			at, e := []int{0, len(want) - 1, rng.IntN(len(want))}[rng.IntN(3)], element()
+			switch choice := rng.IntN(8); {
+			case choice < 2:
+				c.Replace(at, e)
+				want[at] = e
+			case choice < 4 && len(want) > 200:
+				to := min(at+1+rng.IntN(4), len(want))
+				c.Cut(at, to)
+				want = slices.Delete(want, at, to)
+			default:
+				at += rng.IntN(2)
+				c.Insert(at, e)
+				want = slices.Insert(want, at, e)
+			}
+			for i := 0; i < len(want) && step%10 == 0; i++ {
+				if got := c.At(i).Value; !bytes.Equal(got, want[i]) || c.Len() != len(want) {
+					t.Fatalf("step %d: element %d of %d is %.20q, want %.20q of %d", step, i, c.Len(), got, want[i], len(want))
+				}
+			}
+		})
+	}
+}
