@@ -8,17 +8,23 @@ package store
 const leaving = 1 << 31
 
 // tidy returns free pages of some chunks to the system and marks sparse spans. It reports whether nodes should be moved.
-func (h *nodeHeap) tidy() bool {
+func (h *nodeHeap) tidy() (move bool) {
+	for range chunkLooks {
+		move = h.tidyChunk()
+	}
+	return move
+}
+
+// tidyChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk, so it takes the lock for only one.
+func (h *nodeHeap) tidyChunk() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for range min(chunkLooks, len(h.chunks)) {
-		if h.tidied++; int(h.tidied) >= len(h.chunks) {
-			h.tidied = 1
-		}
-		if int(h.tidied) < len(h.chunks) && h.chunks[h.tidied].meta != nil {
-			h.leaveSparse(h.tidied)
-			h.trim(h.tidied)
-		}
+	if h.tidied++; int(h.tidied) >= len(h.chunks) {
+		h.tidied = 1
+	}
+	if int(h.tidied) < len(h.chunks) && h.chunks[h.tidied].meta != nil {
+		h.leaveSparse(h.tidied)
+		h.trim(h.tidied)
 	}
 	return h.leaves > 0
 }

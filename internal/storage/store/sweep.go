@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
 // SweepResult is the result of one call of Sweep.
@@ -83,7 +84,9 @@ func (t *Table) SweepUntil(limit SweepLimit, wall int64, budget int) (r SweepRes
 	t.emptyRetired()
 	t.bury(buryChunks)
 	t.useNodes(func(h *nodeHeap) {
-		h.sweep(sweepNodes)
+		for left := sweepNodes; left > 0 && h.sweep(sweepSlice); left -= sweepSlice {
+			scheduler.Yield() // to requests that wait for this processor
+		}
 		if h.tidy() || t.borrowed.Load() > 0 {
 			t.Stripe(t.sweep.trees.cell << hashRest).leaveSpans(&t.sweep.trees)
 		}
@@ -108,6 +111,7 @@ const (
 	buryChunks = 16   // chunks unmapped per Sweep: takes about a millisecond
 	skipMost   = 64   // segments skipped under one lock
 	sweepNodes = 4096 // nodes freed per Sweep: takes about a millisecond, without a stripe's lock
+	sweepSlice = 1024 // of them without a yield
 )
 
 // sweep walks segments from a cell on, and stops after the first segment that it had to search.
