@@ -33,10 +33,8 @@ func memoryCommands() []*Spec {
 }
 
 const (
-	// entryOverhead and elementOverhead are about what an entry and an element of a collection take in addition to their bytes.
-	entryOverhead   = 24
-	elementOverhead = 8
-	memorySamples   = 5 // as in Redis
+	entryOverhead = 24 // about what an entry takes in addition to its bytes
+	memorySamples = 5  // as in Redis
 )
 
 func doMemoryUsage(c *Call) {
@@ -64,21 +62,41 @@ func doMemoryUsage(c *Call) {
 		c.W.Int(size + int64(len(e.Value)))
 		return
 	}
-	all := c.Open(key, e.Kind)
-	if side := all.Side(); side != nil { // groups and pending entries
-		size += sampledBytes(side, samples)
+	kind, large := e.Kind, e.Large()
+	all := c.Open(key, kind)
+	if samples == 0 || samples >= unlockAt {
+		c.Unlock(all.Len())
 	}
-	c.W.Int(size + sampledBytes(all, samples))
+	if side := all.Side(); side != nil { // groups and pending entries
+		size += sampledBytes(side, kind, large, samples)
+	}
+	c.W.Int(size + sampledBytes(all, kind, large, samples))
 }
 
 // sampledBytes estimates the size of all elements from the first ones; samples 0: from all.
-func sampledBytes(all *store.Collection, samples int64) int64 {
+func sampledBytes(all *store.Collection, kind uint8, large bool, samples int64) int64 {
 	seen, bytes := int64(0), int64(0)
 	for _, e := range all.From(0) {
-		bytes += int64(elementOverhead + len(e.Key) + len(e.Value))
+		bytes += int64(elementBytes(&e, kind, large))
 		if seen++; seen == samples {
 			break
 		}
 	}
 	return bytes * int64(all.Len()) / max(seen, 1)
+}
+
+// elementBytes estimates the memory of an element, with its share of the tree.
+func elementBytes(e *store.Element, kind uint8, large bool) int {
+	const score = 8
+	switch {
+	case kind == store.KindList:
+		return len(e.Value) + 1
+	case kind == store.KindSet:
+		return len(e.Key) + 4
+	case kind == store.KindSorted && large: // it is in two trees
+		return 2 * (len(e.Key) + score + 4)
+	case kind == store.KindSorted:
+		return len(e.Key) + score + 2
+	}
+	return len(e.Key) + len(e.Value) + 6
 }

@@ -71,7 +71,7 @@ func TestMonitoringCommandsAnswerAsRedisDoes(t *testing.T) {
 	if got := c.send("LATENCY HISTOGRAM set\r\n"); !strings.HasPrefix(got, "*2\r\n$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:1\r\n$14\r\nhistogram_usec\r\n*2\r\n") {
 		t.Errorf("%q", got)
 	}
-	if got := c.send("RPUSH l 0123456789 0123456789\r\nMEMORY USAGE l\r\n"); got != ":2\r\n:61\r\n" {
+	if got := c.send("RPUSH l 0123456789 0123456789\r\nMEMORY USAGE l\r\n"); got != ":2\r\n:47\r\n" {
 		t.Errorf("a list: %q", got)
 	}
 	if got := c.send("MEMORY STATS\r\nMEMORY DOCTOR\r\nLATENCY DOCTOR\r\nINFO\r\n"); !strings.Contains(got, "keys.count\r\n:2\r\n") || strings.Contains(got, "-ERR") {
