@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,22 +16,23 @@ import (
 // event is something that happens to a very large hash.
 type event struct {
 	name    string
-	fill    bool    // the hash is created first
-	command []any   // nil: a snapshot
-	limit   float64 // of the longest pause, in ms; 0: none
+	fill    bool  // the hash is created first
+	command []any // nil: a snapshot
 }
+
+// leftAlone is the baseline of the other events: it shows the pauses of the machine.
+var leftAlone = event{"is left alone", true, []any{"HSET", "big", "field", "value"}}
 
 // The keys big and renamed are in different partitions.
 var events = []event{
-	{"is left alone", true, []any{"HSET", "big", "field", "value"}, 0},
-	{"is snapshotted", false, nil, 2},
-	{"is renamed", false, []any{"RENAME", "big", "renamed"}, 2},
-	{"is deleted", false, []any{"DEL", "renamed"}, 2},
-	{"expires", true, []any{"PEXPIRE", "big", 1}, 2},
+	{"is snapshotted", false, nil},
+	{"is renamed", false, []any{"RENAME", "big", "renamed"}},
+	{"is deleted", false, []any{"DEL", "renamed"}},
+	{"expires", true, []any{"PEXPIRE", "big", 1}},
 }
 
-// pauseRow is the slowest GET or SET of other clients during each event. The peers run one round only, because filling them takes most of the time, and
-// the promise is no ratio.
+// pauseRow is the slowest GET or SET of other clients during each event, beside that of the same server without an event. Filling takes most of the
+// time, and the promise is no ratio. So the peers run one round only, and not the last event, which needs a second hash.
 func pauseRow() Row {
 	const name = "pause"
 	return Row{Name: name, Title: "pauses of other clients beside a hash of 10 M fields", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
@@ -41,33 +43,52 @@ func pauseRow() Row {
 		fields := env.scaled(10 * million)
 		results := make([]stats.Result, len(events))
 		for i, e := range events {
-			results[i] = stats.Result{Row: name, Work: fmt.Sprintf("a hash of %s fields %s", stats.Format(float64(fields)), e.name), Metric: "slowest request of others", Unit: "ms"}
-			if e.limit > 0 {
-				results[i].Promise = stats.Promise{Kind: stats.AtMost, Limit: e.limit}
+			results[i] = stats.Result{
+				Row: name, Work: fmt.Sprintf("a hash of %s fields %s", stats.Format(float64(fields)), e.name), Metric: "slowest request of others", Unit: "ms",
+				Promise: stats.Promise{Kind: stats.AtMost, Limit: 2}, Others: []stats.Other{{Peer: "VegaDB without the event"}},
 			}
 		}
 		return results, env.alternate(sides, func(round int, s *side) error {
-			if round > 0 && !s.ours {
-				return nil
+			switch {
+			case s.ours:
+				return env.ourPauses(ctx, s, fields, results)
+			case round == 0:
+				return env.peerPauses(ctx, s, fields, results)
 			}
-			longest, err := env.pauses(ctx, s, fields)
-			for i, ms := range longest {
-				if r := &results[i]; s.ours {
-					r.Ours = append(r.Ours, ms)
-				} else {
-					r.Others = append(r.Others, stats.Other{Peer: s.name(), Series: stats.Series{ms}})
-				}
-			}
-			return err
+			return nil
 		})
 	}}
+}
+
+// ourPauses adds a round to the result of each event, and to its baseline.
+func (e *Env) ourPauses(ctx context.Context, s *side, fields uint64, results []stats.Result) error {
+	longest, err := e.pauses(ctx, s, fields, append([]event{leftAlone}, events...))
+	if err != nil {
+		return err
+	}
+	for i, ms := range longest[1:] {
+		r := &results[i]
+		r.Ours, r.Others[0].Series = append(r.Ours, ms), append(r.Others[0].Series, longest[0])
+	}
+	return nil
+}
+
+// peerPauses adds a peer to the results.
+func (e *Env) peerPauses(ctx context.Context, s *side, fields uint64, results []stats.Result) error {
+	some := slices.Clone(events[:len(events)-1])
+	some[0].fill = true
+	longest, err := e.pauses(ctx, s, fields, some)
+	for i, ms := range longest {
+		results[i].Others = append(results[i].Others, stats.Other{Peer: s.name(), Series: stats.Series{ms}})
+	}
+	return err
 }
 
 // otherKeys is the number of keys that the other clients use: enough for all partitions and stripes.
 const otherKeys = 2000
 
 // pauses returns the longest pause of each event on a new server, in ms.
-func (e *Env) pauses(ctx context.Context, s *side, fields uint64) (longest []float64, err error) {
+func (e *Env) pauses(ctx context.Context, s *side, fields uint64, events []event) (longest []float64, err error) {
 	if s.server, err = s.kind.Start(ctx, e.Dir, peer.EverySec); err != nil {
 		return nil, err
 	}
