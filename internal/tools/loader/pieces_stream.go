@@ -24,8 +24,8 @@ func (k *remoteKey) stream() *rdb.Stream {
 	}
 	for _, about := range named(info, "groups").Elements {
 		g := k.group(about)
-		if named(about, "pel-count").N > 0 {
-			k.readPending(&g, s.Last)
+		if pending := named(about, "pending").Elements; len(pending) > 0 {
+			k.readPending(&g, pending[0], s.Last)
 		}
 		s.Groups = append(s.Groups, g)
 	}
@@ -65,26 +65,31 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 	}
 }
 
-// pendingScript is XPENDING with the time of delivery instead of the idle time. The server's time stands still during a script.
-const pendingScript = `local t = redis.call('TIME')
-local page = redis.call('XPENDING', KEYS[1], unpack(ARGV))
-for _, p in ipairs(page) do p[3] = t[1] * 1000 + math.floor(t[2] / 1000) - p[3] end
-return page`
-
-// readPending adds the pending entries up to an ID to a group.
-func (k *remoteKey) readPending(g *rdb.Group, last rdb.StreamID) {
-	for from := []byte("-"); ; {
-		const readOnly = false // the native protocol has no scripts among its reads
-		page := k.do(readOnly, [][]byte{[]byte("EVAL_RO"), []byte(pendingScript), decimal(1), k.key, g.Name, from, appendStreamID(nil, last), decimal(pieceElements)}).Elements
+// readPending adds the pending entries up to an ID to a group. first is the first one, from XINFO STREAM FULL.
+//
+// XPENDING returns idle times, but a dump needs the times of delivery. So each page begins with an entry whose time of delivery is known: the sum of
+// both times is the server's time. If that entry is acknowledged meanwhile, the latest known time of the server is used.
+func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
+	known, now := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}, int64(0)
+	for _, c := range g.Consumers {
+		now = max(now, c.Seen)
+	}
+	for {
+		page := k.read("XPENDING", g.Name, appendStreamID(nil, known.ID), appendStreamID(nil, last), decimal(pieceElements)).Elements
 		k.ignore("NOGROUP") // deleted meanwhile
 		for _, p := range page {
-			delivered := nth(p, 2).N
-			g.Pending = append(g.Pending, rdb.Pending{ID: k.streamID(nth(p, 0)), Consumer: consumerOf(g, nth(p, 1).Bulk, delivered), Delivered: delivered, Count: uint64(nth(p, 3).N)})
+			id, idle := k.streamID(nth(p, 0)), nth(p, 2).N
+			if id == known.ID {
+				now = max(now, known.Delivered+idle)
+			}
+			if id != known.ID || len(g.Pending) == 0 {
+				g.Pending = append(g.Pending, rdb.Pending{ID: id, Consumer: consumerOf(g, nth(p, 1).Bulk, now), Delivered: now - idle, Count: uint64(nth(p, 3).N)})
+			}
 		}
-		if len(page) < pieceElements || g.Pending[len(g.Pending)-1].ID == last {
+		if len(page) < pieceElements {
 			return
 		}
-		from = appendStreamID([]byte("("), g.Pending[len(g.Pending)-1].ID)
+		known = g.Pending[len(g.Pending)-1]
 	}
 }
 
