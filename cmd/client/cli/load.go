@@ -41,7 +41,7 @@ line.
 
 Records are stored in batches, several at the same time. If a batch is interrupted, for example
 because the server restarts, it is stored again; this is safe. If a load ends with an error, it says
-with which --skip it can continue.`,
+with which --skip it can continue. Append-only files need no --skip: the same command continues.`,
 		Example: `  vega-client load backup.jsonl.gz
   vega-client load /var/lib/redis/dump.rdb
   vega-client load /var/lib/redis/appendonlydir

@@ -20,19 +20,7 @@ func TestAnAppendOnlyDirectory(t *testing.T) {
 	past, future := time.Now().Add(-time.Hour).UnixMilli(), time.Now().Add(time.Hour).UnixMilli()
 	dir := t.TempDir()
 	write := func(name string, lines ...string) {
-		var b strings.Builder
-		for _, line := range lines {
-			if line[0] == '#' {
-				b.WriteString(line + "\r\n")
-				continue
-			}
-			words := strings.Fields(line)
-			fmt.Fprintf(&b, "*%d\r\n", len(words))
-			for _, w := range words {
-				fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
-			}
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.TrimSuffix(b.String(), "cut\r\n")), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.TrimSuffix(encode(lines), "cut\r\n")), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -59,17 +47,7 @@ func TestAnAppendOnlyDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range files {
-		file, err := os.Open(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer file.Close()
-		if err := r.File(t.Context(), name, file); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := r.Finish(t.Context()); err != nil {
+	if err := r.Run(t.Context(), files); err != nil {
 		t.Fatal(err)
 	}
 	c, err := r.Target.Dial(t.Context())
@@ -88,4 +66,21 @@ func TestAnAppendOnlyDirectory(t *testing.T) {
 	if told != 1 {
 		t.Errorf("%d messages about the command that is cut off", told)
 	}
+}
+
+// encode returns commands as an append-only file has them.
+func encode(lines []string) string {
+	var b strings.Builder
+	for _, line := range lines {
+		if line[0] == '#' {
+			b.WriteString(line + "\r\n")
+			continue
+		}
+		words := strings.Fields(line)
+		fmt.Fprintf(&b, "*%d\r\n", len(words))
+		for _, w := range words {
+			fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), strings.NewReplacer("·", "  ", "¶", "\n\n").Replace(w)) // both have two bytes
+		}
+	}
+	return b.String()
 }

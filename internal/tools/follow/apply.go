@@ -67,7 +67,7 @@ func (f *Follower) apply(u *unit) error {
 // apart removes MULTI and EXEC around commands that VegaDB does not execute in a transaction.
 func apart(requests []request) []request {
 	for i := range requests {
-		if r := &requests[i]; len(requests) > 1 && (r.flushes() || r.is("swapdb") || r.is("function") || r.is("script")) {
+		if len(requests) > 1 && requests[i].standsAlone() {
 			return requests[1 : len(requests)-1]
 		}
 	}

@@ -22,6 +22,11 @@ func (r *request) is(name string) bool { return resp.EqualFold(r.args[0], name) 
 
 func (r *request) flushes() bool { return r.is("flushall") || r.is("flushdb") }
 
+// standsAlone reports whether VegaDB cannot execute the command in a transaction, or only within limits.
+func (r *request) standsAlone() bool {
+	return r.flushes() || r.is("swapdb") || r.is("function") || r.is("script")
+}
+
 // start returns the first words, for messages.
 func (r *request) start() [][]byte { return r.args[:min(len(r.args), 10)] }
 

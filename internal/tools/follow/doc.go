@@ -24,6 +24,11 @@
 //   - A transaction is atomic in VegaDB if all its keys are in one partition, or on a single node.
 //   - A key that VegaDB cannot store is reported, and never left out silently.
 //
+// # Append-only files
+//
+// A [Replay] executes the same stream of commands from files. It also keeps its state in a key of VegaDB. But no old server can repair a key, so each
+// command must be executed exactly once: the commands and the new state are written in one transaction (replay_state.go).
+//
 // # Goroutines
 //
 // Run has its own, which owns the Follower. Beside it, one reads from the old server (spool.fill), one acknowledges, and one reads VegaDB's replies

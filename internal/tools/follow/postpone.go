@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
-	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // The commands of an append-only file are old, so a key must outlive its expiry until all of them are executed:
@@ -119,34 +117,29 @@ func (p *postponing) Read(out *loader.Record) (err error) {
 	return nil
 }
 
-// Finish gives all keys and fields their true expiry.
-func (r *Replay) Finish(ctx context.Context) error {
-	t, err := openTarget(ctx, &r.Target, new(atomic.Int64))
-	if err != nil {
-		return err
-	}
-	defer t.close()
+// restoreAllExpiries gives all keys and fields their true expiry. It is idempotent: a true expiry never looks like a postponed one.
+func (r *Replay) restoreAllExpiries(ctx context.Context) error {
 	for e, err := range loader.Entries(ctx, r.Client) {
 		if err == nil {
-			err = restoreExpiries(t, &e)
+			err = restoreExpiries(r.state, &e)
+		}
+		if err == nil && len(r.state.sent) >= batchSteps {
+			_, err = r.state.lastReply()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	t.drain()
-	if failed := t.takeFailed(); len(failed) > 0 {
-		return failed[0].err
-	}
-	return nil
+	_, err := r.state.lastReply()
+	return err
 }
 
-func restoreExpiries(t *target, e *client.Entry) error {
+func restoreExpiries(s *replayState, e *client.Entry) error {
 	db, key := database.Split([]byte(e.Key))
 	restore := func(command string, at int64, more ...string) {
 		if isPostponed(at) {
-			args := append([]string{command, string(key), strconv.FormatInt(at-postponement, 10)}, more...)
-			t.send(sent{replies: 1}, db, func(c *redis.Conn) { c.Send(args...) })
+			s.choose(db)
+			s.send(append([]string{command, string(key), strconv.FormatInt(at-postponement, 10)}, more...)...)
 		}
 	}
 	restore("PEXPIREAT", e.ExpiresAt.UnixMilli())
