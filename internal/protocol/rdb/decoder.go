@@ -11,11 +11,13 @@ const maxText = 512 << 20
 
 // decoder reads from b. After the first error, everything that it returns is zero. What it returns are views of b, or of room.
 type decoder struct {
-	b     []byte
-	more  func(n uint64) error // makes b at least n bytes long, and may move it; nil: b is everything
-	room  []byte               // numbers as text, and decompressed strings
-	parts [][]byte             // of a listpack
-	err   error
+	b      []byte
+	more   func(n uint64) error // makes b at least n bytes long, and may move it; nil: b is everything
+	room   []byte               // numbers as text, and decompressed strings
+	parts  [][]byte             // of a listpack
+	spare  *Stream              // whose memory the next stream may use; nil: none
+	fields [][]byte             // of all entries of a stream
+	err    error
 }
 
 func (d *decoder) fail(err error) {
@@ -62,6 +64,10 @@ func (d *decoder) number(n int64) []byte {
 }
 
 func (d *decoder) u8() uint8 {
+	if b := d.b; len(b) > 0 && d.err == nil {
+		d.b = b[1:]
+		return b[0]
+	}
 	if b := d.take(1); len(b) > 0 {
 		return b[0]
 	}

@@ -74,8 +74,9 @@ func FieldsExpire(payload []byte) bool {
 
 // Restorer decodes payloads and uses its memory again.
 type Restorer struct {
-	d decoder
-	v Value
+	d      decoder
+	v      Value
+	stream Stream
 }
 
 // keptElements and keptRoom limit the memory that a Restorer keeps.
@@ -97,10 +98,10 @@ func (r *Restorer) Restore(payload []byte) (*Value, error) {
 func (r *Restorer) Value(raw []byte) (*Value, error) { return r.decode(raw[0], raw[1:]) }
 
 func (r *Restorer) decode(code uint8, b []byte) (*Value, error) {
-	if cap(r.v.Elements) > keptElements || cap(r.d.room) > keptRoom || cap(r.d.parts) > keptElements {
+	if max(cap(r.v.Elements), cap(r.d.parts), cap(r.d.fields), cap(r.stream.Entries)) > keptElements || cap(r.d.room) > keptRoom {
 		*r = Restorer{}
 	}
-	r.d = decoder{b: b, room: r.d.room[:0], parts: r.d.parts[:0]}
+	r.d = decoder{b: b, room: r.d.room[:0], parts: r.d.parts[:0], fields: r.d.fields[:0], spare: &r.stream}
 	r.v = Value{Elements: r.v.Elements[:0]}
 	err := r.d.valueTo(&r.v, code)
 	if err == nil && len(r.d.b) > 0 {

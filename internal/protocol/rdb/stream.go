@@ -55,7 +55,11 @@ const (
 )
 
 func (d *decoder) stream(code uint8) *Stream {
-	s := &Stream{}
+	s := d.spare
+	if s == nil {
+		s = &Stream{}
+	}
+	*s = Stream{Entries: s.Entries[:0]}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		first := d.rawID(d.text())
 		d.streamBlock(s, first, d.text())
@@ -118,14 +122,17 @@ func (d *decoder) id() StreamID { return StreamID{d.length(), d.length()} }
 func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	l := d.listpack(b)
 	count := l.number() + l.number()
-	names := make([][]byte, 0, 8)
+	names := d.parts[:0]
 	for n := l.number(); n > 0 && d.err == nil; n-- {
 		names = append(names, l.next())
 	}
 	l.number() // 0, the end of the head
 	room := int(max(min(count, int64(len(l.b)/leastEntry)), 0))
 	s.Entries = slices.Grow(s.Entries, room)
-	fields := make([][]byte, 0, 2*min(room*len(names), len(l.b)/2)) // of all entries
+	fields := d.fields
+	if need := 2 * min(room*len(names), len(l.b)/2); cap(fields)-len(fields) < need {
+		fields = make([][]byte, 0, max(need, min(2*cap(fields), keptElements))) // earlier entries keep their memory
+	}
 	for ; count > 0 && d.err == nil; count-- {
 		flags := l.number()
 		id, start := StreamID{first.Ms + uint64(l.number()), first.Seq + uint64(l.number())}, len(fields)
@@ -143,6 +150,7 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 			s.Entries = append(s.Entries, StreamEntry{id, fields[start:len(fields):len(fields)]})
 		}
 	}
+	d.parts, d.fields = names[:0], fields
 }
 
 func (d *decoder) group(code uint8) (g Group) {

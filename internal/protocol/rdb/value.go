@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -131,8 +132,17 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 	return d.err
 }
 
+// count reads the number of elements, and makes room for them in v. A damaged number must not allocate much.
+func (d *decoder) count(v *Value) uint64 {
+	const most = 1 << 16
+	n := d.length()
+	v.Elements = slices.Grow(v.Elements, int(min(n, uint64(len(d.b)), most)))
+	return n
+}
+
 func (d *decoder) list(v *Value, code uint8) {
 	add := func(parts [][]byte) {
+		v.Elements = slices.Grow(v.Elements, len(parts))
 		for _, p := range parts {
 			v.Elements = append(v.Elements, Element{Value: p})
 		}
@@ -165,7 +175,7 @@ func (d *decoder) set(v *Value, code uint8) {
 	case codeSetPack:
 		members = d.packed(d.text())
 	default:
-		for n := d.length(); n > 0 && d.err == nil; n-- {
+		for n := d.count(v); n > 0 && d.err == nil; n-- {
 			v.Elements = append(v.Elements, Element{Key: d.text()})
 		}
 	}
@@ -182,7 +192,7 @@ func (d *decoder) sorted(v *Value, code uint8) {
 		v.Elements = append(v.Elements, Element{Key: member, Score: score})
 	}
 	if code == codeSorted || code == codeSortedText {
-		for n := d.length(); n > 0 && d.err == nil; n-- {
+		for n := d.count(v); n > 0 && d.err == nil; n-- {
 			member := d.text()
 			if code == codeSorted {
 				add(member, math.Float64frombits(d.u64()))
@@ -243,7 +253,7 @@ func (d *decoder) hash(v *Value, code uint8) {
 		}
 		return
 	}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for n := d.count(v); n > 0 && d.err == nil; n-- {
 		at := int64(0)
 		if code == codeHashTimes {
 			if after := d.length(); after > 0 {
