@@ -210,7 +210,7 @@ func inOrder(o order, n int, at func(i int) Element) (places []placed, different
 		}
 		return bytes.Compare(at(a.i).Key, at(b.i).Key)
 	}
-	slices.SortFunc(places, compare)
+	places = sortPlaces(places, compare)
 	for i := 1; i < n; i++ {
 		if places[i-1].key == places[i].key && compare(places[i-1], places[i]) == 0 {
 			return places, false

@@ -1,0 +1,24 @@
+package store
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestSortPlacesIsASort(t *testing.T) {
+	compare := func(a, b placed) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
+	rapid.Check(t, func(t *rapid.T) {
+		var places []placed
+		for i, key := range rapid.SliceOf(rapid.OneOf(rapid.Uint64(), rapid.Uint64Max(3), rapid.Just[uint64](math.MaxUint64))).Draw(t, "keys") {
+			places = append(places, placed{key, i})
+		}
+		want := slices.SortedFunc(slices.Values(places), compare)
+		if got := sortPlaces(places, compare); !slices.Equal(got, want) {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	})
+}
