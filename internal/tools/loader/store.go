@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -12,24 +13,27 @@ import (
 
 // StoreIn returns a Store for a VegaDB. ifAbsent leaves out records whose keys exist.
 func StoreIn(db *client.Client, ifAbsent bool) Store {
+	spare := sync.Pool{New: func() any { return new(client.Batch) }}
 	return func(ctx context.Context, records []Record, fail func(int, error)) error {
-		return storeSome(ctx, db, ifAbsent, records, fail)
+		b := spare.Get().(*client.Batch)
+		defer spare.Put(b)
+		return storeSome(ctx, db, b, ifAbsent, records, fail)
 	}
 }
 
 // wholeBytes is the size up to which a collection is sent in one request. The server would need seconds for a larger one.
 const wholeBytes = 16 << 20
 
-// storeSome stores records. If the server refuses the whole request because of some records, storeSome
+// storeSome stores records, and uses the memory of b. If the server refuses the whole request because of some records, storeSome
 // splits it in halves until it has found them.
-func storeSome(ctx context.Context, db *client.Client, ifAbsent bool, records []Record, fail func(int, error)) error {
+func storeSome(ctx context.Context, db *client.Client, b *client.Batch, ifAbsent bool, records []Record, fail func(int, error)) error {
 	if last := len(records) - 1; last >= 0 && records[last].Typed && len(records[last].Value) > wholeBytes { // such a record ends its batch
 		if err := refused(ctx, db, &records[last], ifAbsent, client.ErrTooLarge, func(err error) { fail(last, err) }); err != nil || last == 0 {
 			return err
 		}
 		records = records[:last]
 	}
-	var b client.Batch
+	b.Reset()
 	for i := range records {
 		r := &records[i]
 		put := b.Put
@@ -38,7 +42,7 @@ func storeSome(ctx context.Context, db *client.Client, ifAbsent bool, records []
 		}
 		put(string(r.Key), r.Value, putOptions(r, ifAbsent)...)
 	}
-	results, err := db.Batch(ctx, &b)
+	results, err := db.Batch(ctx, b)
 	switch {
 	case err != nil && !concernsRecords(err):
 		return err
@@ -46,10 +50,10 @@ func storeSome(ctx context.Context, db *client.Client, ifAbsent bool, records []
 		return refused(ctx, db, &records[0], ifAbsent, err, func(err error) { fail(0, err) })
 	case err != nil:
 		half := len(records) / 2
-		if err := storeSome(ctx, db, ifAbsent, records[:half], fail); err != nil {
+		if err := storeSome(ctx, db, b, ifAbsent, records[:half], fail); err != nil {
 			return err
 		}
-		return storeSome(ctx, db, ifAbsent, records[half:], func(i int, err error) { fail(half+i, err) })
+		return storeSome(ctx, db, b, ifAbsent, records[half:], func(i int, err error) { fail(half+i, err) })
 	}
 	for i := range results {
 		switch err := results[i].Err(); {
