@@ -1,0 +1,165 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// importBatch contains keys of one partition with their values, one after the other in bytes. So the workers mostly write to different tables, and the
+// locks and allocators of a table stay in the cache of one CPU.
+type importBatch struct {
+	table *store.Table
+	bytes []byte
+	keys  []importKey
+}
+
+type importKey struct {
+	value, end int   // the key ends where the value begins
+	expireAt   int64 // unix ms; 0: never
+	offset     int64 // in the file
+}
+
+// A batch is full at importBatchBytes, or earlier if the batches of all partitions together would exceed importOpenBytes.
+const (
+	importBatchBytes = 256 << 10
+	importOpenBytes  = 32 << 20
+)
+
+// storeAll returns the number of keys in the file.
+func (i *importer) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few collections are enough.
+	defer debug.SetGCPercent(debug.SetGCPercent(1000))
+	// The batches of all partitions become full at about the same time. The queue has room for them, so that no worker waits for the reader.
+	queued := len(i.partitions) + 2*i.workers
+	full, free := make(chan *importBatch, queued), make(chan *importBatch, len(i.partitions)+queued)
+	for range cap(free) {
+		free <- &importBatch{}
+	}
+	var all sync.WaitGroup
+	for range i.workers {
+		all.Go(func() {
+			w := importWorker{importer: i}
+			for b := range full {
+				if err := w.store(b); err != nil {
+					cancel(err)
+				}
+				b.reset()
+				free <- b
+			}
+		})
+	}
+	keys, err = i.divide(ctx, r, size, full, free)
+	close(full)
+	all.Wait()
+	if cause := context.Cause(ctx); cause != nil {
+		return 0, cause
+	}
+	return keys, err
+}
+
+// divide puts the keys of the file into batches.
+func (i *importer) divide(ctx context.Context, r *rdb.Reader, size int64, full chan<- *importBatch, free <-chan *importBatch) (keys int, err error) {
+	open := make([]*importBatch, len(i.partitions))
+	limit := min(importBatchBytes, importOpenBytes/len(open))
+	var key []byte
+	for ; ctx.Err() == nil && r.Next(); keys++ {
+		if keys == 0 {
+			i.makeRoom(min(r.Keys, uint64(size)/4)) // a key takes at least 4 bytes
+		}
+		if r.Database >= database.Count {
+			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d", r.Offset, r.Key, r.Database, database.Count-1)
+		}
+		key = database.AppendKey(key[:0], r.Database, r.Key)
+		p := i.slots.Of(key)
+		if open[p] == nil {
+			open[p] = <-free
+			open[p].table = i.partitions[p].Table
+		}
+		if open[p].add(key, r); len(open[p].bytes) >= limit {
+			i.progress.done.Store(r.Offset)
+			full <- open[p]
+			open[p] = nil
+		}
+	}
+	for _, b := range open {
+		if b != nil {
+			full <- b
+		}
+	}
+	return keys, r.Err()
+}
+
+// makeRoom replaces the empty tables by ones that need not grow for so many keys.
+func (i *importer) makeRoom(keys uint64) {
+	for _, p := range i.partitions {
+		p.Table.Close()
+		p.Table = i.newTable(int(keys) / len(i.partitions))
+	}
+}
+
+// add adds the present value of r.
+func (b *importBatch) add(key []byte, r *rdb.Reader) {
+	b.bytes = append(b.bytes, key...)
+	k := importKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
+	b.bytes = append(b.bytes, r.Raw...)
+	k.end = len(b.bytes)
+	b.keys = append(b.keys, k)
+}
+
+// reset empties the batch. It does not keep the memory of a large value.
+func (b *importBatch) reset() {
+	if b.bytes, b.keys = b.bytes[:0], b.keys[:0]; cap(b.bytes) > 4*importBatchBytes {
+		b.bytes = nil
+	}
+}
+
+type importWorker struct {
+	*importer
+	values rdb.Restorer
+	tables command.Importer
+	ahead  store.Prefetcher
+	places [32]importPlace
+}
+
+// importPlace is where a key belongs.
+type importPlace struct {
+	key  []byte
+	hash uint64
+}
+
+func (w *importWorker) store(b *importBatch) error {
+	start := 0
+	for keys := b.keys; len(keys) > 0; {
+		some := keys[:min(len(keys), len(w.places))]
+		keys = keys[len(some):]
+		for i, k := range some { // so that the cache misses overlap
+			p := &w.places[i]
+			p.key = b.bytes[start:k.value:k.value]
+			p.hash = b.table.Hash(p.key)
+			w.ahead.Add(b.table, p.hash)
+			start = k.end
+		}
+		w.ahead.Flush()
+		for i, k := range some {
+			p := &w.places[i]
+			v, err := w.values.Value(b.bytes[k.value:k.end])
+			if err != nil {
+				return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)
+			}
+			w.tables.Store(b.table, p.hash, p.key, v, k.expireAt, w.now, importIndex)
+		}
+	}
+	if w.memory.Over() {
+		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", w.memory.Limit())
+	}
+	return nil
+}
