@@ -32,7 +32,7 @@ COPY . .
 # The repository is not in the build's context: --build-arg COMMIT="$(git rev-parse HEAD)" names the commit.
 ARG COMMIT=
 RUN export CGO_ENABLED=0 flags="-s -w -X github.com/prakashpandey/vegadb/internal/base/version.commit=$COMMIT" \
- && go build -trimpath -ldflags="$flags" -o /out/vega-server ./cmd/server \
+ && go build -trimpath -ldflags="$flags" -pgo packaging/vega-server.pgo -o /out/vega-server ./cmd/server \
  && go build -trimpath -ldflags="$flags" -o /out/vega-client ./cmd/client \
  && go build -trimpath -ldflags="$flags" -o /out/vega-router ./cmd/router \
  && mkdir /out/data

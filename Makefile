@@ -4,6 +4,7 @@ GO          ?= go
 STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(shell git rev-parse HEAD 2>/dev/null)
+PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
 FUZZTIME    ?= 1s
 # The seeds of sim-short follow from the commit: each commit gets new ones, and a run that has failed in CI fails again at home.
@@ -39,7 +40,7 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build vega-server, vega-client and vega-router into the current directory
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-server ./cmd/server
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -pgo $(PGO) -o vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-client ./cmd/client
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-router ./cmd/router
 
@@ -253,6 +254,15 @@ bench-cluster: ## measure three nodes beside etcd and replicated Redis, kills an
 .PHONY: bench-curves
 bench-curves: ## measure and draw throughput and latency by connections and by value size (CURVES=set,get ARGS="--rounds 3 --update-docs")
 	$(GO) -C bench run ./cmd/curves $(if $(CURVES),--curves '$(CURVES)') $(ARGS)
+
+.PHONY: pgo
+pgo: ## record the CPU profile anew with which releases of vega-server are optimized (five minutes)
+	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
+	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
+	$(GO) -C bench run ./cmd/peers --server "$$dir/vega-server" --server-profiles "$$dir" --rounds 1 \
+		--rows resp-p16,native,native-batch,fsync-always,hash,hashes,set,sorted-set,list,stream,commands && \
+	$(GO) -C bench run ./cmd/cluster --server "$$dir/vega-server" --server-profiles "$$dir" --rounds 2 --rows redis-writes,linearizable-reads && \
+	$(GO) tool pprof -proto -output $(PGO) "$$dir"/*.pprof
 
 .PHONY: endurance
 endurance: ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N --update-docs")

@@ -135,7 +135,11 @@ func (r *release) buildFor(system, processor string) error {
 			name += ".exe"
 		}
 		path := filepath.Join(bin, name)
-		build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", flags, "-o", path, "./cmd/"+program)
+		profile := "off"
+		if program == "server" {
+			profile = "packaging/vega-server.pgo" // profile-guided optimization: see docs/decisions/0042
+		}
+		build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-pgo", profile, "-ldflags", flags, "-o", path, "./cmd/"+program)
 		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 		if err := run(build); err != nil {
 			return err

@@ -63,7 +63,7 @@ func run(ctx context.Context) error {
 	defer os.RemoveAll(o.Dir)
 	if o.Server == "" {
 		o.Server = filepath.Join(o.Dir, "vega-server")
-		if err := peer.Build(ctx, *repository, "./cmd/server", o.Server); err != nil {
+		if err := peer.BuildServer(ctx, *repository, o.Server); err != nil {
 			return err
 		}
 	}

@@ -34,6 +34,9 @@ func setUp(ctx context.Context, o suite.Options, env *rows.Env, machine *report.
 	redis, memcached := env.Programs[peer.RedisServer], env.Programs[peer.MemcachedServer]
 	env.Theirs, env.Memcached = peer.Redis{Program: redis}, peer.Memcached{Program: memcached}
 	env.Ours = peer.Vega{Program: o.Server}
+	if o.Profiles != "" {
+		env.Ours = rows.Profiled{Vega: peer.Vega{Program: o.Server}, Dir: o.Profiles}
+	}
 	switch {
 	case o.Calibrate:
 		env.Ours = env.Theirs

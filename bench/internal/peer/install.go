@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -62,9 +63,14 @@ func install(ctx context.Context, packages []string, log func(string, ...any)) e
 	return nil
 }
 
+// BuildServer compiles the vega-server of a repository as a release does, with profile-guided optimization.
+func BuildServer(ctx context.Context, repository, output string) error {
+	return Build(ctx, repository, "./cmd/server", output, "-pgo", "packaging/vega-server.pgo")
+}
+
 // Build compiles a program of the module in dir.
-func Build(ctx context.Context, dir, pkg, output string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", output, pkg)
+func Build(ctx context.Context, dir, pkg, output string, flags ...string) error {
+	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-trimpath", "-o", output}, flags, []string{pkg})...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

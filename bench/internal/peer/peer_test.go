@@ -21,7 +21,7 @@ func TestBothSidesGetTheSameDurability(t *testing.T) {
 			if args := redisArgs(s, c.d); !strings.Contains(strings.Join(args, " "), strings.Join(c.redis, " ")) {
 				t.Errorf("redis: %v lacks %v", args, c.redis)
 			}
-			args := vegaArgs(s, c.d)
+			args := Vega{}.args(s, c.d)
 			if !strings.Contains(strings.Join(args, " "), strings.Join(c.vega, " ")) {
 				t.Errorf("vega: %v lacks %v", args, c.vega)
 			}

@@ -7,7 +7,10 @@ import (
 )
 
 // Vega starts vega-server.
-type Vega struct{ Program string }
+type Vega struct {
+	Program string
+	Debug   bool // serve profiles on the admin port
+}
 
 // Name implements Kind.
 func (Vega) Name() string { return "VegaDB" }
@@ -23,16 +26,19 @@ func (v Vega) Start(ctx context.Context, dir string, d Durability) (*Server, err
 		AdminAddr: admin,
 		ready:     respReady,
 		start: func(s *Server) (err error) {
-			s.Proc, err = proc.Start("vega-server", s.Dir, v.Program, vegaArgs(s, d)...)
+			s.Proc, err = proc.Start("vega-server", s.Dir, v.Program, v.args(s, d)...)
 			return err
 		},
 	}, dir)
 }
 
-// vegaArgs keeps the server's defaults but for durability and the number of connections.
-func vegaArgs(s *Server, d Durability) []string {
+// args keeps the server's defaults but for durability and the number of connections.
+func (v Vega) args(s *Server, d Durability) []string {
 	args := []string{
 		"--addr", s.Addr, "--admin-addr", s.AdminAddr, "--max-connections", "15000", "--log-level", "warn",
+	}
+	if v.Debug {
+		args = append(args, "--debug-endpoints")
 	}
 	if d == InMemory {
 		return append(args, "--in-memory")

@@ -67,12 +67,9 @@ func (v VegaCluster) args(s *Server, members []string) []string {
 	if fsync == "" {
 		fsync = Always
 	}
-	args := append(vegaArgs(s, fsync), "--peer-addr", s.PeerAddr, "--allow-no-auth", "--replicas", "3")
+	args := append(Vega{Debug: v.Debug}.args(s, fsync), "--peer-addr", s.PeerAddr, "--allow-no-auth", "--replicas", "3")
 	if len(members) > 0 {
 		args = append(args, "--join", strings.Join(members, ","))
-	}
-	if v.Debug {
-		args = append(args, "--debug-endpoints")
 	}
 	return append(args, v.Args...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -32,6 +33,27 @@ func (e *Env) profile(ctx context.Context, s *side, row string, round int) (stop
 	}
 }
 
+// Profiled is a single vega-server of which a CPU profile is taken each second, as long as it runs: node-PORT-SECOND.pprof in Dir.
+type Profiled struct {
+	peer.Vega
+	Dir string
+}
+
+// Start implements peer.Kind.
+func (p Profiled) Start(ctx context.Context, dir string, d peer.Durability) (*peer.Server, error) {
+	p.Debug = true
+	s, err := p.Vega.Start(ctx, dir, d)
+	if err != nil {
+		return nil, err
+	}
+	_, port, _ := net.SplitHostPort(s.Addr)
+	go func() {
+		for second := 0; saveProfile(ctx, s, 1, filepath.Join(p.Dir, fmt.Sprintf("node-%s-%d.pprof", port, second))) == nil; second++ {
+		}
+	}()
+	return s, nil
+}
+
 func saveProfile(ctx context.Context, n *peer.Server, seconds int, path string) error {
 	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%d", n.AdminAddr, seconds)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -46,10 +68,9 @@ func saveProfile(ctx context.Context, n *peer.Server, seconds int, path string) 
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %s", url, resp.Status)
 	}
-	f, err := os.Create(path)
+	profile, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, resp.Body)
-	return errors.Join(err, f.Close())
+	return os.WriteFile(path, profile, 0o644)
 }

@@ -72,7 +72,7 @@ func server(ctx context.Context, o Options, dir string) (string, error) {
 		return filepath.Abs(o.Server)
 	}
 	path := filepath.Join(dir, "vega-server")
-	return path, peer.Build(ctx, o.Repository, "./cmd/server", path)
+	return path, peer.BuildServer(ctx, o.Repository, path)
 }
 
 // startProfile profiles this process, when asked to, until the function it returns is called.

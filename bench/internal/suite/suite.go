@@ -76,7 +76,7 @@ func (s Suite) parse() (o Options) {
 	flag.StringVar(&o.Against, "against", "", "another vega-server in the peers' place, such as the one before a change; nothing is kept")
 	flag.DurationVar(&o.Timeout, "timeout", 2*time.Hour, "give up after this time")
 	flag.StringVar(&o.Profile, "cpuprofile", "", "write a CPU profile of the load generators and client libraries to this file")
-	flag.StringVar(&o.Profiles, "server-profiles", "", "write CPU profiles of a cluster's vega-servers under load into this directory; nothing is kept")
+	flag.StringVar(&o.Profiles, "server-profiles", "", "write CPU profiles of the vega-servers under load into this directory; nothing is kept")
 	flag.Parse()
 	return o
 }
