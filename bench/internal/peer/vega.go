@@ -9,7 +9,8 @@ import (
 // Vega starts vega-server.
 type Vega struct {
 	Program string
-	Debug   bool // serve profiles on the admin port
+	Debug   bool     // serve profiles on the admin port
+	More    []string // arguments, such as --import
 }
 
 // Name implements Kind.
@@ -26,7 +27,7 @@ func (v Vega) Start(ctx context.Context, dir string, d Durability) (*Server, err
 		AdminAddr: admin,
 		ready:     respReady,
 		start: func(s *Server) (err error) {
-			s.Proc, err = proc.Start("vega-server", s.Dir, v.Program, v.args(s, d)...)
+			s.Proc, err = proc.Start("vega-server", s.Dir, v.Program, append(v.args(s, d), v.More...)...)
 			return err
 		},
 	}, dir)

@@ -55,6 +55,7 @@ func All() []Row {
 		everysecRow(),
 		snapshotRow(),
 		restartRow(),
+		importRow(),
 		growthRow(),
 		idleRow(),
 		memcachedRow(),
