@@ -35,13 +35,17 @@ machines reach needs one.`,
 			if err != nil {
 				return err
 			}
+			node, err := a.redisNode()
+			if err != nil {
+				return err
+			}
 			l, err := net.Listen("tcp", args[0])
 			if err != nil {
 				return err
 			}
 			tell := func(format string, args ...any) { fmt.Fprintf(a.env.Err, format+"\n", args...) }
 			tell("waiting for replicas on %s", l.Addr())
-			return lead.Serve(ctx, l, lead.Options{Client: db, Password: password, Tell: tell})
+			return lead.Serve(ctx, l, lead.Options{Client: db, Node: node, Password: password, Tell: tell})
 		},
 	}
 }

@@ -81,6 +81,9 @@ func (r *replica) snapshot(ctx context.Context, marked bool) (n int64, err error
 	if r.valkey {
 		w = rdb.NewValkeyWriter(out)
 	}
+	if err := r.addFunctions(ctx, w); err != nil {
+		return 0, err
+	}
 	for e, err := range loader.Entries(ctx, r.o.Client) {
 		if err != nil {
 			return n, err
@@ -102,6 +105,16 @@ func (r *replica) snapshot(ctx context.Context, marked bool) (n int64, err error
 		return n, err
 	}
 	return n, r.flush()
+}
+
+// addFunctions adds the function libraries to a snapshot. A replica deletes its own when it loads the snapshot.
+func (r *replica) addFunctions(ctx context.Context, w *rdb.Writer) error {
+	all, err := r.o.Node.DumpFunctions(ctx)
+	if err != nil {
+		r.o.Tell("functions are left out: %v", err)
+		return nil
+	}
+	return w.AddLibraries(all)
 }
 
 func unixMs(t time.Time) int64 {

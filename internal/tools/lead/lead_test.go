@@ -35,7 +35,9 @@ func TestAVegaDBFollowsAnother(t *testing.T) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer cancel()
-	work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: open(first), Password: "secret", Tell: t.Logf}) })
+	work.Go(func() {
+		_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Node: first, Password: "secret", Tell: t.Logf})
+	})
 
 	c, err := first.Dial(ctx)
 	if err != nil {

@@ -16,12 +16,14 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // Options configure Serve.
 type Options struct {
 	Client   *client.Client
-	Password string // that replicas must send (masterauth); "": none
+	Node     redis.Server // of the same VegaDB, for its functions
+	Password string       // that replicas must send (masterauth); "": none
 	Tell     func(format string, args ...any)
 }
 

@@ -39,7 +39,7 @@ func leadGenerated(t *testing.T, program string) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- lead.Serve(ctx, l, lead.Options{Client: db, Tell: t.Logf}) }()
+	go func() { ended <- lead.Serve(ctx, l, lead.Options{Client: db, Node: redis.Server{Address: node.Addr()}, Tell: t.Logf}) }()
 	defer func() { cancel(); <-ended }()
 
 	g, seed := readGrammar(t), *firstSeed
@@ -62,6 +62,7 @@ func leadGenerated(t *testing.T, program string) {
 		}
 	}
 	run(50)
+	vega.Do("FUNCTION", "LOAD", "#!lua name=led\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
 	_, from, _ := net.SplitHostPort(l.Addr().String())
 	if reply := old.Do("REPLICAOF", "127.0.0.1", from); reply != "+OK\r\n" {
 		t.Fatal(reply)
@@ -70,6 +71,9 @@ func leadGenerated(t *testing.T, program string) {
 		if time.Since(begin) > time.Minute {
 			t.Fatal("the replica gets no data")
 		}
+	}
+	if reply := old.Do("FCALL_RO", "seven", "0"); reply != ":7\r\n" {
+		t.Errorf("the function of VegaDB: %s", reply)
 	}
 	for n := 0; n < *sequences; n += 50 {
 		run(50)
