@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -130,6 +131,9 @@ func (i *importer) read(ctx context.Context) error {
 	i.progress.begin("import")
 	i.progress.total.Store(size)
 	r, err := rdb.NewReader(f)
+	if errors.Is(err, syscall.EISDIR) {
+		err = errors.New("this is a directory, not a snapshot file; vega-client load reads append-only directories")
+	}
 	if err != nil {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}

@@ -274,7 +274,11 @@ func (a *app) report(err error) int {
 		return e.Exit
 	}
 	if e.Exit == exitInterrupted {
-		fmt.Fprintln(a.env.Err, "interrupted")
+		text := "interrupted"
+		if partial, ok := errors.AsType[*loader.PartialError](err); ok {
+			text += "; " + partial.Advice
+		}
+		fmt.Fprintln(a.env.Err, text)
 		return e.Exit
 	}
 	name := "vega-client: "

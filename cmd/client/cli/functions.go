@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -23,16 +24,22 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 		return err
 	}
 	defer c.Close()
+	loaded := 0
 	for _, code := range libraries {
 		args := []string{"FUNCTION", "LOAD", string(code)}
 		if replace {
 			args = []string{"FUNCTION", "LOAD", "REPLACE", string(code)}
 		}
-		if _, err := c.Do(args...); err != nil {
+		switch _, err := c.Do(args...); {
+		case err == nil:
+			loaded++
+		case !replace && strings.HasPrefix(err.Error(), "ERR Library ") && strings.HasSuffix(err.Error(), " already exists"):
+			fmt.Fprintln(a.env.Err, "left out:", strings.TrimPrefix(err.Error(), "ERR "))
+		default:
 			return fmt.Errorf("all records are loaded, but not all functions: %w", err)
 		}
 	}
-	fmt.Fprintf(a.env.Err, "loaded %s\n", countOf(len(libraries), "function library"))
+	fmt.Fprintf(a.env.Err, "loaded %s\n", countOf(loaded, "function library"))
 	return nil
 }
 
@@ -42,15 +49,10 @@ func (a *app) dumpFunctions(ctx context.Context, out *loader.Output) error {
 	if err != nil {
 		return err
 	}
-	c, err := node.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	all, err := c.Do("FUNCTION", "DUMP")
+	all, err := node.DumpFunctions(ctx)
 	if err != nil {
 		fmt.Fprintf(a.env.Err, "functions are left out: %v\n", err)
 		return nil
 	}
-	return out.AddFunctions(all.Bulk)
+	return out.AddFunctions(all)
 }

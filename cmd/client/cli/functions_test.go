@@ -23,6 +23,7 @@ func TestFunctionsMoveWithSnapshotFiles(t *testing.T) {
 	from.run(t, "dump", file).want(t, exitOK, "", "~dumped 1 entry")
 	loaded, imported := serve(t), serve(t, func(c *vegadb.Config) { c.Import = file })
 	loaded.run(t, "load", file).want(t, exitOK, "", "~loaded 1 function library\n")
+	loaded.run(t, "load", "--if-absent", file).want(t, exitOK, "", "~left out: Library 'one' already exists\n")
 	for name, w := range map[string]world{"load": loaded, "import": imported} {
 		w.run(t, "get", "k").want(t, exitOK, "v", "")
 		if n, err := redisOf(w).FCall(t.Context(), "answer", nil).Int(); n != 42 || err != nil {

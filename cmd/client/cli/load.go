@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -160,7 +161,11 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	line.wipe()
 	sumErr := a.loadSummary(name, in.Format, &p, a.env.Now().Sub(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
-		return fmt.Errorf("%w; to continue there: --skip %d", err, sure)
+		advice := fmt.Sprintf("to continue there: --skip %d", sure)
+		if errors.Is(err, rdb.ErrCutOff) {
+			advice = "VegaDB has only a part of the data: load a complete copy of the file"
+		}
+		return &loader.PartialError{Err: err, Advice: advice}
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
 		for _, what := range snapshot.LeftOut() {

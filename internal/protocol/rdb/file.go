@@ -34,6 +34,9 @@ const (
 	newestValkey = 80
 )
 
+// ErrCutOff is the error for a file without its end.
+var ErrCutOff = errors.New("the file ends too early")
+
 // Reader reads a snapshot file.
 //
 //	for r.Next() {
@@ -87,6 +90,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 		newest = newestValkey
 	}
 	switch {
+	case r.d.err != nil && !errors.Is(r.d.err, ErrCutOff):
+		return nil, r.d.err
 	case !redis && !valkey || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
 	case version > newest:
@@ -117,7 +122,7 @@ func (r *Reader) more(n uint64) error {
 			if err != io.EOF {
 				return err
 			}
-			return errShort
+			return ErrCutOff
 		}
 	}
 	r.d.b = r.buf[at:]

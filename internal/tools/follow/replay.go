@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -84,10 +85,11 @@ const beginAnew = "delete all data with FLUSHALL, and load the files again"
 
 // interrupted adds to an error how to continue.
 func (r *Replay) interrupted(err error) error {
-	if r.state.settle() != nil {
-		return fmt.Errorf("%w; VegaDB has a part of the data now: %s", err, beginAnew)
+	advice := "run the same command again to continue there"
+	if r.state.settle() != nil || errors.Is(err, rdb.ErrCutOff) {
+		advice = beginAnew
 	}
-	return fmt.Errorf("%w; VegaDB has a part of the data now: run the same command again to continue there", err)
+	return &loader.PartialError{Err: err, Advice: "VegaDB has a part of the data now: " + advice}
 }
 
 func (r *Replay) loadAll(ctx context.Context, files []string) error {

@@ -48,6 +48,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 	f.id, f.saved = link.ID, link.Offset
 	f.state = stateText(f.id, link.Offset, 0)
 	f.createState()
+	f.o.Tell("the snapshot is copied; now each write is repeated")
 	return rest, nil
 }
 

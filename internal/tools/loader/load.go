@@ -46,6 +46,15 @@ const batchBytes = 1 << 20
 // ErrPresent is the error that a Store passes to fail for a record that it has left out, because the key exists. It does not stop the load.
 var ErrPresent = errors.New("the key exists")
 
+// PartialError is the error of a load that has stored a part of the data.
+type PartialError struct {
+	Err    error
+	Advice string // how to continue
+}
+
+func (e *PartialError) Error() string { return e.Err.Error() + "; " + e.Advice }
+func (e *PartialError) Unwrap() error { return e.Err }
+
 // Progress contains the counters of a running Load.
 type Progress struct {
 	Loaded  atomic.Int64 // records stored

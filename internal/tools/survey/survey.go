@@ -129,7 +129,7 @@ func (s *survey) modules() error {
 	for _, m := range answer.Elements {
 		for i := 0; i+1 < len(m.Elements); i += 2 {
 			if string(m.Elements[i].Bulk) == "name" {
-				s.missing("the module %s, with its commands and values", m.Elements[i+1].Bulk)
+				s.missing("the module %s, with its commands and values; this matters only if you use them", m.Elements[i+1].Bulk)
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func (s *survey) functions() error {
 		return nil // before Redis 7
 	}
 	if n := len(answer.Elements); n > 0 {
-		s.works("%d libraries of functions", n)
+		s.works("functions (libraries: %d)", n)
 	}
 	return nil
 }

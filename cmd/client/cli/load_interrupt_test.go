@@ -1,0 +1,17 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+func TestAnInterruptedLoadTellsHowToContinue(t *testing.T) {
+	var out strings.Builder
+	a := &app{env: &Env{Err: &out}, session: &session{}}
+	if code := a.report(&loader.PartialError{Err: context.Canceled, Advice: "go on"}); code != exitInterrupted || out.String() != "interrupted; go on\n" {
+		t.Errorf("exit code %d, %q", code, out.String())
+	}
+}
