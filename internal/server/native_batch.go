@@ -96,25 +96,36 @@ const (
 	keepBatchBytes = 256 << 10
 )
 
+// poolBatchBytes is the maximum size of a batch in Server.batches. A bulk load would otherwise allocate all buffers again for each request.
+const poolBatchBytes = 4 << 20
+
 // takeBatch returns an empty batch.
 func (s *nativeSession) takeBatch() *writeBatch {
 	b := s.spareBatch
 	s.spareBatch = nil
+	if b == nil {
+		b, _ = s.srv.batches.Get().(*writeBatch)
+	}
 	if b == nil {
 		b = &writeBatch{}
 	}
 	return b
 }
 
-// returnBatch keeps a batch for reuse if it is not too large.
+// returnBatch keeps a batch for reuse: a small one in the session, a larger one in the pool of the server.
 func (s *nativeSession) returnBatch(b *writeBatch) {
-	if cap(b.items) > keepBatchItems || cap(b.ops)+cap(b.entries)+cap(b.replies) > keepBatchBytes {
+	bytes := cap(b.ops) + cap(b.entries) + cap(b.replies)
+	if bytes > poolBatchBytes {
 		return
 	}
 	clear(b.parts)
 	clear(b.runs)
 	b.items, b.order, b.runs, b.parts = b.items[:0], b.order[:0], b.runs[:0], b.parts[:0]
 	b.ops, b.entries, b.replies, b.tooLarge = b.ops[:0], b.entries[:0], b.replies[:0], false
+	if s.spareBatch != nil || cap(b.items) > keepBatchItems || bytes > keepBatchBytes {
+		s.srv.batches.Put(b)
+		return
+	}
 	s.spareBatch = b
 }
 

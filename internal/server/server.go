@@ -63,6 +63,7 @@ type Server struct {
 	logger   *slog.Logger
 	commands handlers
 	users    *auth.Users
+	batches  sync.Pool  // of *writeBatch that no session keeps; the garbage collector empties it
 	usersMu  sync.Mutex // held while a client changes them
 	failures *auth.Limiter
 	limits   wire.Limits
