@@ -45,7 +45,7 @@ machines reach needs one.`,
 			}
 			tell := func(format string, args ...any) { fmt.Fprintf(a.env.Err, format+"\n", args...) }
 			tell("waiting for replicas on %s", l.Addr())
-			return lead.Serve(ctx, l, lead.Options{Client: db, Node: node, Password: password, Tell: tell})
+			return lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Password: password, Tell: tell})
 		},
 	}
 }

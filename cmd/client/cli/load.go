@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -162,7 +161,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	sumErr := a.loadSummary(name, in.Format, &p, a.env.Now().Sub(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to continue there: --skip %d", sure)
-		if errors.Is(err, rdb.ErrCutOff) {
+		if errors.Is(err, loader.ErrCutOff) {
 			advice = "VegaDB has only a part of the data: load a complete copy of the file"
 		}
 		return &loader.PartialError{Err: err, Advice: advice}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -86,7 +85,7 @@ const beginAnew = "delete all data with FLUSHALL, and load the files again"
 // interrupted adds to an error how to continue.
 func (r *Replay) interrupted(err error) error {
 	advice := "run the same command again to continue there"
-	if r.state.settle() != nil || errors.Is(err, rdb.ErrCutOff) {
+	if r.state.settle() != nil || errors.Is(err, loader.ErrCutOff) {
 		advice = beginAnew
 	}
 	return &loader.PartialError{Err: err, Advice: "VegaDB has a part of the data now: " + advice}

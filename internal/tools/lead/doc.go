@@ -1,7 +1,7 @@
 // Package lead lets a Redis or Valkey follow VegaDB, as a replica follows its primary. So the old server stays in step after a move, and people can go
 // back to it.
 //
-//	err := lead.Serve(ctx, listener, lead.Options{Client: db, Node: node, Password: secret})
+//	err := lead.Serve(ctx, listener, lead.Options{Client: db, Functions: node.DumpFunctions, Password: secret})
 //
 //	redis-cli replicaof <this host> <port>
 //

@@ -109,7 +109,7 @@ func (r *replica) snapshot(ctx context.Context, marked bool) (n int64, err error
 
 // addFunctions adds the function libraries to a snapshot. A replica deletes its own when it loads the snapshot.
 func (r *replica) addFunctions(ctx context.Context, w *rdb.Writer) error {
-	all, err := r.o.Node.DumpFunctions(ctx)
+	all, err := r.o.Functions(ctx)
 	if err != nil {
 		r.o.Tell("functions are left out: %v", err)
 		return nil

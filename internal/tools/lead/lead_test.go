@@ -36,7 +36,7 @@ func TestAVegaDBFollowsAnother(t *testing.T) {
 	defer work.Wait()
 	defer cancel()
 	work.Go(func() {
-		_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Node: first, Password: "secret", Tell: t.Logf})
+		_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Functions: first.DumpFunctions, Password: "secret", Tell: t.Logf})
 	})
 
 	c, err := first.Dial(ctx)

@@ -16,15 +16,15 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
 // Options configure Serve.
 type Options struct {
 	Client   *client.Client
-	Node     redis.Server // of the same VegaDB, for its functions
-	Password string       // that replicas must send (masterauth); "": none
+	Password string // that replicas must send (masterauth); "": none
 	Tell     func(format string, args ...any)
+	// Functions returns the function libraries of VegaDB, as FUNCTION DUMP does.
+	Functions func(context.Context) ([]byte, error)
 }
 
 // Serve accepts replicas until ctx ends.

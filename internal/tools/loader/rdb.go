@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
+// ErrCutOff is the error for a snapshot file without its end.
+var ErrCutOff = rdb.ErrCutOff
+
 // RDBReader reads a snapshot file of Redis or Valkey.
 type RDBReader struct {
 	in    io.Reader

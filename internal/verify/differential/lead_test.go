@@ -39,7 +39,9 @@ func leadGenerated(t *testing.T, program string) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- lead.Serve(ctx, l, lead.Options{Client: db, Node: redis.Server{Address: node.Addr()}, Tell: t.Logf}) }()
+	go func() {
+		ended <- lead.Serve(ctx, l, lead.Options{Client: db, Functions: (&redis.Server{Address: node.Addr()}).DumpFunctions, Tell: t.Logf})
+	}()
 	defer func() { cancel(); <-ended }()
 
 	g, seed := readGrammar(t), *firstSeed
