@@ -42,6 +42,8 @@ type comparison struct {
 	vega   *redis.Conn
 	result Compared
 	tell   func(keys int64)
+
+	withoutReadCounts bool // see omitsReadCounts
 }
 
 // Compare compares values and expiry on both sides: sample keys of each old server, or all keys of both sides if it is 0. tell receives the
@@ -60,6 +62,11 @@ func Compare(ctx context.Context, shards []Shard, target redis.Server, sample in
 		}
 		defer old.Close()
 		c.old = append(c.old, old)
+		info, err := old.Do("INFO", "server")
+		if err != nil {
+			return c.result, err
+		}
+		c.withoutReadCounts = c.withoutReadCounts || omitsReadCounts(string(info.Bulk))
 	}
 	for i := range shards {
 		if err := c.side(c.old[i], sample, func(string) int { return i }, c.keys); err != nil {
@@ -70,6 +77,19 @@ func Compare(ctx context.Context, shards []Shard, target redis.Server, sample in
 		err = c.side(c.vega, 0, c.shardOf, c.additional)
 	}
 	return c.result, err
+}
+
+// omitsReadCounts reports whether a server does not send the counter entries-read of consumer groups to its replicas. Redis 7.0 and 7.2 send XREADGROUP
+// as XCLAIM, which does not change the counter. Valkey calls itself 7.2, too.
+func omitsReadCounts(info string) bool {
+	return (strings.Contains(info, "redis_version:7.0.") || strings.Contains(info, "redis_version:7.2.")) && !strings.Contains(info, "valkey_version:")
+}
+
+// forgetReadCounts removes these counters from a value.
+func forgetReadCounts(v *rdb.Value) {
+	for i := 0; v.Stream != nil && i < len(v.Stream.Groups); i++ {
+		v.Stream.Groups[i].Read = -1
+	}
 }
 
 // shardOf returns the old server that has a key.
@@ -247,7 +267,7 @@ func (c *comparison) batch(db int, keys []string, shard func(string) int) (diffe
 				}
 			}
 		}
-		if what := differs(&got[0], &got[1], time.Since(now)); what != "" {
+		if what := c.differs(&got[0], &got[1], time.Since(now)); what != "" {
 			different = append(different, Difference{db, key, what})
 		}
 	}
@@ -255,7 +275,7 @@ func (c *comparison) batch(db int, keys []string, shard func(string) int) (diffe
 }
 
 // differs says what is different between the old server's and VegaDB's value and time to live, which were read within a time.
-func differs(old, vega *[2]resp.Value, within time.Duration) string {
+func (c *comparison) differs(old, vega *[2]resp.Value, within time.Duration) string {
 	switch {
 	case old[0].Null && vega[0].Null:
 		return ""
@@ -276,6 +296,10 @@ func differs(old, vega *[2]resp.Value, within time.Duration) string {
 		return err.Error()
 	}
 	b, err := rdb.Restore(vega[0].Bulk)
+	if err == nil && c.withoutReadCounts {
+		forgetReadCounts(a)
+		forgetReadCounts(b)
+	}
 	switch {
 	case err != nil:
 		return err.Error()

@@ -77,6 +77,8 @@ func followGenerated(t *testing.T, program string) {
 	for followed := false; !followed; followed = f.Status().Phase == follow.Following {
 		run(1)
 	}
+	old.Pipeline([][]string{{"XADD", "jobs", "1-1", "a", "b"}, {"XGROUP", "CREATE", "jobs", "g", "0"}, {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "jobs", ">"}})
+	compareAll(t, "a group that has read", source.Address, target.Address)
 	r := rand.New(rand.NewPCG(seed, 1))
 	for n := 0; n < *sequences; n += 50 {
 		run(50)
