@@ -61,7 +61,7 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, publishPatience)
 	defer cancel()
-	calls := c.callsToAll(req.Op, req.OpFlags, req.Body)
+	calls := c.callsToAll(ctx, req.Op, req.OpFlags, req.Body)
 	errs := c.together(ctx, calls)
 	for i, cl := range calls {
 		if errs[i] == nil {

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -29,7 +31,7 @@ func (c *Client) PublishSharded(ctx context.Context, channel string, message []b
 func (c *Client) publish(ctx context.Context, flags uint8, channel string, message []byte) (receivers int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, publishPatience)
 	defer cancel()
-	calls := c.callsToAll(wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
+	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
 	errs := c.together(ctx, calls)
 	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) && sleep(ctx, 50*time.Millisecond) {
 		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
@@ -53,14 +55,34 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 }
 
 // callsToAll returns the same call for each reachable node.
-func (c *Client) callsToAll(op wire.Op, flags uint8, body []byte) (calls []*call) {
-	for _, n := range c.reachable() {
+func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body []byte) (calls []*call) {
+	nodes := c.reachable()
+	awaitConnections(ctx, nodes)
+	for _, n := range nodes {
 		cl := c.begin(op, "")
 		cl.req.OpFlags, cl.value, cl.raw, cl.target, cl.fixed = flags, body, true, n, n != nil
 		cl.dst = cl.scratch[:0]
 		calls = append(calls, cl)
 	}
 	return calls
+}
+
+// awaitConnections waits a moment for the nodes to which the client is connecting for the first time. A call to all nodes is not repeated, so it would
+// leave them out.
+func awaitConnections(ctx context.Context, nodes []*node) {
+	missing := func(n *node) bool { return n != nil && !n.reachable() }
+	if !slices.ContainsFunc(nodes, missing) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, publishPatience/2)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		if missing(n) {
+			wg.Go(func() { _ = n.connectFirst(ctx) }) // the call reports the error
+		}
+	}
+	wg.Wait()
 }
 
 // reachable returns the nodes that are not known to be down. A single server is nil: the routes decide.

@@ -59,7 +59,35 @@ func freePorts(t *testing.T, n int) int {
 func TestRealCluster(t *testing.T) {
 	cluster := startCluster(t, 3)
 	t.Run("answers every call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
+	t.Run("publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
 	t.Run("counts once over a rolling restart", func(t *testing.T) { countsOnce(t, cluster) })
+}
+
+// publishesToAll uses new clients, which have connected only to the first node.
+func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
+	addrs := cluster.Addrs()
+	for _, addr := range addrs {
+		subscriber, err := net.Dial("tcp", addr)
+		must(t, err)
+		defer subscriber.Close()
+		_, err = subscriber.Write([]byte("SUBSCRIBE news\r\n"))
+		must(t, err)
+		_, err = subscriber.Read(make([]byte, 1))
+		must(t, err)
+	}
+	const clients = 10
+	reached := 0
+	for range clients {
+		c, err := Open(t.Context(), Options{Addresses: addrs[:1]})
+		must(t, err)
+		if n, _ := c.Publish(t.Context(), "news", nil); n == int64(len(addrs)) {
+			reached++
+		}
+		must(t, c.Close())
+	}
+	if reached < clients-2 { // on a busy machine, a node may answer too late
+		t.Errorf("the first message of %d of %d clients has reached all subscribers", reached, clients)
+	}
 }
 
 func TestRealClusterOverTLS(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,12 +48,16 @@ func (l *messages) run(ctx context.Context) {
 			}
 		}()
 	}
+	calm := l.w.cfg.Faults == "none" && l.w.cfg.Features == featurePubSub
+	for calm && ctx.Err() == nil && slices.ContainsFunc(l.subscribers, func(s *subscriber) bool { return !s.listening }) {
+		time.Sleep(time.Millisecond) // a subscriber gets only the messages after the reply to its SUBSCRIBE
+	}
 	var all sync.WaitGroup
 	for i, u := range l.publishers {
 		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.publish(ctx, i) }) })
 	}
 	all.Wait()
-	if l.w.cfg.Faults == "none" && l.w.cfg.Features == featurePubSub {
+	if calm {
 		if err := l.delivered(0); err != nil {
 			l.w.fail("without any fault: %v", err)
 		}
