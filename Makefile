@@ -147,7 +147,7 @@ test-move: old-servers ## KEYS keys of all types from Redis 8 and Valkey 9 into 
 	$(WITH_OLD) -run EveryKeyMoves -keys $(KEYS)
 
 .PHONY: programs
-programs: ## real programs that people run on Redis, on one node and on a cluster (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba)
+programs: ## real programs that people run on Redis, on one node and on a cluster (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	$(GO) -C test/programs run . --tools $(PROGRAMS) $(ARGS)

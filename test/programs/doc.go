@@ -10,7 +10,10 @@
 // (kill -9), and the program has to pass all the same; --kill=false leaves it alive. The exit code is 1 if a program fails that passes according to the
 // docs.
 //
-// A program is a file in golang, node, python or ruby. The first line of a script has the library's name and what the program checks:
+// Programs whose names end in -cluster are cluster clients. They start at the follower's data port, REDIS_DATA_PORT, and find the leader themselves. They
+// repeat a command that fails while there is no leader, as an application has to. With --addr, they need a server in cluster mode.
+//
+// A program is a file in c, golang, node, php, python, ruby or shell. The first line of a script has the library's name and what the program checks:
 //
 //	// bullmq: jobs with retries, delays and priorities
 //

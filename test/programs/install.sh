@@ -1,11 +1,11 @@
 #!/bin/sh
-# Installs the libraries of the programs into the folder $1, and nothing anywhere else. Interpreters and Python's libraries come from conda-forge, Ruby's from
-# Debian 13. Needs micromamba and apt-get.
+# Installs the libraries of the programs into the folder $1, and nothing anywhere else. Interpreters and Python's libraries come from conda-forge, Ruby's
+# libraries, PHP and the tools from Debian 13. Needs micromamba and apt-get.
 set -eu
 cd "$(dirname "$0")"
 mkdir -p "$1"
 dir="$(cd "$1" && pwd)"
-cp -r node python ruby "$dir"
+cp -r c node php python ruby shell "$dir"
 cat install.sh node/package-lock.json | cmp -s - "$dir/installed" && exit
 
 # conda-forge
@@ -17,8 +17,11 @@ micromamba create -y -p "$dir/tools" -c conda-forge \
 	django-redis=6.0.0 \
 	flask-session=0.8.0 \
 	huey=2.6.0 \
+	libhiredis=1.3.0 \
 	limits=5.8.0 \
+	msgpack-python=1 \
 	redis-py=7.4.0 \
+	rq=2.4.1 \
 	ruby=4.0 >"$dir/conda.log" || { cat "$dir/conda.log"; exit 1; }
 
 # npm
@@ -34,6 +37,9 @@ echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror tri
 set -- -qq -o "Dir::State=$apt" -o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" -o "Dir::Etc::sourcelist=$apt/sources.list" -o Dir::Etc::sourceparts=/dev/null
 apt-get "$@" update
 (cd "$apt/packages" && apt-get "$@" -o APT::Sandbox::User=root download \
+	php-predis=2.4.0* \
+	python3-channels-redis=4.2.1* \
+	python3-django-channels=4.* \
 	ruby-activesupport=2:7.2.2* \
 	ruby-concurrent=1.3.5* \
 	ruby-connection-pool=2.4.1* \
@@ -44,5 +50,32 @@ apt-get "$@" update
 	ruby-sidekiq=7.3.2* \
 	ruby-tzinfo=2.0.6*)
 for package in "$apt"/packages/*.deb; do dpkg -x "$package" "$dir/debian"; done
+
+# Debian's executables, with all that they depend on. Each starts through Debian 13's own loader, because the machine's C library may be older.
+mkdir -p "$apt/archives/partial"
+apt-get "$@" -o APT::Sandbox::User=root -o Dir::Cache::archives="$apt/archives" install -y --download-only --no-install-recommends \
+	collectd-core=5.12.0* \
+	libhiredis1.1.0=1.2.0* \
+	php8.4-cli=8.4.* \
+	php8.4-redis=6.2.0* \
+	redis-tools=5:8.0.2* \
+	valkey-tools=8.1.*
+for package in "$apt"/archives/*.deb; do dpkg -x "$package" "$dir/debian"; done
+usr="$dir/debian/usr"
+libraries="$(echo "$usr"/lib/*-linux-gnu)"
+
+# wrap NAME EXECUTABLE [ARGUMENTS] makes the command NAME.
+wrap() {
+	cat >"$dir/tools/bin/$1" <<-END
+		#!/bin/sh
+		exec "$(echo "$libraries"/ld-linux*)" --library-path "$libraries" "$usr/$2" ${3-} "\$@"
+	END
+	chmod +x "$dir/tools/bin/$1"
+}
+wrap collectd sbin/collectd
+wrap php bin/php8.4 "-n -d extension_dir='$usr/lib/php/20240924' -d extension=igbinary -d extension=redis -d include_path='$usr/share/php'"
+wrap redis-cli bin/redis-cli
+wrap valkey-cli bin/valkey-cli
+echo "$usr/lib/python3/dist-packages" >"$dir/tools/lib/python3.13/site-packages/debian.pth"
 
 cat install.sh node/package-lock.json >"$dir/installed"

@@ -62,10 +62,16 @@ func find(tools string, names []string) ([]program, error) {
 	return programs, nil
 }
 
-// interpreters run the scripts of each folder, as copies: Node.js looks for libraries beside a script.
-var interpreters = map[string]string{"node": "node", "python": "python", "ruby": "ruby"}
+// interpreters returns the command that runs the scripts of each folder. The scripts run as copies in tools: Node.js looks for libraries beside a script.
+func interpreters(tools string) map[string][]string {
+	commands := map[string][]string{"c": {"sh", filepath.Join(tools, "c/run.sh")}, "shell": {"sh"}}
+	for _, name := range []string{"node", "php", "python", "ruby"} {
+		commands[name] = []string{filepath.Join(tools, "tools/bin", name)}
+	}
+	return commands
+}
 
-var firstLine = regexp.MustCompile(`^(?://|#) (\S+): (.+)\n`)
+var firstLine = regexp.MustCompile(`^(?:<\?php )?(?://|#) (\S+): (.+)\n`)
 
 func findScripts(tools string) ([]program, error) {
 	pins, err := readPins()
@@ -73,7 +79,7 @@ func findScripts(tools string) ([]program, error) {
 		return nil, err
 	}
 	var programs []program
-	for folder, interpreter := range interpreters {
+	for folder, interpreter := range interpreters(tools) {
 		files, err := filepath.Glob(folder + "/*.*")
 		if err != nil {
 			return nil, err
@@ -95,7 +101,7 @@ func findScripts(tools string) ([]program, error) {
 			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 			programs = append(programs, program{
 				Name: name, Library: library, Version: string(version[1]), Checks: string(first[2]),
-				command: []string{filepath.Join(tools, "tools/bin", interpreter), filepath.Join(tools, file)},
+				command: slices.Concat(interpreter, []string{filepath.Join(tools, file)}),
 			})
 		}
 	}
@@ -140,7 +146,8 @@ func (p *program) run(ctx context.Context, s *server, o options) (result, error)
 	}
 	defer output.Close()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
-	cmd.Env = environment(o, s.addr)
+	_, dataPort, _ := net.SplitHostPort(s.data)
+	cmd.Env = append(environment(o, s.addr), "REDIS_DATA_PORT="+dataPort)
 	// A group of its own: the workers end with it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -20,6 +20,7 @@ import (
 type server struct {
 	name   string
 	addr   string        // for programs
+	data   string        // for cluster clients: the data port of the node at addr
 	client *redis.Client // at addr
 	nodes  []*node       // of a cluster
 }
@@ -31,7 +32,7 @@ const (
 )
 
 func connect(name, addr string) *server {
-	return &server{name: name, addr: addr, client: redis.NewClient(&redis.Options{Addr: addr})}
+	return &server{name: name, addr: addr, data: addr, client: redis.NewClient(&redis.Options{Addr: addr})}
 }
 
 // start starts a node, and a cluster of three nodes with one Raft group. With an address, it connects to that server only. Call stop also after an error.
@@ -64,7 +65,7 @@ func start(ctx context.Context, program, dir, addr string) (servers []*server, s
 		nodes = append(nodes, n)
 	}
 	three := connect(cluster, nodes[1].proxy)
-	three.nodes = nodes[1:]
+	three.nodes, three.data = nodes[1:], nodes[1].data
 	_, err = three.settle(ctx)
 	return []*server{connect(oneNode, nodes[0].data), three}, stop, err
 }
@@ -121,7 +122,7 @@ func (s *server) killLeader(ctx context.Context) (restart func() error, err erro
 	}
 	nodes := s.nodes
 	*s = *connect(s.name, other.proxy)
-	s.nodes = nodes
+	s.nodes, s.data = nodes, other.data
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {

@@ -1,0 +1,83 @@
+package golang
+
+import (
+	"context"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
+	"github.com/valkey-io/valkey-go"
+)
+
+// seeds returns the data port of the node at addr, from which a cluster client learns the other nodes.
+func seeds(addr string) []string {
+	host, _, _ := net.SplitHostPort(addr)
+	return []string{net.JoinHostPort(host, os.Getenv("REDIS_DATA_PORT"))}
+}
+
+// repeat repeats a command until it succeeds, as an application has to: a cluster client gives up before a new leader is elected.
+func repeat(command func() error) {
+	for end := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		if err := command(); err == nil || time.Now().After(end) {
+			check(err)
+			return
+		}
+	}
+}
+
+// fiftyKeys writes the keys 0 to 49, each with its name as the value, and reads them back.
+func fiftyKeys(set func(key string) error, get func(key string) (string, error)) {
+	var got, want [50]string
+	for i := range want {
+		want[i] = strconv.Itoa(i)
+		repeat(func() error { return set(want[i]) })
+	}
+	for i, key := range want {
+		repeat(func() (err error) {
+			got[i], err = get(key)
+			return err
+		})
+	}
+	equal("50 keys", got, want)
+}
+
+func goRedisCluster(addr string) {
+	// By default, the client reads the slots again only once a minute if the leader refuses connections.
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds(addr), ClusterStateReloadInterval: time.Second})
+	fiftyKeys(
+		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
+		func(key string) (string, error) { return c.Get(ctx, key).Result() })
+	var replies []redis.Cmder
+	repeat(func() (err error) {
+		replies, err = c.Pipelined(ctx, func(p redis.Pipeliner) error {
+			for i := range 50 {
+				p.Get(ctx, strconv.Itoa(i))
+			}
+			return nil
+		})
+		return err
+	})
+	equal("pipeline", replies[49].(*redis.StringCmd).Val(), "49")
+	repeat(func() error {
+		return c.ForEachMaster(ctx, func(ctx context.Context, leader *redis.Client) error { return leader.Ping(ctx).Err() })
+	})
+}
+
+func rueidisCluster(addr string) {
+	c := must(rueidis.NewClient(rueidis.ClientOption{InitAddress: seeds(addr)}))
+	equal("mode", c.Mode(), rueidis.ClientModeCluster)
+	fiftyKeys(
+		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
+		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
+}
+
+func valkeyCluster(addr string) {
+	c := must(valkey.NewClient(valkey.ClientOption{InitAddress: seeds(addr)}))
+	equal("mode", c.Mode(), valkey.ClientModeCluster)
+	fiftyKeys(
+		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
+		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
+}

@@ -1,0 +1,27 @@
+<?php
+// What every program needs: the server's address, and checks that end the program when they fail.
+
+define('HOST', getenv('REDIS_HOST'));
+define('PORT', (int) getenv('REDIS_PORT'));
+$last = 'start';
+
+set_exception_handler(function (Throwable $e) {
+    global $last;
+    echo "FAIL after \"$last\": ", get_class($e), ': ', $e->getMessage(), "\n";
+    exit(1);
+});
+
+function equal(string $name, mixed $got, mixed $want): void
+{
+    global $last;
+    if ($got !== $want) {
+        throw new Exception("$name: got " . json_encode($got) . ', want ' . json_encode($want));
+    }
+    $last = $name;
+    echo "ok $name\n";
+}
+
+function done(): void
+{
+    echo "PASS\n";
+}
