@@ -11,7 +11,8 @@
 // docs.
 //
 // Programs whose names end in -cluster are cluster clients. They start at the follower's data port, REDIS_DATA_PORT, and find the leader themselves. They
-// repeat a command that fails while there is no leader, as an application has to. With --addr, they need a server in cluster mode.
+// repeat a command that fails while there is no leader, as an application has to. Their single node has a peer address, which turns on cluster mode.
+// With --addr, they need a server in cluster mode too.
 //
 // A program is a file in c, golang, node, php, python, ruby or shell. The first line of a script has the library's name and what the program checks:
 //

@@ -120,6 +120,9 @@ func readPins() ([]byte, error) {
 
 // runOn runs the program and then empties the server.
 func (p *program) runOn(ctx context.Context, s *server, o options) (r result, err error) {
+	if s.clusterMode != nil && strings.HasSuffix(p.Name, "-cluster") {
+		s = s.clusterMode
+	}
 	restart := func() error { return nil }
 	if o.kill && s.nodes != nil {
 		if restart, err = s.killLeader(ctx); err != nil {

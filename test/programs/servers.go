@@ -23,6 +23,9 @@ type server struct {
 	data   string        // for cluster clients: the data port of the node at addr
 	client *redis.Client // at addr
 	nodes  []*node       // of a cluster
+
+	// clusterMode takes the place of a single node for cluster clients: a node without a peer address refuses CLUSTER.
+	clusterMode *server
 }
 
 // The servers' names in the docs.
@@ -35,7 +38,8 @@ func connect(name, addr string) *server {
 	return &server{name: name, addr: addr, data: addr, client: redis.NewClient(&redis.Options{Addr: addr})}
 }
 
-// start starts a node, and a cluster of three nodes with one Raft group. With an address, it connects to that server only. Call stop also after an error.
+// start starts a node, a cluster of three nodes with one Raft group, and a cluster of one node. With an address, it connects to that server only. Call stop
+// also after an error.
 func start(ctx context.Context, program, dir, addr string) (servers []*server, stop func(), err error) {
 	if addr != "" {
 		s := connect(addr, addr)
@@ -47,7 +51,7 @@ func start(ctx context.Context, program, dir, addr string) (servers []*server, s
 			n.kill()
 		}
 	}
-	for i := range 4 {
+	for i := range 5 {
 		n := &node{program: program, dir: filepath.Join(dir, fmt.Sprint(i))}
 		if err := n.address(); err != nil {
 			return nil, stop, err
@@ -56,7 +60,7 @@ func start(ctx context.Context, program, dir, addr string) (servers []*server, s
 		if i > 0 {
 			n.args = append(n.args, "--partitions", "1", "--peer-addr", n.peer, "--cluster-secret-file", filepath.Join(dir, "secret"))
 		}
-		if i > 1 {
+		if i == 2 || i == 3 {
 			n.args = append(n.args, "--join", nodes[1].peer)
 		}
 		if err := n.start(ctx); err != nil {
@@ -65,9 +69,11 @@ func start(ctx context.Context, program, dir, addr string) (servers []*server, s
 		nodes = append(nodes, n)
 	}
 	three := connect(cluster, nodes[1].proxy)
-	three.nodes, three.data = nodes[1:], nodes[1].data
+	three.nodes, three.data = nodes[1:4], nodes[1].data
 	_, err = three.settle(ctx)
-	return []*server{connect(oneNode, nodes[0].data), three}, stop, err
+	one := connect(oneNode, nodes[0].data)
+	one.clusterMode = connect(oneNode, nodes[4].data)
+	return []*server{one, three}, stop, err
 }
 
 // empty returns an error if the server has data, which the programs would delete.
