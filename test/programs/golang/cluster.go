@@ -45,7 +45,7 @@ func fiftyKeys(set func(key string) error, get func(key string) (string, error))
 }
 
 func goRedisCluster(addr string) {
-	// By default, the client reads the slots again only once a minute if the leader refuses connections.
+	// As docs/router.md recommends: by default, the client may keep the address of a failed leader for a minute.
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds(addr), ClusterStateReloadInterval: time.Second})
 	fiftyKeys(
 		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
