@@ -105,6 +105,7 @@ func TestAnIdleConnectionIsCheap(t *testing.T) {
 			}
 		}
 	}
+	defer func() { t.Logf("%d of %d commands were served", h.srv.Stats().Calls, 102*n) }()
 	h.await("all has been served", func() bool { return h.srv.Stats().Calls == uint64(102*n) })
 	working := memoryInUse()
 	h.clock.Advance(2 * trimAfter)

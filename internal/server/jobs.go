@@ -365,6 +365,17 @@ func (s *respSession) sameLane(spec *command.Spec, args [][]byte) bool {
 	return last != nil && (!s.clustered || keys.Len() > 0 && s.srv.partition(keys.At(0)) == last.home)
 }
 
+// roomForScript reports whether another script may join those that wait. The arguments and replies of all of them may be in memory at the same time.
+func (s *respSession) roomForScript() bool {
+	return s.queue.open < s.scripts.size(maxScripts, scriptBytes)
+}
+
+// A connection may have maxScripts in progress, and fewer if their arguments or their recent replies would exceed scriptBytes.
+const (
+	maxScripts  = 256
+	scriptBytes = 4 << 20
+)
+
 // startJob starts a job of this connection, which executes nothing else until the reply is there. Only scripts may follow a script, in its lane. So a
 // pipeline of scripts shares one commit and one wake-up of each goroutine.
 func (s *respSession) startJob(spec *command.Spec, j *job) *wait {
@@ -382,8 +393,12 @@ func (s *respSession) startJob(spec *command.Spec, j *job) *wait {
 		s.barrier = false
 		s.job.CompareAndSwap(j, nil)
 		s.depend(j.until)
+		s.scripts.note(len(w.reply.Buf))
 	}
 	j.w, j.done = &w.reply, w.Done
+	if !s.barrier { // replies can be much larger than those before them
+		j.done = func() { w.bound(); w.Done() }
+	}
 	s.srv.scripts.start(j)
 	return w
 }
@@ -411,6 +426,11 @@ func (s *respSession) runScript(spec *command.Spec, args [][]byte) {
 		s.drain()
 		return
 	}
+	size := 0
+	for _, arg := range args {
+		size += len(arg)
+	}
+	s.scripts.largest = max(s.scripts.largest, size)
 	s.startJob(spec, j)
 }
 

@@ -40,6 +40,7 @@ type respSession struct {
 	calls         int64               // commands executed
 	monitor       *monitor            // nil: the client does not see the commands of others
 	call          *callData           // of reads; nil: not needed yet
+	scripts       window              // of those in the queue; the zero value lets the first one run alone
 	job           atomic.Pointer[job] // the script or transaction that runs; nil: none. Another goroutine may end it
 }
 
@@ -327,7 +328,7 @@ const (
 	queuedWrites
 	queuedReads
 	queuedForwards
-	queuedScripts // of one partition; they run in the order of the requests
+	queuedScripts // of one lane; they run in the order of the requests
 )
 
 // maxReadBytes limits the size of the copies of waiting reads.
@@ -339,7 +340,7 @@ func (s *respSession) mayJoin(spec *command.Spec, args [][]byte) bool {
 	case s.queue.open >= maxWaits, spec.Wait != nil:
 		return false
 	case s.queue.kind == queuedScripts:
-		return isScript(spec) && (s.forwards != nil || s.sameLane(spec, args))
+		return isScript(spec) && (s.forwards != nil || s.sameLane(spec, args) && s.roomForScript())
 	case s.forwards != nil && spec.Kind != command.KindServer:
 		return s.queue.kind == queuedForwards && spec.Kind != command.KindScript
 	case spec.Kind == command.KindWrite:

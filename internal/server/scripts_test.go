@@ -364,3 +364,18 @@ func TestAPipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	run("shared")
 	other.Wait()
 }
+
+func TestFewScriptsWithLargeRepliesRunAtOnce(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	h.preload("k", 1<<20)
+	c := h.connect()
+	c.ses.Input([]byte(strings.Repeat("EVAL \"return redis.call('GET', KEYS[1])\" 1 k\r\n", 40)))
+	for sent := 0; sent < 40<<20; c.ses.Resume() {
+		if open := c.ses.queue.open; open > scriptBytes>>20 {
+			t.Fatalf("%d scripts are in progress", open)
+		} else if open > 0 {
+			c.ses.Complete(<-c.delivered)
+		}
+		sent += c.sent()
+	}
+}

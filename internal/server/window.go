@@ -1,6 +1,6 @@
 package server
 
-// window limits the number of forwarded requests of one connection. The replies to all of them may be in
+// window limits the number of forwarded requests, or of scripts, of one connection. The replies to all of them may be in
 // memory at the same time, and their sizes are unknown in advance. So the limit depends on the sizes of
 // earlier replies.
 type window struct {

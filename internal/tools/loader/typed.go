@@ -95,8 +95,10 @@ func (w *orderedJSON) join(brackets string, n int, item func(i int)) {
 
 func (w *orderedJSON) text(s []byte) {
 	w.binary = w.binary || !utf8.Valid(s)
-	quoted, _ := json.Marshal(string(s)) // a string has no error
-	w.Write(quoted)
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(string(s)) // a string has no error
+	w.Truncate(w.Len() - 1) // the line break
 }
 
 func (w *orderedJSON) pair(name, value []byte) {
