@@ -363,16 +363,19 @@ func (l *loop) finishTurn() {
 
 // awaitLog lets the log call release when it is safe up to the first of the held replies.
 func (l *loop) awaitLog() {
-	if l.awaits || l.syncer.wanted || len(l.holding) == 0 {
+	if l.awaits || l.syncer.wanted {
 		return
 	}
-	l.awaits = true
 	first := uint64(math.MaxUint64)
 	for _, c := range l.holding {
 		if held := c.ses.gate.held; len(held) > 0 {
 			first = min(first, held[0].pos)
 		}
 	}
+	if first == math.MaxUint64 { // connections stay in the list after a turn has sent their last held reply
+		return
+	}
+	l.awaits = true
 	l.srv.node.NotifyDurable(first, func() { l.post(l.release) })
 }
 

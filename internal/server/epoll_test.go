@@ -125,6 +125,35 @@ func TestAnIdleConnectionIsCheap(t *testing.T) {
 	}
 }
 
+// That happens when the loop wants to sync, finds the log's goroutine at work, and has sent all held replies meanwhile.
+func TestALoopThatHasNoRepliesToHoldStillAnswersLaterWrites(t *testing.T) {
+	h := newHarness(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
+	h.listen("loops")
+	conn := h.dial()
+	ask := func(request, want string) {
+		write(t, conn, request)
+		got := make([]byte, len(want))
+		if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
+			t.Fatalf("%q, %v", got, err)
+		}
+	}
+	ask("PING\r\n", "+PONG\r\n")
+	for _, l := range h.srv.driver.(*loopDriver).loops {
+		awaits := make(chan bool)
+		l.post(func() {
+			for _, c := range l.conns {
+				c.holding, l.holding = true, append(l.holding, c)
+			}
+			l.awaitLog()
+			awaits <- l.awaits
+		})
+		if <-awaits {
+			t.Fatal("the loop waits for a position that the log will never reach")
+		}
+	}
+	ask("SET k v\r\n", "+OK\r\n")
+}
+
 func memoryInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats

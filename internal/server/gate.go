@@ -89,10 +89,15 @@ func (s *Session) join(start int, until uint64) (waits bool) {
 // next takes the next replies that may be sent now, or returns nil. The caller owns the buffer. Drivers call next
 // after node.Settle, until it returns nil.
 func (s *Session) next() []byte {
-	g := &s.gate
-	if len(g.late) > 0 {
+	out := s.takeSafe()
+	if len(s.gate.late) > 0 { // afterwards, because the log may become safe at any moment, and no call of next follows the last reply
 		s.countLate()
 	}
+	return out
+}
+
+func (s *Session) takeSafe() []byte {
+	g := &s.gate
 	if len(s.w.Buf) > 0 {
 		out := s.w.Buf
 		s.w.Buf = nil

@@ -64,6 +64,9 @@ func (r *Replay) executeBatch() error {
 	return r.execute(steps)
 }
 
+// errGaps means that a load cannot continue. The reason for a refusal may pass, such as full memory, but the command cannot be repeated in its place.
+var errGaps = errors.New("later commands were executed")
+
 // execute executes steps and moves the position behind them. If VegaDB refuses the transaction, execute splits it in halves until it has found the reason.
 func (r *Replay) execute(steps []step) error {
 	if len(steps) == 0 {
@@ -75,7 +78,10 @@ func (r *Replay) execute(steps []step) error {
 	switch {
 	case err == nil:
 		r.Commands += int64(len(steps))
-		return r.report(failed)
+		if err = r.report(failed); err != nil && !r.state.atomic {
+			return fmt.Errorf("%w; %w", err, errGaps)
+		}
+		return err
 	case !isRefusal(err):
 		return err
 	case len(steps) > 1:

@@ -212,4 +212,12 @@ func TestAReplayIntoSeveralPartitionsContinuesOnlyAfterAnOrderlyEnd(t *testing.T
 			t.Errorf("after a lost connection, the error is %v", err)
 		}
 	}
+
+	r.expect("FLUSHALL", `+"OK"`)
+	refused := newReplayRig(t, r.address, encode([]string{"INCR a", "JSON.SET j . 1", "INCR a"}))
+	for range 2 {
+		if err := refused.run(); err == nil || !strings.Contains(err.Error(), "FLUSHALL") {
+			t.Errorf("after a refused command, the error is %v", err)
+		}
+	}
 }
