@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
@@ -64,22 +65,22 @@ func realCluster(t *testing.T, policy wal.SyncPolicy) (servers [3]*Server) {
 		}
 	}
 	h := &harness{t: t}
-	h.await("every partition has three replicas and a leader, and no node has a leadership left to give away", func() bool {
-		for _, s := range servers {
-			topology, _ := s.node.Topology()
-			leads := map[uint16]int{}
-			for _, p := range topology.Partitions {
-				if p.Leader == wire.NoLeader || p.Term == 0 || len(p.Replicas) != 3 {
-					return false
-				}
-				if leads[p.Leader]++; leads[p.Leader] > 3 {
-					return false
-				}
-			}
-		}
-		return true
+	h.await("every partition has three replicas, and the preferred one leads", func() bool {
+		return !slices.ContainsFunc(servers[:], func(s *Server) bool { return !settled(t, s) })
 	})
 	return servers
+}
+
+// settled reports whether a node expects no more moves and leader transfers.
+func settled(t *testing.T, s *Server) bool {
+	var status wire.ClusterStatus
+	reply, err := s.node.Admin(t.Context(), []byte(`{"op":"status"}`))
+	if err != nil || json.Unmarshal(reply, &status) != nil || len(status.Partitions) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(status.Partitions, func(p wire.PartitionStatus) bool {
+		return p.Moving || len(p.Replicas) != 3 || len(p.Target) != 3 || p.Leader != p.Target[0] || s.node.Leads(s.partitions[p.Number]) != (p.Leader == status.Node)
+	})
 }
 
 func TestClientsOfARealClusterThatMovesItsLeaders(t *testing.T) {
