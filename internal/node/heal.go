@@ -88,7 +88,7 @@ func (r *remover) setApart(g *recoveringGroup, why error, problems []snapshot.Pr
 // knows. Otherwise it returns the reason.
 func (r *remover) othersSuffice(group uint32) string {
 	view := r.meta.view.Load()
-	if view == nil {
+	if view == nil || view.Group(uint64(group)) == nil { // the meta group's log here may end before the split that made the partition
 		return "this node does not know where the group's other replicas are"
 	}
 	voters, others := 0, 0

@@ -414,3 +414,14 @@ func TestASnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 		t.Errorf("%q could not be read, and damaged/ has %q", unreadable, kept)
 	}
 }
+
+func TestADamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason(t *testing.T) {
+	t.Parallel()
+	c := startPeers(t, 2, wal.Always)
+	c.settled(2)
+	n := c.nodes[0]
+	r := remover{cluster: n.cluster}
+	if refusal := r.othersSuffice(groupID(len(n.present()))); !strings.Contains(refusal, "does not know") {
+		t.Errorf("the refusal is %q", refusal)
+	}
+}
