@@ -176,3 +176,18 @@ func TestAFullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 		out = out[n:]
 	}
 }
+
+// The client has lost its connection while the reply to its first attempt waited for the disk.
+func TestARepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
+	disk := newStallingDisk()
+	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
+	first, second := h.connectNative(), h.connectNative()
+	release := disk.stall()
+	defer release()
+	req := first.numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")
+	for i, c := range []*testConn{first, second} {
+		if got := c.early(string(req.Append(nil))); got != "" {
+			t.Errorf("attempt %d was answered before the fsync: %q", i+1, got)
+		}
+	}
+}

@@ -214,7 +214,7 @@ func (x *scripts) execute(ctx context.Context, d *scriptData, jobs []*job) (n in
 			continue
 		}
 		for _, j := range jobs {
-			if j.until = d.until; err != nil && !j.failed {
+			if j.until = max(j.until, d.until); err != nil && !j.failed {
 				j.fail(err)
 			}
 		}
@@ -243,6 +243,7 @@ func (x *scripts) answerFrom(p *node.Partition, j *job) bool {
 	default:
 		j.fail(&wire.Error{Status: r.Status, Text: r.Status.Description()})
 	}
+	j.until = max(j.until, p.Latest()) // on a single node, the first attempt may not be durable yet
 	return true
 }
 
