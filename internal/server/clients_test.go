@@ -75,11 +75,9 @@ func (f *fakeCluster) tell() {
 // turn has every partition led by the next node.
 func (f *fakeCluster) turn() {
 	f.topology.Epoch++
-	partitions := append([]wire.TopologyPartition(nil), f.topology.Partitions...)
-	for n := range partitions {
-		partitions[n].Leader = (partitions[n].Leader + 1) % 3
+	for n, p := range f.topology.Partitions {
+		f.topology.Partitions[n].Leader = (p.Leader + 1) % 3
 	}
-	f.topology.Partitions = partitions
 	f.tell()
 }
 

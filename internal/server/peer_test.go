@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 
@@ -276,8 +277,13 @@ func (p *peer) Topology() (*wire.Topology, uint64) {
 
 func (p *peer) OnTopology(f func()) { p.onChange = f }
 
-// change replaces the topology.
+// change replaces the topology with a copy of t. The server reads it on goroutines of its
+// own, while the test may go on changing t.
 func (p *peer) change(t wire.Topology) {
+	t.Nodes, t.Partitions, t.Firsts = slices.Clone(t.Nodes), slices.Clone(t.Partitions), slices.Clone(t.Firsts)
+	for i := range t.Partitions {
+		t.Partitions[i].Replicas = slices.Clone(t.Partitions[i].Replicas)
+	}
 	p.mu.Lock()
 	p.topology = t
 	p.version++
