@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -105,4 +106,42 @@ func (r *Result) Err() error {
 		return nil
 	}
 	return &Error{Op: "batch item", Status: r.Status, Version: r.Version}
+}
+
+// BatchBuffer is memory that GetBatchInto reuses. The zero value is ready to use. It grows to the size of the largest batch, and must not be used by
+// two calls at the same time.
+type BatchBuffer struct {
+	results []Result
+	// A batch has one reply from each node that it asks. The results point into the used replies.
+	used, unused [][]byte
+}
+
+// begin ends the last use of the buffer and returns n empty results. Like the other methods, it works on a nil buffer.
+func (b *BatchBuffer) begin(n int) []Result {
+	if b == nil {
+		return make([]Result, n)
+	}
+	b.unused = append(b.unused, b.used...)
+	clear(b.used)
+	clear(b.results)
+	b.used, b.results = b.used[:0], slices.Grow(b.results[:0], n)[:n]
+	return b.results
+}
+
+// lend returns memory for one reply, or nil if there is none.
+func (b *BatchBuffer) lend() []byte {
+	if b == nil || len(b.unused) == 0 {
+		return nil
+	}
+	last := len(b.unused) - 1
+	reply := b.unused[last]
+	b.unused[last], b.unused = nil, b.unused[:last]
+	return reply[:0]
+}
+
+// keep takes the memory of a reply, and lends it again after the next begin.
+func (b *BatchBuffer) keep(reply []byte) {
+	if b != nil && reply != nil {
+		b.used = append(b.used, reply)
+	}
 }

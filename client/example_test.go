@@ -155,6 +155,26 @@ func ExampleClient_GetBatch() {
 	// b: found false, value ""
 }
 
+func ExampleClient_GetBatchInto() {
+	c, stop := start()
+	defer stop()
+	ctx := context.Background()
+	c.Put(ctx, "a", []byte("1"))
+	c.Put(ctx, "c", []byte("3"))
+
+	var buf client.BatchBuffer
+	for _, keys := range [][]string{{"a", "b"}, {"c", "d"}} {
+		results, err := c.GetBatchInto(ctx, keys, &buf) // overwrites the results of the last turn
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%q %q\n", results[0].Value, results[1].Value)
+	}
+	// Output:
+	// "1" ""
+	// "3" ""
+}
+
 func ExampleClient_Scan() {
 	c, stop := start()
 	defer stop()

@@ -222,8 +222,7 @@ func (cl *call) fill(frame []byte, r *wire.Response) error {
 	case r.Status >= wire.InvalidArgument:
 		cl.text = string(r.Body)
 	case cl.dst == nil:
-		cl.dst = make([]byte, len(r.Body))
-		copy(cl.dst, r.Body)
+		cl.dst = append([]byte{}, r.Body...) // unlike make, append does not clear the memory first
 	default:
 		cl.dst = append(cl.dst[:0], r.Body...)
 	}

@@ -67,6 +67,47 @@ func TestBatchIsSplitAndItsResultsAreInOrder(t *testing.T) {
 	})
 }
 
+func TestGetBatchIntoReusesItsBufferAndShowsNothingOld(t *testing.T) {
+	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
+		ctx := context.Background()
+		fc.pushing = false
+		var keys []string
+		for p := range 6 {
+			keys = append(keys, fc.keysIn(p, 3)...)
+		}
+		for _, key := range keys {
+			_, err := c.Put(ctx, key, []byte(key))
+			must(t, err)
+		}
+		var buf BatchBuffer
+		read := func(keys ...string) []Result {
+			t.Helper()
+			results, err := c.GetBatchInto(ctx, keys, &buf)
+			must(t, err)
+			if len(results) != len(keys) {
+				t.Fatalf("%d results for %d keys", len(results), len(keys))
+			}
+			for i, r := range results {
+				if found := keys[i] != "absent"; r.Found() != found || found && string(r.Value) != keys[i] || !found && r.Value != nil {
+					t.Errorf("%s: %+v", keys[i], r)
+				}
+			}
+			return results
+		}
+		read(keys...)
+		read("absent", keys[7])
+		read(slices.Repeat([]string{"absent"}, len(keys))...)
+		fc.lead(2, 0, 1) // so that some keys need a second request, while the results of the others are kept
+		read(keys...)
+
+		first := read(keys[0])
+		result, value := &first[0], &first[0].Value[0]
+		if second := read(keys[0]); &second[0] != result || &second[0].Value[0] != value {
+			t.Error("the same read got new memory")
+		}
+	})
+}
+
 func TestItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()

@@ -12,7 +12,8 @@ type Vega struct {
 	client  *client.Client
 	reads   []client.Option
 	writes  []client.Option
-	batches sync.Pool // *client.Batch, reused as rueidis reuses its commands
+	batches sync.Pool  // *client.Batch, reused as rueidis reuses its commands
+	buffers *sync.Pool // *client.BatchBuffer; nil: each GetBatch allocates its results
 }
 
 // OpenVega connects to a vega-server, or to a cluster of them at these addresses.
@@ -34,6 +35,11 @@ func (v *Vega) Writing(options ...client.Option) *Vega {
 	return &Vega{client: v.client, writes: options, batches: sync.Pool{New: v.batches.New}}
 }
 
+// Reusing is the same client, whose GetBatch reuses the memory of results.
+func (v *Vega) Reusing() *Vega {
+	return &Vega{client: v.client, batches: sync.Pool{New: v.batches.New}, buffers: &sync.Pool{New: func() any { return new(client.BatchBuffer) }}}
+}
+
 // Client is what it is made of.
 func (v *Vega) Client() *client.Client { return v.client }
 
@@ -51,7 +57,12 @@ func (v *Vega) Set(ctx context.Context, key, value string) error {
 
 // GetBatch implements Library.
 func (v *Vega) GetBatch(ctx context.Context, keys []string) error {
-	results, err := v.client.GetBatch(ctx, keys)
+	var buf *client.BatchBuffer
+	if v.buffers != nil {
+		buf = v.buffers.Get().(*client.BatchBuffer)
+		defer v.buffers.Put(buf)
+	}
+	results, err := v.client.GetBatchInto(ctx, keys, buf)
 	return firstError(results, err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,13 @@ func batchRow() Row {
 	}}
 }
 
+// nativeCall is one measured way to call a client library.
+type nativeCall struct {
+	name  string
+	set   bool
+	reuse bool // GetBatchInto; rueidis has no such call, and runs as without it
+}
+
 // libraries runs the same callers on each side's client library. Servers keep nothing on disk.
 func (e *Env) libraries(ctx context.Context, row string, callers, batch int, what string, promise stats.Promise) (results []stats.Result, err error) {
 	sides, closeAll, err := e.both(ctx, peer.InMemory)
@@ -55,11 +63,19 @@ func (e *Env) libraries(ctx context.Context, row string, callers, batch int, wha
 			return nil, err
 		}
 	}
-	for _, set := range []bool{false, true} {
+	calls := []nativeCall{{name: "GET"}, {name: "SET", set: true}}
+	if batch > 1 {
+		calls = slices.Insert(calls, 1, nativeCall{name: "GET into a reused buffer", reuse: true})
+	}
+	for _, call := range calls {
 		var throughput, cpu pair
 		err := e.alternate(sides, func(_ int, s *side) error {
+			library := libraries[s]
+			if vega, ok := library.(*load.Vega); ok && call.reuse {
+				library = vega.Reusing()
+			}
 			run := load.Callers{
-				Library: libraries[s], Callers: callers, Batch: batch, Set: set, Keys: keys,
+				Library: library, Callers: callers, Batch: batch, Set: call.set, Keys: keys,
 				Value: strings.Repeat("v", valueBytes), Duration: e.measureFor(),
 			}
 			runtime.GC() // what the other side's library left behind is not this one's to clean up
@@ -68,7 +84,7 @@ func (e *Env) libraries(ctx context.Context, row string, callers, batch int, wha
 		if err != nil {
 			return nil, err
 		}
-		work := verb(set) + ", " + what
+		work := call.name + ", " + what
 		results = append(results,
 			e.result(row, work, "throughput", "keys/s", throughput, promise),
 			e.result(row, work, "server CPU per key", "µs", cpu, stats.Promise{}))
