@@ -208,3 +208,20 @@ func TestAMemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 		return strings.Contains(err.Error(), "has lost what was in it")
 	})
 }
+
+// A node may catch up and get its vote while its request to join waits for a slow seed. The next seed then takes it for one that has lost everything.
+func TestANodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
+	t.Parallel()
+	c := startPeers(t, 3, wal.Always)
+	c.settled(3)
+	n := c.nodes[2]
+	eventually(t, "the seeds know of its vote", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
+			_, voter := votes(seed.meta.view.Load(), n.cluster.self)
+			return !voter
+		})
+	})
+	if err := n.members.join(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -81,7 +81,7 @@ func (s *membership) join(ctx context.Context) error {
 	}
 	for {
 		reply, err := s.askToJoin(ctx, body)
-		if err != nil {
+		if err != nil && !s.joinedMeanwhile(ctx) {
 			return err
 		}
 		if reply != nil {
@@ -104,6 +104,13 @@ func (s *membership) join(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// joinedMeanwhile reports whether an earlier request to join has succeeded after all. Its replica of the meta group can catch up and get a vote while
+// a later request is on its way, and that request is then refused. A node that has lost its data has no such replica.
+func (s *membership) joinedMeanwhile(ctx context.Context) bool {
+	here := false
+	return s.worker.ask(func() { _, here = s.worker.host.Has(0) }) && here && s.awaitState(ctx)
 }
 
 // awaitState waits for a while for the cluster's state. It returns true if waiting must end.
