@@ -49,7 +49,7 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 	f.Close()
 	all := map[string]string{}
 	meta, err := snapshot.Load(fs, "/copy", func(snapshot.Meta) (snapshot.Sink, error) {
-		return func(e *store.Entry) error { all[string(e.Key)] = string(e.Value); return nil }, nil
+		return snapshot.Each(func(e *store.Entry) error { all[string(e.Key)] = string(e.Value); return nil }), nil
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -68,14 +68,12 @@ type controller struct{ *cluster }
 
 // run is the controller's goroutine. It ends when stop is closed.
 func (c *controller) run(stop <-chan struct{}) {
-	tick := time.NewTicker(controlEvery)
-	defer tick.Stop()
 	var since time.Time // start of this node's leadership
 	for {
 		select {
 		case <-stop:
 			return
-		case <-tick.C:
+		case <-c.worker.pulse.next(controlEvery):
 		case <-c.control:
 			select { // wait a moment, so that several changes are handled together
 			case <-time.After(controlApart):

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -50,13 +52,8 @@ func (f *fork) fill(t *store.Table, pause func() error) error {
 	moved := f.Group.Moved()
 	var some []store.Entry
 	for some = f.Image.Next(some); len(some) > 0; some = f.Image.Next(some) {
-		for i := range some {
-			if key := some[i].Key; ring.Slot(key) < f.At || moved(key) {
-				continue
-			}
-			if err := t.Load(&some[i]); err != nil {
-				return err
-			}
+		if err := t.LoadAll(slices.DeleteFunc(some, func(e store.Entry) bool { return ring.Slot(e.Key) < f.At || moved(e.Key) })); err != nil {
+			return err
 		}
 		if err := pause(); err != nil {
 			return err

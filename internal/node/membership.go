@@ -237,15 +237,13 @@ func votes(view *meta.State, node ring.NodeID) (group int, voter bool) {
 // run keeps the node's data in the meta state up to date, and tells the others which groups this node leads. It
 // ends when stop is closed.
 func (s *membership) run(stop <-chan struct{}) {
-	tick := time.NewTicker(joinPause)
-	defer tick.Stop()
 	removed := 0 // rounds to wait after a peer has said that this node is no member
 	noted := false
 	for round := 0; ; round++ {
 		select {
 		case <-stop:
 			return
-		case <-tick.C:
+		case <-s.worker.pulse.next(joinPause):
 		}
 		s.feel()
 		s.seek()

@@ -119,6 +119,7 @@ type Node struct {
 	ready     atomic.Bool
 	life      life
 
+	pulse     pulse
 	stop      chan struct{}
 	wg        sync.WaitGroup
 	closeOnce sync.Once
@@ -148,6 +149,7 @@ func newNode(o Options) *Node {
 		disk: disk{fs: o.FS}, opts: o, logger: o.Logger,
 		memory:    store.NewMemory(o.MemoryLimit),
 		startedAt: o.Clock(),
+		pulse:     o.stopwatch(),
 		stop:      make(chan struct{}),
 	}
 }

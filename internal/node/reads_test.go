@@ -22,7 +22,7 @@ func TestALeaseIsCheckedAfterTheValueIsRead(t *testing.T) {
 		{"the lease ends", func(p *Partition) { p.view.Leased(0) }, false},
 		{"leadership is lost and won again", func(p *Partition) { p.view.Changed(&replica.Status{Term: 4, Leads: true, Conf: conf}) }, false},
 	} {
-		n, p := &Node{clusterParts: clusterParts{worker: &worker{elapsed: func() time.Duration { return 0 }}, requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
+		n, p := &Node{clusterParts: clusterParts{worker: &worker{pulse: func() time.Duration { return 0 }}, requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
 		p.mode.Store(modeRaft)
 		p.view.Init(n.worker.nowMs, func() bool { return true })
 		p.view.Changed(&replica.Status{Term: 3, Leads: true, Conf: conf})

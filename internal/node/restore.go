@@ -68,11 +68,11 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 }
 
 // openForLoad empties the partition's table, sets its size for the snapshot, and returns a function that
-// stores an entry. If a snapshot proves to be damaged during loading, it is called again for an older one.
+// stores entries. If a snapshot proves to be damaged during loading, it is called again for an older one.
 func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	p := int(m.Group) - 1
 	if p < 0 { // the meta group has no entries, only a state
-		return func(*store.Entry) error { return nil }, nil
+		return func([]store.Entry) error { return nil }, nil
 	}
 	if p >= len(r.partitions) {
 		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions", m.Group, len(r.partitions))
@@ -81,7 +81,7 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	t := r.newTable(int(m.Entries))
 	t.SetTime(m.Stamp)
 	r.partitions[p].Table = t
-	return t.Load, nil
+	return t.LoadAll, nil
 }
 
 // recovering returns the parameters for the recovery of each group.

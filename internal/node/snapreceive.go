@@ -189,7 +189,7 @@ func (t *snapshotReceiver) load(a arrival) error {
 	p.mu.Unlock()
 	p.Table.Clear()
 	p.Table.SetTime(m.Stamp)
-	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.Load) // not to be left half done
+	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.LoadAll) // not to be left half done
 	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path, func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
 	}

@@ -26,15 +26,13 @@ type sweeper struct {
 
 func (s *sweeper) run() {
 	n := s.n
-	tick := time.NewTicker(sweepEvery)
-	defer tick.Stop()
 	clockEntryAt := make([]time.Time, len(n.partitions))
 	next, full := 0, false
 	for {
 		select {
 		case <-n.stop:
 			return
-		case <-tick.C:
+		case <-n.pulse.next(sweepEvery):
 		}
 		began := n.opts.Clock()
 		if by := n.now.Jumped(); by != 0 {

@@ -16,11 +16,11 @@ import (
 // worker runs the node's Raft groups on one goroutine. It executes the turns of a raftloop.Driver, which
 // explains what a turn is. All other goroutines put their requests into the worker's inbox.
 type worker struct {
-	n       *Node
-	host    *replica.Host
-	driver  *raftloop.Driver     // set by setUpGroups
-	elapsed func() time.Duration // since the worker was created
-	done    chan struct{}        // closed when the worker has ended
+	n      *Node
+	host   *replica.Host
+	driver *raftloop.Driver // set by setUpGroups
+	pulse  pulse
+	done   chan struct{} // closed when the worker has ended
 
 	mu     sync.Mutex
 	in     inbox      // guarded by mu
@@ -64,7 +64,7 @@ const (
 )
 
 func newWorker(n *Node, seed uint64) *worker {
-	w := &worker{n: n, elapsed: n.opts.stopwatch(), done: make(chan struct{}), wake: make(chan struct{}, 1)}
+	w := &worker{n: n, pulse: n.pulse, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	w.room = sync.NewCond(&w.mu)
 	w.host = replica.NewHost(replica.Options{
 		TickMs: tickMs, ElectionTicks: electionTicks, HeartbeatTicks: heartbeatTicks,
@@ -78,8 +78,8 @@ func newWorker(n *Node, seed uint64) *worker {
 // snapshot for the slowest replica.
 func (o *Options) keepTotal() int64 { return max(keepBytesTotal, 2*o.MaxRecordBytes) }
 
-// nowMs returns the worker's clock: monotonic, from its creation.
-func (w *worker) nowMs() int64 { return w.elapsed().Milliseconds() }
+// nowMs returns the worker's clock: monotonic, since the node was opened.
+func (w *worker) nowMs() int64 { return w.pulse().Milliseconds() }
 
 func (w *worker) poke() {
 	select {
@@ -204,12 +204,11 @@ func (w *worker) ask(f func()) bool {
 func (w *worker) run() {
 	n := w.n
 	defer close(w.done)
-	tick := time.NewTicker(tickMs * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for tick := w.pulse.next(tickMs * time.Millisecond); ; {
 		select {
 		case <-w.wake:
-		case <-tick.C:
+		case <-tick:
+			tick = w.pulse.next(tickMs * time.Millisecond)
 		case <-n.stop:
 			w.end()
 			return

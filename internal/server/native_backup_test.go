@@ -58,7 +58,7 @@ func (c *testConn) backupAll(partition int, most uint32) map[string]string {
 	f.Close()
 	entries := map[string]string{}
 	if _, err := snapshot.Load(fs, "/copy", func(snapshot.Meta) (snapshot.Sink, error) {
-		return func(e *store.Entry) error { entries[string(e.Key)] = string(e.Value); return nil }, nil
+		return snapshot.Each(func(e *store.Entry) error { entries[string(e.Key)] = string(e.Value); return nil }), nil
 	}); err != nil {
 		t.Fatal(err)
 	}

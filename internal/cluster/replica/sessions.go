@@ -77,6 +77,7 @@ const (
 	maxSessions      = 1 << 16
 	maxOutcomes      = 4096
 	maxOutcomesTotal = 1 << 17
+	reservedResults  = 1024 // memory that a batch gets in advance, because its count is not checked yet
 	keptBytes        = 4 << 10
 	keptBytesTotal   = 8 << 20
 	purgeEveryMs     = 60_000
@@ -128,6 +129,9 @@ func (s *Sessions) begin(id command.Session, stamp int64, count int, sink comman
 		}
 	}
 	s.taking, s.sink = ses.insert(at, id.Seq), sink
+	if count > 1 {
+		s.taking.extra = &extra{more: make([]result, 0, min(count-1, reservedResults))}
+	}
 	s.outcomes++
 	return s, true
 }

@@ -242,7 +242,9 @@ func restart(fs vfs.FS, partitions int) ([]*replica.Recovery, error) {
 	}
 	loaded, err := snapshot.LoadAll(context.Background(), fs, d.SnapshotDir(), ids, snapshot.LoadOptions{
 		Cluster: d.Cluster, Partitions: uint32(d.Partitions),
-		Open: func(snapshot.Meta) (snapshot.Sink, error) { return func(*store.Entry) error { return nil }, nil },
+		Open: func(snapshot.Meta) (snapshot.Sink, error) {
+			return snapshot.Each(func(*store.Entry) error { return nil }), nil
+		},
 	})
 	if err != nil {
 		return nil, err

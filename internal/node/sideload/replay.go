@@ -33,7 +33,7 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 		if r.held[op.Number] == nil {
 			v := t.NewHeld()
 			path := r.files.path(&Value{Group: group, Number: op.Number})
-			if _, err := snapshot.Load(r.files.FS, path, func(snapshot.Meta) (snapshot.Sink, error) { return v.Load, nil }); err != nil {
+			if _, err := snapshot.Load(r.files.FS, path, func(snapshot.Meta) (snapshot.Sink, error) { return snapshot.Each(v.Load), nil }); err != nil {
 				v.Close()
 				return err
 			}

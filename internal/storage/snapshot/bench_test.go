@@ -95,7 +95,7 @@ func BenchmarkLoad(b *testing.B) {
 			for b.Loop() {
 				n := 0
 				_, err := Load(vfs.OS(), filepath.Join(dir, filepath.Base(info.Path)), func(Meta) (Sink, error) {
-					return func(e *store.Entry) error { n += len(e.Key); return nil }, nil
+					return Each(func(e *store.Entry) error { n += len(e.Key); return nil }), nil
 				})
 				if err != nil || n != 16*benchEntries {
 					b.Fatal(n, err)
@@ -154,7 +154,7 @@ func BenchmarkTable(b *testing.B) {
 			var t *store.Table
 			_, err := Load(vfs.OS(), info.Path, func(m Meta) (Sink, error) {
 				t = store.New(store.Options{SizeHint: int(m.Entries)})
-				return func(e *store.Entry) error { put(t, e); return nil }, nil
+				return Each(func(e *store.Entry) error { put(t, e); return nil }), nil
 			})
 			if err != nil || t.Len() != benchEntries {
 				b.Fatal(err)

@@ -62,7 +62,7 @@ func TestCollectionsComeBackFromAFile(t *testing.T) {
 	if info.Entries != 10 || info.MaxKind != store.KindStream {
 		t.Errorf("%d entries, largest kind %d", info.Entries, info.MaxKind)
 	}
-	_, err := Load(fs, info.Path, func(Meta) (Sink, error) { return back.Load, nil })
+	_, err := Load(fs, info.Path, func(Meta) (Sink, error) { return back.LoadAll, nil })
 	check(t, err)
 	if back.Len() != 10 || back.Expiring() != 10 {
 		t.Errorf("%d entries come back, %d of them expire", back.Len(), back.Expiring())

@@ -55,12 +55,12 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{
 		Open: func(Meta) (Sink, error) {
 			got = nil
-			return func(e *store.Entry) error {
+			return Each(func(e *store.Entry) error {
 				c := *e
 				c.Key, c.Value = slices.Clone(e.Key), slices.Clone(e.Value)
 				got = append(got, c)
 				return nil
-			}, nil
+			}), nil
 		},
 	})
 	check(t, err)
@@ -158,7 +158,7 @@ func TestACrashWhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 		})
 }
 
-func nowhere(Meta) (Sink, error) { return func(*store.Entry) error { return nil }, nil }
+func nowhere(Meta) (Sink, error) { return Each(func(*store.Entry) error { return nil }), nil }
 
 // TestAFailingDiskPublishesNothing fails each operation of a write in turn.
 func TestAFailingDiskPublishesNothing(t *testing.T) {

@@ -78,21 +78,19 @@ func (d *Duty) due() time.Duration {
 	return 0
 }
 
-// restEntries is the number of entries between two calls of Rest.
-const restEntries = 64
-
 // Sink returns a Sink that passes entries to sink and rests in between.
 func (d *Duty) Sink(ctx context.Context, sink Sink) Sink {
 	if d == nil {
 		return sink
 	}
 	n := 0
-	return func(e *store.Entry) error {
-		if n++; n%restEntries == 0 {
+	return func(entries []store.Entry) error {
+		if n += len(entries); n >= sinkEntries {
+			n = 0
 			if err := d.Rest(ctx); err != nil {
 				return err
 			}
 		}
-		return sink(e)
+		return sink(entries)
 	}
 }

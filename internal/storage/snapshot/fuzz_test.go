@@ -71,13 +71,13 @@ func FuzzFile(f *testing.F) {
 		var state int
 		m, err := Load(fs, path, func(m Meta) (Sink, error) {
 			given, state = m.Entries, len(m.State)
-			return func(e *store.Entry) error {
+			return Each(func(e *store.Entry) error {
 				handed++
 				if e.Version > m.Index {
 					t.Errorf("an entry has version %d in a snapshot at %d", e.Version, m.Index)
 				}
 				return nil
-			}, nil
+			}), nil
 		})
 		runtime.ReadMemStats(&after)
 		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > most {

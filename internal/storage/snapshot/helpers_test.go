@@ -98,12 +98,12 @@ func collect(fs vfs.FS, path string) (Meta, []store.Entry, error) {
 	var got []store.Entry
 	m, err := Load(fs, path, func(Meta) (Sink, error) {
 		got = got[:0]
-		return func(e *store.Entry) error {
+		return Each(func(e *store.Entry) error {
 			c := *e
 			c.Key, c.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
 			got = append(got, c)
 			return nil
-		}, nil
+		}), nil
 	})
 	return m, got, err
 }

@@ -8,8 +8,23 @@ import (
 )
 
 // Sink receives the entries of one snapshot, each once, in no particular order. A large collection comes in several
-// parts, one directly after the other: see store.Table.Load. The entry and its slices are valid until the call returns.
-type Sink = func(*store.Entry) error
+// parts, one directly after the other: see store.Table.Load. A call has between 1 and sinkEntries entries, so that a table can prefetch
+// their places. They and their slices are valid until the call returns.
+type Sink = func([]store.Entry) error
+
+const sinkEntries = 64
+
+// Each returns a Sink that calls fn for each entry.
+func Each(fn func(*store.Entry) error) Sink {
+	return func(entries []store.Entry) error {
+		for i := range entries {
+			if err := fn(&entries[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
 
 // Load reads one file. When header, footer and state have been verified, it calls open once, with the state
 // and the exact number of entries. open returns the Sink for the entries. Blocks are verified as they are
@@ -38,7 +53,7 @@ func verify(ctx context.Context, fs vfs.FS, path string, duty *Duty) (Info, erro
 		info.MaxKind = max(info.MaxKind, e.Kind)
 		return nil
 	}
-	if err := r.each(ctx, duty.Sink(ctx, look), nil); err != nil {
+	if err := r.each(ctx, duty.Sink(ctx, Each(look)), nil); err != nil {
 		return Info{}, err
 	}
 	return info, nil

@@ -32,12 +32,12 @@ func (ts *tables) open(m Meta) (Sink, error) {
 	}
 	ts.counts[m.Group] = 0
 	ts.opened = append(ts.opened, m)
-	return func(*store.Entry) error {
+	return Each(func(*store.Entry) error {
 		ts.mu.Lock()
 		defer ts.mu.Unlock()
 		ts.counts[m.Group]++
 		return nil
-	}, nil
+	}), nil
 }
 
 // flip damages the middle of a file.
@@ -202,7 +202,7 @@ func TestWhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 		"another cluster":      {options: LoadOptions{Open: nowhere, Cluster: [16]byte{8}}, want: ErrForeign},
 		"another partitioning": {options: LoadOptions{Open: nowhere, Partitions: 32}, want: ErrForeign},
 		"open fails":           {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, full }}, want: full},
-		"the sink fails":       {options: LoadOptions{Open: func(Meta) (Sink, error) { return func(*store.Entry) error { return full }, nil }}, want: full},
+		"the sink fails":       {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return full }), nil }}, want: full},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer goleak.VerifyNone(t)
@@ -229,7 +229,7 @@ func TestLoadingEndsWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	_, err := LoadAll(ctx, fs, testDir, []uint32{0, 1, 2, 3, 4, 5, 6, 7}, LoadOptions{Workers: 2, Open: func(Meta) (Sink, error) {
 		cancel()
-		return func(*store.Entry) error { return nil }, nil
+		return Each(func(*store.Entry) error { return nil }), nil
 	}})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("error is %v", err)

@@ -167,10 +167,10 @@ func (r *fileReader) readState(ctx context.Context) error {
 	return nil
 }
 
-// each verifies every block after the state and calls fn with each entry. progress, if not nil, receives
+// each verifies every block after the state and passes the entries to sink. progress, if not nil, receives
 // the number of bytes read since its last call.
-func (r *fileReader) each(ctx context.Context, fn func(*store.Entry) error, progress func(bytes int64)) error {
-	var e store.Entry
+func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
+	room := make([]store.Entry, sinkEntries)
 	for r.got.blocks < r.foot.blocks {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -182,11 +182,11 @@ func (r *fileReader) each(ctx context.Context, fn func(*store.Entry) error, prog
 		}
 		switch bh.kind {
 		case kindEntries:
-			err = r.entries(at, bh, body, &e, fn)
+			err = r.entries(at, bh, body, room, sink)
 		case kindState:
 			err = corrupt(r.path, at, "a block of state is out of place")
 		default:
-			err = r.piece(at, bh, body, &e, fn)
+			err = r.piece(at, bh, body, room, sink)
 		}
 		if err != nil {
 			return err
@@ -259,23 +259,26 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 	return s2.Decode(r.plain[:n], packed)
 }
 
-// entries calls fn with the entries of a block at file offset at.
-func (r *fileReader) entries(at int64, bh blockHeader, body []byte, e *store.Entry, fn func(*store.Entry) error) error {
+// entries decodes a block at file offset at into room, and passes its entries to sink.
+func (r *fileReader) entries(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")
 	}
-	count, rest := uint32(0), body
-	for len(rest) > 0 {
+	count, some := uint32(0), room[:0]
+	for rest := body; len(rest) > 0; count++ {
+		some = some[:len(some)+1]
+		e := &some[len(some)-1]
 		n, err := decodeEntry(rest, r.h.Index, e)
 		if err != nil {
 			return corrupt(r.path, at, "%v (byte %d of the decoded block)", err, len(body)-len(rest))
 		}
 		r.count(e)
-		if err := fn(e); err != nil {
-			return err
+		if rest = rest[n:]; len(rest) == 0 || len(some) == len(room) {
+			if err := sink(some); err != nil {
+				return err
+			}
+			some = room[:0]
 		}
-		rest = rest[n:]
-		count++
 	}
 	if count != bh.entries {
 		return corrupt(r.path, at, "the block says %d entries and holds %d", bh.entries, count)
@@ -283,9 +286,9 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, e *store.Ent
 	return nil
 }
 
-// piece adds a block to a large entry, and calls fn when the entry is complete. The buffer grows with the
+// piece adds a block to a large entry, and passes the entry to sink when it is complete. The buffer grows with the
 // pieces.
-func (r *fileReader) piece(at int64, bh blockHeader, body []byte, e *store.Entry, fn func(*store.Entry) error) error {
+func (r *fileReader) piece(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
 	first := bh.kind == kindFirst
 	if first != (r.large == nil) || first != (bh.entries == 1) || bh.entries > 1 {
 		return corrupt(r.path, at, "a piece of a large entry is out of place")
@@ -304,13 +307,14 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, e *store.Entry
 	case have < total:
 		return nil
 	}
+	e := &room[0]
 	if _, err := decodeEntry(r.large, r.h.Index, e); err != nil {
 		return corrupt(r.path, at, "%v", err)
 	}
 	// Do not keep the buffer: it may be as large as the largest value.
 	r.large = nil
 	r.count(e)
-	return fn(e)
+	return sink(room[:1])
 }
 
 // count counts an entry. Only the first part of a large collection counts.

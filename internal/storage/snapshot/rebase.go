@@ -25,11 +25,11 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 		m.State = from.State
 	}
 	src := &pulled{}
-	next, stop := iter.Pull(func(yield func(*store.Entry) bool) {
+	next, stop := iter.Pull(func(yield func([]store.Entry) bool) {
 		_, src.err = load(ctx, fs, path, nil, func(from Meta) (Sink, error) {
 			src.left = int(min(from.Entries, 1<<31-1))
-			return func(e *store.Entry) error {
-				if !yield(e) {
+			return func(entries []store.Entry) error {
+				if !yield(entries) {
 					return context.Canceled // the writer has failed and returns the reason
 				}
 				return nil
@@ -53,19 +53,14 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 // pulled is a Source for the entries of a file. The other side of iter.Pull writes its fields, but never
 // runs at the same time.
 type pulled struct {
-	next func() (*store.Entry, bool)
+	next func() ([]store.Entry, bool)
 	left int
 	err  error
 }
 
 func (p *pulled) Len() int { return p.left }
 
-// Next returns one entry at a time, because the reader's buffer may hold only one.
 func (p *pulled) Next(dst []store.Entry) []store.Entry {
-	e, ok := p.next()
-	if !ok {
-		return nil
-	}
-	dst[0] = *e
-	return dst[:1]
+	entries, _ := p.next()
+	return append(dst[:0], entries...)
 }

@@ -107,7 +107,7 @@ func TestATableComesBackFromItsImage(t *testing.T) {
 			t.Errorf("open is told %d entries", m.Entries)
 		}
 		back = store.New(store.Options{SizeHint: int(m.Entries)})
-		return back.Load, nil
+		return back.LoadAll, nil
 	})
 	check(t, err)
 	defer back.Close()

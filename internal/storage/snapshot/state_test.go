@@ -99,7 +99,7 @@ func TestTheMetaGroupIsAGroupLikeOthers(t *testing.T) {
 		if m.Group == 0 {
 			states = append(states, len(m.State))
 		}
-		return func(*store.Entry) error { return nil }, nil
+		return Each(func(*store.Entry) error { return nil }), nil
 	}})
 	check(t, err)
 	if l := loaded[0]; l.Group != 0 || l.Meta.Index != 10 || l.MustReach != 20 || len(l.Problems) != 1 || !slices.Equal(states, []int{10}) {

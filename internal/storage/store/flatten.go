@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Parts of a value. An Image returns a large collection as several entries: first a FirstPart, then as many NextParts as it
@@ -54,8 +55,28 @@ var errPart = errors.New("store: a part of a large collection is damaged")
 
 // Load stores an entry that an Image has returned, of this or another table. The parts of a large collection must come in
 // their order. It returns an error if the value cannot be what an Image has returned.
-func (t *Table) Load(e *Entry) error {
-	h := t.Hash(e.Key)
+func (t *Table) Load(e *Entry) error { return t.load(t.Hash(e.Key), e) }
+
+// LoadAll is Load for several entries, until the first error. It is faster if the table is larger than the processor's cache.
+func (t *Table) LoadAll(entries []Entry) error {
+	var ahead Prefetcher
+	var hashes [prefetchAtOnce]uint64
+	for some := range slices.Chunk(entries, len(hashes)) {
+		for i := range some {
+			hashes[i] = t.Hash(some[i].Key)
+			ahead.Add(t, hashes[i])
+		}
+		ahead.Flush()
+		for i := range some {
+			if err := t.load(hashes[i], &some[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *Table) load(h uint64, e *Entry) error {
 	s := t.Stripe(h)
 	s.Lock()
 	defer s.Unlock()

@@ -17,7 +17,7 @@ type joiner struct {
 	open  bool // there is such a collection
 }
 
-// take handles one entry or part. It is a snapshot.Sink.
+// take handles one entry or part.
 func (j *joiner) take(e *store.Entry) error {
 	if e.Part != store.NextPart {
 		if err := j.end(); err != nil {

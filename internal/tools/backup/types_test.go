@@ -42,7 +42,7 @@ func TestABackupKeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	}
 	f := &m.Files[0]
 	meta, err := snapshot.Load(fs, "/b/"+f.Name, func(snapshot.Meta) (snapshot.Sink, error) {
-		return func(*store.Entry) error { return nil }, nil
+		return snapshot.Each(func(*store.Entry) error { return nil }), nil
 	})
 	if err != nil {
 		t.Fatal(err)

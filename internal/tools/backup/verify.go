@@ -171,7 +171,7 @@ func (b *Backup) walk(ctx context.Context, f *File, yield func(Entry, error) boo
 	}}
 	defer j.close()
 	_, err := snapshot.Load(b.fs, path, func(s snapshot.Meta) (snapshot.Sink, error) {
-		return j.take, checkMeta(path, &s, &b.Manifest, f)
+		return snapshot.Each(j.take), checkMeta(path, &s, &b.Manifest, f)
 	})
 	if err == nil {
 		err = j.end()

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := pulse(new(Machine).stopwatch())
+		for _, c := range []struct{ busy, period, want time.Duration }{
+			{7 * time.Millisecond, 50 * time.Millisecond, 50 * time.Millisecond},
+			{0, 50 * time.Millisecond, 100 * time.Millisecond},
+			{33 * time.Millisecond, 250 * time.Millisecond, 250 * time.Millisecond},
+			{49900 * time.Microsecond, 100 * time.Millisecond, 300900 * time.Microsecond}, // not sooner than in a millisecond
+		} {
+			time.Sleep(c.busy)
+			if <-p.next(c.period); p() != c.want {
+				t.Errorf("woken at %v, want %v", p(), c.want)
+			}
+		}
+	})
+}
