@@ -19,7 +19,7 @@ func TestANodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	options := three
 	options.Server = *older
 	c := clustertest.Start(t, options)
-	bad := c.Node(1)
+	bad, began := c.Node(1), time.Now()
 	for _, to := range c.Others(bad) {
 		if err := c.Network.Swallow(bad.Number, to.Number, largest); err != nil {
 			t.Fatal(err)
@@ -60,6 +60,7 @@ func TestANodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	}
 	lost := func() error {
 		if n := leads(); n > 0 {
+			round() // only a write shows a leader that it cannot commit
 			return fmt.Errorf("it leads %d partitions", n)
 		}
 		return nil
@@ -67,20 +68,25 @@ func TestANodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	if err := clustertest.Poll(within(t), lost); err != nil {
 		t.Fatal(err)
 	}
-	// Leaderships are handed to the preferred nodes within three seconds, if those want them. On a busy machine the node may also win an
-	// election, once. Then it must lose the partitions again, and not get them back.
-	won := false
-	for end := time.Now().Add(6 * time.Second); time.Now().Before(end); {
+	// Leaderships are handed to the preferred nodes within three seconds, if those want them. The node needs 3 s to notice the fault, and then
+	// wants none for 10 s, the next time for 20 s, and so on. On a busy machine it may also win an election, once.
+	allowed := func() (n int) {
+		for left, pause := time.Since(began), 10*time.Second; left > 0; left, pause = left-3*time.Second-pause, 2*pause {
+			n++
+		}
+		return n
+	}
+	for won, end := 0, time.Now().Add(6*time.Second); time.Now().Before(end); {
 		longest := round()
 		n := leads()
 		if n == 0 {
 			continue
 		}
 		c.Event("it leads %d partitions again, and a write took %v", n, longest)
-		if won {
+		if won++; won > allowed() {
 			t.Fatal("it gets partitions back again and again")
 		}
-		won, end = true, time.Now().Add(12*time.Second)
+		end = time.Now().Add(12 * time.Second)
 		if err := clustertest.Poll(within(t), lost); err != nil {
 			t.Fatal(err)
 		}
