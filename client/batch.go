@@ -108,8 +108,8 @@ func (r *Result) Err() error {
 	return &Error{Op: "batch item", Status: r.Status, Version: r.Version}
 }
 
-// BatchBuffer is memory that GetBatchInto reuses. The zero value is ready to use. It grows to the size of the largest batch, and must not be used by
-// two calls at the same time.
+// BatchBuffer is memory that GetBatchInto reuses. The zero value is ready to use. It keeps up to the size of the largest reply for each request of a batch,
+// and must not be used by two calls at the same time.
 type BatchBuffer struct {
 	results []Result
 	// A batch has one reply from each node that it asks. The results point into the used replies.

@@ -35,6 +35,8 @@ type joinReply struct {
 	// Replica is the id of the new node's meta group replica.
 	Replica uint64     `json:"replica"`
 	Peers   []peerInfo `json:"peers"`
+	// Votes is set if the node is refused because it has a vote already.
+	Votes bool `json:"votes,omitempty"`
 }
 
 type peerInfo struct {
@@ -81,7 +83,7 @@ func (s *membership) join(ctx context.Context) error {
 	}
 	for {
 		reply, err := s.askToJoin(ctx, body)
-		if err != nil && !s.joinedMeanwhile(ctx) {
+		if err != nil {
 			return err
 		}
 		if reply != nil {
@@ -158,6 +160,10 @@ func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, er
 			s.logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
 			return nil, nil
 		}
+		if reply.Votes && s.joinedMeanwhile(ctx) {
+			s.logger.Info("this node has caught up while it asked to join again", "seed", addr)
+			return nil, nil
+		}
 		if !reply.OK {
 			return nil, fmt.Errorf("the cluster does not take this node in: %s", reply.Text)
 		}
@@ -192,7 +198,7 @@ func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error
 			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one", m.ID, m.PeerAddr)}})
 	}
 	if group, voter := votes(s.meta.view.Load(), op.Node.ID); voter {
-		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
+		return json.Marshal(joinReply{Votes: true, verdict: verdict{Text: fmt.Sprintf(
 			"the node %v votes in group %d already, and comes as if it had never been here: its data directory has lost what was in it; "+
 				"remove that node from the cluster, and start it with a new, empty data directory", op.Node.ID, group)}})
 	}

@@ -151,7 +151,7 @@ func (l *loop) poll(events []unix.EpollEvent) (int, error) {
 }
 
 // loadingPoll is the time between two looks for events while the node loads its data.
-const loadingPoll = 2 * time.Millisecond
+const loadingPoll = 5 * time.Millisecond
 
 // pollWhileLoading sleeps instead of waiting in epoll. A goroutine in a system call keeps its processor until Go's scheduler notices that, up to
 // 10 ms later. So each client that asks whether the node is ready would stop one of the goroutines that load the data.

@@ -241,7 +241,7 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 		return err
 	}
 	if n := len(r.Differences); n > 0 {
-		return &checkError{text: fmt.Sprintf("%s of %s are different", countOf(n, "key"), thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}
+		return &checkError{text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}
 	}
 	fmt.Fprintf(a.env.Out, "%s compared: all are equal\n", countOf(int(r.Keys), "key"))
 	return nil

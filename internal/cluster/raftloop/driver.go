@@ -175,7 +175,10 @@ func New(host *replica.Host, log Log, node Node, o Options) *Driver {
 	if o.Crowd == 0 {
 		o.Crowd = crowdFrom
 	}
-	return &Driver{host: host, log: log, node: node, o: o, crowd: crowd{from: o.Crowd}, reserve: LogReserve(o.SegmentBytes, o.Partitions)}
+	return &Driver{
+		host: host, log: log, node: node, o: o, crowd: crowd{from: o.Crowd}, reserve: LogReserve(o.SegmentBytes, o.Partitions),
+		ticks: node.NowMs() / o.TickMs, // the time in which the node has loaded its data is no pause
+	}
 }
 
 // SkippedTicks returns the number of ticks that were skipped after pauses of the process or the disk.

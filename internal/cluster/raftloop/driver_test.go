@@ -171,6 +171,20 @@ func leads(t testing.TB, w *world, d *Driver) {
 	w.events = nil
 }
 
+func TestAPauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
+	w := &world{now: 60_000}
+	d, _ := drive(t, w, 3, Options{})
+	w.turn(t, d)
+	if n := d.SkippedTicks(); n != 0 {
+		t.Errorf("%d ticks skipped at the start", n)
+	}
+	w.now += 1000
+	w.turn(t, d)
+	if n := d.SkippedTicks(); n != 20-replica.MaxTicks {
+		t.Errorf("%d ticks skipped in a pause of 20", n)
+	}
+}
+
 func TestNothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})

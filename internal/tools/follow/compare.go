@@ -124,7 +124,7 @@ func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) i
 				return err
 			}
 		}
-		if sample == 0 {
+		if sample == 0 || total <= int64(sample) {
 			err = c.all(from, db, shard, these)
 		} else {
 			err = c.some(from, db, int((int64(sample)*size+total-1)/total), shard)
@@ -168,8 +168,9 @@ func (c *comparison) all(from *redis.Conn, db int, shard func(string) int, these
 	}
 }
 
-// some compares random keys.
+// some draws n random keys, and compares each different one once.
 func (c *comparison) some(from *redis.Conn, db, n int, shard func(string) int) error {
+	seen := make(map[string]bool)
 	for ; n > 0; n -= compareBatch {
 		asked := min(n, compareBatch)
 		for range asked {
@@ -181,7 +182,8 @@ func (c *comparison) some(from *redis.Conn, db, n int, shard func(string) int) e
 			if err != nil {
 				return err
 			}
-			if !key.Null {
+			if !key.Null && !seen[string(key.Bulk)] {
+				seen[string(key.Bulk)] = true
 				keys = append(keys, key)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -43,7 +44,11 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 		all.Go(func() {
 			r := &replica{o: &o, conn: conn, w: bufio.NewWriterSize(conn, 256<<10)}
 			err := r.serve(ctx)
-			if ctx.Err() == nil && r.synced {
+			switch {
+			case ctx.Err() != nil || !r.synced:
+			case errors.Is(err, io.EOF):
+				o.Tell("replica %s has disconnected", conn.RemoteAddr())
+			default:
 				o.Tell("replica %s: %v", conn.RemoteAddr(), err)
 			}
 		})

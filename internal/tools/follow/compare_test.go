@@ -1,0 +1,37 @@
+package follow_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestASampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
+	const keys = 200
+	var sides [2]redis.Server
+	for i := range sides {
+		sides[i] = redis.Server{Address: vegadbtest.Start(t).Addr()}
+		c, err := sides[i].Dial(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		set := []string{"MSET"}
+		for k := range keys {
+			set = append(set, fmt.Sprint("key-", k), "value")
+		}
+		if _, err := c.Do(set...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Of 199 random keys, about 126 are different ones.
+	for _, c := range []struct{ sample, least, most int }{{10_000, keys, keys}, {keys, keys, keys}, {keys - 1, 20, 180}} {
+		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: sides[0]}}, sides[1], c.sample, func(int64) {})
+		if err != nil || len(r.Differences) > 0 || r.Keys < int64(c.least) || r.Keys > int64(c.most) {
+			t.Errorf("a sample of %d: %+v, %v", c.sample, r, err)
+		}
+	}
+}
