@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -35,9 +36,10 @@ type joinReply struct {
 	// Replica is the id of the new node's meta group replica.
 	Replica uint64     `json:"replica"`
 	Peers   []peerInfo `json:"peers"`
-	// Votes is set if the node is refused because it has a vote already.
-	Votes bool `json:"votes,omitempty"`
 }
+
+// asIfNew is a part of the text that refuses a node which has a vote already. The joining node looks for it, so it belongs to the peer protocol.
+const asIfNew = "comes as if it had never been here"
 
 type peerInfo struct {
 	ID       ring.NodeID `json:"id"`
@@ -160,7 +162,7 @@ func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, er
 			s.logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
 			return nil, nil
 		}
-		if reply.Votes && s.joinedMeanwhile(ctx) {
+		if !reply.OK && strings.Contains(reply.Text, asIfNew) && s.joinedMeanwhile(ctx) {
 			s.logger.Info("this node has caught up while it asked to join again", "seed", addr)
 			return nil, nil
 		}
@@ -198,8 +200,8 @@ func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error
 			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one", m.ID, m.PeerAddr)}})
 	}
 	if group, voter := votes(s.meta.view.Load(), op.Node.ID); voter {
-		return json.Marshal(joinReply{Votes: true, verdict: verdict{Text: fmt.Sprintf(
-			"the node %v votes in group %d already, and comes as if it had never been here: its data directory has lost what was in it; "+
+		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
+			"the node %v votes in group %d already, and "+asIfNew+": its data directory has lost what was in it; "+
 				"remove that node from the cluster, and start it with a new, empty data directory", op.Node.ID, group)}})
 	}
 	// From now on, other nodes rely on this node's votes, so its log must not be lost.
