@@ -200,10 +200,25 @@ func TestAPopWaitsForAnElement(t *testing.T) {
 			t.Fatalf("popped %q, want %q", got, job)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err := c.List("jobs").PopLeft(ctx, WithWait())
-	WantErr(t, err, ErrTimeout)
-	_, err = c.Stream("events").After(ctx, "0", 1, WithWait())
+	timesOut(t, func(ctx context.Context) error {
+		_, err := c.List("jobs").PopLeft(ctx, WithWait())
+		return err
+	})
+	timesOut(t, func(ctx context.Context) error {
+		_, err := c.Stream("events").After(ctx, "0", 1, WithWait())
+		return err
+	})
+}
+
+// timesOut checks that a call ends with ErrTimeout at its deadline. On a busy machine the deadline can pass while a write is on its way, whose
+// outcome is then rightly unknown. So the call gets more time, up to 13 s.
+func timesOut(t *testing.T, call func(context.Context) error) {
+	t.Helper()
+	err := ErrUnknownOutcome
+	for limit := 50 * time.Millisecond; errors.Is(err, ErrUnknownOutcome) && limit < 20*time.Second; limit *= 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		err = call(ctx)
+		cancel()
+	}
 	WantErr(t, err, ErrTimeout)
 }

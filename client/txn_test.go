@@ -172,15 +172,14 @@ func TestTransactionsAreSerializable(t *testing.T) {
 
 func TestATransactionGivesUpAtItsDeadline(t *testing.T) {
 	c := openReal(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	err := c.Transact(ctx, func(tx *Txn) error {
-		if _, err := tx.Get(ctx, "k"); err != nil && !errors.Is(err, ErrNotFound) {
+	timesOut(t, func(ctx context.Context) error {
+		return c.Transact(ctx, func(tx *Txn) error {
+			if _, err := tx.Get(ctx, "k"); err != nil && !errors.Is(err, ErrNotFound) {
+				return err
+			}
+			_, err := c.Increment(t.Context(), "k", 1) // another client
+			tx.Put("k", []byte("0"))
 			return err
-		}
-		_, err := c.Increment(t.Context(), "k", 1) // another client
-		tx.Put("k", []byte("0"))
-		return err
+		})
 	})
-	WantErr(t, err, ErrTimeout)
 }

@@ -161,8 +161,12 @@ func TestBlockedClientsAreServedInTheOrderOfTheirArrival(t *testing.T) {
 		var clients [n]*talker
 		for i := range clients {
 			clients[i] = h.talker(t)
-			clients[i].say("BLPOP a b 0\r\n")
-			h.awaitBlocked(int64(i + 1))
+			// A client counts as blocked a moment before it has its place in the queues. Its own key shows when it has.
+			clients[i].say(fmt.Sprintf("BLPOP a b own-%d 0\r\n", i))
+			h.await(fmt.Sprint("the place of client ", i), func() bool {
+				keys, _ := h.srv.keyQueues.Keys(0)
+				return keys == i+3
+			})
 		}
 		for i := 0; i < n; i += 2 {
 			other.asks(fmt.Sprintf("RPUSH a %d %d\r\n", i, i+1), ":")
