@@ -31,6 +31,12 @@ func (r *replica) feed(ctx context.Context, mark bool) error {
 	if err != nil {
 		return err
 	}
+	// A replica finds the mark only at the end of what it has read. So nothing may follow the mark until the replica has loaded the snapshot.
+	select {
+	case <-r.loaded:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	r.o.Tell("replica %s: %d keys sent in %v; now it follows", r.conn.RemoteAddr(), n, time.Since(began).Round(time.Millisecond))
 	ping := time.NewTicker(pingEvery)
 	defer ping.Stop()

@@ -1,9 +1,13 @@
 package lead_test
 
 import (
+	"bufio"
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"sync"
 	"testing"
 	"time"
@@ -92,4 +96,54 @@ func TestAVegaDBFollowsAnother(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestNothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
+	node := redis.Server{Address: vegadbtest.Start(t).Addr()}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Address}})
+	must(err)
+	defer db.Close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(err)
+	ctx, cancel := context.WithCancel(t.Context())
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer cancel()
+	work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: t.Logf}) })
+
+	conn, err := net.Dial("tcp", l.Addr().String())
+	must(err)
+	defer conn.Close()
+	in := bufio.NewReader(conn)
+	readUpTo := func(end string) string {
+		t.Helper()
+		must(conn.SetDeadline(time.Now().Add(time.Minute)))
+		var got []byte
+		for !bytes.HasSuffix(got, []byte(end)) {
+			b, err := in.ReadByte()
+			must(err)
+			got = append(got, b)
+		}
+		return string(got[:len(got)-len(end)])
+	}
+	_, err = fmt.Fprint(conn, "PSYNC ? -1\r\n")
+	must(err)
+	readUpTo("$EOF:")
+	readUpTo(readUpTo("\r\n"))
+
+	_, err = db.Put(ctx, "key", []byte("written meanwhile"))
+	must(err)
+	must(conn.SetReadDeadline(time.Now().Add(300 * time.Millisecond)))
+	if _, err := in.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("%d bytes behind the mark, %v", in.Buffered(), err)
+	}
+	_, err = fmt.Fprint(conn, "REPLCONF ACK 0\r\n")
+	must(err)
+	readUpTo("written meanwhile")
 }

@@ -42,7 +42,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			return err
 		}
 		all.Go(func() {
-			r := &replica{o: &o, conn: conn, w: bufio.NewWriterSize(conn, 256<<10)}
+			r := &replica{o: &o, conn: conn, w: bufio.NewWriterSize(conn, 256<<10), loaded: make(chan struct{}, 1)}
 			err := r.serve(ctx)
 			switch {
 			case ctx.Err() != nil || !r.synced:
@@ -64,6 +64,7 @@ type replica struct {
 	valkey   bool // Valkey 9 or later, which has its own form of hashes whose fields expire
 	synced   bool
 	database int
+	loaded   chan struct{} // capacity 1; gets an element when the replica acknowledges something
 }
 
 const (
@@ -114,6 +115,9 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	reply := "+OK\r\n"
 	switch {
 	case r.synced:
+		if is("replconf") && len(args) > 1 && resp.EqualFold(args[1], "ack") && len(r.loaded) == 0 {
+			r.loaded <- struct{}{}
+		}
 		return nil
 	case is("auth"):
 		if r.trusted = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1; !r.trusted {
