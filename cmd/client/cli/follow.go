@@ -129,7 +129,7 @@ The switch-over, with the same URL while another vega-client follows:
 	f.BoolVar(&change, "switch", false, "end following when VegaDB has every write, and let the old server refuse further ones")
 	f.DurationVar(&pause, "pause", 10*time.Second, "longest `TIME` for which --switch stops the writes of the old server's clients")
 	f.BoolVar(&verify, "verify", false, "compare keys on both sides instead of following")
-	f.IntVar(&sample, "sample", 10000, "compare `N` keys; 0: all")
+	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0: all, and find keys that only VegaDB has")
 	exclusive(cmd, "switch", "verify", "replace")
 	return cmd
 }

@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -46,7 +47,7 @@ type comparison struct {
 	withoutReadCounts bool // see omitsReadCounts
 }
 
-// Compare compares values and expiry on both sides: sample keys of each old server, or all keys of both sides if it is 0. tell receives the
+// Compare compares values and expiry on both sides: up to sample keys of each old server, or all keys of both sides if it is 0. tell receives the
 // number of keys so far.
 func Compare(ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64)) (Compared, error) {
 	c := &comparison{ctx: ctx, shards: shards, tell: tell}
@@ -172,22 +173,11 @@ func (c *comparison) all(from *redis.Conn, db int, shard func(string) int, these
 func (c *comparison) some(from *redis.Conn, db, n int, shard func(string) int) error {
 	seen := make(map[string]bool)
 	for ; n > 0; n -= compareBatch {
-		asked := min(n, compareBatch)
-		for range asked {
-			from.Send("RANDOMKEY")
+		keys, err := from.RandomKeys(min(n, compareBatch), seen)
+		if err != nil {
+			return err
 		}
-		var keys []resp.Value
-		for range asked {
-			key, err := from.Answer()
-			if err != nil {
-				return err
-			}
-			if !key.Null && !seen[string(key.Bulk)] {
-				seen[string(key.Bulk)] = true
-				keys = append(keys, key)
-			}
-		}
-		if err := c.keys(db, texts(keys), shard); err != nil {
+		if err := c.keys(db, slices.DeleteFunc(keys, isState), shard); err != nil {
 			return err
 		}
 	}

@@ -136,3 +136,21 @@ func (c *Conn) finish(v *resp.Value) error {
 	}
 	return v.Err()
 }
+
+// RandomKeys draws n random keys of the selected database. It returns the keys that are not in seen yet, and adds them to seen.
+func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error) {
+	for range n {
+		c.Send("RANDOMKEY")
+	}
+	for range n {
+		key, err := c.Answer()
+		if err != nil {
+			return nil, err
+		}
+		if text := string(key.Bulk); !key.Null && !seen[text] {
+			seen[text] = true
+			keys = append(keys, text)
+		}
+	}
+	return keys, nil
+}

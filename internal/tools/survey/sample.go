@@ -30,7 +30,7 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	empty := m.table.Bytes()
 	began := time.Now()
 	for tries := 0; tries < size && ctx.Err() == nil; tries += sampleBatch {
-		keys, err := s.randomKeys(min(sampleBatch, size-tries), m.seen)
+		keys, err := s.c.RandomKeys(min(sampleBatch, size-tries), m.seen)
 		if err != nil {
 			return err
 		}
@@ -54,23 +54,6 @@ func (s *survey) sample(ctx context.Context, size int) error {
 
 // copiesFaster is how much faster the first copy is than the sample, which asks for each key on its own. Measured with strings of 100 bytes.
 const copiesFaster = 4
-
-func (s *survey) randomKeys(n int, seen map[string]bool) (keys []string, err error) {
-	for range n {
-		s.c.Send("RANDOMKEY")
-	}
-	for range n {
-		key, err := s.c.Answer()
-		if err != nil {
-			return nil, err
-		}
-		if text := string(key.Bulk); !key.Null && !seen[text] {
-			seen[text] = true
-			keys = append(keys, text)
-		}
-	}
-	return keys, nil
-}
 
 func (s *survey) look(keys []string, m *measurement) error {
 	for _, key := range keys {
