@@ -11,6 +11,7 @@
 //	scan all keys  ──▶ snapshot ──────────────────────────────────────────▶   (first)
 //
 // The watch begins before the scan. So each change is in the snapshot or follows it, and the replica gets whole values: what it has twice does no harm.
+// Changes are sent only after the replica has loaded the snapshot and sent REPLCONF ACK.
 //
 // # What is promised
 //

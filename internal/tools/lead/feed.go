@@ -31,7 +31,7 @@ func (r *replica) feed(ctx context.Context, mark bool) error {
 	if err != nil {
 		return err
 	}
-	// A replica finds the mark only at the end of what it has read. So nothing may follow the mark until the replica has loaded the snapshot.
+	// A replica looks for the EOF mark only in the last 40 bytes of each read. So no command may follow the mark before the first REPLCONF ACK.
 	select {
 	case <-r.loaded:
 	case <-ctx.Done():

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -115,7 +116,9 @@ func TestNothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer cancel()
-	work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: t.Logf}) })
+	told := make(chan string, 8)
+	tell := func(format string, args ...any) { told <- fmt.Sprintf(format, args...) }
+	work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Tell: tell}) })
 
 	conn, err := net.Dial("tcp", l.Addr().String())
 	must(err)
@@ -146,4 +149,11 @@ func TestNothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
 	_, err = fmt.Fprint(conn, "REPLCONF ACK 0\r\n")
 	must(err)
 	readUpTo("written meanwhile")
+
+	must(conn.(*net.TCPConn).CloseWrite())
+	for _, want := range []string{"now it follows", "has disconnected"} {
+		if got := <-told; !strings.HasSuffix(got, want) {
+			t.Errorf("told %q, want %q", got, want)
+		}
+	}
 }

@@ -46,7 +46,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			err := r.serve(ctx)
 			switch {
 			case ctx.Err() != nil || !r.synced:
-			case errors.Is(err, io.EOF):
+			case err == io.EOF: // not errors.Is: the feed can fail with an EOF from VegaDB
 				o.Tell("replica %s has disconnected", conn.RemoteAddr())
 			default:
 				o.Tell("replica %s: %v", conn.RemoteAddr(), err)
@@ -95,6 +95,9 @@ func (r *replica) serve(ctx context.Context) error {
 			}
 			got, err := r.conn.Read(buf[len(buf):cap(buf)])
 			if err != nil {
+				if ctx.Err() == nil {
+					return err
+				}
 				return errors.Join(context.Cause(ctx), err)
 			}
 			buf = buf[:len(buf)+got]
