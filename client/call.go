@@ -63,6 +63,7 @@ type call struct {
 	position   uint64 // end of its frame in the connection's stream of bytes
 	expires    uint32 // sweeper tick at which it times out
 	mayExpire  bool
+	covered    bool   // the connection watches its context, see sharedContext
 	frame      []byte // a large request, already encoded
 	prev, next *call  // neighbours in the waiting list
 
@@ -96,6 +97,14 @@ func (cl *call) reset() {
 	cl.node, cl.via, cl.leader = "", nil, ""
 	cl.target, cl.pin, cl.fixed = nil, nil, false
 	cl.hint, cl.session, cl.plain, cl.copies = nil, nil, false, nil
+}
+
+// ifSent chooses the outcome of an open call that ends without a reply. Needs the connection's mu.
+func (cl *call) ifSent(sent, unsent retry.Outcome) retry.Outcome {
+	if cl.state == callSent {
+		return sent
+	}
+	return unsent
 }
 
 // relaxed reports whether the call is a read that any replica may answer.

@@ -155,7 +155,7 @@ func (c *Client) together(ctx context.Context, calls []*call) []error {
 			defer func() { end(errs[i]) }()
 		}
 		if deadlines[i], bound[i] = c.bound(ctx, cl); bound[i] {
-			conns[i] = c.launch(cl)
+			conns[i] = c.launch(ctx, cl)
 		} else {
 			errs[i] = c.failure(cl, nil)
 		}

@@ -48,6 +48,7 @@ type conn struct {
 	waiting   callList // calls that wait for room in the window
 	err       error    // reason why the connection is closed
 	session   *session // session for new writes; nil: none yet
+	shared    sharedContext
 
 	writerIdle bool          // the writer waits on wake
 	wake       chan struct{} // capacity 1
@@ -89,15 +90,15 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *conn {
 
 // roundTrip sends the call and waits for its outcome.
 func (cn *conn) roundTrip(ctx context.Context, cl *call) {
-	if cn.submit(cl) {
+	if cn.submit(ctx, cl) {
 		cn.await(ctx, cl)
 	}
 }
 
-// await waits for the outcome of a submitted call.
+// await waits for the outcome of a call that was submitted with ctx.
 func (cn *conn) await(ctx context.Context, cl *call) {
 	ended := ctx.Done()
-	if ended == nil {
+	if ended == nil || cl.covered {
 		<-cl.done
 		return
 	}
@@ -110,7 +111,8 @@ func (cn *conn) await(ctx context.Context, cl *call) {
 
 // submit adds the call's frame to the buffer, or the call to the waiting list if the window is full. It
 // returns false if the connection is closed; then the call holds the outcome.
-func (cn *conn) submit(cl *call) bool {
+func (cn *conn) submit(ctx context.Context, cl *call) bool {
+	ended := ctx.Done()
 	cl.frame = nil
 	if cl.bodySize() >= largeFrame {
 		cn.enlistLarge(cl)
@@ -122,6 +124,7 @@ func (cn *conn) submit(cl *call) bool {
 		cn.mu.Unlock()
 		return false
 	}
+	cl.covered = cn.covers(ctx, ended)
 	if cn.waiting.first != nil || !cn.admits(cl) {
 		cl.state = callWaiting
 		cn.waiting.push(cl)
@@ -242,6 +245,36 @@ func (cn *conn) leave(cl *call) {
 	}
 }
 
+// withdraw ends the open calls for which judge returns an outcome other than Untried. Needs mu. The caller must wake the
+// calls after it has released mu.
+func (cn *conn) withdraw(judge func(*call) retry.Outcome) (ended []*call) {
+	end := func(cl *call, remove func(*call)) {
+		if outcome := judge(cl); outcome != retry.Untried {
+			remove(cl)
+			cl.try.Outcome, cl.state = outcome, callSettled
+			ended = append(ended, cl)
+		}
+	}
+	for cl := cn.waiting.first; cl != nil; {
+		next := cl.next
+		end(cl, cn.waiting.remove)
+		cl = next
+	}
+	for i := range cn.slots {
+		if cl := cn.slots[i].call; cl != nil {
+			end(cl, cn.leave)
+		}
+	}
+	return ended
+}
+
+// wake returns settled calls to their callers.
+func wake(calls []*call) {
+	for _, cl := range calls {
+		cl.done <- struct{}{}
+	}
+}
+
 // quiet reports whether the connection has no open requests.
 func (cn *conn) quiet() bool {
 	cn.mu.Lock()
@@ -292,6 +325,7 @@ func (cn *conn) fail(err error) {
 		cl.state, cl.cause = callSettled, err
 	}
 	cn.out, cn.large = nil, nil
+	cn.shared.forget()
 	if cn.session != nil {
 		cn.session.timer.Stop()
 		cn.session = nil
@@ -305,9 +339,7 @@ func (cn *conn) fail(err error) {
 	case cn.wake <- struct{}{}:
 	default:
 	}
-	for _, cl := range lost {
-		cl.done <- struct{}{}
-	}
+	wake(lost)
 }
 
 // close closes the socket. TLS would send a close message first, and could block if the peer does not read.

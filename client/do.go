@@ -69,23 +69,23 @@ func (cl *call) setDeadline(deadline time.Time) bool {
 
 // attempt tries once. If that fails and another attempt may help, it calls retry.
 func (c *Client) attempt(ctx context.Context, cl *call, deadline time.Time) error {
-	return c.finish(ctx, cl, deadline, c.launch(cl))
+	return c.finish(ctx, cl, deadline, c.launch(ctx, cl))
 }
 
 // launch sends the call on an open connection and returns the connection. It returns nil if the call could
 // not be sent.
-func (c *Client) launch(cl *call) *conn {
+func (c *Client) launch(ctx context.Context, cl *call) *conn {
 	n := c.first(c.route(cl))
 	cl.node = n.address
 	cn := n.linkOf(cl).conn.Load()
-	if cn == nil || cl.pin != nil && cn != cl.pin || !c.send(cl, cn) {
+	if cn == nil || cl.pin != nil && cn != cl.pin || !c.send(ctx, cl, cn) {
 		return nil
 	}
 	return cn
 }
 
 // send submits the call. If that is not possible, it returns false, and the call holds the outcome.
-func (c *Client) send(cl *call, cn *conn) bool {
+func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	cl.node, cl.via, cl.hint = cn.link.node.address, cn, nil
 	if !cn.check(cl) {
 		return false
@@ -96,7 +96,7 @@ func (c *Client) send(cl *call, cn *conn) bool {
 			cl.req.ConsistencyArg = seen.of(cl.partition)
 		}
 	}
-	return cn.submit(cl)
+	return cn.submit(ctx, cl)
 }
 
 // finish waits for the outcome of a call that was launched on cn, and tries again if necessary. If cn is

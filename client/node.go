@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -283,9 +284,9 @@ func (l *link) dial() (*conn, error) {
 	// goroutine, so it must only use variables that are not assigned again.
 	stop := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	nc := raw
+	nc := network.WithRawCalls(raw)
 	if opts.TLS != nil {
-		if nc, err = l.handshakeTLS(ctx, raw); err != nil {
+		if nc, err = l.handshakeTLS(ctx, nc); err != nil {
 			return nil, err
 		}
 	}

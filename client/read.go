@@ -117,9 +117,9 @@ func (r *reader) settle(count int) error {
 			break
 		}
 	}
-	wake := cn.admitWaiting()
+	wakeWriter := cn.admitWaiting()
 	cn.mu.Unlock()
-	if wake {
+	if wakeWriter {
 		cn.wake <- struct{}{}
 	}
 	if r.pushed != nil || r.debts != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"time"
 	"unsafe"
@@ -56,6 +57,7 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	if len(keys) == 0 {
 		return nil, nil
 	}
+	fetchKeys(keys)
 	run := batchRun{
 		c: c, op: wire.OpGetBatch, opts: opts, allowed: readOptions, buf: buf, results: buf.begin(len(keys)),
 		item:  func(dst []byte, i int) []byte { return wire.AppendBatchKey(dst, keys[i]) },
@@ -63,6 +65,18 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 		isInt: nil,
 	}
 	return run.do(ctx)
+}
+
+// fetchKeys loads the keys into the processor's cache. In so short a loop the waits for memory overlap, which they do not
+// while the keys are encoded.
+func fetchKeys(keys []string) {
+	var sum byte
+	for _, key := range keys {
+		if key != "" {
+			sum += key[0]
+		}
+	}
+	runtime.KeepAlive(sum) // or the compiler would leave the loop out
 }
 
 // viewOf returns the bytes of a string without a copy. Do not modify them.

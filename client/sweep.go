@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -132,45 +133,25 @@ func (c *Client) busy() bool {
 // expire settles the calls whose time is up, and closes a connection that was silent for too long. It
 // reports whether the connection has open calls.
 func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
-	var late []*call
-	client, silent := cn.link.node.client, cn.silent.Load()
+	client, silent, covered := cn.link.node.client, cn.silent.Load(), false
 	cn.mu.Lock()
 	busy = cn.unsettled > 0
-	for cl := cn.waiting.first; cl != nil; {
-		next := cl.next
+	late := cn.withdraw(func(cl *call) retry.Outcome {
+		covered = covered || cl.covered
 		switch {
 		case cl.late(now):
-			cn.waiting.remove(cl)
-			cl.try.Outcome = retry.TimedOut
-			late = append(late, cl)
-		case silent && client.betterServed(cl, cn):
-			cn.waiting.remove(cl)
-			cl.try.Outcome, cl.cause = retry.LostUnsent, errSilent
-			late = append(late, cl)
+			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
+		case silent && (cl.state == callWaiting || cl.request().Repeatable()) && client.betterServed(cl, cn):
+			cl.cause = errSilent
+			return cl.ifSent(retry.Stalled, retry.LostUnsent)
 		}
-		cl = next
-	}
-	for i := range cn.slots {
-		cl := cn.slots[i].call
-		switch {
-		case cl == nil:
-		case cl.late(now):
-			cn.leave(cl)
-			cl.try.Outcome = retry.TimedOutSent
-			late = append(late, cl)
-		case silent && cl.request().Repeatable() && client.betterServed(cl, cn):
-			cn.leave(cl)
-			cl.try.Outcome, cl.cause = retry.Stalled, errSilent
-			late = append(late, cl)
-		}
-	}
-	for _, cl := range late {
-		cl.state = callSettled
+		return retry.Untried
+	})
+	if !covered {
+		cn.shared.forget() // another context may be shared now
 	}
 	cn.mu.Unlock()
-	for _, cl := range late {
-		cl.done <- struct{}{}
-	}
+	wake(late)
 	if busy {
 		cn.watch(tick)
 	} else {
@@ -232,5 +213,5 @@ func (cn *conn) sendProbe() {
 	}
 	p.req.Op = wire.OpPing
 	p.dst = p.scratch[:0]
-	cn.submit(p)
+	cn.submit(context.Background(), p)
 }

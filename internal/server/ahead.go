@@ -34,29 +34,49 @@ type aheadCommand struct {
 // aheadPool lends buffers to sessions while they work.
 var aheadPool = sync.Pool{New: func() any { return new(ahead) }}
 
-// keyGroup is a part of the keys of a GETBATCH that are prefetched together.
+// keyPipeline reads the keys of a GETBATCH two groups before they are looked up, and prefetches their memory meanwhile.
+type keyPipeline struct {
+	keys   wire.Keys
+	groups [3]keyGroup
+	read   int // number of groups that were read
+	ahead  store.Prefetcher
+}
+
 type keyGroup struct {
-	keys   [aheadCommands][]byte
-	places [aheadCommands]place
+	keys   [store.StepLookups][]byte
+	places [store.StepLookups]place
 	n      int
 }
 
-// fill reads the next keys and prefetches their memory.
-func (g *keyGroup) fill(s *Session, keys *wire.Keys) error {
-	g.n = 0
-	for ; g.n < aheadCommands; g.n++ {
-		key, ok, err := keys.Next(&s.srv.limits)
+// next returns the next keys to look up; an empty group after the last one.
+func (p *keyPipeline) next(s *Session) (*keyGroup, error) {
+	for {
+		if err := p.fill(s, &p.groups[p.read%len(p.groups)]); err != nil {
+			return nil, err
+		}
+		if p.read++; p.read >= len(p.groups) {
+			return &p.groups[p.read%len(p.groups)], nil // the oldest
+		}
+	}
+}
+
+// fill reads the next keys into g, and takes a step of prefetching.
+func (p *keyPipeline) fill(s *Session, g *keyGroup) error {
+	prefetch := s.muchData()
+	for g.n = 0; g.n < len(g.keys); g.n++ {
+		key, ok, err := p.keys.Next(&s.srv.limits)
 		if err != nil {
 			return err
 		}
 		if !ok {
 			break
 		}
-		g.keys[g.n], g.places[g.n] = key, s.placeOf(key)
+		at := s.placeOf(key)
+		if g.keys[g.n], g.places[g.n] = key, at; prefetch {
+			p.ahead.Add(at.p.Table, at.hash)
+		}
 	}
-	if s.muchData() {
-		fetch(g.places[:g.n])
-	}
+	p.ahead.Step()
 	return nil
 }
 

@@ -55,6 +55,7 @@ type loop struct {
 	holding   []*conn // connections with replies that wait for the log
 	awaits    bool    // the log will call release
 	syncer    syncer
+	parker    *parker  // nil: the loop waits in epoll_wait
 	in        []byte   // input buffer
 	spare     [][]byte // unused output buffers
 	large     []byte   // an unused output buffer above loopSpareBytes, or nil
@@ -171,6 +172,7 @@ func (l *loop) listen(addr string) (netip.AddrPort, error) {
 }
 
 func (l *loop) closeDescriptors() {
+	l.unpark()
 	closeDescriptor(&l.epoll)
 	closeDescriptor(&l.wakeup)
 	closeDescriptor(&l.listener)
@@ -409,8 +411,8 @@ func (l *loop) wake() {
 	}
 	l.awake = true
 	one := [8]byte{1}
-	if _, err := unix.Write(l.wakeup, one[:]); err != nil {
-		l.srv.logger.Error("wake an event loop", "err", err)
+	if _, errno := rawWrite(int32(l.wakeup), one[:]); errno != 0 {
+		l.srv.logger.Error("wake an event loop", "err", errno)
 	}
 }
 
@@ -418,7 +420,7 @@ func (l *loop) wake() {
 // must end.
 func (l *loop) readMail() (stop bool) {
 	var counter [8]byte
-	unix.Read(l.wakeup, counter[:])
+	rawRead(int32(l.wakeup), counter[:])
 	l.mu.Lock()
 	delivered, posted := l.delivered, l.posted
 	l.delivered, l.posted, l.awake, stop = l.empty[:0], nil, false, l.stopping

@@ -94,8 +94,8 @@ func (s *nativeSession) appendMeta(dst []byte) []byte {
 var errReplyFrame = &wire.Error{Status: wire.TooLarge, Text: "the reply exceeds the maximum frame size: request less at once"}
 
 func (s *nativeSession) getBatch(req *wire.Request, w *wait) error {
-	var keys wire.Keys
-	if err := keys.Decode(req.Body, &s.srv.limits); err != nil {
+	var pipeline keyPipeline
+	if err := pipeline.keys.Decode(req.Body, &s.srv.limits); err != nil {
 		return err
 	}
 	mark := len(s.w.Buf)
@@ -105,11 +105,11 @@ func (s *nativeSession) getBatch(req *wire.Request, w *wait) error {
 	if w != nil {
 		s.partAt.of(w.read.parts, len(s.srv.partitions))
 	}
-	var group keyGroup
 	var only *node.Partition // the partition of all keys, if there is only one
 	n := 0
 	for {
-		if err := group.fill(s.Session, &keys); err != nil {
+		group, err := pipeline.next(s.Session)
+		if err != nil {
 			s.w.Buf = buf[:mark]
 			return err
 		}

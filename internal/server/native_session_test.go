@@ -283,6 +283,33 @@ func TestNativeBatchesKeepTheOrderOfTheirItems(t *testing.T) {
 	})
 }
 
+// The keys of a batch pass through a pipeline of three groups, which prefetches only if there is much data.
+func TestReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	h.preload("ballast", 2*aheadFrom)
+	c := h.connectNative()
+	if !c.ses.muchData() {
+		t.Fatal("nothing is prefetched")
+	}
+	gets := wire.BeginBatch(nil)
+	for n := range 30 {
+		wire.FinishBatch(gets, 0, n)
+		got := itemResults(t, c.do(wire.OpGetBatch, 0, gets))
+		if len(got) != n {
+			t.Fatalf("%d results for %d keys", len(got), n)
+		}
+		for i := range got {
+			if string(got[i].Body) != fmt.Sprint(i) {
+				t.Errorf("key %d of %d: %q", i, n, got[i].Body)
+			}
+		}
+		wire.FinishBatch(gets, 0, n+1)
+		gets = wire.AppendBatchKey(gets, fmt.Sprint("key-", n))
+		expect(t, "a last key that is cut off", c.do(wire.OpGetBatch, 0, gets[:len(gets)-1]), wire.InvalidArgument, "")
+		c.put(fmt.Sprint("key-", n), fmt.Sprint(n))
+	}
+}
+
 func TestNativeScansFindEveryKeyOnce(t *testing.T) {
 	const keys = 3000
 	onNativePolicies(t, func(t *testing.T, c *testConn) {

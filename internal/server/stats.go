@@ -115,7 +115,7 @@ func (st *stats) reset() {
 // batchTimer counts the commands of one pipelined batch and measures the time of the whole batch. Updating
 // shared counters and reading the clock for every command would cost as much as the command.
 type batchTimer struct {
-	began   time.Time
+	began   time.Time // zero between batches
 	runs    [batchRuns]batchRun
 	n       int
 	calls   uint64
@@ -135,6 +135,14 @@ const batchRuns = 8 // number of different commands in a batch before the counte
 
 func (b *batchTimer) begin() {
 	b.began = time.Now()
+}
+
+// arrival returns when the present request has arrived: at the start of its batch, or now if it is not part of one.
+func (b *batchTimer) arrival() time.Time {
+	if b.began.IsZero() {
+		return time.Now()
+	}
+	return b.began
 }
 
 // count counts one call of a command.
@@ -187,7 +195,7 @@ func (b *batchTimer) end(ses *Session) {
 		}
 		b.flush(took / time.Duration(max(b.calls, 1)))
 	}
-	b.calls = 0
+	b.calls, b.began = 0, time.Time{}
 	b.endReads(ses.counts)
 }
 

@@ -142,25 +142,10 @@ func (l *loop) poll(events []unix.EpollEvent) (int, error) {
 		return unix.EpollWait(l.epoll, events, 0)
 	}
 	if len(l.touched) > 0 {
-		return unix.EpollWait(l.epoll, events, 0)
+		n, errno := rawEpoll(l.epoll, events)
+		return n, errnoErr(errno)
 	}
-	if !l.srv.node.Ready() {
-		return l.pollWhileLoading(events)
-	}
-	return unix.EpollWait(l.epoll, events, -1)
-}
-
-// loadingPoll is the time between two looks for events while the node loads its data.
-const loadingPoll = 5 * time.Millisecond
-
-// pollWhileLoading sleeps instead of waiting in epoll. A goroutine in a system call keeps its processor until Go's scheduler notices that, up to
-// 10 ms later. So each client that asks whether the node is ready would stop one of the goroutines that load the data.
-func (l *loop) pollWhileLoading(events []unix.EpollEvent) (int, error) {
-	n, err := unix.EpollWait(l.epoll, events, 0)
-	if n == 0 {
-		time.Sleep(loadingPoll)
-	}
-	return n, err
+	return l.await(events)
 }
 
 func errnoErr(err unix.Errno) error {

@@ -214,7 +214,7 @@ func (s *Session) newWait() *wait {
 	w.native = nativeWait{}
 	w.reply.Buf, w.reply.Proto = w.reply.Buf[:0], s.w.Proto
 	w.parts.expect(1)
-	w.began, w.parent = time.Now(), s.parent
+	w.began, w.parent = s.batch.arrival(), s.parent
 	s.queue.open++
 	s.srv.inFlight.Add(1)
 	return w

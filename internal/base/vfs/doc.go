@@ -32,5 +32,5 @@
 //
 // # Left out
 //
-// No permissions, links, memory maps or direct I/O: VegaDB does not need them.
+// No permissions, links or memory maps: VegaDB does not need them.
 package vfs

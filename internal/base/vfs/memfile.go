@@ -1,8 +1,10 @@
 package vfs
 
 import (
+	"bytes"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 )
 
@@ -91,6 +93,7 @@ type memFile struct {
 	write  bool
 	off    int64 // guarded by fs.mu
 	closed bool  // guarded by fs.mu
+	direct bool  // guarded by fs.mu; see BypassCache
 }
 
 func (f *memFile) Name() string { return f.name }
@@ -166,7 +169,8 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, pathError("write", f.name, syscall.EINVAL)
 	}
-	return f.writeAt(p, off)
+	n, err := f.writeAt(f.padded(p, off), off)
+	return min(n, len(p)), err
 }
 
 func (f *memFile) writeAt(p []byte, off int64) (int, error) {
@@ -243,4 +247,23 @@ func (f *memFile) Close() error {
 	f.node.open--
 	f.fs.release(f.node)
 	return nil
+}
+
+func (f *memFile) BypassCache() {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	f.direct = true
+}
+
+// padded returns p with the zeros that a direct write at off puts after it, if they change the file. Requires fs.mu.
+func (f *memFile) padded(p []byte, off int64) []byte {
+	end := int(off) + len(p)
+	if !f.direct || off < 0 || len(p) == 0 || end > len(f.node.data) {
+		return p
+	}
+	rest := f.node.data[end:min(wholeBlocks(end), len(f.node.data))]
+	if bytes.Count(rest, []byte{0}) == len(rest) {
+		return p
+	}
+	return slices.Concat(p, make([]byte, len(rest)))
 }

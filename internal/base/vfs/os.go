@@ -79,21 +79,35 @@ func (osFS) Lock(name string) (io.Closer, error) {
 func (osFS) Free(dir string) (uint64, error) { return freeBytes(dir) }
 
 // osFile adds the methods that os.File does not have.
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	content randomAccess // the file itself, until BypassCache
+}
+
+type randomAccess interface {
+	io.ReaderAt
+	io.WriterAt
+}
 
 func open(name string, flag int) (File, error) {
 	f, err := openFile(name, flag)
 	if err != nil {
 		return nil, err
 	}
-	return osFile{f}, nil
+	return &osFile{f, f}, nil
 }
 
-func (f osFile) Sync() error { return syncData(f.File) }
+func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.content.ReadAt(p, off) }
 
-func (f osFile) Allocate(off, n int64) error { return allocate(f.File, off, n) }
+func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.content.WriteAt(p, off) }
 
-func (f osFile) Size() (int64, error) {
+func (f *osFile) BypassCache() { f.content = bypassCache(f.File) }
+
+func (f *osFile) Sync() error { return syncData(f.File) }
+
+func (f *osFile) Allocate(off, n int64) error { return allocate(f.File, off, n) }
+
+func (f *osFile) Size() (int64, error) {
 	fi, err := f.Stat()
 	if err != nil {
 		return 0, err

@@ -14,3 +14,5 @@ func syncData(f *os.File) error { return f.Sync() }
 func allocate(f *os.File, _, _ int64) error {
 	return fmt.Errorf("allocate %s: %w", f.Name(), errors.ErrUnsupported)
 }
+
+func bypassCache(f *os.File) randomAccess { return f }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -28,7 +29,7 @@ type conn struct {
 // track registers a connection, so that Close closes it too. It returns nil if the transport is closed; raw
 // is then closed as well.
 func (t *Transport) track(raw net.Conn) *conn {
-	c := &conn{Conn: raw, raw: raw, t: t}
+	c := &conn{Conn: network.WithRawCalls(raw), raw: raw, t: t}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -121,9 +122,9 @@ func (c *conn) upgrade(ctx context.Context, dialled bool) error {
 	}
 	var secure *tls.Conn
 	if dialled {
-		secure = tls.Client(c.raw, config)
+		secure = tls.Client(c.Conn, config)
 	} else {
-		secure = tls.Server(c.raw, config)
+		secure = tls.Server(c.Conn, config)
 	}
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return err

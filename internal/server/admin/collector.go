@@ -39,7 +39,7 @@ func newCollector(source Source) *collector {
 		logRefused:    desc("log_refused_writes_total", "Writes that the log refused, by reason.", "reason"),
 		snapshots:     desc("snapshots_total", "Rounds of snapshots that ended, by result.", "result"),
 		commandErrors: desc("command_errors_total", "Calls answered with an error, by command.", "command"),
-		fsync:         desc("log_fsync_duration_seconds", "Time of each fsync of the log."),
+		fsync:         desc("log_fsync_duration_seconds", "Time of each fsync of the log, with the write before it."),
 		latency:       desc("command_duration_seconds", "Time of calls inside the server, by command. Writes include the time until they are as durable as promised: on the disk, and in a cluster on a majority.", "command"),
 	}
 	add := func(kind prometheus.ValueType, name, help string, get func(*Facts) float64) {

@@ -41,11 +41,23 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, newest uint32) {
 			s.enter(g, at)
 			g.bucket(homeOf(cellOf(h), at.shift, s.homes)).setImage(newest)
 		}
-		if s.settle(g, at, h, ref, expireAt) {
+		if !s.due(g, at) && s.settle(g, at, h, ref, expireAt) {
 			return
 		}
 		s.split(g, at)
 	}
+}
+
+// due reports whether a segment should split although it may still have room.
+//
+// Hashes are even, so all segments of a node fill up at the same time. If each split only when full, their splits would come in
+// a wave whenever the number of keys has doubled, and requests would queue up behind them. So each segment has a limit of
+// its own, which follows from its place: for example 530 entries for one, and 700 for another.
+func (s *shard) due(g segment, at place) bool {
+	const goldenRatio = 0x9E3779B97F4A7C15 // Fibonacci hashing (Knuth, TAOCP 6.4) spreads the places evenly
+	number := at.start >> (cellBits - at.shift)
+	share := number * goldenRatio >> 48
+	return s.early > 0 && int(g.header().count) >= s.early+int(share*uint64(s.early/3)>>16)
 }
 
 // settle finds a slot for an entry: in the bucket of its home, in the next bucket, or in the stash. It

@@ -52,10 +52,11 @@ type shape struct {
 	homes int
 	stash int
 	walk  int // homes that an image walks under one lock
+	early int // a segment splits with between this many entries and a third more, see due; 0: only when it is full
 }
 
 // fullShape returns the shape that fills a page: 1 header + 59 + 4 lines.
-func fullShape() shape { return shape{homes: 59, stash: 4, walk: 256} }
+func fullShape() shape { return shape{homes: 59, stash: 4, walk: 256, early: 530} }
 
 func (p shape) slots() int { return (p.homes + p.stash) * bucketSlots }
 

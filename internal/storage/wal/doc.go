@@ -109,6 +109,7 @@
 //     sector is interrupted, each byte has its old or its new value; the neighbours' bytes are the same in
 //     both.)
 //  3. A rename is atomic; a directory's entries are durable after its fsync.
+//     Under policy Always the log writes whole blocks of 4 KiB itself (direct I/O); otherwise the page cache does.
 //  4. Overwriting allocated blocks needs no space. Copy-on-write file systems break this assumption. There
 //     a write may fail on a full disk. The process then ends, and no acknowledged write is lost.
 //

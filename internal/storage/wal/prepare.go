@@ -138,6 +138,9 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	if err = l.spare(size); err == nil {
 		s, err = createSegment(l.o.FS, l.o.Dir, number, size, l.o.Clock())
 	}
+	if err == nil {
+		l.bypassCache(s.f)
+	}
 	full := isNoSpace(err) || vfs.OutOfDescriptors(err) && !mutant.On(mutant.FatalShortage)
 	if err != nil && !full {
 		return false, fmt.Errorf("prepare log: %w", err)
@@ -166,6 +169,14 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 		l.o.Logger.Info("there is space for the log again")
 	}
 	return !full, nil
+}
+
+// bypassCache chooses direct I/O for a segment's file under policy Always (docs/decisions/0043). Each write is synced at once
+// then, so the page cache would only cost CPU time and memory. Under the other policies, a write must not wait for the disk.
+func (l *Log) bypassCache(f vfs.File) {
+	if l.o.Policy == Always {
+		f.BypassCache()
+	}
 }
 
 // spare returns an error if a new segment of size bytes would not leave enough of the disk free.
@@ -241,6 +252,7 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("write zeros ahead in the log: %w", err)
 	}
+	l.bypassCache(f)
 	l.mu.Lock()
 	now, _ := l.nextZeros() // the tail may have moved: zeros must not overwrite records
 	if now.seg != next.seg {

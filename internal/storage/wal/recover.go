@@ -51,6 +51,7 @@ func (l *Log) begin() error {
 	if err != nil {
 		return err
 	}
+	l.bypassCache(s.f)
 	l.segments, l.tailEnd = []*segment{s}, headerBytes
 	return nil
 }
@@ -113,9 +114,12 @@ func (l *Log) adopt(w *walk) error {
 		if full {
 			s.f.Close()
 			s.f = nil
-		} else if err := l.reserve(s, found.end); err != nil {
+			continue
+		}
+		if err := l.reserve(s, found.end); err != nil {
 			return err
 		}
+		l.bypassCache(s.f)
 	}
 	l.tailAt = len(w.kept) - 1
 	l.tailEnd = w.kept[l.tailAt].end

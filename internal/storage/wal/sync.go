@@ -9,8 +9,9 @@ import (
 )
 
 // sync makes the written records durable and reports it. If everything is false, it skips the newest
-// segment. It requires syncMu, except in Open.
-func (l *Log) sync(everything bool) error {
+// segment. It requires syncMu, except in Open. started is when the round began to write: with direct I/O, the write
+// waits for the disk too, so it counts as part of the sync.
+func (l *Log) sync(everything bool, started time.Time) error {
 	l.mu.Lock()
 	n := len(l.dirty)
 	if !everything {
@@ -26,13 +27,17 @@ func (l *Log) sync(everything bool) error {
 	pos, seq := newest.lastPos, newest.lastSeq
 	l.mu.Unlock()
 
-	started := time.Now()
+	var took time.Duration
 	for _, s := range l.syncing {
-		if err := l.syncSegment(s); err != nil {
+		err := l.syncSegment(s)
+		before := took
+		took = time.Since(started)
+		l.count.syncTime.observe(took - before)
+		l.count.fsyncs.Add(1)
+		if err != nil {
 			return err
 		}
 	}
-	took := time.Since(started)
 	if usual := l.took.Load(); usual == 0 {
 		l.took.Store(int64(took))
 	} else {
@@ -54,13 +59,10 @@ func (l *Log) syncSegment(s *segment) error {
 	l.mu.Lock()
 	f := s.f
 	l.mu.Unlock()
-	started := time.Now()
 	var err error
 	if !mutant.On(mutant.SkippedFsync) {
 		err = f.Sync()
 	}
-	l.count.syncTime.observe(time.Since(started))
-	l.count.fsyncs.Add(1)
 	if err != nil {
 		return fmt.Errorf("fsync log: %w: the content of the disk is now unknown", err)
 	}

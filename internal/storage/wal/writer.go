@@ -44,9 +44,10 @@ func (l *Log) turn(ticked bool) (last bool) {
 	}
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
+	started := time.Now()
 	err := l.writeRound(r)
 	if err == nil {
-		err = l.sync(r.everything)
+		err = l.sync(r.everything, started)
 	}
 	if err == nil && r.closing {
 		err = l.mark()
@@ -71,9 +72,10 @@ func (l *Log) SyncHere() bool {
 	if ended {
 		return false
 	}
+	started := time.Now()
 	err := l.writeUpTo(l.appended.Load())
 	if err == nil {
-		err = l.sync(true)
+		err = l.sync(true, started)
 	}
 	if err != nil {
 		l.fail(err)
@@ -158,10 +160,11 @@ func (l *Log) mark() error {
 	if skip {
 		return nil
 	}
+	started := time.Now()
 	if err := l.writeQueue(); err != nil {
 		return err
 	}
-	return l.sync(true)
+	return l.sync(true, started)
 }
 
 // Flush passes everything up to pos to the operating system. The records then survive the end of this

@@ -8,7 +8,7 @@
 //	store, ring, wire, resp → vfs, invariants
 //
 // config and auth use only vfs and invariants. client, the public Go client, shares only the protocol
-// (wire) and the slots (ring) with the server.
+// (wire), the slots (ring) and the use of sockets (network) with the server.
 //
 // The rules are tables in layers.go. The tests read only the source text (go/parser), so they need no
 // network and no build. A package that is missing in the tables fails the tests: add it to a layer.

@@ -28,7 +28,7 @@ var aside = map[string][]string{
 	"internal/base/config":   {"internal/base/vfs", "internal/base/invariants", "internal/base/database"},
 	"internal/server/otlp":   {},
 	"internal/server/auth":   {"internal/base/vfs", "internal/base/invariants", "internal/base/database"},
-	"client":                 {"internal/retry", "internal/protocol/wire", "internal/cluster/ring", "internal/base/mutant"},
+	"client":                 {"internal/retry", "internal/protocol/wire", "internal/cluster/ring", "internal/base/mutant", "internal/base/network"},
 	"client/recipes":         {"client"},
 
 	// Queues of requests that wait for keys.

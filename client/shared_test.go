@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// watchedContext returns the Done channel of the context that the client's only connection watches; nil: none.
+func watchedContext(c *Client) <-chan struct{} {
+	cn := (*c.all.Load())[0].links[0].conn.Load()
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	if cn.shared.stop == nil {
+		return nil
+	}
+	return cn.shared.ended
+}
+
+// startPuts starts n writes, one after the other, and returns the channel of their errors.
+func startPuts(ctx context.Context, c *Client, n int) <-chan error {
+	errs := make(chan error, n)
+	for range n {
+		go func() { _, err := c.Put(ctx, "k", nil); errs <- err }()
+		synctest.Wait()
+	}
+	return errs
+}
+
+func TestTheEndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) {
+	const sent, unsent = 2 * sharedAfter, 10
+	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
+		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+			answer := swallow(s, wire.OpPut)
+			shared, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			inWindow := startPuts(shared, c, sent)
+			others := startPuts(t.Context(), c, 2) // one fills the window, one waits
+			waiting := startPuts(shared, c, unsent)
+			time.Sleep(time.Second / 2) // the sweeper must keep the watch
+			if watchedContext(c) != shared.Done() {
+				t.Fatal("the context is not watched")
+			}
+			known := ErrTimeout
+			if cause == context.Canceled {
+				known = ErrCanceled
+				cancel()
+			}
+			<-shared.Done()
+			synctest.Wait()
+			if len(inWindow) != sent || len(waiting) != unsent || len(others) != 0 {
+				t.Fatalf("%d sent calls, %d waiting ones and %d others have ended", len(inWindow), len(waiting), len(others))
+			}
+			for range sent {
+				if err := <-inWindow; !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, cause) {
+					t.Errorf("a write that was sent: %v", err)
+				}
+			}
+			for range unsent {
+				wantErr(t, <-waiting, known)
+			}
+			s.behave()
+			answer()
+			must(t, <-others)
+			must(t, <-others)
+		}, func(o *Options) { o.MaxInFlight = sent + 1 })
+	}
+}
+
+func TestASharedContextIsWatchedOnlyWhileCallsUseIt(t *testing.T) {
+	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+		for range 2 {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for range sharedAfter {
+				_, err := c.Put(ctx, "k", nil)
+				must(t, err)
+			}
+			if watchedContext(c) != ctx.Done() {
+				t.Error("the context is not watched")
+			}
+			time.Sleep(2 * maxTick)
+			if watchedContext(c) != nil {
+				t.Error("the connection keeps a context that no call uses")
+			}
+		}
+	})
+}

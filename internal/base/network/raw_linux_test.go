@@ -1,0 +1,96 @@
+package network
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/net/nettest"
+)
+
+// tcpPair returns the two ends of a connection on loopback.
+func tcpPair() (a, b *net.TCPConn, err error) {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer l.Close()
+	if a, err = net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr)); err != nil {
+		return nil, nil, err
+	}
+	b, err = l.AcceptTCP()
+	return a, b, err
+}
+
+func rawPair(t *testing.T) (raw net.Conn, other *net.TCPConn) {
+	t.Helper()
+	a, b, err := tcpPair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { a.Close(); b.Close() })
+	return WithRawCalls(a), b
+}
+
+func TestRawCallsKeepTheContractOfAConnection(t *testing.T) {
+	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
+		a, b, err := tcpPair()
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		return WithRawCalls(a), WithRawCalls(b), func() { a.Close(); b.Close() }, nil
+	})
+}
+
+func TestAWriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
+	c, other := rawPair(t)
+	sent := make([]byte, 16<<20)
+	rand.Read(sent)
+	go func() {
+		if n, err := c.Write(sent); n != len(sent) || err != nil {
+			t.Errorf("wrote %d bytes: %v", n, err)
+		}
+		c.Close()
+	}()
+	if got, err := io.ReadAll(WithRawCalls(other)); err != nil || !bytes.Equal(got, sent) {
+		t.Errorf("read %d bytes: %v", len(got), err)
+	}
+}
+
+func TestErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
+	want := func(err error, op string, cause error) {
+		t.Helper()
+		if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != op || e.Addr == nil || !errors.Is(err, cause) {
+			t.Errorf("got %v, want a failed %s: %v", err, op, cause)
+		}
+	}
+	c, other := rawPair(t)
+	b := make([]byte, 1)
+	c.SetDeadline(time.Unix(1, 0))
+	_, err := c.Read(b)
+	want(err, "read", os.ErrDeadlineExceeded)
+	c.SetDeadline(time.Time{})
+	other.SetLinger(0)
+	other.Close()
+	_, err = c.Read(b)
+	want(err, "read", syscall.ECONNRESET)
+	_, err = c.Write(b)
+	want(err, "write", syscall.EPIPE)
+	c.Close()
+	_, err = c.Write(b)
+	want(err, "write", net.ErrClosed)
+}
+
+func TestRawCallsAllocateNothing(t *testing.T) {
+	c, other := rawPair(t)
+	peer, b := WithRawCalls(other), make([]byte, 1)
+	if n := testing.AllocsPerRun(100, func() { c.Write(b); peer.Read(b) }); n != 0 {
+		t.Errorf("%v allocations for a write and a read", n)
+	}
+}

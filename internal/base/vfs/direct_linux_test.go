@@ -1,0 +1,38 @@
+package vfs
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestTheCacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	f := bypassed(t, OS(), name, make([]byte, BlockBytes))
+	defer f.Close()
+	f.WriteAt([]byte("a"), 1)
+	probe, err := os.OpenFile(name, os.O_RDWR|unix.O_DIRECT, 0)
+	defer probe.Close()
+	flags, _ := unix.FcntlInt(f.(*osFile).Fd(), unix.F_GETFL, 0)
+	if direct, possible := flags&unix.O_DIRECT != 0, err == nil; direct != possible {
+		t.Errorf("direct I/O is used: %v; possible: %v", direct, possible)
+	}
+}
+
+func TestARefusedDirectWriteGoesToThePageCache(t *testing.T) {
+	name, want := filepath.Join(t.TempDir(), "file"), make([]byte, BlockBytes)
+	f := bypassed(t, OS(), name, want)
+	defer f.Close()
+	if d, ok := f.(*osFile).content.(*directFile); ok {
+		d.buf = aligned(2 * BlockBytes)[1:] // the kernel refuses this as it refuses blocks that are too small for the disk
+	}
+	for i, b := range []byte("abc") {
+		if n, err := f.WriteAt([]byte{b}, int64(i)); n != 1 || err != nil {
+			t.Fatal(n, err)
+		}
+		want[i] = b
+	}
+	wantContent(t, OS(), name, want)
+}

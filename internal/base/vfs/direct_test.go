@@ -1,0 +1,87 @@
+package vfs
+
+import (
+	"bytes"
+	"io"
+	"path/filepath"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// bypassed returns a file with this content, after BypassCache.
+func bypassed(t rapid.TB, fs FS, name string, content []byte) File {
+	f, err := fs.Create(name)
+	if err == nil {
+		_, err = f.WriteAt(content, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.BypassCache()
+	return f
+}
+
+// wantContent reads a file through the page cache.
+func wantContent(t rapid.TB, fs FS, name string, want []byte) {
+	f, err := fs.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if got, err := io.ReadAll(f); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("the file has other content (%d bytes, want %d): %v", len(got), len(want), err)
+	}
+}
+
+// The writes are those of a log: they continue after old content, sometimes leave a gap, and have any size.
+func TestAppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	sizes := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, 3*BlockBytes), rapid.SampledFrom([]int{BlockBytes, 16 * BlockBytes, 1<<20 + 5}))
+	rapid.Check(t, func(t *rapid.T) {
+		old := rapid.SampledFrom([]int{0, 1, BlockBytes, BlockBytes + 77}).Draw(t, "old")
+		want := append(bytes.Repeat([]byte{0xFF}, old), make([]byte, 1<<20+64*BlockBytes-old)...)
+		f := bypassed(t, OS(), name, want)
+		defer f.Close()
+		off := old
+		for i, size := range rapid.SliceOfN(sizes, 1, 8).Draw(t, "sizes") {
+			if off += rapid.SampledFrom([]int{0, 0, 0, 9, BlockBytes}).Draw(t, "gap"); off+size > len(want) {
+				break
+			}
+			p := make([]byte, size)
+			for j := range p {
+				p[j] = byte(1 + (i+j)%251)
+			}
+			if n, err := f.WriteAt(p, int64(off)); n != size || err != nil {
+				t.Fatalf("wrote %d of %d bytes at %d: %v", n, size, off, err)
+			}
+			off += copy(want[off:], p)
+		}
+		wantContent(t, OS(), name, want)
+		from := rapid.IntRange(0, len(want)-1).Draw(t, "from")
+		got := make([]byte, len(want))
+		if n, err := f.ReadAt(got, int64(from)); !bytes.Equal(got[:n], want[from:]) || (err == io.EOF) != (from > 0) {
+			t.Fatalf("ReadAt %d: %d bytes, %v", from, n, err)
+		}
+	})
+}
+
+func TestBypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	f := bypassed(t, OS(), name, []byte("ab\x00\x00"))
+	defer f.Close()
+	f.WriteAt([]byte("c"), 2)
+	wantContent(t, OS(), name, []byte("abc\x00"))
+}
+
+// So the tests of the log notice if it ever needs the bytes after a write.
+func TestMemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
+	fs, want := NewMem(), bytes.Repeat([]byte{1}, 2*BlockBytes)
+	f := bypassed(t, fs, "file", want)
+	if n, err := f.WriteAt([]byte{2}, 10); n != 1 || err != nil {
+		t.Fatal(n, err)
+	}
+	want[10] = 2
+	clear(want[11:BlockBytes])
+	wantContent(t, fs, "file", want)
+}

@@ -1,0 +1,77 @@
+package wal
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+// cacheCountingFS counts the writes to segments, by whether they bypass the page cache.
+type cacheCountingFS struct {
+	vfs.FS
+	cached, direct atomic.Int64
+}
+
+type cacheCountingFile struct {
+	vfs.File
+	fs     *cacheCountingFS
+	writes *atomic.Int64
+}
+
+func (c *cacheCountingFS) OpenReadWrite(name string) (vfs.File, error) {
+	f, err := c.FS.OpenReadWrite(name)
+	if err != nil {
+		return nil, err
+	}
+	return &cacheCountingFile{f, c, &c.cached}, nil
+}
+
+func (f *cacheCountingFile) BypassCache() { f.writes = &f.fs.direct }
+
+func (f *cacheCountingFile) WriteAt(p []byte, off int64) (int, error) {
+	f.writes.Add(1)
+	return f.File.WriteAt(p, off)
+}
+
+// With the other policies, a reply waits for the write, so the write must not wait for the disk.
+func TestOnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
+	for _, policy := range []SyncPolicy{Always, EverySec, Never} {
+		fs := &cacheCountingFS{FS: vfs.NewMem()}
+		for start := range uint64(2) { // a new log, and one that was recovered; both need several segments
+			l, _ := mustOpen(t, small(fs, policy))
+			for i := range uint64(50) {
+				retry(t, func() error { _, err := l.Append(rec(1, 50*start+i+1, 1000)); return err })
+				mustSync(t, l)
+			}
+			mustClose(t, l)
+		}
+		if cached, direct := fs.cached.Load(), fs.direct.Load(); (cached == 0) != (policy == Always) || (direct == 0) == (policy == Always) {
+			t.Errorf("%v: %d writes to the page cache, %d direct ones", policy, cached, direct)
+		}
+	}
+}
+
+// An event loop syncs by itself only while SyncTime is short. On a disk without a write cache, all the time is in the direct write.
+func TestTheTimeOfASyncIncludesItsWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow = 5 * time.Millisecond
+		fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
+			if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, segmentSuffix) {
+				time.Sleep(slow)
+			}
+			return nil
+		})
+		l, _ := mustOpen(t, small(fs, Always))
+		time.Sleep(time.Second) // until the zeros are written
+		retry(t, func() error { _, err := l.Append(rec(1, 1, 10)); return err })
+		mustSync(t, l)
+		if took := l.SyncTime(); took != slow {
+			t.Errorf("a sync took %v, its write %v", took, slow)
+		}
+		mustClose(t, l)
+	})
+}
