@@ -12,7 +12,7 @@
 //
 // A Session is the protocol state of one connection. It does no I/O. The driver passes received bytes to
 // Input and results of waiting requests to Complete, and takes replies from Output. There are two drivers.
-// Plain TCP on Linux uses event loops with epoll; in a cluster they wait in Go's network poller (park_linux.go). TLS
+// Plain TCP on Linux uses event loops with epoll; in a cluster, a single one waits in Go's network poller (park_linux.go). TLS
 // and other systems use two goroutines per connection.
 // If the first byte of a connection is ≥ 0x80, it uses the native protocol, otherwise RESP.
 //

@@ -60,9 +60,16 @@ func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 	return int(n), errno
 }
 
+// parks reports whether the loop should wait in Go's poller. Several loops do so only during the start: they have
+// processors to spare, and a long command in one parked loop would delay the others (docs/decisions/0044).
+func (l *loop) parks() bool {
+	node := l.srv.node
+	return !node.Ready() || len(l.driver.loops) == 1 && (node.Clustered() || !l.srv.hasNode())
+}
+
 // await waits for events without a time limit.
 func (l *loop) await(events []unix.EpollEvent) (int, error) {
-	if node := l.srv.node; node.Ready() && !node.Clustered() && l.srv.hasNode() {
+	if !l.parks() {
 		l.unpark()
 	} else if l.parker == nil {
 		l.parker = newParker(l.epoll)

@@ -119,7 +119,7 @@ func (s *respSession) serveTimed(spec *command.Spec, args [][]byte) {
 	s.serve(spec, args)
 	switch w := s.queue.tail; {
 	case w != nil && w != last: // the reply comes later: see emit
-		w.words = slowWords(spec, args)
+		w.words, w.began = slowWords(spec, args), began
 	case time.Since(began) >= s.srv.slowLimit():
 		s.srv.noteSlow(s.Session, spec.FullName(), slowWords(spec, args), time.Since(began))
 	}

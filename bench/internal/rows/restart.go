@@ -11,7 +11,8 @@ import (
 )
 
 // restartRow is the time from starting the process to an answer from the whole data: ours from its snapshot and
-// log, Redis from its RDB file. Both are killed before each start; their files are in the page cache.
+// log, Redis from its RDB file. Both are killed before each start. Their snapshots are in the page cache; a log that was written
+// with direct I/O is not.
 func restartRow() Row {
 	const name = "restart"
 	return Row{Name: name, Title: "restart with 5 M entries", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {

@@ -1,3 +1,5 @@
+//go:build !race
+
 package network
 
 import (
@@ -11,7 +13,7 @@ import (
 )
 
 // WithRawCalls returns a connection that behaves like c, but makes its reads and writes as raw system calls: without
-// telling Go's scheduler. It returns c itself unless c is a *net.TCPConn on Linux.
+// telling Go's scheduler. It returns c itself unless c is a *net.TCPConn.
 //
 // Go's sockets never block, so the scheduler need not know. If it is told, it wakes its monitor thread (sysmon), which then
 // polls every 20 µs. For a process that exchanges many small messages, that thread makes half of all context switches.

@@ -258,7 +258,7 @@ func (f *memFile) BypassCache() {
 // padded returns p with the zeros that a direct write at off puts after it, if they change the file. Requires fs.mu.
 func (f *memFile) padded(p []byte, off int64) []byte {
 	end := int(off) + len(p)
-	if !f.direct || off < 0 || len(p) == 0 || end > len(f.node.data) {
+	if !f.direct || len(p) == 0 || end > len(f.node.data) {
 		return p
 	}
 	rest := f.node.data[end:min(wholeBlocks(end), len(f.node.data))]

@@ -37,7 +37,7 @@ func (f *cacheCountingFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-// With the other policies, a reply waits for the write, so the write must not wait for the disk.
+// With the other policies, a reply waits for the write but must not wait for the disk.
 func TestOnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	for _, policy := range []SyncPolicy{Always, EverySec, Never} {
 		fs := &cacheCountingFS{FS: vfs.NewMem()}

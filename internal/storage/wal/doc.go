@@ -107,9 +107,8 @@
 //  2. A sector of 512 bytes changes only while it is written. It may decay, but then reading it fails or
 //     its checksum is wrong. (A batch shares its first and last sector with its neighbours. When a write to a
 //     sector is interrupted, each byte has its old or its new value; the neighbours' bytes are the same in
-//     both.)
+//     both.) The disk gets whole blocks of 4 KiB: from the page cache, or under policy Always by direct I/O.
 //  3. A rename is atomic; a directory's entries are durable after its fsync.
-//     Under policy Always the log writes whole blocks of 4 KiB itself (direct I/O); otherwise the page cache does.
 //  4. Overwriting allocated blocks needs no space. Copy-on-write file systems break this assumption. There
 //     a write may fail on a full disk. The process then ends, and no acknowledged write is lost.
 //
