@@ -135,13 +135,7 @@ func (c *conn) waiting() int { return c.unsent.len() + c.ses.gate.bytes }
 // lend gives the session an output buffer if it has none.
 func (c *conn) lend() {
 	if c.ses.w.Buf == nil {
-		if c.loop.large != nil {
-			c.ses.w.Buf, c.loop.large = c.loop.large, nil
-		} else if n := len(c.loop.spare); n > 0 {
-			c.ses.w.Buf = c.loop.spare[n-1]
-			c.loop.spare[n-1] = nil
-			c.loop.spare = c.loop.spare[:n-1]
-		}
+		c.ses.w.Buf = c.loop.spare.take()
 	}
 }
 
@@ -191,12 +185,12 @@ func (c *conn) transmit(out []byte) bool {
 	if c.unsent.len() == 0 {
 		n, ok := c.write(out)
 		if !c.unsent.add(out[n:]) {
-			c.takeBack(out)
+			c.loop.spare.keep(out)
 		}
 		return ok
 	}
 	if !c.unsent.add(out) {
-		c.takeBack(out)
+		c.loop.spare.keep(out)
 	}
 	for budget := loopWriteBytes; budget > 0 && c.unsent.len() > 0; {
 		next := c.unsent.next()
@@ -227,23 +221,6 @@ func (c *conn) write(p []byte) (n int, ok bool) {
 		c.written += int64(took)
 	}
 	return n, true
-}
-
-// takeBack returns a buffer from lend after its content was sent or copied.
-func (c *conn) takeBack(out []byte) {
-	if cap(out) > loopSpareBytes {
-		if cap(out) <= loopLargeBytes && c.loop.large == nil {
-			c.loop.large = out[:0]
-		}
-		return
-	}
-	spares := loopSpares
-	if cap(out) <= keepBufferBytes { // many, because each connection that waits for the log holds one
-		spares = loopSmallSpares
-	}
-	if cap(out) > 0 && len(c.loop.spare) < spares {
-		c.loop.spare = append(c.loop.spare, out[:0])
-	}
 }
 
 // finished reports whether everything for the client is done.

@@ -55,10 +55,9 @@ type loop struct {
 	holding   []*conn // connections with replies that wait for the log
 	awaits    bool    // the log will call release
 	syncer    syncer
-	parker    *parker  // nil: the loop waits in epoll_wait
-	in        []byte   // input buffer
-	spare     [][]byte // unused output buffers
-	large     []byte   // an unused output buffer above loopSpareBytes, or nil
+	parker    *parker // nil: the loop waits in epoll_wait
+	in        []byte  // input buffer
+	spare     spareBuffers
 	// draining: the loop reads no more input, and closes connections when all their requests are answered.
 	// ending: the loop waits for nothing more.
 	draining, ending bool
@@ -78,12 +77,6 @@ const (
 	loopWriteBytes = 4 << 20  // maximum per write
 	loopAccepts    = 256      // maximum number of connections accepted in a row
 	loopEvents     = 256      // maximum number of events per call of epoll_wait
-	loopSpareBytes = 64 << 10 // maximum size of an output buffer that is kept
-	loopSpares     = 128      // maximum number of output buffers that are kept
-	// loopSmallSpares is the same for buffers of up to keepBufferBytes.
-	loopSmallSpares = 1024
-	// loopLargeBytes is the maximum size of the one large buffer that is kept. Pipelines and batches of reads use it turn after turn.
-	loopLargeBytes = 2 * pauseOutput
 )
 
 func newLoopDriver(s *Server, threads int, proxy bool) driver {

@@ -31,11 +31,12 @@ func TestSlowlogHasTheWordsOfRequests(t *testing.T) {
 }
 
 func TestSlowlogDoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
-	h, _ := clustered(t, harnessOptions{})
+	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\n")
 	c.ses.batch.began = time.Now().Add(-time.Hour) // the command before has taken so long
 	c.ses.resp.consume([]byte("SET k v\r\n"))
+	p.commit(1)
 	c.settle()
 	slow := h.srv.SlowCommands()
 	if last := slow[slices.IndexFunc(slow, func(s SlowCommand) bool { return slices.Contains(s.Args, "k") })]; last.Seconds >= time.Hour.Seconds() {

@@ -1,0 +1,22 @@
+package server
+
+import "testing"
+
+func TestALoopKeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testing.T) {
+	const size = 2 * smallSpareBytes
+	var spare spareBuffers
+	for range 2 { // taking them makes room again
+		for range 1000 {
+			spare.keep(make([]byte, 1, size))
+		}
+		kept := 0
+		for b := spare.take(); b != nil; b = spare.take() {
+			if kept += cap(b); len(b) != 0 {
+				t.Fatal("a spare buffer is not empty")
+			}
+		}
+		if kept != largeSpareBytes {
+			t.Errorf("%d bytes were kept, want %d", kept, largeSpareBytes)
+		}
+	}
+}
