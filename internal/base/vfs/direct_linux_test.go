@@ -14,7 +14,9 @@ func TestTheCacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
 	defer f.Close()
 	f.WriteAt([]byte("a"), 1)
 	probe, err := os.OpenFile(name, os.O_RDWR|unix.O_DIRECT, 0)
-	defer probe.Close()
+	if err == nil {
+		probe.Close()
+	}
 	flags, _ := unix.FcntlInt(f.(*osFile).Fd(), unix.F_GETFL, 0)
 	if direct, possible := flags&unix.O_DIRECT != 0, err == nil; direct != possible {
 		t.Errorf("direct I/O is used: %v; possible: %v", direct, possible)
