@@ -94,6 +94,17 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	return h
 }
 
+// beforeLoad gives the server a node that has not loaded its data yet.
+func (h *harness) beforeLoad() *node.Node {
+	n, err := node.Open(node.Options{Partitions: 8, Machine: node.Machine{Clock: h.clock.Now}})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.t.Cleanup(func() { n.Close() })
+	h.srv.node = n
+	return n
+}
+
 // testConn is one session with the test as its driver.
 type testConn struct {
 	h         *harness

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -400,12 +399,7 @@ func TestNativeHeadersAreHonoured(t *testing.T) {
 
 func TestNativeRequestsAreRefusedWhileLoading(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	loading, err := node.Open(node.Options{Partitions: 8, Machine: node.Machine{Clock: h.clock.Now}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { loading.Close() })
-	h.srv.node = loading
+	h.beforeLoad()
 	c := h.connectNative()
 	expect(t, "PING", c.do(wire.OpPing, 0, nil), wire.OK, "")
 	expect(t, "GET", c.do(wire.OpGet, 0, []byte("k")), wire.Loading, "")

@@ -5,8 +5,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/node"
 )
 
 // parkedLoops returns the number of event loops that wait in Go's network poller.
@@ -54,12 +52,7 @@ func TestAnIdleLoopOfAClusterKeepsNoProcessor(t *testing.T) {
 
 func TestTheLoopOfASingleNodeParksOnlyWhileDataIsLoaded(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	loading, err := node.Open(node.Options{Partitions: 8, Machine: node.Machine{Clock: h.clock.Now}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { loading.Close() })
-	h.srv.node = loading
+	loading := h.beforeLoad()
 	ping := onOneLoop(t, h)
 	h.await("the loop is parked", func() bool { return parkedLoops() > 0 })
 	during := epollDescriptors(t)
