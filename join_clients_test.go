@@ -20,20 +20,26 @@ func TestAClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
 	defer c.Close()
 	popped := make(chan error, 1)
 	go func() { popped <- c.BLPop(t.Context(), time.Minute, "jobs").Err() }()
-	blocked := func(n int) error {
-		if !strings.Contains(redisClient(t, first).Info(t.Context(), "clients").Val(), fmt.Sprint("blocked_clients:", n)) {
+	blocked := func(at *redis.Client, n int) error {
+		select {
+		case err := <-popped:
+			t.Fatalf("the client has stopped waiting: %v", err)
+		default:
+		}
+		if !strings.Contains(at.Info(t.Context(), "clients").Val(), fmt.Sprint("blocked_clients:", n)) {
 			return errors.New("the request does not wait yet")
 		}
 		return nil
 	}
-	eventually(t, func() error { return blocked(1) })
-	second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()))
+	atFirst := redisClient(t, first)
+	eventually(t, func() error { return blocked(atFirst, 1) })
+	atSecond := redisClient(t, vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr())))
 	eventually(t, func() error { return c.FlushAll(t.Context()).Err() }) // the client looks again, and now asks the leader
 	eventually(t, func() error {
-		if strings.Contains(redisClient(t, second).Info(t.Context(), "clients").Val(), "blocked_clients:1") {
+		if blocked(atSecond, 1) == nil {
 			return nil // there was an election
 		}
-		return blocked(2)
+		return blocked(atFirst, 2)
 	})
 	eventually(t, func() error { return c.RPush(t.Context(), "jobs", "one").Err() })
 	if err := <-popped; errors.Is(err, redis.Nil) {

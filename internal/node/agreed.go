@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -23,7 +24,7 @@ const (
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
-// the controller changes it, and it only increases.
+// its leader changes it, and it only increases.
 const settingAgreed = "peer-protocol"
 
 // agreedVersion returns the highest protocol version that all members support. Features of newer versions
@@ -47,7 +48,7 @@ func agreedVersion(view *meta.State) uint8 {
 
 // raiseVersion returns the command that stores a higher version, if all members support one; otherwise nil.
 // The version of a member that this node has not heard from since its start is unknown.
-func (c *controller) raiseVersion(view *meta.State) meta.Op {
+func (c *cluster) raiseVersion(view *meta.State) meta.Op {
 	all := c.newestVersion()
 	for i := range view.Members {
 		if m := &view.Members[i]; m.ID != c.self && m.State != meta.Removed && !mutant.On(mutant.EarlyVersion) {
@@ -58,6 +59,21 @@ func (c *controller) raiseVersion(view *meta.State) meta.Op {
 		return nil
 	}
 	return &meta.SetSetting{Key: settingAgreed, Value: strconv.Itoa(int(all))}
+}
+
+// recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It runs before another node is admitted.
+// The controller alone would be too late for a node that has just started: until it has heard from the new member, the cluster
+// would refuse commands that the single node has executed a moment ago.
+func (c *cluster) recordOwnVersion(ctx context.Context, view *meta.State) error {
+	if len(view.Members) > 1 {
+		return nil
+	}
+	op := c.raiseVersion(view)
+	if op == nil {
+		return nil
+	}
+	_, err := c.meta.propose(ctx, op)
+	return err
 }
 
 // newestVersion returns the highest protocol version of this node.

@@ -25,7 +25,7 @@ func TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 		c.start(i)
 		// Any node may lead the meta group, so the test does not wait for the controller.
 		view := c.nodes[i].meta.view.Load()
-		if op := (&controller{c.nodes[i].cluster}).raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != 1) {
+		if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != 1) {
 			t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, agreedVersion(view), op)
 		}
 		c.settled(3)
@@ -38,5 +38,13 @@ func TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 		if got := c.get("key"); got != "value" {
 			t.Fatalf("read %q when node %d knew", got, i)
 		}
+	}
+}
+
+// The second node comes before the first one's controller has run.
+func TestANewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
+	view := startPeers(t, 2, wal.Always).nodes[0].meta.view.Load()
+	if v := agreedVersion(view); v != transport.NewestVersion {
+		t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
 	}
 }
