@@ -119,6 +119,11 @@ func TestUsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		args    []string
 	}{
 		{`unknown command "gte"; did you mean get`, []string{"gte", "k"}},
+		{`unknown command "GET"; did you mean get`, []string{"GET", "k"}},
+		{`unknown command "set"; did you mean put?`, []string{"set", "k", "v"}},
+		{`"hgetall" is a Redis command; send it with redis-cli`, []string{"hgetall", "k"}},
+		{"--port; give the server's address with --addr", []string{"--port", "6379", "get", "k"}},
+		{"-p; give the server's address with --addr", []string{"get", "k", "-p", "6379"}},
 		{"KEY is missing", []string{"get"}},
 		{`unexpected argument "b"`, []string{"get", "a", "b"}},
 		{"unknown flag: --nope", []string{"get", "k", "--nope"}},
