@@ -524,6 +524,20 @@ func TestOpenTakesTheFirstAddressThatAnswers(t *testing.T) {
 	}
 }
 
+func TestOpenDoesNotWaitForASilentAddress(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer silent.Close()
+	s := newFakeServer(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	c, err := Open(ctx, Options{Addresses: []string{silent.Addr().String(), s.address()}, DialTimeout: time.Hour})
+	must(t, err)
+	defer c.Close()
+	must(t, c.Ping(ctx))
+}
+
 func TestAnotherClustersServerIsRefused(t *testing.T) {
 	first, second := newFakeServer(t), newFakeServer(t)
 	second.hello = func(wire.ClientHello) wire.ServerHello {

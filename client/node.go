@@ -116,21 +116,28 @@ var errRetired = errors.New("the node is no longer in the topology")
 // connectFirst starts the node and waits until its first link has connected or failed.
 func (n *node) connectFirst(ctx context.Context) error {
 	n.start()
-	l := n.links[0]
 	for {
 		changed := n.client.changes()
-		if l.conn.Load() != nil {
-			return nil
-		}
-		if err := l.why(); err != nil {
+		if ended, err := n.firstAttempt(ctx); ended {
 			return err
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return &Error{Op: "OPEN", Node: n.address, Status: Status(wire.Timeout), Cause: ctx.Err()}
 		}
 	}
+}
+
+// firstAttempt reports whether the first link has connected or failed. The end of ctx counts as a failure.
+func (n *node) firstAttempt(ctx context.Context) (ended bool, err error) {
+	l := n.links[0]
+	if l.conn.Load() != nil {
+		return true, nil
+	}
+	if err = l.why(); err == nil && ctx.Err() != nil {
+		err = &Error{Op: "OPEN", Node: n.address, Status: Status(wire.Timeout), Cause: ctx.Err()}
+	}
+	return err != nil, err
 }
 
 // reachable reports whether the node has an open connection.

@@ -94,8 +94,9 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// Open connects to the first server in opts.Addresses that answers. It fails if every address has failed
-// once, or if ctx ends before. Later, the client reconnects automatically until it is closed.
+// Open connects to the first server in opts.Addresses that answers. It tries the next address when one has
+// failed, or has been silent for a second. It fails if every address has failed once, or if ctx ends before.
+// Later, the client reconnects automatically until it is closed.
 func Open(ctx context.Context, opts Options) (*Client, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -112,18 +113,51 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	c.wg.Add(2)
 	go c.sweep()
 	go c.keepFresh()
-	var failures []error
-	for i, n := range c.seeds {
-		if err := n.connectFirst(ctx); err != nil {
-			failures = append(failures, err)
+	first, err := c.connectSeeds(ctx)
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
+	c.preferred.Store(int32(first))
+	c.firstTopology(ctx, c.seeds[first])
+	return c, nil
+}
+
+// nextSeedAfter is how long an address may be silent before Open also tries the next one. A machine that is switched off refuses
+// nothing, and would use up the caller's time. The method is that of RFC 8305, section 5.
+const nextSeedAfter = time.Second
+
+// connectSeeds starts the seeds one after another, and returns the index of the first that has a connection.
+func (c *Client) connectSeeds(ctx context.Context) (int, error) {
+	next := time.NewTimer(nextSeedAfter)
+	defer next.Stop()
+	c.seeds[0].start()
+	for started, due := 1, false; ; {
+		changed := c.changes()
+		failures, waiting := make([]error, started), false
+		for i, n := range c.seeds[:started] {
+			ended, err := n.firstAttempt(ctx)
+			if ended && err == nil {
+				return i, nil
+			}
+			failures[i], waiting = err, waiting || !ended
+		}
+		if started < len(c.seeds) && ctx.Err() == nil && (due || failures[started-1] != nil) {
+			c.seeds[started].start()
+			started, due = started+1, false
+			next.Reset(nextSeedAfter)
 			continue
 		}
-		c.preferred.Store(int32(i))
-		c.firstTopology(ctx, n)
-		return c, nil
+		if !waiting {
+			return 0, errors.Join(failures...)
+		}
+		select {
+		case <-changed:
+		case <-next.C:
+			due = true
+		case <-ctx.Done():
+		}
 	}
-	c.Close()
-	return nil, errors.Join(failures...)
 }
 
 // Close closes all connections and returns when the client's goroutines have ended. Calls in progress fail:

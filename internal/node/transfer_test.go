@@ -80,24 +80,19 @@ func TestNothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		n.cluster.stopping.Store(true)
 		n.worker.do(n.cluster.tellLeaders)
 	}
-	eventually(t, "all nodes know that no other one wants to lead", func() bool {
-		left := 0
+	// For a moment, all groups may be between two leaders. That would show nothing.
+	eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
+		left, leads := 0, 0
 		for _, n := range c.nodes {
-			n.worker.ask(func() { left += n.cluster.toHandOver() })
-		}
-		return left == 0
-	})
-	leads := 0
-	for _, n := range c.nodes {
-		n.worker.ask(func() {
-			n.worker.host.Groups(func(group uint32) {
-				if st, ok := n.worker.host.Status(group); ok && st.Leads {
-					leads++
-				}
+			n.worker.ask(func() {
+				left += n.cluster.toHandOver()
+				n.worker.host.Groups(func(group uint32) {
+					if st, ok := n.worker.host.Status(group); ok && st.Leads {
+						leads++
+					}
+				})
 			})
-		})
-	}
-	if leads == 0 {
-		t.Error("nobody leads anything: the test has shown nothing")
-	}
+		}
+		return left == 0 && leads > 0
+	})
 }

@@ -6,5 +6,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Every goroutine that a test of this package starts has ended with it.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// Every goroutine that a test of this package starts has ended with it. Only the cluster client of rueidis leaves one that sleeps for a moment after Close.
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/rueidis.(*call).DelayDo.func1"))
+}

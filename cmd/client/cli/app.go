@@ -94,7 +94,7 @@ func Run(ctx context.Context, env *Env) int {
 func (s *session) run(ctx context.Context, args []string) int {
 	a := &app{env: s.env, session: s}
 	root := newRoot(a)
-	root.SetArgs(protectNegative(args))
+	root.SetArgs(append([]string{}, protectNegative(args)...)) // nil would mean the arguments of the process
 	root.SetIn(s.env.In)
 	root.SetOut(s.env.Out)
 	root.SetErr(s.env.Err)
@@ -166,9 +166,7 @@ func (a *app) db(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, options.DialTimeout)
-	defer cancel()
-	s.client, err = client.Open(ctx, options)
+	s.client, err = client.Open(ctx, options) // DialTimeout limits the time for each address
 	return s.client, err
 }
 

@@ -165,8 +165,21 @@ func TestUnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 	r := world{}.run(t, "--addr", address, "get", "k")
 	r.want(t, exitUnreachable, "", "~cannot reach "+address+": connection refused")
 	r.want(t, exitUnreachable, "", "~vega-server")
-	world{}.run(t, "--addr", "no-such-host.invalid:8342", "get", "k").want(t, exitUnreachable, "", "~cannot reach no-such-host.invalid:8342")
+	const badName = "no..host:8342" // the resolver refuses it without a query
+	world{}.run(t, "--addr", badName, "get", "k").want(t, exitUnreachable, "", "~cannot reach "+badName)
 	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
+}
+
+func TestASilentAddressIsNamedOrPassedOver(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	address := silent.Addr().String()
+	world{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k").want(t, exitUnreachable, "", "~cannot reach "+address)
+	both := address + "," + vegadbtest.Start(t).Addr()
+	world{}.run(t, "--addr", both, "get", "k").want(t, exitNotFound, "", "~k: not found")
 }
 
 func TestScanToAPipeKeepsOneEntryPerLine(t *testing.T) {
