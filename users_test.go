@@ -54,7 +54,10 @@ func TestUsersThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
 		})
 	}
 	setters.Wait()
-	if _, all := clients[0].ask("ACL USERS"); len(all) != 3*users+1 {
-		t.Errorf("%d users: %q", len(all), all)
-	}
+	eventually(t, func() error { // the last change may have been made at another node, and still be on its way here
+		if _, all := clients[0].ask("ACL USERS"); len(all) != 3*users+1 {
+			return fmt.Errorf("%d users: %q", len(all), all)
+		}
+		return nil
+	})
 }
