@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -536,6 +537,24 @@ func TestOpenDoesNotWaitForASilentAddress(t *testing.T) {
 	must(t, err)
 	defer c.Close()
 	must(t, c.Ping(ctx))
+}
+
+func TestOpenDoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer silent.Close()
+	s := newFakeServer(t)
+	var logins atomic.Int32
+	s.hello = func(wire.ClientHello) wire.ServerHello {
+		logins.Add(1)
+		return wire.ServerHello{Status: wire.Unauthenticated}
+	}
+	_, err = Open(t.Context(), Options{Addresses: []string{s.address(), silent.Addr().String()}, Username: "ann", DialTimeout: 3 * time.Second})
+	wantErr(t, err, ErrUnauthenticated)
+	if n := logins.Load(); n > 3 { // on a busy machine, the link may be faster than Open
+		t.Errorf("%d logins", n)
+	}
 }
 
 func TestAnotherClustersServerIsRefused(t *testing.T) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,10 +136,15 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	for started, due := 1, false; ; {
 		changed := c.changes()
 		failures, waiting := make([]error, started), false
+		var refusal error // of the credentials; it helps the caller more than the silence of other addresses
 		for i, n := range c.seeds[:started] {
 			ended, err := n.firstAttempt(ctx)
 			if ended && err == nil {
 				return i, nil
+			}
+			if errors.Is(err, ErrUnauthenticated) {
+				n.retire() // more attempts would reach the server's limit of failed logins
+				refusal = err
 			}
 			failures[i], waiting = err, waiting || !ended
 		}
@@ -149,7 +155,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			continue
 		}
 		if !waiting {
-			return 0, errors.Join(failures...)
+			return 0, cmp.Or(refusal, errors.Join(failures...))
 		}
 		select {
 		case <-changed:

@@ -72,6 +72,9 @@ func (c *cluster) recordOwnVersion(ctx context.Context, view *meta.State) error 
 	if op == nil {
 		return nil
 	}
+	if err := c.checkAppended(); err != nil { // the proposal would only time out
+		return err
+	}
 	_, err := c.meta.propose(ctx, op)
 	return err
 }

@@ -106,6 +106,17 @@ func (c *cluster) markClustered(ctx context.Context) error {
 	if c.dir.Clustered() {
 		return nil
 	}
+	if err := c.checkAppended(); err != nil {
+		return err
+	}
+	if err := c.log.Sync(ctx); err != nil {
+		return err
+	}
+	return c.dir.MarkClustered()
+}
+
+// checkAppended returns wal.ErrNoSpace if records of the groups wait for room in the log.
+func (c *cluster) checkAppended() error {
 	waits := false
 	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
 		if !c.worker.ask(func() { waits = c.worker.driver.Waits() }) {
@@ -115,10 +126,7 @@ func (c *cluster) markClustered(ctx context.Context) error {
 	if waits {
 		return fmt.Errorf("other nodes cannot use this node before it has stored its state: %w", wal.ErrNoSpace)
 	}
-	if err := c.log.Sync(ctx); err != nil {
-		return err
-	}
-	return c.dir.MarkClustered()
+	return nil
 }
 
 // noteCompany makes it durable that the meta group has reached the index at which other members joined. It

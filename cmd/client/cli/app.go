@@ -174,7 +174,8 @@ func (a *app) db(ctx context.Context) (*client.Client, error) {
 func (s *session) options(timeout time.Duration) (client.Options, error) {
 	o := client.Options{
 		Addresses: strings.Split(s.conn.address, ","), Username: s.conn.user, Name: "vega-client",
-		Timeout: timeout, DialTimeout: timeout, Connections: s.conn.connections,
+		Timeout: timeout, Connections: s.conn.connections,
+		DialTimeout: max(timeout, s.conn.timeout), // a line of the shell with a short timeout needs a new connection
 	}
 	for i, address := range o.Addresses {
 		o.Addresses[i] = strings.TrimSpace(address)

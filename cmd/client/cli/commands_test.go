@@ -121,7 +121,10 @@ func TestUsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{`unknown command "gte"; did you mean get`, []string{"gte", "k"}},
 		{`unknown command "GET"; did you mean get`, []string{"GET", "k"}},
 		{`unknown command "set"; did you mean put?`, []string{"set", "k", "v"}},
-		{`"hgetall" is a Redis command; send it with redis-cli`, []string{"hgetall", "k"}},
+		{`unknown command "hgetall" (send Redis commands with redis-cli`, []string{"hgetall", "k"}},
+		{`unknown command "lrange"`, []string{"lrange", "k", "0", "-1"}},
+		{"-a; give the password in VEGA_PASSWORD", []string{"get", "k", "-a", "x"}},
+		{"unknown flag: --port\n", []string{"follow", "--port", "6379"}},
 		{"--port; give the server's address with --addr", []string{"--port", "6379", "get", "k"}},
 		{"-p; give the server's address with --addr", []string{"get", "k", "-p", "6379"}},
 		{"KEY is missing", []string{"get"}},
@@ -177,7 +180,9 @@ func TestASilentAddressIsNamedOrPassedOver(t *testing.T) {
 	}
 	defer silent.Close()
 	address := silent.Addr().String()
-	world{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k").want(t, exitUnreachable, "", "~cannot reach "+address)
+	r := world{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k")
+	r.want(t, exitUnreachable, "", "~cannot reach "+address)
+	r.want(t, exitUnreachable, "", "~--timeout")
 	both := address + "," + vegadbtest.Start(t).Addr()
 	world{}.run(t, "--addr", both, "get", "k").want(t, exitNotFound, "", "~k: not found")
 }

@@ -247,6 +247,9 @@ func hint(err error, code int) string {
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return "the server closed the connection: is this the data port (default 8342), not the port for peers or metrics?"
 		}
+		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+			return "nothing answered: check the address and the firewall, or allow more time with --timeout"
+		}
 		return "is the server running? Start one with vega-server, or set another address with --addr HOST:PORT or VEGA_ADDR"
 	case exitUnknown:
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Op == wire.OpAdmin.Name() {

@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"errors"
 	"io"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // Groups of commands in --help.
@@ -40,15 +36,10 @@ the lines of standard input as commands.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case len(args) == 0:
-				return nil
-			case strings.EqualFold(args[0], "set"):
-				return usagef("unknown command %q; did you mean put?", args[0])
-			case command.Lookup([]byte(args[0])) != nil && !hasCommand(cmd, strings.ToLower(args[0])):
-				return usagef("%q is a Redis command; send it with redis-cli, for example: redis-cli -p 8342 %s", args[0], args[0])
+			if len(args) > 0 {
+				return unknownFirstWord(cmd, args[0])
 			}
-			return unknownCommand(cmd, args[0])
+			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.session.shell {
@@ -102,20 +93,6 @@ func plainHelp(root *cobra.Command) {
 		cmd.SetOut(out)
 		_, _ = io.WriteString(out, strings.ReplaceAll(text.String(), noise, strings.Repeat(" ", len(noise))))
 	})
-}
-
-// flagError is the usage error for wrong flags. It helps users who know the flags of redis-cli.
-func flagError(_ *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) && slices.Contains([]string{"p", "port", "host"}, unknown.GetSpecifiedName()) {
-		return usagef("%v; give the server's address with --addr HOST:PORT", err)
-	}
-	return &usageError{err: err}
-}
-
-// hasCommand reports whether a name or alias belongs to a command of root.
-func hasCommand(root *cobra.Command, name string) bool {
-	return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == name || c.HasAlias(name) })
 }
 
 func unknownCommand(root *cobra.Command, name string) error {

@@ -137,7 +137,9 @@ func firstFailure(code, next int) int {
 	return next
 }
 
-func isQuit(word string) bool { return word == "quit" || word == "exit" }
+func isQuit(word string) bool {
+	return strings.EqualFold(word, "quit") || strings.EqualFold(word, "exit")
+}
 
 // prompt runs the interactive shell.
 func (s *session) prompt(ctx context.Context, a *app, base lineDefaults) error {

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"bytes"
+	"net"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -57,8 +59,36 @@ func TestShellEndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
 
 func TestALineOfTheShellMayHaveATimeoutOfItsOwn(t *testing.T) {
 	w := serve(t)
-	w.stdin = "put k v\nget k --timeout 1ns\nget k\nget k --timeout 20s\n"
-	w.run(t).want(t, exitBusy, "1\nv\nv\n", "~in line 2: get")
+	w.env["VEGA_ADDR"] = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
+	w.stdin = "put k v\nget unanswered --timeout 1ms\nget k\nget k --timeout 20s\n"
+	w.run(t, "--timeout", "1h").want(t, exitBusy, "1\nv\nv\n", "~in line 2: get")
+}
+
+// relayWithout returns an address that leads to a server, but drops the requests that contain a word.
+func relayWithout(t *testing.T, server, word string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	relay := func(from, to net.Conn) {
+		defer to.Close()
+		buf := make([]byte, 64<<10)
+		for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
+			if !bytes.Contains(buf[:n], []byte(word)) {
+				to.Write(buf[:n])
+			}
+		}
+	}
+	go func() {
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			if out, err := net.Dial("tcp", server); err == nil {
+				go relay(in, out)
+				go relay(out, in)
+			}
+		}
+	}()
+	return l.Addr().String()
 }
 
 func TestConnectionFlagsBelongToTheSession(t *testing.T) {

@@ -86,6 +86,6 @@ var catalogue = []entry{
 		"cluster/replica", "TestALeaderThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime", false},
 	{mutant.UntoldDamage, "a node with a damaged replica tells nobody, so nobody replaces it", "node `cluster.tellDamaged`",
 		"node", "TestADamagedPartitionIsFilledByItsPeers", false},
-	{mutant.EarlyVersion, "new messages are used before all nodes know them", "node `controller.raiseVersion`",
+	{mutant.EarlyVersion, "new messages are used before all nodes know them", "node `cluster.raiseVersion`",
 		"node", "TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne", false},
 }
