@@ -105,11 +105,9 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	}
 	c.n.Order(faultfs.Orders{Rules: rules})
 	if c.script() {
-		r, err := c.n.Report()
-		if err != nil {
-			c.t.Fatal(err)
+		if r, err := c.n.Report(); err == nil { // otherwise work in the background has reached the boundary just now
+			return false, r.Ops
 		}
-		return false, r.Ops
 	}
 	code, err := c.n.ExpectExit(within(c.t))
 	if err != nil || code != -1 {
@@ -175,6 +173,7 @@ func TestABuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
 		when := fmt.Sprintf("killed before operation %d of about %d", skip+1, ops)
 		c.intact(when + c.cutOrNot())
 	}
+	c.n.Kill() // the last orders may still end it
 	t.Logf("%d crashes at boundaries of about %d", struck, ops)
 	if struck < len(boundaries)/2 {
 		t.Errorf("of %d boundaries only %d were reached", len(boundaries), struck)

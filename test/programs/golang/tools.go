@@ -126,6 +126,11 @@ func redisExporter(addr string) {
 	e := must(exporter.NewRedisExporter("redis://"+addr, exporter.Options{Namespace: "redis", CheckSingleKeys: "db0=a", Registry: nil}))
 	server := httptest.NewServer(e)
 	metrics := page(http.DefaultClient, server.URL+"/metrics")
+	// INFO counts the keys of this node's replica, and a follower applies a write a moment after the leader.
+	for end := time.Now().Add(5 * time.Second); !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+		metrics = page(http.DefaultClient, server.URL+"/metrics")
+	}
 	for _, want := range []string{
 		"redis_up 1", `redis_exporter_last_scrape_error{err=""} 0`, `redis_db_keys{db="db0"} 2`, "redis_connected_clients ", "redis_memory_used_bytes ",
 		"redis_commands_processed_total ", "redis_uptime_in_seconds ", `redis_commands_total{cmd="mset"} `, `redis_key_size{db="db0",key="a"} 5`,
