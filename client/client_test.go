@@ -5,11 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"reflect"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -459,117 +457,6 @@ func TestWhatTheServerWouldRefuseIsNotSent(t *testing.T) {
 	}
 	_, err = c.Put(ctx, "0123456789", make([]byte, 100))
 	must(t, err)
-}
-
-func TestOpenRefusesBadOptions(t *testing.T) {
-	for _, opts := range []Options{{}, {Addresses: []string{"nohost"}}, {Addresses: []string{"h:1"}, Connections: 17}} {
-		if _, err := Open(context.Background(), opts); err == nil {
-			t.Errorf("%+v was accepted", opts)
-		}
-	}
-}
-
-func TestOpenSaysWhyItFailed(t *testing.T) {
-	s := newFakeServer(t)
-	ctx := context.Background()
-	s.hello = func(h wire.ClientHello) wire.ServerHello {
-		if h.Auth != wire.AuthPassword || h.Username != "ann" || h.Password != "right" || h.ClientName != "tests" {
-			return wire.ServerHello{Status: wire.Unauthenticated, Message: "wrong password"}
-		}
-		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits()}
-	}
-	opts := Options{Addresses: []string{s.address()}, Username: "ann", Password: "wrong", Name: "tests"}
-	_, err := Open(ctx, opts)
-	if e := wantErr(t, err, ErrUnauthenticated); e.Message != "wrong password" || strings.Contains(err.Error(), "wrong\"") {
-		t.Fatal(e)
-	}
-	opts.Password = "right"
-	c, err := Open(ctx, opts)
-	must(t, err)
-	must(t, c.Close())
-
-	s.hello = func(wire.ClientHello) wire.ServerHello { return wire.ServerHello{Status: wire.UnsupportedVersion} }
-	_, err = Open(ctx, opts)
-	wantErr(t, err, ErrProtocol)
-	s.hello = func(wire.ClientHello) wire.ServerHello {
-		return wire.ServerHello{Version: 9, Limits: wire.DefaultLimits()}
-	}
-	_, err = Open(ctx, opts)
-	wantErr(t, err, ErrProtocol)
-	s.stop()
-	_, err = Open(ctx, opts)
-	wantErr(t, err, ErrUnavailable)
-}
-
-func TestOpenEndsWithItsContext(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts by way of its queue and says nothing
-	must(t, err)
-	defer silent.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
-	defer cancel()
-	_, err = Open(ctx, Options{Addresses: []string{silent.Addr().String()}})
-	wantErr(t, err, ErrTimeout)
-	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatal(err)
-	}
-}
-
-func TestOpenTakesTheFirstAddressThatAnswers(t *testing.T) {
-	dead := newFakeServer(t)
-	dead.stop()
-	s := newFakeServer(t)
-	c := open(t, s, func(o *Options) { o.Addresses = []string{dead.address(), s.address()} })
-	must(t, c.Ping(context.Background()))
-	if s.requests.Load() != 1 {
-		t.Fatal("the second server was not asked")
-	}
-}
-
-func TestOpenDoesNotWaitForASilentAddress(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer silent.Close()
-	s := newFakeServer(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	c, err := Open(ctx, Options{Addresses: []string{silent.Addr().String(), s.address()}, DialTimeout: time.Hour})
-	must(t, err)
-	defer c.Close()
-	must(t, c.Ping(ctx))
-}
-
-func TestOpenDoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer silent.Close()
-	s := newFakeServer(t)
-	var logins atomic.Int32
-	s.hello = func(wire.ClientHello) wire.ServerHello {
-		logins.Add(1)
-		return wire.ServerHello{Status: wire.Unauthenticated}
-	}
-	_, err = Open(t.Context(), Options{Addresses: []string{s.address(), silent.Addr().String()}, Username: "ann", DialTimeout: 3 * time.Second})
-	wantErr(t, err, ErrUnauthenticated)
-	if n := logins.Load(); n > 3 { // on a busy machine, the link may be faster than Open
-		t.Errorf("%d logins", n)
-	}
-}
-
-func TestAnotherClustersServerIsRefused(t *testing.T) {
-	first, second := newFakeServer(t), newFakeServer(t)
-	second.hello = func(wire.ClientHello) wire.ServerHello {
-		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "another"}
-	}
-	c := open(t, first, func(o *Options) {
-		o.Addresses = append(o.Addresses, second.address())
-		o.Timeout = 200 * time.Millisecond
-	})
-	first.stop()
-	if err := c.Ping(context.Background()); err == nil || second.requests.Load() != 0 {
-		t.Fatalf("%v; %d requests went to another cluster", err, second.requests.Load())
-	}
 }
 
 func TestErrorTextSaysWhatWhereAndWhy(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -81,6 +82,12 @@ func TestNobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 	release := c.holdRecords(0)
 	if err := n.cluster.markClustered(t.Context()); !errors.Is(err, wal.ErrNoSpace) || n.dir.Clustered() {
 		t.Errorf("%v, clustered: %v", err, n.dir.Clustered())
+	}
+	withoutVersion := &meta.State{Members: n.meta.view.Load().Members}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if err := n.cluster.recordOwnVersion(ctx, withoutVersion); !errors.Is(err, wal.ErrNoSpace) {
+		t.Errorf("a joining node is not told that the disk is full: %v", err)
 	}
 	release()
 	eventually(t, "there is room, and others may come", func() bool { return n.cluster.markClustered(t.Context()) == nil })

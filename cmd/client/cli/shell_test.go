@@ -91,6 +91,12 @@ func relayWithout(t *testing.T, server, word string) string {
 	return l.Addr().String()
 }
 
+func TestQuitMayBeInCapitals(t *testing.T) {
+	w := serve(t)
+	w.stdin = "QUIT\nget missing\n"
+	w.run(t).want(t, exitOK, "", "")
+}
+
 func TestConnectionFlagsBelongToTheSession(t *testing.T) {
 	w := serve(t)
 	w.stdin = "get k --addr 127.0.0.1:1\n"
