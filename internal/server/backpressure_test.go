@@ -91,7 +91,7 @@ func TestOneReplyCannotExceedTheOutputLimit(t *testing.T) {
 // In a cluster, the replies of many writes may exist before the first is sent.
 func TestOldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	const size, total = 200 << 10, 1 << 20
-	h, p := clustered(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimitTotal = total }})
+	h, p := clustered(t, harnessOptions{settings: func(c *config.Server) { c.BufferLimit = total }})
 	c, n := h.connect(), h.connectNative()
 	h.preload("k", size)
 	c.input(strings.Repeat("GETEX k EX 100\r\n", 20))
@@ -100,7 +100,7 @@ func TestOldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	if values, refused := strings.Count(out, fmt.Sprintf("$%d\r\n", size)), strings.Count(out, "-"+wire.UnknownOutcome.RESPCode()+" "); values+refused != 20 || values > total/size || refused == 0 {
 		t.Errorf("%d values and %d refusals", values, refused)
 	}
-	if held := h.srv.outBytes.Load(); held != 0 {
+	if held := h.srv.buffers.Used(); held != 0 {
 		t.Errorf("%d bytes stay counted", held)
 	}
 

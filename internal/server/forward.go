@@ -163,7 +163,7 @@ func (s *Server) replyBudget() int64 {
 		open += s.stats.connections[p].Load()
 	}
 	c := s.live.Current()
-	return min(c.OutputLimit/4, c.OutputLimitTotal/4/max(open, 1))
+	return min(c.OutputLimit/4, c.BufferLimit/4/max(open, 1))
 }
 
 // answered creates the client's reply when all parts are answered. Then it sends the requests that have

@@ -279,7 +279,7 @@ func handleMemoryStats(s *respSession, _ *command.Spec, _ [][]byte) {
 		value int64
 	}{
 		{"peak.allocated", m.peak}, {"total.allocated", st.UsedBytes + m.heap}, {"startup.allocated", 0}, {"replication.backlog", 0},
-		{"clients.slaves", 0}, {"clients.normal", s.srv.outBytes.Load()}, {"cluster.links", 0}, {"aof.buffer", 0},
+		{"clients.slaves", 0}, {"clients.normal", s.srv.buffers.Used()}, {"cluster.links", 0}, {"aof.buffer", 0},
 		{"overhead.total", m.heap}, {"keys.count", st.Keys}, {"keys.bytes-per-key", st.UsedBytes / max(st.Keys, 1)}, {"dataset.bytes", st.UsedBytes},
 		{"allocator.allocated", st.UsedBytes + m.heap}, {"allocator.resident", m.resident},
 	}

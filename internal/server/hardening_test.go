@@ -238,7 +238,7 @@ func TestSlowPeersAreCutOff(t *testing.T) {
 }
 
 func TestRepliesThatNobodyReadsAreBounded(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.OutputLimitTotal = 1000, 1500 }})
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 1000, 1500 }})
 	a, b := h.connect(), h.connect()
 	var heldA, heldB int
 	h.srv.holdOutput(&heldA, 900)

@@ -97,7 +97,7 @@ func infoMemory(s *Server, b *infoText) {
 	b.Field("used_memory_startup", 0)
 	b.Field("used_memory_dataset", st.UsedBytes)
 	b.Field("used_memory_go_heap", m.heap)
-	b.Field("mem_clients_normal", s.outBytes.Load())
+	b.Field("mem_clients_normal", s.buffers.Used())
 	b.Field("mem_clients_slaves", 0)
 	b.Field("mem_fragmentation_ratio", fmt.Sprintf("%.2f", float64(m.resident)/float64(max(st.UsedBytes+m.heap, 1))))
 	b.Field("mem_fragmentation_bytes", m.resident-st.UsedBytes-m.heap)
@@ -106,7 +106,7 @@ func infoMemory(s *Server, b *infoText) {
 	b.Field("maxmemory", st.LimitBytes)
 	b.Field("maxmemory_human", humanSize(st.LimitBytes))
 	b.Field("maxmemory_policy", s.live.Current().Eviction)
-	b.Field("output_held", s.outBytes.Load())
+	b.Field("output_held", s.buffers.Used())
 }
 
 // humanSize formats bytes as Redis does in INFO: 512B, 64.45K, 19.95M.

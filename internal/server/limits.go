@@ -129,7 +129,7 @@ const (
 	ClosedHTTP
 	ClosedInputLimit // only in a server; a router stops reading instead
 	ClosedOutputLimit
-	ClosedOutputTotal
+	ClosedBufferLimit
 	ClosedIdle
 	ClosedHandshakeTimeout
 	ClosedFrameTimeout
@@ -142,7 +142,7 @@ const (
 func (r CloseReason) String() string {
 	return [CloseReasons]string{
 		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown", "protocol_error", "http",
-		"input_limit", "output_limit", "output_limit_total", "idle_timeout", "handshake_timeout", "frame_timeout", "write_timeout", "killed",
+		"input_limit", "output_limit", "buffer_limit", "idle_timeout", "handshake_timeout", "frame_timeout", "write_timeout", "killed",
 	}[r]
 }
 

@@ -55,7 +55,7 @@ func (r *outputRoom) look(s *Server, taken int64) *outputError {
 	c := s.live.Current()
 	size := int64(r.size())
 	more := min(2*size, c.OutputLimit)
-	scarce := s.outBytes.Load()+more-size > c.OutputLimitTotal/4*3 // keep the rest for clients that read
+	scarce := s.buffers.Used()+more-size > c.BufferLimit/4*3 // keep the rest for clients that read
 	switch {
 	case more > size && !scarce:
 		r.grown, r.last = int(more), false
@@ -64,7 +64,7 @@ func (r *outputRoom) look(s *Server, taken int64) *outputError {
 		r.last = true
 		return nil
 	case more > size:
-		return &outputError{ClosedOutputTotal, fmt.Sprintf("replies that clients do not read use up output-limit-total (%d bytes)", c.OutputLimitTotal)}
+		return &outputError{ClosedBufferLimit, fmt.Sprintf("replies that clients do not read use up buffer-limit (%d bytes)", c.BufferLimit)}
 	}
 	return &outputError{ClosedOutputLimit, fmt.Sprintf("more replies wait than output-limit allows (%d bytes)", c.OutputLimit)}
 }
@@ -129,7 +129,7 @@ func (b *backlog) took(n int) {
 // holdOutput updates the total size of unsent output. *held is the connection's old value, now its new one.
 func (s *Server) holdOutput(held *int, now int) {
 	if *held != now {
-		s.outBytes.Add(int64(now - *held))
+		s.buffers.Add(now - *held)
 		*held = now
 	}
 }
@@ -151,9 +151,9 @@ func (s *Session) checkOutput(held int, progress bool) {
 func (s *Session) limitOutput(held int) {
 	c := s.srv.live.Current()
 	switch {
-	case c.OutputLimitTotal > 0 && s.srv.outBytes.Load() > c.OutputLimitTotal:
+	case c.BufferLimit > 0 && s.srv.buffers.Used() > c.BufferLimit:
 		s.abrupt = true
-		s.fail(ClosedOutputTotal, fmt.Errorf("replies unread by all clients exceed output-limit-total of %d bytes; this one holds %d", c.OutputLimitTotal, held))
+		s.fail(ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, held))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
 		s.refuseOutput(&outputError{ClosedOutputLimit, fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit)})
 	}

@@ -37,8 +37,8 @@ func TestAPipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 		settings func(*config.Server)
 		reason   CloseReason
 	}{
-		"output-limit":       {func(c *config.Server) { c.OutputLimit = 4 << 20 }, ClosedOutputLimit},
-		"output-limit-total": {func(c *config.Server) { c.OutputLimitTotal = 16 << 20 }, ClosedOutputTotal},
+		"output-limit": {func(c *config.Server) { c.OutputLimit = 4 << 20 }, ClosedOutputLimit},
+		"buffer-limit": {func(c *config.Server) { c.BufferLimit = 16 << 20 }, ClosedBufferLimit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
@@ -67,7 +67,7 @@ func TestAPipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 }
 
 func TestOnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.OutputLimitTotal = 8<<20, 100<<20 }})
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 8<<20, 100<<20 }})
 	var r outputRoom
 	for taken := range int64(100) {
 		if err := r.look(h.srv, taken+1); err != nil || r.size() != pauseOutput {
@@ -92,7 +92,7 @@ func TestOnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
 	h.srv.holdOutput(&others, 90<<20)
 	defer h.srv.holdOutput(&others, 0)
 	r.look(h.srv, 0)
-	if err := r.look(h.srv, 0); r.size() != pauseOutput || err == nil || err.reason != ClosedOutputTotal {
+	if err := r.look(h.srv, 0); r.size() != pauseOutput || err == nil || err.reason != ClosedBufferLimit {
 		t.Errorf("when others use most of the total: %d bytes, %v", r.size(), err)
 	}
 }

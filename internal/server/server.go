@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -67,6 +68,9 @@ type Server struct {
 	usersMu  sync.Mutex // held while a client changes them
 	failures *auth.Limiter
 	limits   wire.Limits
+	// buffers counts the memory of all connections and scripts against buffer-limit. Memory that
+	// belongs to one connection is charged through Session.account.
+	buffers *budget.Budget
 	// partitions, slots and memory are copied from the node, because calling it for each request would cost time.
 	partitions []*node.Partition
 	slots      *atomic.Pointer[ring.Table]
@@ -115,7 +119,6 @@ type Server struct {
 	inFlight atomic.Int64 // requests whose replies are not in an output buffer yet
 	// blockedClients wait for keys.
 	blockedClients atomic.Int64
-	outBytes       atomic.Int64 // unsent output of all connections
 	door           door[*Session]
 	background     sync.WaitGroup
 	ctx            context.Context // for background work; ends with Stop
@@ -158,6 +161,7 @@ func New(o Options) *Server {
 		limits:          nativeLimits(c),
 		durability:      durabilityOf(o.Node.DurabilityName()),
 	}
+	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
 	s.descriptors = divideDescriptors(descriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {
@@ -313,6 +317,7 @@ func (s *Server) forget(ses *Session) {
 		r.leave(true)
 	}
 	ses.resp.stopMonitor()
+	ses.account.Close()
 	if s.door.Leave(ses, ses.remote.Addr()) {
 		s.stats.connections[ses.meta.proto.Load()].Add(-1)
 	}
@@ -320,6 +325,7 @@ func (s *Server) forget(ses *Session) {
 
 func (s *Server) newSession(l link, from, to netip.AddrPort) *Session {
 	ses := &Session{srv: s, link: l, id: s.nextID.Add(1), remote: from, local: to}
+	ses.account.Open(s.buffers)
 	ses.counts = &s.stats
 	ses.w.Proto = 2
 	ses.reads.srv = s

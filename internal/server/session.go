@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -37,6 +38,9 @@ type Session struct {
 	closed  atomic.Bool // the driver has closed the connection
 	cut     atomic.Bool // closed by cutOff, which has already counted it
 	login   login
+	// account is the connection's part of buffer-limit. Any goroutine may use it. It is closed with
+	// the connection, which returns all its bytes.
+	account budget.Account
 
 	input  inputBuffer
 	parked bool // the session reads no more input, see canResume

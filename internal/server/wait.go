@@ -122,7 +122,7 @@ func (w *wait) bound() {
 	}
 	srv := w.s.srv
 	srv.holdOutput(&w.held, len(w.reply.Buf))
-	if limit := srv.live.Current().OutputLimitTotal; limit <= 0 || srv.outBytes.Load() <= limit {
+	if limit := srv.live.Current().BufferLimit; limit <= 0 || srv.buffers.Used() <= limit {
 		return
 	}
 	srv.holdOutput(&w.held, 0)
@@ -136,7 +136,7 @@ func (w *wait) bound() {
 }
 
 // errReplyDropped is the reply to a write that was executed. Never change it.
-var errReplyDropped = &wire.Error{Status: wire.UnknownOutcome, Text: "executed, but the reply was dropped, because too many large replies are waiting (output-limit-total)"}
+var errReplyDropped = &wire.Error{Status: wire.UnknownOutcome, Text: "executed, but the reply was dropped, because too many large replies are waiting (buffer-limit)"}
 
 // Done records that a part was applied. After the last part, the wait returns to its session. It is safe
 // for concurrent use.

@@ -128,7 +128,7 @@ func frontRows() []*SettingOf[Router] {
 		"addr", "admin-addr", "allow-no-auth",
 		"users-file", "auth-failures-per-minute", "tls-cert", "tls-key", "tls-client-ca", "tls-min-version", "debug-endpoints",
 		"max-value-bytes", "max-connections", "max-connections-per-address", "max-query-bytes", "max-pipeline-bytes",
-		"output-limit", "output-limit-total", "handshake-timeout", "frame-timeout", "write-timeout", "idle-timeout",
+		"output-limit", "buffer-limit", "handshake-timeout", "frame-timeout", "write-timeout", "idle-timeout",
 		"log-format", "log-level", "shutdown-timeout",
 	}
 	// Texts that differ from the server's.

@@ -66,7 +66,7 @@ type Server struct {
 	MaxQueryBytes            int64
 	MaxPipelineBytes         int64
 	OutputLimit              int64
-	OutputLimitTotal         int64
+	BufferLimit              int64
 	HandshakeTimeout         time.Duration
 	FrameTimeout             time.Duration
 	WriteTimeout             time.Duration
@@ -148,7 +148,7 @@ func Default() Server {
 		MaxQueryBytes:    512 << 20,
 		MaxPipelineBytes: 64 << 20,
 		OutputLimit:      256 << 20,
-		OutputLimitTotal: 1 << 30,
+		BufferLimit:      1 << 30,
 		HandshakeTimeout: 5 * time.Second,
 		FrameTimeout:     30 * time.Second,
 		SlowAfter:        DefaultSlowAfter,

@@ -335,10 +335,10 @@ func limitSettings() []*Setting {
 			bind:   func(c *Server) value { return sizeValue{&c.OutputLimit, 64 << 10, maxSize, false} },
 		},
 		{
-			Name: "output-limit-total", Group: groupLimits, Example: "2GiB", Runtime: true,
-			Help:   "maximum size of unsent replies of all connections; above it: busy ones are closed",
-			Detail: "At least `output-limit`.",
-			bind:   func(c *Server) value { return sizeValue{&c.OutputLimitTotal, 1 << 20, maxSize, false} },
+			Name: "buffer-limit", Group: groupLimits, Example: "2GiB", Runtime: true,
+			Help:   "memory for the requests, replies and scripts of all connections together",
+			Detail: "At least `output-limit`. When it is used up, the connections that hold the most get errors, and small requests continue.",
+			bind:   func(c *Server) value { return sizeValue{&c.BufferLimit, 1 << 20, maxSize, false} },
 		},
 		{
 			Name: "handshake-timeout", Group: groupLimits, Example: "10s", Runtime: true,

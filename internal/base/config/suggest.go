@@ -12,6 +12,9 @@ func Suggestion(written string, names []string) string {
 	fold := func(s string) string {
 		return strings.ReplaceAll(strings.ToLower(s), "_", "-")
 	}
+	if strings.HasSuffix(fold(written), "output-limit-total") {
+		return ` (this setting is now "buffer-limit", and also counts requests and scripts)`
+	}
 	best, bestDistance := "", len(written)/3+2
 	for _, n := range names {
 		if d := distance(fold(written), fold(n)); d < bestDistance {

@@ -129,8 +129,8 @@ func (c *Server) checkFront() error {
 		return fmt.Errorf("output-limit: %s is too small to reply with the largest value: raise it to %s or lower max-value-bytes (%s)",
 			FormatSize(c.OutputLimit), FormatSize(c.MaxValueBytes+queryOverheadBytes), FormatSize(c.MaxValueBytes))
 	}
-	if c.OutputLimitTotal < c.OutputLimit {
-		return fmt.Errorf("output-limit-total: %s is below output-limit (%s)", FormatSize(c.OutputLimitTotal), FormatSize(c.OutputLimit))
+	if c.BufferLimit < c.OutputLimit {
+		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)", FormatSize(c.BufferLimit), FormatSize(c.OutputLimit))
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func TestSettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		{"client CA without TLS", func(c *Server) { c.TLSClientCA = "ca" }, "tls-client-ca"},
 		{"query smaller than value", func(c *Server) { c.MaxQueryBytes = c.MaxValueBytes }, "max-query-bytes"},
 		{"output smaller than value", func(c *Server) { c.OutputLimit = 1 << 20 }, "output-limit"},
-		{"total output smaller than one", func(c *Server) { c.OutputLimitTotal = c.OutputLimit - 1 }, "output-limit-total"},
+		{"total output smaller than one", func(c *Server) { c.BufferLimit = c.OutputLimit - 1 }, "buffer-limit"},
 		{"number set from Go out of range", func(c *Server) { c.Partitions = -1 }, "partitions"},
 		{"word set from Go unknown", func(c *Server) { c.Fsync = "sometimes" }, "fsync"},
 		{"empty struct", func(c *Server) { *c = Server{} }, "console"},

@@ -57,7 +57,7 @@ func largeValues(f *fakeCluster, n int) []byte {
 }
 
 func narrowOutput(s *config.Router) {
-	s.Front.MaxValueBytes, s.Front.OutputLimit, s.Front.OutputLimitTotal = 1<<20, 16<<20, 128<<20
+	s.Front.MaxValueBytes, s.Front.OutputLimit, s.Front.BufferLimit = 1<<20, 16<<20, 128<<20
 }
 
 func TestManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {

@@ -1,0 +1,105 @@
+package budget
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// Small is the number of bytes up to which an Account may use the reserve.
+const Small = 64 << 10
+
+// Budget is a number of bytes in use, and its limit. It is safe for concurrent use.
+type Budget struct {
+	limit func() int64
+	used  atomic.Int64
+}
+
+// New returns an unused budget. limit returns the present limit in bytes, and must be fast.
+func New(limit func() int64) *Budget { return &Budget{limit: limit} }
+
+// Limit returns the present limit in bytes.
+func (b *Budget) Limit() int64 { return b.limit() }
+
+// Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// Room returns the largest number of bytes that Take would grant now.
+func (b *Budget) Room() int64 { return max(b.unreserved()-b.Used(), 0) }
+
+// Take charges n bytes if they fit without the reserve, and reports whether they did.
+func (b *Budget) Take(n int) bool { return b.takeUpTo(int64(n), b.unreserved()) }
+
+// Add charges n bytes even above the limit. It is for memory that is already allocated.
+func (b *Budget) Add(n int) { b.used.Add(int64(n)) }
+
+// Give returns n bytes that Take or Add has charged.
+func (b *Budget) Give(n int) { b.used.Add(-int64(n)) }
+
+func (b *Budget) unreserved() int64 {
+	limit := b.limit()
+	return limit - limit/8
+}
+
+func (b *Budget) takeUpTo(n, limit int64) bool {
+	for {
+		used := b.used.Load()
+		if n > 0 && n > limit-used {
+			return false
+		}
+		if b.used.CompareAndSwap(used, used+n) {
+			return true
+		}
+	}
+}
+
+// Account is the part of a Budget that one connection or script holds. Call Open before its first
+// use. It is safe for concurrent use, and its lock is the last in every lock order.
+type Account struct {
+	budget *Budget
+	mu     sync.Mutex
+	held   atomic.Int64 // changed under mu
+	closed bool         // guarded by mu
+}
+
+// Open makes a an empty account of b.
+func (a *Account) Open(b *Budget) { a.budget = b }
+
+// Held returns the bytes that the account holds.
+func (a *Account) Held() int64 { return a.held.Load() }
+
+// Take charges n bytes if they fit, and reports whether they did. An account that then holds at most
+// Small bytes may use the reserve. A closed account gets nothing.
+func (a *Account) Take(n int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	limit := a.budget.unreserved()
+	if int64(n) <= Small-a.held.Load() {
+		limit = a.budget.Limit()
+	}
+	if a.closed || !a.budget.takeUpTo(int64(n), limit) {
+		return false
+	}
+	a.held.Add(int64(n))
+	return true
+}
+
+// Add charges n bytes even above the limit. It is for memory that is already allocated.
+func (a *Account) Add(n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.closed {
+		a.held.Add(int64(n))
+		a.budget.Add(n)
+	}
+}
+
+// Give returns n bytes that Take or Add has charged.
+func (a *Account) Give(n int) { a.Add(-n) }
+
+// Close returns all bytes of the account. Later calls of Add and Give have no effect.
+func (a *Account) Close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.closed = true
+	a.budget.used.Add(-a.held.Swap(0))
+}

@@ -1,0 +1,55 @@
+package budget
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"testing"
+)
+
+func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
+	b := New(func() int64 { return 8000 })
+	var granted atomic.Int64
+	var all sync.WaitGroup
+	for range 8 {
+		all.Go(func() {
+			for b.Take(10) {
+				granted.Add(10)
+			}
+		})
+	}
+	all.Wait()
+	if granted.Load() != 7000 || b.Used() != 7000 || b.Room() != 0 || b.Take(math.MaxInt) {
+		t.Errorf("granted %d, used %d, room %d", granted.Load(), b.Used(), b.Room())
+	}
+}
+
+func TestAccount_OnlyASmallOneUsesTheReserve(t *testing.T) {
+	limit := int64(8 << 20)
+	b := New(func() int64 { return limit })
+	var large, small Account
+	large.Open(b)
+	small.Open(b)
+	if !large.Take(7<<20) || large.Take(1) {
+		t.Fatalf("the large account holds %d", large.Held())
+	}
+	if !small.Take(Small) || small.Take(1) {
+		t.Fatalf("the small account holds %d", small.Held())
+	}
+	limit = 16 << 20
+	if !large.Take(1) {
+		t.Error("a higher limit has no effect")
+	}
+}
+
+func TestAccount_CloseReturnsEverythingOnce(t *testing.T) {
+	b := New(func() int64 { return 1000 })
+	var a Account
+	a.Open(b)
+	a.Add(5000)
+	a.Close()
+	a.Give(5000)
+	if a.Take(1) || b.Used() != 0 {
+		t.Errorf("%d bytes are used", b.Used())
+	}
+}
