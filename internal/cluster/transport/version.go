@@ -6,7 +6,7 @@ import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 // raise NewestVersion. The package comment has the rules and the list under "Versions".
 const (
 	OldestVersion = 1
-	NewestVersion = 9
+	NewestVersion = 10
 
 	versionUrgent = 6 // brought the connection for urgent frames
 )
