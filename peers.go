@@ -109,7 +109,13 @@ func (n *Node) usersChanged(document string) {
 	if n.users == nil {
 		return
 	}
-	if err := n.users.SetDocument(document); err != nil {
+	set := n.users.RestoreDocument
+	select {
+	case <-n.ready:
+		set = n.users.SetDocument
+	default:
+	}
+	if err := set(document); err != nil {
 		n.cfg.Logger.Error("the cluster's users are not used", "err", err)
 	}
 }

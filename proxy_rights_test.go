@@ -91,7 +91,7 @@ func TestTheProxyPortChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
 		{"viewer", `EVAL "return redis.call('GET', KEYS[1])" 1 shop:1`, "x"},
 		{"viewer", `EVAL "return redis.call('SET', KEYS[1], 'y')" 1 shop:1`, "-NOPERM"},
 		{"viewer", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-NOPERM"},
-		{"shop", "VEGA AS write 0 EVAL 'return 1' 0", "-ERR"},
+		{"shop", `VEGA AS write 0 EVAL "return redis.call('GET', 'other')" 0`, "-NOPERM"},
 		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
 	} {
 		reply, elements := dial(node.ProxyAddr(), q.user).ask(q.command)

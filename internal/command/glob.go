@@ -65,6 +65,19 @@ func CompilePattern(pattern []byte) (*Pattern, *resp.Error) {
 	return p, nil
 }
 
+// PatternBytes returns an upper bound of the memory that CompilePattern keeps for a pattern. It
+// allocates nothing. Example: each byte of a part with a ? becomes a set of 32 bytes.
+func PatternBytes(pattern []byte) int {
+	const partBytes, setBytes, maskBytes = 64, 32, 256 * maxSearched / 8
+	const growth = 2 // append may double a slice
+	stars := bytes.Count(pattern, []byte("*"))
+	size := growth * ((stars+1)*partBytes + len(pattern))
+	if sets := bytes.Count(pattern, []byte("?")) + bytes.Count(pattern, []byte("[")); sets > 0 {
+		size += growth*setBytes*len(pattern) + min(sets, max(stars-1, 0), maxSearched)*maskBytes
+	}
+	return size
+}
+
 // parsePart parses up to the first star and returns the length of what it has parsed.
 func parsePart(pattern []byte) (part globPart, i int) {
 	for i < len(pattern) && pattern[i] != '*' {

@@ -60,6 +60,7 @@ type Spec struct {
 	Subs   []*Spec
 	Arity  int // number of arguments with the command's name (CLIENT LIST: 2); negative: at least -Arity
 	Flags  Flags
+	Access Access // derived: see access.go
 
 	FirstKey, LastKey, KeyStep int    // as in COMMAND; 0, 0, 0: no keys
 	KeyFlags                   string // how the keys are used, as in COMMAND INFO; "" without keys

@@ -47,6 +47,10 @@ func (t *table) add(s *Spec) {
 			s.Categories = s.Parent.Categories
 		}
 	}
+	s.Access = s.deriveAccess()
+	if s.Variant != nil {
+		s.Variant.Access = s.Variant.deriveAccess()
+	}
 	args, err := parseSyntax(s.Syntax)
 	if err != nil {
 		panic(fmt.Sprintf("command: syntax of %s: %v", s.FullName(), err))

@@ -5,7 +5,7 @@ func monitoringCommands() []*Spec {
 	const admin = FlagAdmin | FlagNoScript | FlagLoading | FlagStale
 	specs := []*Spec{
 		{
-			Name: "role", Arity: 1, Flags: FlagNoScript | FlagLoading | FlagStale | FlagFast, Categories: "admin dangerous", Since: "2.8.12", Complexity: "O(1)",
+			Name: "role", Arity: 1, Flags: FlagNoScript | FlagLoading | FlagStale | FlagFast, Categories: "dangerous", Since: "2.8.12", Complexity: "O(1)",
 			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
 		},
 		{

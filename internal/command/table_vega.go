@@ -45,8 +45,8 @@ func vegaCommands() []*Spec {
 			},
 			{
 				Name: "as", Arity: -5, Flags: FlagNoScript, Categories: "scripting", Since: "7.2.0", Complexity: "That of the command",
-				Syntax: "role:(READ | WRITE) numprefixes:integer [prefix...] command [arg...]", Kind: KindScript, FindKeys: restrictedKeys, KeyFlags: "RW access update",
-				Summary: "Executes a script or VEGA EXEC for a user who may only read, or use only keys with these prefixes. Nodes send it for the users of their proxy ports.",
+				Syntax: "role:(READ | WRITE | ADMIN) numprefixes:integer [prefix...] command [arg...]", Kind: KindScript, FindKeys: restrictedKeys, KeyFlags: "RW access update",
+				Summary: "Executes a script or VEGA EXEC with at most this role, and only on keys with these prefixes. Proxy ports and routers send it for their users. For ADMIN, the two prefixes are the name and the address for the audit log.",
 			},
 			{
 				Name: "trace", Arity: -2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(1)", Syntax: "[traceparent]",

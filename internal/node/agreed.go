@@ -12,15 +12,16 @@ import (
 // Versions of the peer protocol that brought messages which older nodes cannot read. They are sent once [metaReplica.agreedVersion] is as
 // high.
 const (
-	versionReadRounds = 2 // package replica, rounds.go
-	versionStepBack   = 5 // package command, StepBack
-	versionLeaps      = 9 // package command, MarkLeap
-	versionCheck      = 7 // package command, AppendCheck
-	versionCall       = 8 // command.AppendCall and its relatives
-	versionDatabases  = 8 // package command, AppendFlush of one database
-	versionLibraries  = 8 // package meta, SetLibraries
-	versionSplits     = 8 // package meta, Split, and package command, AppendSplit
-	versionUsersSeen  = 8 // package meta, SetUsers.Seen
+	versionReadRounds = 2  // package replica, rounds.go
+	versionStepBack   = 5  // package command, StepBack
+	versionLeaps      = 9  // package command, MarkLeap
+	versionCheck      = 7  // package command, AppendCheck
+	versionCall       = 8  // command.AppendCall and its relatives
+	versionDatabases  = 8  // package command, AppendFlush of one database
+	versionLibraries  = 8  // package meta, SetLibraries
+	versionSplits     = 8  // package meta, Split, and package command, AppendSplit
+	versionUsersSeen  = 8  // package meta, SetUsers.Seen
+	versionOrigin     = 10 // package server, VEGA AS ADMIN
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
@@ -37,6 +38,11 @@ func (n *Node) MayCall() bool { return !n.clustered.Load() || n.meta.agreedVersi
 
 // MayCheck reports whether entries may contain checks (command.AppendCheck), because all nodes know them.
 func (n *Node) MayCheck() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionCheck }
+
+// MayNameClients reports whether all nodes accept the name and address of an administrator in VEGA AS.
+func (n *Node) MayNameClients() bool {
+	return !n.clustered.Load() || n.meta.agreedVersion() >= versionOrigin
+}
 
 func agreedVersion(view *meta.State) uint8 {
 	if view == nil {

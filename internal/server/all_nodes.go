@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
@@ -18,14 +19,16 @@ type broadcastCommand struct {
 	join func(replies [][]byte) []byte
 	// kills is set for commands that reach all nodes from a data port, too. For the others, clients of Redis Cluster ask each node themselves.
 	kills bool
+	// lists is set if the reply is a list of channels, of which a user sees only its own.
+	lists bool
 }
 
 var broadcastCommands = map[string]*broadcastCommand{
 	"script|kill":          {here: killScript, join: remote.AnyOK, kills: true},
 	"function|kill":        {here: killScript, join: remote.AnyOK, kills: true},
 	"script|flush":         {here: flushScripts, join: remote.AnyOK},
-	"pubsub|channels":      {here: listChannels, join: remote.Union},
-	"pubsub|shardchannels": {here: listChannels, join: remote.Union},
+	"pubsub|channels":      {here: listChannels, join: remote.Union, lists: true},
+	"pubsub|shardchannels": {here: listChannels, join: remote.Union, lists: true},
 	"pubsub|numsub":        {here: countSubscribers, join: remote.Sum},
 	"pubsub|shardnumsub":   {here: countSubscribers, join: remote.Sum},
 	"pubsub|numpat":        {here: countPatterns, join: remote.Sum},
@@ -49,25 +52,32 @@ func broadcastHandlers() map[string]handler {
 
 func handleBroadcast(s *respSession, spec *command.Spec, args [][]byte) {
 	if c := broadcastOf(spec); s.forwards == nil && !(c.kills && s.clustered) {
-		c.here(s.srv, &s.w, spec, args)
+		s.srv.broadcast(s.srv.ctx, &s.w, s.login.user, spec, args, false)
 		return
 	}
-	own := cloneArgs(args)
-	s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.broadcast(ctx, w, spec, own, true) }, nil)
+	own, user := cloneArgs(args), s.login.user
+	s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.broadcast(ctx, w, user, spec, own, true) }, nil)
 }
 
 // broadcast executes the command for a native client. At a data port it is about this node, because that is where the others send it.
 func (s *nativeSession) broadcast(c *redisCommand) {
 	spec, args, reply, toAll := c.spec, cloneArgs(c.args), &resp.Writer{Proto: c.proto}, s.forwards != nil
+	user := s.login.user
 	s.async(func(ctx context.Context, w *wait) {
-		s.srv.broadcast(ctx, reply, spec, args, toAll)
+		s.srv.broadcast(ctx, reply, user, spec, args, toAll)
 		w.answer(reply.Buf, nil)
 	}, nil)
 }
 
 // broadcast executes a broadcastCommand on this node, or on all that answer.
-func (s *Server) broadcast(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte, toAll bool) {
+func (s *Server) broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool) {
 	c := broadcastOf(spec)
+	if c.lists && !user.AllKeys() {
+		all := resp.Writer{Proto: w.Proto}
+		s.broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
+		w.Buf = append(w.Buf, remote.Filter(all.Buf, user.AllowsName)...)
+		return
+	}
 	if !toAll || s.opts.Cluster == nil {
 		c.here(s, w, spec, args)
 		return

@@ -165,6 +165,10 @@ func (a *awaited) happened() {
 		keys := a.spec.KeysOf(a.args)
 		err = s.srv.node.Leader(s.srv.partition(keys.At(0)))
 	}
+	if s.login.required && err == nil {
+		s.currentUser()
+		err = s.native.permitCommand(a.spec, a.args)
+	}
 	switch {
 	case err != nil:
 		a.end(0, err)

@@ -50,8 +50,7 @@ func (s *Server) hasUser(name string) bool {
 	if s.users == nil {
 		return name == auth.DefaultName
 	}
-	user, _ := s.users.Current(name)
-	return user != nil
+	return s.users.Has(name)
 }
 
 func handleClientKill(s *respSession, _ *command.Spec, args [][]byte) {

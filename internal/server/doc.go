@@ -89,6 +89,13 @@
 // Package pubsub finds the subscribers of a message on this node. A message waits for the log like a reply, because it
 // can tell of a write (subscriptions.go).
 //
+// # Rights
+//
+// Permit decides from command.Access and the user's prefixes whether a command may run, for every way in
+// (rights.go). Code that acts later, such as the delivery of a message, asks for the user's present rights
+// first. Forwarded scripts carry the rights of their user (restricted.go). Commands of administrators are
+// logged (audit.go). Messages that a client has not read have a limit in bytes (pushes.go).
+//
 // # Waiting for keys
 //
 // A command such as BLPOP first looks at its keys (waiting.go). If they have nothing for it, it gets a place in their queues (package

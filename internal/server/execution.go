@@ -289,6 +289,7 @@ func (x *execution) write(w *resp.Writer) {
 func (s *respSession) answerNow(spec *command.Spec, args [][]byte) []byte {
 	output := s.w
 	s.w = resp.Writer{Proto: output.Proto}
+	s.audit(spec, args)
 	s.srv.commands.serve(s, spec, args)
 	reply := s.w.Buf
 	s.w = output

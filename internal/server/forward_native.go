@@ -1,11 +1,11 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
@@ -57,7 +57,13 @@ func (s *forwarding) request(req *wire.Request) error {
 		if req.OpFlags&wire.WatchPrefix == 0 {
 			b.Partition = uint32(v.Slots.Of(b.Key))
 		}
-		return s.asIs(req, int(b.Partition), (*forward).replyNative)
+		key := bytes.Clone(b.Key)
+		return s.asIs(req, int(b.Partition), func(f *forward) []byte {
+			if err := s.mayStillWatch(key); err != nil {
+				return f.appendNative(&wire.Response{Status: err.Status, Body: []byte(err.Text)})
+			}
+			return f.replyNative()
+		})
 	case wire.OpSnapshot, wire.OpBackup, wire.OpAdmin:
 		return s.srv.errAskANode()
 	}
@@ -159,8 +165,8 @@ func (s *forwarding) commandRequest(req *wire.Request) error {
 		s.native.broadcast(&c)
 		return nil
 	}
-	if c.spec.Kind == command.KindScript && !managesFunctions(c.spec) && s.login.restricted() {
-		args := s.login.forwardable(c.args)
+	if runsCommands(c.spec) && s.login.required {
+		args := s.forwardable(c.args)
 		req.Body = appendCommandBody(make([]byte, 0, commandBytes(args)), c.proto, args)
 	}
 	return s.asIs(req, c.partition, (*forward).replyNative)

@@ -35,8 +35,8 @@ func (s *forwarding) admit(args [][]byte) bool {
 // divided is command after admit, with a render function of its own, if that is not nil.
 func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *forward) []byte) {
 	parts := remote.Divide(spec, args, s.slots())
-	if spec.Kind == command.KindScript && len(parts) == 1 && !managesFunctions(spec) {
-		parts[0].Args = s.login.forwardable(args)
+	if runsCommands(spec) && len(parts) == 1 {
+		parts[0].Args = s.forwardable(args)
 	}
 	if len(parts) > 1 && spec.Merge == command.MergeNone {
 		s.cluster.Release()

@@ -50,7 +50,7 @@ func (f *forward) merge() {
 		}
 		t.queue = append(t.queue, queuedCommand{each.w.resp.spec, script})
 	}
-	args := f.r.login.forwardable(t.encode())
+	args := f.r.forwardable(t.encode())
 	p.req.Body, p.source = appendCommandBody(make([]byte, 0, commandBytes(args)), f.r.w.Proto, args), nil
 }
 

@@ -97,6 +97,8 @@ func (f *functions) function(ctx context.Context, name []byte) (*script.Script, 
 type functionRequest struct {
 	*functions
 	session *command.Session // nil: the client will not repeat the request
+	// seesOthers is set if the user may see the arguments of other clients' calls.
+	seesOthers bool
 }
 
 // change replaces the libraries by the result of edit, which may change the list that it gets. If another client is faster, edit is called again.

@@ -144,6 +144,8 @@ func handleACLDryRun(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.OK()
 	case errors.Is(err, errNoKeys):
 		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' key", u.Name, deniedKey(u, spec, request)))
+	case errors.Is(err, errChannelForbidden):
+		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' channel", u.Name, deniedChannel(u, spec, request)))
 	default:
 		s.w.BulkString(fmt.Sprintf("User %s has no permissions to run the '%s' command", u.Name, spec.FullName()))
 	}
@@ -156,6 +158,16 @@ func deniedKey(u *auth.User, spec *command.Spec, args [][]byte) []byte {
 		if !u.AllowsKey(keys.At(i)) {
 			_, key := database.Split(keys.At(i))
 			return key
+		}
+	}
+	return nil
+}
+
+// deniedChannel returns the first channel of a request to which the user has no access.
+func deniedChannel(u *auth.User, spec *command.Spec, args [][]byte) []byte {
+	for _, channel := range spec.ChannelsOf(args) {
+		if !u.AllowsName(channel) {
+			return channel
 		}
 	}
 	return nil
@@ -287,7 +299,7 @@ type refusals struct {
 
 type refusal struct {
 	id, count      int64
-	reason, object string // reason is auth, command or key
+	reason, object string // reason is auth, command, key or channel
 	user, client   string
 	first, latest  int64 // unix ms
 }
@@ -316,11 +328,14 @@ func (l *refusals) add(s *Session, reason, object, user string) {
 
 // noteDenied records a command that the user may not execute.
 func (s *respSession) noteDenied(err error, spec *command.Spec, args [][]byte) {
-	if errors.Is(err, errNoKeys) {
-		s.srv.refusals.add(s.Session, "key", string(deniedKey(s.login.user, spec, args)), s.login.user.Name)
-		return
+	user, reason, object := s.login.user, "command", []byte(spec.FullName())
+	switch {
+	case errors.Is(err, errNoKeys):
+		reason, object = "key", deniedKey(user, spec, args)
+	case errors.Is(err, errChannelForbidden):
+		reason, object = "channel", deniedChannel(user, spec, args)
 	}
-	s.srv.refusals.add(s.Session, "command", spec.FullName(), s.login.user.Name)
+	s.srv.refusals.add(s.Session, reason, string(object[:min(len(object), auditBytes)]), user.Name)
 }
 
 func handleACLLog(s *respSession, _ *command.Spec, args [][]byte) {

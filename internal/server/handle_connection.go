@@ -51,8 +51,7 @@ func handleReset(s *respSession, _ *command.Spec, _ [][]byte) {
 	}
 	s.stopMonitor()
 	if s.login.required {
-		s.login.user = nil
-		s.setParserLimits()
+		s.setUser(nil)
 	}
 	s.publishInfo()
 	s.w.Simple("RESET")
@@ -60,9 +59,7 @@ func handleReset(s *respSession, _ *command.Spec, _ [][]byte) {
 
 // logIn sets the session's user.
 func (s *Session) logIn(user *auth.User) {
-	s.login.user = user
-	_, s.login.generation = s.srv.users.Current(user.Name)
-	s.resp.setParserLimits()
+	s.setUser(user)
 	s.publishInfo()
 }
 

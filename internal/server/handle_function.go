@@ -43,7 +43,7 @@ func (s *Server) runFunctionCommand(ctx context.Context, w *resp.Writer, spec *c
 		err = Permit(user, spec, args)
 	}
 	if err == nil {
-		err = functionCommands[spec.Name](ctx, functionRequest{&s.functions, session}, w, args)
+		err = functionCommands[spec.Name](ctx, functionRequest{&s.functions, session, user == nil || user.MayAdmin()}, w, args)
 	}
 	if err != nil {
 		w.Error(respError(err, noSlot))
@@ -273,8 +273,12 @@ func functionStats(ctx context.Context, f functionRequest, w *resp.Writer, _ [][
 		w.BulkString("name")
 		w.BulkString(run.function)
 		w.BulkString("command")
-		w.Array(len(run.command))
-		for _, arg := range run.command {
+		words := run.command
+		if !f.seesOthers { // keys and arguments belong to another client
+			words = words[:min(len(words), 2)]
+		}
+		w.Array(len(words))
+		for _, arg := range words {
 			_, shown := database.Split(arg)
 			w.Bulk(shown)
 		}

@@ -80,11 +80,6 @@ func (s *nativeSession) swapDatabases(req *wire.Request, c *redisCommand) error 
 
 // checkSwap does what check does for other commands.
 func (c *redisCommand) checkSwap(s *nativeSession) error {
-	if s.login.required {
-		if err := Permit(s.login.user, c.spec, c.args); err != nil {
-			return err
-		}
-	}
 	if s.forwards == nil {
 		c.p = s.srv.partitions[0]
 	}

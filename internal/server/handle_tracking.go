@@ -35,11 +35,23 @@ var (
 	errCachingMode   = &resp.Error{Code: "ERR", Text: "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"}
 	errCachingYes    = &resp.Error{Code: "ERR", Text: "CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."}
 	errCachingNo     = &resp.Error{Code: "ERR", Text: "CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."}
-	errManyPrefixes  = resp.Errorf("ERR", "too many prefixes: a client may have %d", maxPrefixes)
+	errManyPrefixes  = resp.Errorf("ERR", "too many prefixes: a client may have %d, with %d KiB in all", maxPrefixes, maxPrefixBytes>>10)
 	errTrackingProxy = &resp.Error{Code: "ERR", Text: "BCAST and REDIRECT need a connection to a node's data port"}
 )
 
-const maxPrefixes = 1000
+// Limits of one client's prefixes. Each change of a key is compared with all of them.
+const (
+	maxPrefixes    = 1000
+	maxPrefixBytes = 256 << 10
+)
+
+// prefixBytes returns the memory of prefixes.
+func prefixBytes(prefixes []string) (n int) {
+	for _, p := range prefixes {
+		n += len(p) + argOverhead
+	}
+	return n
+}
 
 // handleTracking executes CLIENT TRACKING.
 func handleTracking(s *respSession, _ *command.Spec, args [][]byte) {
@@ -63,16 +75,19 @@ func handleTracking(s *respSession, _ *command.Spec, args [][]byte) {
 	if t.bcast && len(t.prefixes) == 0 {
 		t.prefixes = []string{""}
 	}
-	if len(t.prefixes) > maxPrefixes {
+	switch size := prefixBytes(t.prefixes); {
+	case len(t.prefixes) > maxPrefixes, size > maxPrefixBytes:
 		s.w.Error(errManyPrefixes)
 		return
+	case !s.account.Take(size):
+		s.w.Error(errNoRoomToListen)
+		return
 	}
+	t.route.Store(&trackerRoute{reader: s.Session, target: t.target()})
 	s.srv.node.Observation().Interest(1)
-	s.srv.tracking.active.Add(1)
+	s.srv.tracking.join(t)
 	s.stopTracking()
-	if s.tracker = t; t.bcast {
-		s.srv.tracking.broadcast(t, true)
-	}
+	s.tracker = t
 	s.publishInfo()
 	s.w.OK()
 }
@@ -87,7 +102,7 @@ func (s *respSession) stopTracking() {
 
 // parseTracking reads the options of CLIENT TRACKING ON.
 func (s *respSession) parseTracking(options [][]byte) (*tracker, *resp.Error) {
-	t := &tracker{s: s}
+	t, size := &tracker{s: s}, 0
 	for ; len(options) > 0; options = options[1:] {
 		switch word := strings.ToLower(string(options[0])); {
 		case word == "bcast":
@@ -100,6 +115,9 @@ func (s *respSession) parseTracking(options [][]byte) (*tracker, *resp.Error) {
 			t.noLoop = true
 		case word == "prefix" && len(options) > 1:
 			options = options[1:]
+			if size += len(options[0]); len(t.prefixes) == maxPrefixes || size > maxPrefixBytes {
+				return nil, errManyPrefixes
+			}
 			t.prefixes = append(t.prefixes, string(options[0]))
 		case word == "redirect" && len(options) > 1:
 			options = options[1:]
@@ -145,7 +163,7 @@ func (t *tracker) setRedirect(arg []byte) *resp.Error {
 		return errTwoRedirects
 	}
 	for _, other := range t.s.srv.door.Open() {
-		if other.id == uint64(id) {
+		if other.id == uint64(id) && t.mayRedirectTo(other) {
 			t.redirect = other
 		}
 	}
@@ -153,6 +171,14 @@ func (t *tracker) setRedirect(arg []byte) *resp.Error {
 		return errNoRedirect
 	}
 	return nil
+}
+
+// mayRedirectTo reports whether the client may send its invalidations to a connection. They could
+// flood another user's connection, and would destroy the frames of the native protocol.
+func (t *tracker) mayRedirectTo(other *Session) bool {
+	user, owner := t.s.login.user, other.sharedUser()
+	return Protocol(other.meta.proto.Load()) == ProtocolRESP &&
+		(user.MayAdmin() || owner != nil && owner.Name == user.Name)
 }
 
 // check returns an error for options that exclude each other, or those of the present tracking.

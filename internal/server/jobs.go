@@ -22,10 +22,11 @@ type job struct {
 	run  func(ctx context.Context, d *scriptData, j *job) error
 	done func() // called when the reply is complete
 
-	w    *resp.Writer
-	user *auth.User      // whose rights count; nil: there are no users
-	home *node.Partition // in a cluster, the partition of its keys; nil: the first key that it uses decides
-	slot uint16          // of its keys, for errors
+	w      *resp.Writer
+	user   *auth.User      // whose rights count; nil: there are no users
+	home   *node.Partition // in a cluster, the partition of its keys; nil: the first key that it uses decides
+	slot   uint16          // of its keys, for errors
+	origin origin
 	// slots is from before home was chosen, see clusterReads.endRead.
 	slots *ring.Table
 	lane  int // jobs of the same lane run one after the other
@@ -262,7 +263,12 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 			continue
 		}
 		j.w.Buf = j.w.Buf[:0]
-		d.user, d.readOnly, d.inScript, d.broken = j.user, false, false, nil
+		d.user, d.origin = x.srv.users.Current(j.user), &j.origin // the job may have waited
+		if j.user != nil && d.user == nil {
+			j.fail(ErrNoPerm)
+			continue
+		}
+		d.readOnly, d.inScript, d.broken = false, false, nil
 		wrote, published := d.writes, len(d.messages)
 		err := j.run(ctx, d, j)
 		if d.listed && d.hold.expired.Load() {
@@ -314,12 +320,14 @@ func (j *job) remember(session command.Session) {
 // newJob returns the job for a command of KindScript, or for one whose keys are in several partitions. args must stay unchanged.
 func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*job, error) {
 	var err error
+	from := s.origin()
 	if spec.FullName() == "vega|as" {
+		from.claimed = claimedOrigin(args)
 		if user, spec, args, err = restrict(user, args); err != nil {
 			return nil, err
 		}
 	}
-	j := &job{user: user, slot: noSlot, slots: s.routing, abandoned: &abandoned{}, lane: int(s.srv.scripts.next.Add(1))}
+	j := &job{user: user, origin: from, slot: noSlot, slots: s.routing, abandoned: &abandoned{}, lane: int(s.srv.scripts.next.Add(1))}
 	if keys := spec.KeysOf(args); keys.Len() > 0 {
 		j.slot, j.lane = ring.Slot(keys.At(0)), int(ring.Slot(keys.At(0)))%lanes
 		j.home = s.srv.partition(keys.At(0))
@@ -437,8 +445,11 @@ func (s *respSession) runScript(spec *command.Spec, args [][]byte) {
 
 // scriptUser returns the user whose rights count in scripts, or nil if there are no users.
 func (s *Session) scriptUser() *auth.User {
-	if s.login.required {
-		return s.login.user
+	switch {
+	case !s.login.required:
+		return nil
+	case s.login.user == nil:
+		return &auth.User{} // without rights
 	}
-	return nil
+	return s.login.user
 }

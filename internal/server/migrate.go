@@ -54,9 +54,6 @@ var errMigrateChanged = &resp.Error{Code: "TRYAGAIN", Text: "other clients chang
 
 // newMigration checks the arguments of MIGRATE, and returns the keys.
 func (s *Session) newMigration(args [][]byte) (*migration, []migrant, error) {
-	if s.login.required && !(s.login.user.MayAdmin() && s.login.user.AllKeys()) {
-		return nil, nil, ErrNoPerm // the server connects to any address for this client
-	}
 	m := &migration{srv: s.srv, target: migrateTarget{network: s.srv.opts.Network}}
 	if err := m.parse(args); err != nil {
 		return nil, nil, err

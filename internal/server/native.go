@@ -138,22 +138,14 @@ func (s *nativeSession) admitRequest(req *wire.Request) error {
 	if !s.login.required {
 		return nil
 	}
-	user := s.currentUser()
-	switch {
-	case user == nil:
-		return errUserGone
-	case req.Writes() && !user.MayWrite(),
-		(req.Op == wire.OpSnapshot || req.Op == wire.OpBackup || req.Op == wire.OpAdmin) && !user.MayAdmin(),
-		req.Op == wire.OpFlush && !user.AllKeys():
-		return errMayNot
-	}
-	return nil
+	return s.permitOp(req.Op)
 }
 
 func (s *nativeSession) serveOp(req *wire.Request) error {
 	if s.srv.hot.sampling() {
 		s.srv.hot.noteRequest(req, s.now)
 	}
+	s.auditOp(req)
 	if s.forwards != nil && req.Op != wire.OpPing && req.Op != wire.OpStats && req.Op != wire.OpTopology {
 		return s.forwards.request(req)
 	}

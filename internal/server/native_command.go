@@ -66,32 +66,28 @@ func (s *nativeSession) decodeCommand(req *wire.Request) (c redisCommand, err er
 
 // check checks whether a command may be sent as a COMMAND, and finds its partition.
 func (c *redisCommand) check(s *nativeSession, req *wire.Request) error {
+	if err := s.permitCommand(c.spec, c.args); err != nil {
+		return err
+	}
 	keys := c.spec.KeysOf(c.args)
 	switch {
-	case c.spec == swapSpec:
+	case c.spec == swapSpec && req.OpFlags == 0:
+		s.audit(c.spec, c.args)
 		return c.checkSwap(s)
 	case broadcastOf(c.spec) != nil && req.OpFlags == 0:
-		if s.login.required {
-			return Permit(s.login.user, c.spec, c.args)
-		}
+		s.audit(c.spec, c.args)
 		return nil
 	case c.spec.Kind == command.KindServer, keys.Len() == 0 && c.spec.Kind != command.KindScript:
 		return errNotKeyed
 	case req.OpFlags&(wire.CommandReads|wire.CommandAwait) == wire.CommandReads && c.spec.Kind != command.KindRead:
 		return errNotRead
-	case s.login.required && managesFunctions(c.spec): // the node to which a router sends it does not know the user
-		if err := Permit(s.login.user, c.spec, c.args); err != nil {
-			return err
-		}
 	}
+	s.audit(c.spec, c.args)
 	slots := s.slots()
 	for i := range keys.Len() {
 		key := keys.At(i)
 		if err := wire.CheckKey(key, &s.srv.limits); err != nil {
 			return err
-		}
-		if !s.login.mayUse(key) {
-			return errKeyForbidden
 		}
 		switch p := slots.Of(key); {
 		case i == 0:
@@ -102,9 +98,6 @@ func (c *redisCommand) check(s *nativeSession, req *wire.Request) error {
 			}
 			c.apart = true
 		}
-	}
-	if s.login.required && !s.login.user.AllKeys() && len(c.spec.PatternsOf(c.args)) > 0 {
-		return errKeyForbidden // nobody knows which keys will match
 	}
 	if s.forwards == nil {
 		c.p = s.srv.partitions[c.partition]

@@ -16,7 +16,7 @@ func (s *Session) decodePublish(req *wire.Request) (kind pubsub.Kind, body wire.
 	if err := body.Decode(req.Body, &s.srv.limits); err != nil {
 		return 0, body, err
 	}
-	if !s.login.mayUse(body.Channel) {
+	if !s.login.user.AllowsName(body.Channel) {
 		return 0, body, errChannelDenied
 	}
 	if req.OpFlags&wire.PublishShard != 0 {

@@ -21,11 +21,18 @@ const (
 	// watchKept is how long changes are remembered after the last request, in log time. Every watchRenew, a request extends it with an entry.
 	watchKept  = 10 * time.Minute
 	watchRenew = time.Minute
+	// maxWatchedKeyBytes limits a watched key or prefix. Every replica keeps up to 4,096 of them for
+	// each partition, so they take at most 8 MiB, as their changes do.
+	maxWatchedKeyBytes = 2 << 10
+	// followerBytes is about the memory of a waiting request: its goroutine and timers.
+	followerBytes = 8 << 10
 )
 
 var (
 	errCompacted      = &wire.Error{Status: wire.Compacted, Text: "the changes since this place are not known any more, or were never watched: read the keys again, and begin a new watch"}
 	errWatchPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no such partition"}
+	errWatchKey       = &wire.Error{Status: wire.TooLarge, Text: "a watched key or prefix may have 2 KiB: watch a shorter prefix"}
+	errWatchRoom      = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another waiting watch; try again in a moment"}
 	errOldWatch       = &wire.Error{Status: wire.Unsupported, Text: "watching has to wait until all nodes of the cluster are upgraded"}
 )
 
@@ -36,10 +43,23 @@ func (s *Session) decodeWatch(req *wire.Request, partitions int) (b wire.WatchBo
 		return b, err
 	case !s.login.mayUse(b.Key):
 		return b, errKeyForbidden
+	case len(b.Key) > maxWatchedKeyBytes:
+		return b, errWatchKey
 	case req.OpFlags&wire.WatchPrefix != 0 && uint64(b.Partition) >= uint64(partitions):
 		return b, s.noPartition(int(b.Partition), errWatchPartition)
 	}
 	return b, nil
+}
+
+// mayStillWatch checks the user's rights again when a request has waited. It is safe for concurrent use.
+func (s *Session) mayStillWatch(key []byte) *wire.Error {
+	switch user := s.sharedUser(); {
+	case user == nil:
+		return errUserGone
+	case !user.AllowsKey(key):
+		return errKeyForbidden
+	}
+	return nil
 }
 
 func (s *nativeSession) watch(req *wire.Request) error {
@@ -66,8 +86,16 @@ func (s *nativeSession) watch(req *wire.Request) error {
 		return s.submit(req, p, f.begins(s.now), commandReply{})
 	}
 	limit := min(time.Duration(b.WaitMs)*time.Millisecond, watchMaxWait)
+	size := followerBytes + len(f.key)
+	if !s.account.Take(size) {
+		return errWatchRoom
+	}
 	s.async(func(_ context.Context, w *wait) {
+		defer s.account.Give(size)
 		body, err := f.follow(limit)
+		if denied := s.mayStillWatch([]byte(f.key)); denied != nil {
+			err = denied
+		}
 		w.began = time.Now() // the time of waiting is not the request's
 		w.answer(body, err)
 	}, func() { s.depend(p.Latest()) })

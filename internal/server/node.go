@@ -45,6 +45,7 @@ type dataNode interface {
 	SwapDatabases(ctx context.Context, a, b int) error
 	MayCheck() bool
 	MayCall() bool
+	MayNameClients() bool
 	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
 	Observation() *store.Observation
 	Libraries(ctx context.Context) (*node.Libraries, error)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -37,10 +36,10 @@ func (s *Server) notify(events string, c *store.Change) {
 	db, key := database.Split(c.Key)
 	prefix := "@" + strconv.Itoa(db) + "__:"
 	if strings.Contains(events, "K") {
-		s.broker.Publish(pubsub.Channel, append([]byte("__keyspace"+prefix), key...), []byte(c.Event), after)
+		s.broker.Notify(append([]byte("__keyspace"+prefix), key...), []byte(c.Event), key, after)
 	}
 	if strings.Contains(events, "E") {
-		s.broker.Publish(pubsub.Channel, []byte("__keyevent"+prefix+c.Event), key, after)
+		s.broker.Notify([]byte("__keyevent"+prefix+c.Event), key, key, after)
 	}
 }
 

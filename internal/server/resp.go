@@ -9,7 +9,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
 // maxWaits is how many writes of one RESP connection may wait for the disk before the session reads no more
@@ -223,6 +222,7 @@ func (s *respSession) serveNow(spec *command.Spec, args [][]byte) {
 	if s.srv.hot.sampling() {
 		s.srv.hot.noteCommand(spec, args, s.now)
 	}
+	s.audit(spec, args)
 	if spec.Wait != nil && s.block(spec, args) {
 		return
 	}
@@ -265,13 +265,13 @@ var (
 
 // refuse returns an error if this client may not run this command now.
 func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
-	if s.login.required && s.login.user != nil {
+	if s.login.required {
 		s.currentUser()
 	}
 	if s.login.user == nil && spec.Flags&command.FlagNoAuth == 0 {
 		return errNoAuth
 	}
-	if spec.Flags&command.FlagLoading == 0 && !s.ready {
+	if !s.ready && !s.mayRunWhileLoading(spec) {
 		return errLoading
 	}
 	if s.srv.scripts.overdue.Load() > 0 && spec.Flags&command.FlagAllowBusy == 0 {
@@ -302,6 +302,13 @@ func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
 		return errOOM
 	}
 	return nil
+}
+
+// mayRunWhileLoading reports whether a command works before the node has loaded its data. With users,
+// the commands of administrators do not: the stored users may have lost rights that the file shows.
+func (s *respSession) mayRunWhileLoading(spec *command.Spec) bool {
+	forAdmins := spec.Access == command.AccessAdmin || spec.Access == command.AccessInspect
+	return spec.Flags&command.FlagLoading != 0 && !(forAdmins && s.login.required)
 }
 
 func (s *respSession) replyError(spec *command.Spec, err error) {
@@ -383,29 +390,6 @@ func (s *respSession) route(spec *command.Spec, args [][]byte) error {
 	}
 	if spec.Do != nil && !s.srv.node.MayCall() {
 		return errOldNodes
-	}
-	return nil
-}
-
-// Permit returns an error if the user's role or key prefixes do not allow the command, and nil if they do.
-// args must have a valid number of arguments.
-func Permit(user *auth.User, spec *command.Spec, args [][]byte) error {
-	switch {
-	case spec.Flags&command.FlagAdmin != 0 && !user.MayAdmin(),
-		spec.Flags&command.FlagWrite != 0 && !user.MayWrite(),
-		spec.Flags&command.FlagWrite != 0 && !spec.Keyed() && !user.AllKeys():
-		return ErrNoPerm
-	case !spec.Keyed() || user.AllKeys():
-		return nil
-	}
-	if len(spec.PatternsOf(args)) > 0 {
-		return errNoKeys
-	}
-	keys := spec.KeysOf(args)
-	for i := range keys.Len() {
-		if !user.AllowsKey(keys.At(i)) {
-			return errNoKeys
-		}
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ type scriptData struct {
 	srv *Server
 	keyspace
 	user     *auth.User // whose rights count; nil: there are no users
+	origin   *origin    // of the present job
 	readOnly bool
 	allowOOM bool            // memory may be full
 	inScript bool            // not in a transaction
@@ -182,6 +183,7 @@ func (d *scriptData) execute(args [][]byte) error {
 	if err := d.refuse(spec, args); err != nil {
 		return err
 	}
+	d.origin.audit(spec, args)
 	if d.inScript && d.srv.watchers.active.Load() {
 		d.srv.watchers.showFrom(d.database, "lua", spec, args)
 	}

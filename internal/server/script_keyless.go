@@ -2,9 +2,11 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -14,7 +16,7 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 		return d.onAllKeys(spec, args)
 	}
 	if broadcastOf(spec) != nil {
-		d.srv.broadcast(d.srv.ctx, &d.w, spec, args, d.srv.node.Clustered())
+		d.srv.broadcast(d.srv.ctx, &d.w, cmp.Or(d.user, auth.Everybody()), spec, args, d.srv.node.Clustered())
 		return nil
 	}
 	switch spec.FullName() {
@@ -75,13 +77,8 @@ func (d *scriptData) randomKey() {
 
 // publish keeps a message until the script's writes have happened. The reply is the number of present subscribers.
 func (d *scriptData) publish(kind pubsub.Kind, channel, payload []byte) error {
-	switch {
-	case d.readOnly:
+	if d.readOnly {
 		return errScriptReadOnly
-	case d.user != nil && !d.user.MayWrite():
-		return ErrNoPerm
-	case d.user != nil && !d.user.AllowsKey(channel):
-		return errChannelForbidden
 	}
 	d.messages = append(d.messages, scriptMessage{kind, bytes.Clone(channel), bytes.Clone(payload)})
 	d.w.Int(int64(d.srv.broker.Receivers(kind, channel)))

@@ -162,6 +162,7 @@ func New(o Options) *Server {
 		durability:      durabilityOf(o.Node.DurabilityName()),
 	}
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
+	s.tracking.budget = s.buffers
 	s.descriptors = divideDescriptors(descriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {
@@ -337,7 +338,7 @@ func (s *Server) newSession(l link, from, to netip.AddrPort) *Session {
 	ses.meta.lastActive.Store(ses.now)
 	ses.login.required = s.users != nil
 	if !ses.login.required {
-		ses.login.user = auth.Everybody()
+		ses.setUser(auth.Everybody())
 	}
 	ses.resp.setParserLimits()
 	ses.publishInfo()

@@ -38,6 +38,8 @@ type Session struct {
 	closed  atomic.Bool // the driver has closed the connection
 	cut     atomic.Bool // closed by cutOff, which has already counted it
 	login   login
+	// fromNode is set if another node, or this one, forwards requests of its clients here.
+	fromNode bool
 	// account is the connection's part of buffer-limit. Any goroutine may use it. It is closed with
 	// the connection, which returns all its bytes.
 	account budget.Account
@@ -76,17 +78,6 @@ type Session struct {
 	meta sessionMeta
 }
 
-// login is the user of a connection.
-type login struct {
-	user     *auth.User // nil: not logged in
-	required bool
-	// generation is the generation of the users file that contained user.
-	generation uint64
-}
-
-// mayUse reports whether the user has access to key.
-func (l *login) mayUse(key []byte) bool { return !l.required || l.user.AllowsKey(key) }
-
 // inputBuffer holds input that is not processed yet: buf[off:].
 type inputBuffer struct {
 	buf []byte
@@ -108,6 +99,8 @@ type sessionMeta struct {
 	inbox      atomic.Pointer[invalidations] // nil: none yet
 	proto      atomic.Uint32
 	info       atomic.Pointer[clientInfo]
+	user       atomic.Pointer[auth.User] // login.user; see sharedUser
+	unread     unreadMessages
 	work       clientWork
 	monitor    atomic.Bool          // the client sees the commands of others
 	push       atomic.Pointer[push] // nil: the client wants no topologies
@@ -326,16 +319,6 @@ func (s *Session) muchData() bool { return s.forwards == nil && s.srv.memory.Use
 
 // aheadFrom is the amount of data from which prefetching helps. Less data fits into the processor's cache.
 const aheadFrom = 4 << 20
-
-// currentUser returns the session's user with its present permissions. A user who was removed must log in
-// again.
-func (s *Session) currentUser() *auth.User {
-	if g := s.srv.users.Generation(); g != s.login.generation {
-		s.login.user, s.login.generation = s.srv.users.Current(s.login.user.Name)
-		s.resp.setParserLimits()
-	}
-	return s.login.user
-}
 
 // keepEncoded keeps the encoding buffer for reuse, unless it is too large.
 func (s *Session) keepEncoded(entry []byte) {

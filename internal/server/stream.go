@@ -57,8 +57,8 @@ func (d *streamDriver) serveNode(conn net.Conn) {
 		conn.Close() // the server is stopping
 		return
 	}
-	ses.login.required, ses.login.user = false, auth.Everybody()
-	ses.resp.setParserLimits()
+	ses.login.required, ses.fromNode = false, true
+	ses.setUser(auth.Everybody())
 	d.begin(l, ses)
 }
 

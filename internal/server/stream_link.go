@@ -194,6 +194,7 @@ func (l *streamLink) advance() {
 		l.ses.Resume()
 		l.settle()
 	}
+	l.ses.meta.work.unsent.Store(int64(l.unread()))
 	l.driver.srv.holdOutput(&l.held, l.unread()) // the writer cannot count it while the client reads nothing
 	signal(l.wake)
 }

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// maxSubscriptions is how many channels and patterns one client may subscribe to.
-	maxSubscriptions = 100_000
-	// maxUnreadMessages is how many bytes of messages may wait for a client, as by default in Redis. A client that reads too slowly is
-	// disconnected, because it must not stop the publishers.
-	maxUnreadMessages = 32 << 20
+	// maxSubscriptionBytes limits the memory of one client's channels and patterns: about 100,000
+	// short names.
+	maxSubscriptionBytes = 32 << 20
+	// subscriptionOverhead is about what a subscription takes here and in the broker beside its name.
+	subscriptionOverhead = 256
 	// messageOverhead is about what a message takes in addition to its payload.
 	messageOverhead = 64
 	// keepMessages is the greatest capacity of a list of messages that is used again.
@@ -27,9 +27,10 @@ const (
 type subscriptions struct {
 	s *respSession
 	// names has the channels and patterns of each kind. Only the session's goroutine uses it.
-	names [3]map[string]struct{}
-	count int
-	spare []*pubsub.Message // empty; the next unread
+	names  [3]map[string]struct{}
+	count  int
+	memory int               // bytes of all subscriptions; see subscriptionBytes
+	spare  []*pubsub.Message // empty; the next unread
 
 	arrived wait // passes messages to the session's goroutine
 	mu      sync.Mutex
@@ -55,17 +56,16 @@ func (s *respSession) listening() bool { return s.subscriptions != nil && s.subs
 
 // Receive takes a message for the client. It implements pubsub.Subscriber.
 func (u *subscriptions) Receive(m *pubsub.Message) {
+	size := len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key) + messageOverhead
+	if !u.s.queueMessage(size) {
+		return
+	}
 	u.mu.Lock()
 	first := len(u.unread) == 0
-	if u.bytes += len(m.Channel) + len(m.Payload) + messageOverhead; u.bytes <= maxUnreadMessages {
-		u.unread = append(u.unread, m)
-	}
-	full := u.bytes > maxUnreadMessages
+	u.unread = append(u.unread, m)
+	u.bytes += size
 	u.mu.Unlock()
-	switch {
-	case full:
-		u.s.srv.cutOff(u.s.Session, ClosedOutputLimit, "the client does not read its messages (publish and subscribe)")
-	case first:
+	if first {
 		u.s.link.deliver(&u.arrived)
 	}
 }
@@ -77,19 +77,19 @@ func (u *subscriptions) deliver() {
 		return
 	}
 	u.mu.Lock()
-	unread, size := u.unread, min(u.bytes, maxUnreadMessages)
+	unread, size := u.unread, u.bytes
 	u.unread, u.spare, u.bytes = u.spare, nil, 0
 	u.mu.Unlock()
+	if size > 0 {
+		u.s.dequeueMessages(size)
+	}
 	if u.s.closing {
 		return
 	}
-	if len(u.s.w.Buf) > maxUnreadMessages { // the driver is busy with earlier output
-		u.s.closing, u.s.abrupt = true, true
-		u.s.srv.cutOff(u.s.Session, ClosedOutputLimit, "the client does not read its messages (publish and subscribe)")
-		return
-	}
+	start := len(u.s.w.Buf)
 	u.s.w.Buf = slices.Grow(u.s.w.Buf, size) // in one step
 	u.write(unread)
+	u.s.wroteMessages(len(u.s.w.Buf) - start)
 	if clear(unread); cap(unread) <= keepMessages {
 		u.spare = unread[:0]
 	}
@@ -101,9 +101,9 @@ func (u *subscriptions) write(messages []*pubsub.Message) {
 	var last *pubsub.Message
 	var head []byte // of last
 	for _, m := range messages {
-		if last != nil && m.Kind == last.Kind && m.Name == last.Name && m.Kind != pubsub.Pattern {
+		if last != nil && m.Kind == last.Kind && m.Name == last.Name && m.Kind != pubsub.Pattern && m.Key == nil {
 			w.Buf = append(w.Buf, head...)
-		} else if _, ok := u.names[m.Kind][m.Name]; ok && u.mayHear(m.Channel) {
+		} else if _, ok := u.names[m.Kind][m.Name]; ok && u.mayHear(m) {
 			start := len(w.Buf)
 			writeMessageHead(w, m)
 			last, head = m, w.Buf[start:]
@@ -115,10 +115,11 @@ func (u *subscriptions) write(messages []*pubsub.Message) {
 	}
 }
 
-// mayHear reports whether the client's user still has access to a channel.
-func (u *subscriptions) mayHear(channel []byte) bool {
-	l := &u.s.login
-	return !l.required || l.user != nil && u.s.currentUser() != nil && l.user.AllowsKey(channel)
+// mayHear reports whether the client's user has access to a message now: to its channel, and to the
+// key that a notification is about.
+func (u *subscriptions) mayHear(m *pubsub.Message) bool {
+	user := u.s.currentUser()
+	return user.AllowsName(m.Channel) && (m.Key == nil || user.AllowsName(m.Key))
 }
 
 // writeMessageHead writes a message without its payload.
@@ -158,7 +159,8 @@ func (u *subscriptions) end() {
 		}
 		clear(names)
 	}
-	u.count = 0
+	u.s.account.Give(u.memory)
+	u.count, u.memory = 0, 0
 	u.s.meta.listening.Store(false)
 }
 
@@ -172,7 +174,8 @@ func (u *subscriptions) counted(kind pubsub.Kind) int64 {
 }
 
 var (
-	errTooManySubscriptions = resp.Errorf("ERR", "too many subscriptions: a client may have %d", maxSubscriptions)
+	errTooManySubscriptions = resp.Errorf("ERR", "too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
+	errNoRoomToListen       = &resp.Error{Code: "OOM", Text: "buffer-limit has no room for more subscriptions or prefixes"}
 	errNoSubscribers        = &resp.Error{Code: "ERR", Text: "a router has no subscribers: subscribe at a node"}
 	errChannelForbidden     = &resp.Error{Code: "NOPERM", Text: "the channel is outside the user's prefixes"}
 )
@@ -196,20 +199,39 @@ func subscribeHandler(kind pubsub.Kind) handler {
 }
 
 func (u *subscriptions) subscribe(kind pubsub.Kind, name []byte) error {
+	allowed := name
+	if kind == pubsub.Pattern {
+		allowed = literalPrefix(name)
+	}
+	size := subscriptionBytes(kind, name)
 	switch _, known := u.names[kind][string(name)]; {
+	case !u.s.login.user.AllowsName(allowed):
+		return errChannelForbidden
 	case known:
 		return nil
-	case u.count >= maxSubscriptions:
+	case size > maxSubscriptionBytes-u.memory:
 		return errTooManySubscriptions
-	case kind == pubsub.Pattern && !u.s.login.mayUse(literalPrefix(name)), kind != pubsub.Pattern && !u.s.login.mayUse(name):
-		return errChannelForbidden
+	case !u.s.account.Take(size):
+		return errNoRoomToListen
 	}
-	if err := u.s.srv.broker.Subscribe(kind, string(name), u); err != nil {
+	own := string(name)
+	if err := u.s.srv.broker.Subscribe(kind, own, u); err != nil {
+		u.s.account.Give(size)
 		return err
 	}
-	u.names[kind][string(name)] = struct{}{}
+	u.names[kind][own] = struct{}{}
 	u.count++
+	u.memory += size
 	return nil
+}
+
+// subscriptionBytes returns the memory of a subscription.
+func subscriptionBytes(kind pubsub.Kind, name []byte) int {
+	size := subscriptionOverhead + len(name)
+	if kind == pubsub.Pattern {
+		size += command.PatternBytes(name)
+	}
+	return size
 }
 
 func unsubscribeHandler(kind pubsub.Kind) handler {
@@ -224,6 +246,9 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 			if _, known := u.names[kind][string(name)]; known {
 				s.srv.broker.Unsubscribe(kind, string(name), u)
 				delete(u.names[kind], string(name))
+				size := subscriptionBytes(kind, name)
+				s.account.Give(size)
+				u.memory -= size
 				u.count--
 			}
 			s.w.Push(3)
@@ -244,14 +269,6 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *respSession, spec *command.Spec, args [][]byte) {
-		if s.login.required && !s.login.user.MayWrite() {
-			s.w.Error(ErrNoPerm)
-			return
-		}
-		if !s.login.mayUse(args[1]) {
-			s.w.Error(errChannelForbidden)
-			return
-		}
 		if s.forwards == nil && !s.clustered {
 			s.w.Int(int64(s.srv.broker.Publish(kind, args[1], args[2], s.gate.until)))
 			return

@@ -127,6 +127,10 @@ func (s *nativeSession) pushTopology(p *push) {
 	if s.closing || len(s.w.Buf) >= crowdedOutput || version <= p.version.Load() {
 		return
 	}
+	if s.currentUser() == nil {
+		s.fail(ClosedRefused, errUserGone)
+		return
+	}
 	if !s.understands(t) {
 		s.fail(ClosedRefused, errOldClient) // when it connects again, it learns why
 		return

@@ -4,10 +4,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -17,8 +19,11 @@ import (
 //	after the reply   come the changes of the command's keys. If a read has seen one of them, it is told in vain
 //	before the reply  come the changes of other keys, so that a client that sees a new value does not find older ones in its cache
 type tracker struct {
+	// route is what other goroutines know of the connections; nil: the tracking has ended. The table
+	// may have the tracker for long after that, so end also clears s and redirect.
+	route atomic.Pointer[trackerRoute]
+
 	s        *respSession
-	gone     atomic.Bool
 	optIn    bool
 	optOut   bool
 	bcast    bool
@@ -31,7 +36,11 @@ type tracker struct {
 	mu         sync.Mutex
 	collecting bool         // guarded by mu
 	own        []changedKey // guarded by mu
+	ownBytes   int          // guarded by mu
 }
+
+// trackerRoute is the connection that reads keys, and the one that gets the invalidations.
+type trackerRoute struct{ reader, target *Session }
 
 // invalidations are those that a client has not been sent yet.
 type invalidations struct {
@@ -39,6 +48,7 @@ type invalidations struct {
 	arrived wait
 	mu      sync.Mutex
 	keys    []changedKey
+	bytes   int // of keys; charged with queueMessage
 	all     bool
 	after   uint64 // log position that must be safe first
 }
@@ -51,8 +61,15 @@ type changedKey struct {
 	prefix *string
 }
 
-// maxInvalidations is how many of them may wait for a client. With more, it is told that all keys have changed.
-const maxInvalidations = 10_000
+// bytes returns the memory of a change that waits.
+func (k *changedKey) bytes() int { return len(k.key) + changedKeyOverhead }
+
+const (
+	changedKeyOverhead = 96
+	// maxInvalidationBytes limits the invalidations that wait for the session's goroutine: about 10,000
+	// short keys. With more, the client is told that all keys have changed.
+	maxInvalidationBytes = 1 << 20
+)
 
 // inbox returns the invalidations of a session. It is safe for concurrent use.
 func (s *Session) inbox() *invalidations {
@@ -79,23 +96,40 @@ func (t *tracker) tell(k changedKey) {
 	if t.noLoop {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if t.collecting && len(t.own) < maxInvalidations {
+		if t.collecting && t.ownBytes+k.bytes() <= maxInvalidationBytes {
 			t.own = append(t.own, k)
+			t.ownBytes += k.bytes()
 			return
 		}
 	}
 	t.pass(k)
 }
 
-// pass puts a change into the inbox.
+// pass puts a change into the inbox, if the reader's user may know the key. A client that has read
+// the key with earlier rights is told that all keys have changed, so its cache does not keep it.
 func (t *tracker) pass(k changedKey) {
-	t.add(func(in *invalidations) {
-		if in.after = max(in.after, k.after); len(in.keys) < maxInvalidations {
-			in.keys = append(in.keys, k)
-		} else {
-			in.all = true
-		}
-	})
+	switch r := t.route.Load(); {
+	case r == nil:
+	case allowsChange(r.reader.sharedUser(), k):
+		t.add(func(in *invalidations) { in.add(k) })
+	case k.prefix == nil:
+		t.tellAll()
+	}
+}
+
+func allowsChange(user *auth.User, k changedKey) bool {
+	return user.AllKeys() || user.AllowsKey([]byte(k.key))
+}
+
+// add appends a change. in.mu is held.
+func (in *invalidations) add(k changedKey) {
+	in.after = max(in.after, k.after)
+	if in.all || in.bytes+k.bytes() > maxInvalidationBytes || !in.s.queueMessage(k.bytes()) {
+		in.all = true
+		return
+	}
+	in.keys = append(in.keys, k)
+	in.bytes += k.bytes()
 }
 
 // collect begins to collect changes, for clients with NOLOOP.
@@ -114,7 +148,7 @@ func (t *tracker) passOthers(keys []changedKey, version uint64) {
 			t.pass(k)
 		}
 	}
-	t.collecting, t.own = false, nil
+	t.collecting, t.own, t.ownBytes = false, nil, 0
 }
 
 func contains(keys []changedKey, k changedKey) bool {
@@ -124,10 +158,11 @@ func contains(keys []changedKey, k changedKey) bool {
 func (t *tracker) tellAll() { t.add(func(in *invalidations) { in.all = true }) }
 
 func (t *tracker) add(change func(in *invalidations)) {
-	to := t.target()
-	if t.gone.Load() || to.closed.Load() {
+	r := t.route.Load()
+	if r == nil || r.target.closed.Load() {
 		return
 	}
+	to := r.target
 	in := to.inbox()
 	in.mu.Lock()
 	first := len(in.keys) == 0 && !in.all
@@ -143,14 +178,20 @@ func (in *invalidations) take(keep func(changedKey) bool) (keys []changedKey, al
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	keys, all = in.keys, in.all
+	kept := 0
 	in.keys, in.all = nil, false
 	if keep != nil && !all {
 		for _, k := range keys {
 			if keep(k) {
 				in.keys = append(in.keys, k)
+				kept += k.bytes()
 			}
 		}
 		keys = slices.DeleteFunc(keys, keep)
+	}
+	if kept != in.bytes {
+		in.s.dequeueMessages(in.bytes - kept)
+		in.bytes = kept
 	}
 	in.s.depend(in.after)
 	return keys, all
@@ -158,25 +199,54 @@ func (in *invalidations) take(keep func(changedKey) bool) (keys []changedKey, al
 
 // deliver sends the invalidations behind the replies to all earlier commands.
 func (in *invalidations) deliver() {
-	if keys, all := in.take(nil); !in.s.closing && !in.s.closed.Load() && (all || len(keys) > 0) {
-		in.write(in.s.writer(), keys, all)
-		in.s.drain()
+	s := in.s
+	keys, all := in.take(nil)
+	if s.closing || s.closed.Load() || !all && len(keys) == 0 {
+		return
 	}
+	w := s.writer()
+	start := len(w.Buf)
+	in.write(w, keys, all)
+	size := len(w.Buf) - start
+	if s.queue.head == nil {
+		s.wroteMessages(size)
+		return
+	}
+	// A command such as BLPOP can keep the message in the queue for ever.
+	if size += waitOverhead; s.queueMessage(size) {
+		s.queue.tail.messageBytes = size
+	}
+	s.drain()
 }
+
+// waitOverhead is the memory of a wait without its reply.
+const waitOverhead = int(unsafe.Sizeof(wait{}))
 
 // invalidationChannel is where clients with RESP2 get the invalidations of other clients (REDIRECT).
 const invalidationChannel = "__redis__:invalidate"
 
+// write writes the invalidations that the user may get now. It may change keys.
 func (in *invalidations) write(w *resp.Writer, keys []changedKey, all bool) {
+	user := in.s.currentUser()
+	keys = slices.DeleteFunc(keys, func(k changedKey) bool {
+		denied := !allowsChange(user, k)
+		all = all || denied && k.prefix == nil // see pass
+		return denied
+	})
 	if all {
 		in.writeMessage(w, nil)
 		return
 	}
 	for len(keys) > 0 {
+		if keys[0].prefix == nil {
+			in.writeMessage(w, keys[:1])
+			keys = keys[1:]
+			continue
+		}
 		together, rest := keys[:1:1], []changedKey(nil)
 		for _, k := range keys[1:] {
 			switch {
-			case k.prefix == nil || k.prefix != keys[0].prefix:
+			case k.prefix != keys[0].prefix:
 				rest = append(rest, k)
 			case !contains(together, k):
 				together = append(together, k)
@@ -216,7 +286,7 @@ func (in *invalidations) writeMessage(w *resp.Writer, keys []changedKey) {
 
 // serve executes a command of a client with a cache.
 func (t *tracker) serve(spec *command.Spec, args [][]byte) {
-	s := t.s
+	s, redirects := t.s, t.redirect != nil // the command may end the tracking
 	read, used := t.keysOf(spec, args)
 	t.register(read)
 	mark, inline := len(s.w.Buf), s.queue.head == nil
@@ -231,11 +301,11 @@ func (t *tracker) serve(spec *command.Spec, args [][]byte) {
 		t.choice = 0
 	}
 	switch in := s.meta.inbox.Load(); {
-	case s.forwards != nil && len(read) > 0 && t.redirect == nil:
+	case s.forwards != nil && len(read) > 0 && !redirects:
 		// Other nodes do not tell this one of changes. So the client must not keep the value.
 		s.inbox().write(s.writer(), read, false)
 		s.drain()
-	case in != nil && inline && s.queue.head == nil && t.redirect == nil:
+	case in != nil && inline && s.queue.head == nil && !redirects:
 		in.insert(mark, read, used)
 	}
 }
@@ -248,10 +318,13 @@ func (in *invalidations) insert(mark int, read, used []changedKey) {
 		w := resp.Writer{Proto: in.s.w.Proto}
 		in.write(&w, keys, all)
 		in.s.w.Buf = slices.Insert(in.s.w.Buf, min(mark, len(in.s.w.Buf)), w.Buf...)
+		in.s.wroteMessages(len(w.Buf))
 	}
 	if all { // the value may be older
 		in.mu.Lock()
-		in.keys = append(in.keys, read...)
+		for _, k := range read {
+			in.add(k)
+		}
 		in.mu.Unlock()
 	}
 }
@@ -285,12 +358,13 @@ func (t *tracker) register(read []changedKey) {
 	}
 }
 
-// end stops the tracking. The table forgets the client when its keys change.
+// end stops the tracking. The table forgets the client when its keys change, or when room is needed.
 func (t *tracker) end() {
-	if !t.gone.Swap(true) {
-		table := &t.s.srv.tracking
-		table.broadcast(t, false)
-		table.active.Add(-1)
-		t.s.srv.node.Observation().Interest(-1)
-	}
+	s := t.s
+	t.route.Store(nil)
+	t.s, t.redirect = nil, nil
+	s.srv.tracking.leave(t)
+	s.account.Give(prefixBytes(t.prefixes))
+	s.srv.node.Observation().Interest(-1)
+	t.prefixes = nil
 }

@@ -53,22 +53,6 @@ func TestClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 	})
 }
 
-func TestAFullTrackingTableInvalidatesAnotherKey(t *testing.T) {
-	onServers(t, func(t *testing.T, h *harness) {
-		c := h.talker(t)
-		c.asks("HELLO 3\r\nECHO ready\r\n", "%")
-		for line := ""; line != "ready\r\n"; {
-			line, _ = c.in.ReadString('\n')
-		}
-		table := &h.srv.tracking
-		table.mu.Lock()
-		table.pairs = maxTracked - 1 // as if other clients had read so many keys
-		table.mu.Unlock()
-		c.asks("CLIENT TRACKING on\r\nGET a\r\n", "+OK", "_")
-		c.asks("GET b\r\n", ">2", "invalidate", "*1", "a", "_")
-	})
-}
-
 func TestInvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c, listener, other := h.talker(t), h.talker(t), h.talker(t)

@@ -109,6 +109,9 @@ func (s *forwarding) exec(args [][]byte) {
 		return
 	}
 	t, finish := s.resp.detachTransaction()
+	for _, c := range t.queue {
+		s.audit(c.spec, c.args)
+	}
 	sent := map[string]bool{}
 	for _, c := range t.queue {
 		if isScript(c.spec) && !sent[string(c.args[1])] {

@@ -37,6 +37,8 @@ type wait struct {
 	muted  bool // the client does not want the reply
 	held   int  // size of a large reply, included in the server's total
 
+	messageBytes int // of invalidations in reply; charged with queueMessage
+
 	// What the request is. The other fields are empty.
 	resp    respWait
 	native  nativeWait
@@ -338,6 +340,11 @@ func (s *Session) emit(w *wait) {
 		if s.resp.subscriptions != nil {
 			s.resp.subscriptions.deliver() // what has arrived while a script was running
 		}
+	}
+	if w.messageBytes > 0 {
+		s.dequeueMessages(w.messageBytes)
+		s.wroteMessages(len(w.reply.Buf))
+		w.messageBytes = 0
 	}
 	w.releaseReply()
 	s.queue.open--

@@ -143,33 +143,34 @@ func (x *watchers) showFrom(db int, from string, spec *command.Spec, args [][]by
 }
 
 func (m *monitor) receive(line string) {
+	if !m.s.queueMessage(len(line)) {
+		return
+	}
 	m.mu.Lock()
 	first := len(m.lines) == 0
-	full := len(m.lines)+len(line) > maxUnreadMessages
-	if !full {
-		m.lines = append(m.lines, line...)
-	}
+	m.lines = append(m.lines, line...)
 	m.mu.Unlock()
-	switch {
-	case full:
-		m.s.srv.cutOff(m.s.Session, ClosedOutputLimit, "the client does not read the commands of MONITOR")
-	case first:
+	if first {
 		m.s.link.deliver(&m.arrived)
 	}
 }
 
+var monitorSpec = command.Lookup([]byte("monitor"))
+
+// deliver writes the lines to the output. It ends MONITOR if the user has lost the right to it.
 func (m *monitor) deliver() {
 	m.mu.Lock()
 	lines := m.lines
 	m.lines = nil
 	m.mu.Unlock()
-	if m.s.closing || m.s.monitor != m {
-		return
+	s := m.s
+	s.dequeueMessages(len(lines))
+	switch {
+	case s.closing || s.monitor != m:
+	case !grants(s.currentUser(), monitorSpec.Access):
+		s.stopMonitor()
+	default:
+		s.w.Buf = append(s.w.Buf, lines...)
+		s.wroteMessages(len(lines))
 	}
-	if len(m.s.w.Buf) > maxUnreadMessages { // the driver is busy with earlier output
-		m.s.closing, m.s.abrupt = true, true
-		m.s.srv.cutOff(m.s.Session, ClosedOutputLimit, "the client does not read the commands of MONITOR")
-		return
-	}
-	m.s.w.Buf = append(m.s.w.Buf, lines...)
 }

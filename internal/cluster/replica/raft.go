@@ -335,7 +335,9 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 		r.index(e)
 	}
 	r.log.append(m.GetEntries())
-	worth := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil
+	// The meta group records each commit index. Otherwise a removed user would be back after a restart,
+	// until the node hears from a leader.
+	worth := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == 0
 	switch {
 	case m.Term != nil:
 		r.commit = m.GetCommit()

@@ -79,6 +79,19 @@ func (r *AdminRequest) Append(dst []byte) []byte {
 	return append(dst, text...)
 }
 
+// Reads reports whether the request changes nothing and shows no secret.
+func (r *AdminRequest) Reads() bool {
+	switch r.Op {
+	case AdminStatus:
+		return true
+	case AdminSettings:
+		return r.Key == ""
+	case AdminUsers:
+		return r.Document == ""
+	}
+	return false
+}
+
 // Decode reads and validates the body of ADMIN: the operation must be known, and have exactly the fields
 // that it needs. Decode does not check whether the node and the partition exist.
 func (r *AdminRequest) Decode(body []byte) error {

@@ -26,6 +26,7 @@
 //   - Password checks use at most half of the CPUs, so that many logins cannot slow down the existing
 //     connections too much.
 //   - Reload replaces all users at once, or none if the file is invalid.
+//   - A User is a snapshot. Code that acts for it later asks Users.Current for the present rights.
 //   - The cache and the limiter have a maximum size.
 //
 // Checking a password takes tens to hundreds of milliseconds. Authenticate and Login block for that time,
@@ -33,5 +34,5 @@
 // can reconnect within a microsecond. The cache holds only a MAC of the password. Its key exists only in
 // this process.
 //
-// There are no permissions for single commands, no creation of users by clients, and no password policies.
+// There are no permissions for single commands, and no password policies.
 package auth

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	toml "github.com/pelletier/go-toml/v2"
 )
 
-// The rules of Redis's ACL SETUSER, as far as a user of this package can have them: a role, prefixes of keys, and one password.
+// The rules of Redis's ACL SETUSER, as far as a user of this package can have them: a role, prefixes
+// of keys, and one password. A rule that these cannot express is refused, never approximated.
 
 // RuleError is the error for a rule that cannot be applied.
 type RuleError struct{ Rule, Why string }
@@ -29,6 +31,7 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 	a := account{user: User{Name: name}}
 	var r rights
 	on := false
+	newPassword := false
 	keys := false // all keys, if there are no prefixes
 	if old := accounts[name]; old != nil {
 		a, on = *old, true
@@ -41,7 +44,10 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 		switch {
 		case rule == "on":
 			on = true
+		case strings.HasPrefix(rule, ">") && newPassword:
+			return "", &RuleError{">…", "a user has one password"}
 		case strings.HasPrefix(rule, ">"):
+			newPassword = true
 			text, err := Hash(rule[1:])
 			if err != nil {
 				return "", &RuleError{">…", err.Error()}
@@ -50,16 +56,19 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 				return "", err
 			}
 		case rule == "resetpass":
-			a.pass = stored{}
+			a.pass, newPassword = stored{}, false
 		case rule == "allkeys" || rule == "~*":
 			keys, a.user.Prefixes = true, nil
 		case rule == "resetkeys":
 			keys, a.user.Prefixes = false, nil
 		case strings.HasPrefix(rule, "~"):
 			prefix, star := strings.CutSuffix(rule[1:], "*")
-			if !star || strings.ContainsAny(prefix, `*?[\ `) {
+			switch {
+			case !star || strings.ContainsAny(prefix, `*?[\ `) || !utf8.ValidString(prefix):
 				why = "keys are given by what they begin with, such as ~shop:*"
-			} else if !keys {
+			case keys:
+				why = "the user has all keys, so a prefix would have no effect: put resetkeys before it"
+			default:
 				a.user.Prefixes = append(a.user.Prefixes, []byte(prefix))
 			}
 		default:
@@ -97,8 +106,10 @@ func (r *rights) apply(rule string) (why string) {
 		r.write = true
 	case "-@write":
 		r.write, r.admin = false, false
-	case "-@admin", "-@dangerous":
+	case "-@admin":
 		r.admin = false
+	case "-@dangerous":
+		return "every role may use KEYS and INFO. Use -@admin, which also forbids FLUSHALL, FLUSHDB, SWAPDB and MIGRATE"
 	default:
 		return "VegaDB knows the rules on, >password, resetpass, ~prefix*, allkeys, resetkeys, +@all, +@read, +@write, -@all, -@write and -@admin"
 	}

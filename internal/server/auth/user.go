@@ -41,11 +41,17 @@ func ParseRole(text string) (Role, error) {
 	return 0, fmt.Errorf("role %q is not one of read, write, admin", text)
 }
 
-// User is a user that has logged in. It is never modified; a reload creates new users.
+// User is a user that has logged in. It is never modified; a reload creates new users. A nil User
+// has no rights.
 type User struct {
 	Name     string
 	Role     Role
 	Prefixes [][]byte // permitted key prefixes; empty: all keys
+
+	// generation is that of the table which has this value; 0: the user is not from a table.
+	generation uint64
+	// created is the generation since which the user has existed without an interruption.
+	created uint64
 }
 
 // DefaultName is the user for an AUTH with only a password, and for a HELLO without AUTH.
@@ -55,29 +61,62 @@ const DefaultName = "default"
 func Everybody() *User { return &User{Name: DefaultName, Role: Admin} }
 
 // MayRead reports whether the user may read keys. AllowsKey says which ones.
-func (u *User) MayRead() bool { return u.Role >= Read }
+func (u *User) MayRead() bool { return u != nil && u.Role >= Read }
 
 // MayWrite reports whether the user may change keys. AllowsKey says which ones.
-func (u *User) MayWrite() bool { return u.Role >= Write }
+func (u *User) MayWrite() bool { return u != nil && u.Role >= Write }
 
 // MayAdmin reports whether the user may configure, inspect and stop the server.
-func (u *User) MayAdmin() bool { return u.Role >= Admin }
+func (u *User) MayAdmin() bool { return u != nil && u.Role >= Admin }
 
-// AllKeys reports whether the user may access all keys. Commands for the whole keyspace, such as FLUSHALL,
-// need it.
-func (u *User) AllKeys() bool { return len(u.Prefixes) == 0 }
+// AllKeys reports whether the user may access all keys and channels.
+func (u *User) AllKeys() bool { return u.MayRead() && len(u.Prefixes) == 0 }
 
-// AllowsKey reports whether the user may access a stored key (package database). Prefixes are the same in every
-// database.
-func (u *User) AllowsKey(key []byte) bool {
-	if len(u.Prefixes) == 0 {
+// AllowsKey reports whether the user may access a stored key (package database). Prefixes are the
+// same in every database.
+func (u *User) AllowsKey(stored []byte) bool {
+	if u.AllKeys() {
 		return true
 	}
-	_, key = database.Split(key)
+	_, key := database.Split(stored)
+	return u.AllowsName(key)
+}
+
+// AllowsName reports whether the user may access a channel, or a key as clients see it.
+func (u *User) AllowsName(name []byte) bool {
+	if !u.MayRead() {
+		return false
+	}
 	for _, p := range u.Prefixes {
-		if bytes.HasPrefix(key, p) {
+		if bytes.HasPrefix(name, p) {
 			return true
 		}
 	}
-	return false
+	return len(u.Prefixes) == 0
+}
+
+// Narrow returns a user with the name of u, and only the rights that both u and other have. It
+// returns nil if they have no keys in common. Users.Current does not update the result.
+func (u *User) Narrow(other *User) *User {
+	if !u.MayRead() || !other.MayRead() {
+		return nil
+	}
+	both := &User{Name: u.Name, Role: min(u.Role, other.Role)}
+	if u.AllKeys() && other.AllKeys() {
+		return both
+	}
+	for _, p := range u.Prefixes {
+		if other.AllowsName(p) {
+			both.Prefixes = append(both.Prefixes, p)
+		}
+	}
+	for _, p := range other.Prefixes {
+		if u.AllowsName(p) {
+			both.Prefixes = append(both.Prefixes, p)
+		}
+	}
+	if len(both.Prefixes) == 0 {
+		return nil
+	}
+	return both
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -81,7 +82,10 @@ func Load(fs vfs.FS, path string) (*Users, error) {
 }
 
 // Reload reads the file again and replaces all users at once. If it returns an error, the old users stay.
-func (s *Users) Reload() error {
+func (s *Users) Reload() error { return s.load(false) }
+
+// load replaces the users. With logOut, the logins of users whose passwords change end.
+func (s *Users) load(logOut bool) error {
 	s.reload.Lock()
 	defer s.reload.Unlock()
 	data, source, err := s.document, "the cluster's users", error(nil)
@@ -101,8 +105,16 @@ func (s *Users) Reload() error {
 	}
 	// It is impossible to find a password whose hash is all zeros.
 	t.nobody = stored{iterations: t.cost, salt: make([]byte, saltBytes), hash: make([]byte, hashBytes)}
-	if old := s.table.Load(); old != nil {
-		t.generation = old.generation + 1
+	old := s.table.Load()
+	if old == nil {
+		old = &table{}
+	}
+	t.generation = old.generation + 1
+	for name, a := range accounts {
+		a.user.generation, a.user.created = t.generation, t.generation
+		if was := old.accounts[name]; was != nil && (!logOut || bytes.Equal(was.pass.hash, a.pass.hash)) {
+			a.user.created = was.user.created
+		}
 	}
 	s.table.Store(t)
 	return nil
@@ -110,7 +122,13 @@ func (s *Users) Reload() error {
 
 // SetDocument uses document instead of the users file; both have the same format. "" switches back to the
 // file. If it returns an error, the users do not change.
-func (s *Users) SetDocument(document string) error {
+func (s *Users) SetDocument(document string) error { return s.setDocument(document, false) }
+
+// RestoreDocument is SetDocument for a document from before a restart. Until then the file was in
+// use, so logins with a password that the document has replaced end.
+func (s *Users) RestoreDocument(document string) error { return s.setDocument(document, true) }
+
+func (s *Users) setDocument(document string, logOut bool) error {
 	var data []byte
 	if document != "" {
 		if _, err := parse("the cluster's users", []byte(document)); err != nil {
@@ -121,7 +139,7 @@ func (s *Users) SetDocument(document string) error {
 	s.reload.Lock()
 	s.document = data
 	s.reload.Unlock()
-	return s.Reload()
+	return s.load(logOut)
 }
 
 // Document returns what SetDocument has set.
@@ -163,19 +181,25 @@ func (s *Users) read() ([]byte, error) {
 // Len returns the number of users.
 func (s *Users) Len() int { return len(s.table.Load().accounts) }
 
-// Generation increases by one with every successful Reload. A session can compare it to decide whether to
-// call Current.
-func (s *Users) Generation() uint64 { return s.table.Load().generation }
-
-// Current returns the present user with this name and the generation. It returns nil if the user was
-// removed; then its sessions must log in again.
-func (s *Users) Current(name string) (*User, uint64) {
-	t := s.table.Load()
-	if a := t.accounts[name]; a != nil {
-		return &a.user, t.generation
+// Current returns a user who has logged in earlier, with its present rights. It returns nil if the
+// user was removed since, also if another one has its name now. Unless the users have changed, it
+// costs one atomic read. It returns u itself if s is nil, or if u is not from Login or Current.
+func (s *Users) Current(u *User) *User {
+	if s == nil || u == nil || u.generation == 0 {
+		return u
 	}
-	return nil, t.generation
+	t := s.table.Load()
+	if t.generation == u.generation {
+		return u
+	}
+	if a := t.accounts[u.Name]; a != nil && a.user.created == u.created {
+		return &a.user
+	}
+	return nil
 }
+
+// Has reports whether there is a user with this name.
+func (s *Users) Has(name string) bool { return s.table.Load().accounts[name] != nil }
 
 // Authenticate returns the user if the password is correct; otherwise ErrWrong. It blocks during the
 // password check, unless the login is cached.

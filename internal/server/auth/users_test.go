@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -118,13 +119,13 @@ func TestReloadReplacesAllUsersOrNone(t *testing.T) {
 	if _, err := s.Authenticate("alice", "wonder"); err != nil {
 		t.Fatal(err)
 	}
-	gen := s.Generation()
+	alice, _ := s.Authenticate("alice", "wonder")
 
 	writeFile(t, fs, "users.toml", "[users.alice]\nrole = \"read\"\npassword = \"forgot to hash\"\n")
 	if err := s.Reload(); err == nil {
 		t.Fatal("a bad file is taken")
 	}
-	if _, err := s.Authenticate("alice", "wonder"); err != nil || s.Len() != 2 || s.Generation() != gen {
+	if _, err := s.Authenticate("alice", "wonder"); err != nil || s.Len() != 2 || s.Current(alice) != alice {
 		t.Errorf("a bad file changed something: %v, %d users", err, s.Len())
 	}
 	if err := fs.Remove("users.toml"); err != nil {
@@ -144,10 +145,10 @@ func TestReloadReplacesAllUsersOrNone(t *testing.T) {
 	if u, err := s.Authenticate("alice", "changed"); err != nil || u.MayWrite() {
 		t.Errorf("%+v, %v", u, err)
 	}
-	if u, now := s.Current("alice"); u == nil || u.Role != Read || now == gen || now != s.Generation() {
-		t.Errorf("Current(alice) = %+v, %d", u, now)
+	if u := s.Current(alice); u == nil || u.Role != Read {
+		t.Errorf("Current(alice) = %+v", u)
 	}
-	if u, _ := s.Current("bob"); u != nil {
+	if s.Has("bob") {
 		t.Error("bob was removed and is still there")
 	}
 }
@@ -232,5 +233,44 @@ func BenchmarkRememberedLogin(b *testing.B) {
 func BenchmarkDerivation(b *testing.B) {
 	for b.Loop() {
 		derive("password", make([]byte, saltBytes), iterations)
+	}
+}
+
+func TestRestoreDocument_EndsLoginsWithAReplacedPassword(t *testing.T) {
+	document := fmt.Sprintf("[users.alice]\nrole = \"read\"\npassword = %q\n", hash(t, "changed"))
+	for _, restored := range []bool{false, true} {
+		s, _, _ := someUsers(t)
+		alice, err := s.Authenticate("alice", "wonder")
+		if err == nil {
+			err = s.setDocument(document, restored)
+		}
+		if err != nil || (s.Current(alice) == nil) != restored {
+			t.Errorf("restored %v: %+v, %v", restored, s.Current(alice), err)
+		}
+	}
+}
+
+func TestNarrow_KeepsOnlyCommonRights(t *testing.T) {
+	user := func(role Role, prefixes string) *User {
+		return &User{Role: role, Prefixes: bytes.Fields([]byte(prefixes))}
+	}
+	for _, test := range []struct {
+		a, b *User
+		want string
+	}{
+		{user(Admin, ""), user(Write, ""), "write []"},
+		{user(Write, ""), user(Admin, "a"), "write [a]"},
+		{user(Read, "a b"), user(Write, ""), "read [a b]"},
+		{user(Write, "a bc"), user(Write, "ab b d"), "write [bc ab]"},
+		{user(Write, "a"), user(Write, "b"), "none"},
+		{nil, user(Admin, ""), "none"},
+	} {
+		got := "none"
+		if both := test.a.Narrow(test.b); both != nil {
+			got = fmt.Sprintf("%s %s", both.Role, both.Prefixes)
+		}
+		if got != test.want {
+			t.Errorf("%+v and %+v: %s, want %s", test.a, test.b, got, test.want)
+		}
 	}
 }

@@ -40,7 +40,7 @@ func (c *Console) activity(w http.ResponseWriter, r *http.Request) {
 	out, user := Activity{Hot: []HotKey{}, Slow: c.opts.SlowCommands()}, userOf(r)
 	if !user.MayAdmin() { // as for CLIENT LIST
 		for i := range out.Slow {
-			out.Slow[i].Remote = ""
+			out.Slow[i].Remote, out.Slow[i].Name = "", ""
 		}
 	}
 	if c.rights(user).Read {

@@ -17,19 +17,6 @@ import (
 // errNoChanges refuses a change of the cluster.
 var errNoChanges = errors.New("the console only reads: CONFIG SET console write on this node, or --console write, allows changes")
 
-// isRead reports whether an administrative request changes nothing and shows no secret.
-func isRead(r *wire.AdminRequest) bool {
-	switch r.Op {
-	case wire.AdminStatus:
-		return true
-	case wire.AdminSettings:
-		return r.Key == ""
-	case wire.AdminUsers:
-		return r.Document == ""
-	}
-	return false
-}
-
 // permitAdmin returns why the console does not execute an administrative request.
 func (c *Console) permitAdmin(user *auth.User, r *wire.AdminRequest) error {
 	access := c.opts.Access()
@@ -38,7 +25,7 @@ func (c *Console) permitAdmin(user *auth.User, r *wire.AdminRequest) error {
 		return server.ErrNoPerm
 	case access == config.ConsoleNone:
 		return errStatisticsOnly
-	case !isRead(r) && access != config.ConsoleWrite:
+	case !r.Reads() && access != config.ConsoleWrite:
 		return errNoChanges
 	}
 	return nil
@@ -61,7 +48,7 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	if errors.As(err, &coded) && coded.Status == wire.UnknownOutcome && r.Context().Err() == nil {
 		reply, err = c.opts.Admin(r.Context(), body) // a second execution has no further effect
 	}
-	if !isRead(&request) {
+	if !request.Reads() {
 		c.opts.Logger.Info("a user has changed the cluster in the console", "operation", string(request.Op), "node", request.Node, "user", user.Name,
 			"remote", r.RemoteAddr, "error", err)
 	}

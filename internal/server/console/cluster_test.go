@@ -85,7 +85,7 @@ func TestEveryChangeSaysWhatItDoes(t *testing.T) {
 			continue
 		}
 		c := explain(v, r)
-		if isRead(r) || c == nil || c.Text == "" || c.Button == "" || !strings.HasSuffix(c.Question, "?") {
+		if r.Reads() || c == nil || c.Text == "" || c.Button == "" || !strings.HasSuffix(c.Question, "?") {
 			t.Errorf("%s: %+v", op, c)
 		}
 	}

@@ -3,7 +3,6 @@ package console
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -20,20 +19,6 @@ var (
 	errNeedsSession   = errors.New("each command here has a connection of its own: use redis-cli for transactions and subscriptions")
 	errNoSelect       = errors.New("the commands here always use database 0: the page Keys shows the others, and redis-cli -n 1 uses database 1")
 )
-
-// harmless lists the administrators' commands that change nothing.
-var harmless = []string{"config|get", "client|list", "cluster|replicas", "cluster|slaves"}
-
-// changes reports whether a command may change data or the node, or send something to other clients.
-func changes(spec *command.Spec) bool {
-	switch {
-	case spec.Flags&command.FlagReadOnly != 0:
-		return false
-	case spec.Group == "scripting", spec.Name == "publish", spec.Name == "spublish":
-		return true
-	}
-	return spec.Flags&command.FlagWrite != 0 || spec.Flags&command.FlagAdmin != 0 && !slices.Contains(harmless, spec.FullName())
-}
 
 // needsSession reports whether a command has an effect only on later ones of the same connection, or on messages that follow.
 func needsSession(spec *command.Spec) bool {
@@ -58,7 +43,7 @@ func (c *Console) permit(user *auth.User, args [][]byte) error {
 	if err := server.Permit(user, spec, args); err != nil {
 		return err
 	}
-	if changes(spec) && c.opts.Access() != config.ConsoleWrite {
+	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
 		return errReadOnly
 	}
 	return nil

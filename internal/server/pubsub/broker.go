@@ -25,6 +25,7 @@ type Message struct {
 	Name    string // of the subscription: a channel or a pattern
 	Channel []byte
 	Payload []byte
+	Key     []byte // that a notification is about; nil in other messages
 	After   uint64 // log position that must be safe before a client gets the message
 }
 
@@ -100,6 +101,18 @@ func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 // Publish passes a message to the subscribers of a channel, and of the patterns that match its name, and returns how many it has.
 // kind is Channel or Sharded. The broker copies channel and payload.
 func (b *Broker) Publish(kind Kind, channel, payload []byte, after uint64) int {
+	return b.publish(kind, channel, payload, nil, after)
+}
+
+// Notify is Publish for a keyspace notification. Subscribers find a copy of key in the Message.
+func (b *Broker) Notify(channel, payload, key []byte, after uint64) {
+	if key == nil {
+		key = []byte{}
+	}
+	b.publish(Channel, channel, payload, key, after)
+}
+
+func (b *Broker) publish(kind Kind, channel, payload, key []byte, after uint64) int {
 	type delivery struct {
 		m  *Message
 		to []Subscriber
@@ -107,9 +120,9 @@ func (b *Broker) Publish(kind Kind, channel, payload []byte, after uint64) int {
 	var all []delivery
 	find := func(kind Kind, name string, t *topic) {
 		if all == nil {
-			channel, payload = bytes.Clone(channel), bytes.Clone(payload)
+			channel, payload, key = bytes.Clone(channel), bytes.Clone(payload), bytes.Clone(key)
 		}
-		all = append(all, delivery{&Message{Kind: kind, Name: name, Channel: channel, Payload: payload, After: after}, t.subscribers})
+		all = append(all, delivery{&Message{Kind: kind, Name: name, Channel: channel, Payload: payload, Key: key, After: after}, t.subscribers})
 	}
 	b.match(kind, channel, find)
 	n := 0

@@ -30,6 +30,20 @@ func Union(replies [][]byte) []byte {
 	return Array(slices.CompactFunc(all, bytes.Equal))
 }
 
+// Filter returns an array of bulk strings without those for which keep returns false. It returns
+// other replies, such as errors, unchanged.
+func Filter(reply []byte, keep func(text []byte) bool) []byte {
+	n, _, _ := arrayReply(reply)
+	elements, ok := Elements(reply, n)
+	if !ok {
+		return reply
+	}
+	return Array(slices.DeleteFunc(elements, func(e []byte) bool {
+		_, text, _ := bytes.Cut(e, []byte("\r\n"))
+		return !keep(bytes.TrimSuffix(text, []byte("\r\n")))
+	}))
+}
+
 // Sum adds integers, also those at the same place of arrays: [news 1] and [news 2] give [news 3].
 func Sum(replies [][]byte) []byte {
 	n, _, isArray := arrayReply(replies[0])

@@ -143,7 +143,7 @@ func TestNativeUsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	}
 	for _, command := range []string{"FUNCTION FLUSH", "FUNCTION DELETE all"} { // others would lose them
 		reply, err := app.Do(t.Context(), bytes.Fields([]byte(command)), false, 2)
-		if err != nil || !bytes.HasPrefix(reply, []byte("-NOPERM ")) {
+		if status(err) != "PERMISSION_DENIED" {
 			t.Errorf("%s: %q, %v", command, reply, err)
 		}
 	}

@@ -1,0 +1,141 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func encoded(args ...string) string {
+	var w resp.Writer
+	w.Array(len(args))
+	for _, arg := range args {
+		w.BulkString(arg)
+	}
+	return string(w.Buf)
+}
+
+func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T) {
+	large := strings.Repeat("x", 60_000)
+	onDrivers(t, func(t *testing.T, driver string) {
+		for name, test := range map[string]struct{ listen, cause string }{
+			"channel":       {"SUBSCRIBE news", encoded("PUBLISH", "news", large)},
+			"shard channel": {"SSUBSCRIBE news", encoded("SPUBLISH", "news", large)},
+			"long pattern":  {encoded("PSUBSCRIBE", "n"+strings.Repeat("*", len(large))), "PUBLISH news x\r\n"},
+			"monitor":       {"MONITOR", encoded("EXISTS", large)},
+			"tracking":      {"CLIENT TRACKING ON BCAST", encoded("SET", large, "x")},
+			"behind BLPOP":  {"CLIENT TRACKING ON BCAST\r\nBLPOP q 0", encoded("SET", large, "x")},
+		} {
+			t.Run(name, func(t *testing.T) {
+				h := newHarness(t, harnessOptions{})
+				h.listen(driver)
+				absent, sender := h.talker(t), h.connect()
+				absent.conn.SetReadBuffer(64 << 10)
+				absent.say("HELLO 3\r\n" + test.listen + "\r\n")
+				var ses *Session
+				h.await("the client listens", func() bool {
+					for _, ses = range h.srv.door.Open() {
+						if c := ses.describe(); c.Listening || c.Monitor || c.Tracking {
+							return c.Blocked || !strings.Contains(test.listen, "BLPOP")
+						}
+					}
+					return false
+				})
+				const kernel = 8 << 20 // at most in the buffers of the two sockets
+				sent := 0
+				for ; !ses.cut.Load() && sent <= maxUnreadMessages+kernel; sent += len(large) {
+					sender.send(test.cause)
+					if in := ses.meta.inbox.Load(); in != nil && driver == "loops" { // a full inbox would shrink
+						h.await("the inbox is empty", func() bool {
+							in.mu.Lock()
+							defer in.mu.Unlock()
+							return len(in.keys) == 0 || ses.cut.Load()
+						})
+					}
+				}
+				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
+				if !ses.cut.Load() && (!shrinks || h.srv.buffers.Used() > maxUnreadMessages+1<<20) || sent < maxUnreadMessages*9/10 {
+					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, ses.cut.Load(), h.srv.buffers.Used())
+				}
+				absent.conn.Close()
+				h.srv.cutOff(ses, ClosedKilled, "the test is over")
+				h.await("the memory is returned", func() bool { return h.srv.buffers.Used() < 1<<20 })
+			})
+		}
+	})
+}
+
+func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
+	onDrivers(t, func(t *testing.T, driver string) {
+		h := newHarness(t, harnessOptions{})
+		h.listen(driver)
+		c, sender := h.talker(t), h.connect()
+		c.asks("SUBSCRIBE news\r\n", "*3", "subscribe", "news", ":1")
+		publish := encoded("PUBLISH", "news", strings.Repeat("x", 1<<20))
+		for i := range 48 { // always 8 MiB behind
+			if sender.send(publish); i >= 8 {
+				c.hears("*3", "message", "news", "x")
+			}
+		}
+	})
+}
+
+func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
+	const limit = 4 << 20
+	long := strings.Repeat("x", 100_000)
+	for name, request := range map[string]func(i int) string{
+		"channels":        func(i int) string { return encoded("SUBSCRIBE", fmt.Sprint(i, long)) },
+		"shard channels":  func(i int) string { return encoded("SSUBSCRIBE", fmt.Sprint(i, long)) },
+		"patterns":        func(i int) string { return encoded("PSUBSCRIBE", fmt.Sprint(i, long)) },
+		"costly patterns": func(i int) string { return encoded("PSUBSCRIBE", fmt.Sprint(i, strings.Repeat("*?", 20), "*")) },
+		"prefixes":        func(i int) string { return encoded("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", fmt.Sprint(i, long)) },
+	} {
+		h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 1<<20, limit }})
+		c, accepted := h.connect(), 0
+		for accepted < 100 && c.send(request(accepted))[0] != '-' {
+			accepted++
+		}
+		if used := h.srv.buffers.Used(); accepted == 0 || accepted*len(long) > limit || used < int64(accepted*len(long)) {
+			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
+		}
+		if c.send("RESET\r\n"); h.srv.buffers.Used() >= int64(len(long)) {
+			t.Errorf("%s: %d bytes stay charged", name, h.srv.buffers.Used())
+		}
+	}
+	c := newHarness(t, harnessOptions{}).connect()
+	if got := c.send(encoded("PSUBSCRIBE", strings.Repeat("?", 1<<20))); !strings.HasPrefix(got, "-ERR too many subscriptions") {
+		t.Errorf("a pattern that compiles to 32 MiB: %.80q", got)
+	}
+}
+
+func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
+	const limit = 4 << 20
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 1<<20, limit }})
+	c, told := h.connect(), 0
+	c.send("HELLO 3\r\nCLIENT TRACKING ON\r\n")
+	const keys, keyBytes = 100, 50_000
+	for i := range keys {
+		told += strings.Count(c.send(encoded("GET", fmt.Sprint(i, strings.Repeat("x", keyBytes))))+c.pushed(), "invalidate")
+	}
+	kept := len(h.srv.tracking.readers)
+	if kept == 0 || kept*keyBytes > limit/trackingShare || told != keys-kept || h.srv.buffers.Used() < int64(kept*keyBytes) {
+		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.buffers.Used())
+	}
+	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.buffers.Used() >= keyBytes {
+		t.Errorf("%d bytes stay charged", h.srv.buffers.Used())
+	}
+}
+
+func TestWatch_RefusesLongKeys(t *testing.T) {
+	c := newHarness(t, harnessOptions{}).connectNative()
+	for size, want := range map[int]wire.Status{maxWatchedKeyBytes: wire.OK, maxWatchedKeyBytes + 1: wire.TooLarge} {
+		body := wire.WatchBody{Key: []byte(strings.Repeat("k", size))}
+		if r := c.do(wire.OpWatch, wire.WatchBegin, body.Append(nil)); r.Status != want {
+			t.Errorf("%d bytes: %v", size, r.Status)
+		}
+	}
+}
