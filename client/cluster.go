@@ -30,7 +30,7 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 	return total, err
 }
 
-// Flush deletes all entries on all nodes, or those of WithDatabase. The user needs permission to write all keys.
+// Flush deletes all entries on all nodes, or those of WithDatabase. The user needs the role admin.
 func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 	return c.onLeaders(ctx, wire.OpFlush, opts, writeOptions|optDatabase, func([]*call) error { return nil })
 }

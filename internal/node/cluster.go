@@ -271,18 +271,24 @@ func (c *cluster) metaChanged() {
 			c.clustered.Store(true)
 		}
 	}
-	if c.o.Users != nil {
-		doc := c.meta.view.Load().UsersDoc
-		if old, _ := c.users.Swap(doc).(string); old != doc {
-			c.o.Users.Changed(doc)
-		}
-	}
+	c.passUsers()
 	c.topology.changed()
 	c.worker.mindNow.Store(true)
 	c.worker.poke()
 	select {
 	case c.control <- struct{}{}:
 	default: // the controller will run anyway
+	}
+}
+
+// passUsers passes the cluster's users to the server if they have changed.
+func (c *cluster) passUsers() {
+	view := c.meta.view.Load()
+	if c.o.Users == nil || view == nil {
+		return
+	}
+	if old, _ := c.users.Swap(view.UsersDoc).(string); old != view.UsersDoc {
+		c.o.Users.Changed(view.UsersDoc)
 	}
 }
 
@@ -374,6 +380,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 		return err
 	}
 	n.meta.changed = n.cluster.metaChanged
+	n.cluster.passUsers() // before the node is ready; the next change of the meta state needs a majority
 	n.worker.begin()
 	n.wg.Go(n.worker.run)
 	if n.meta.view.Load() == nil {
