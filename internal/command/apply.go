@@ -55,7 +55,13 @@ type Applier struct {
 	table   *store.Table
 	now     int64       // the time with which the present op checks expiry
 	reply   resp.Writer // of the last call
-	call    Call
+	call    Call        // of the entry's writes
+	// reads is for the entry's reads. Only some replicas execute them, so they have limits of their own.
+	reads   Call
+	entry   []byte
+	counts  bool // call and reads have the limits of entry
+	limited bool // limits replace those of entry: see ApplyWithin
+	limits  Limits
 	store   store.Collection
 	key     []byte // see hashOf
 	hash    uint64
@@ -68,17 +74,47 @@ func (a *Applier) Apply(t *store.Table, index uint64, entry []byte, sink Sink) e
 		return fmt.Errorf("command: entry %d: %w", index, err)
 	}
 	a.index, a.sink, a.table, a.now, a.refused = index, sink, t, a.h.stamp, false
+	a.entry, a.counts = entry, false
 	if a.h.count != 1 {
 		err = a.several(t, ops)
 	} else {
 		err = a.single(t, ops)
 	}
 	a.sink, a.table, a.refuse, a.key = nil, nil, false, nil
+	a.entry = nil
 	if err != nil {
 		return fmt.Errorf("command: entry %d: %w", index, err)
 	}
 	return nil
 }
+
+// ApplyWithin is Apply for one write with limits that are not part of its entry. refused is true if
+// the write has exceeded them: it has changed nothing, and must not be logged without its limits.
+func (a *Applier) ApplyWithin(
+	limits Limits, t *store.Table, index uint64, entry []byte, sink Sink,
+) (used Usage, refused bool, err error) {
+	a.limits, a.limited = limits, true
+	err = a.Apply(t, index, entry, sink)
+	a.limited = false
+	if !a.counts {
+		return Usage{}, false, err
+	}
+	return a.call.used, a.call.refusal != nil, err
+}
+
+// beginCounting gives the calls of an entry their limits.
+func (a *Applier) beginCounting() {
+	a.counts = true
+	a.call.Limits = limitsOf(a.entry)
+	if a.limited {
+		a.call.Limits = a.limits
+	}
+	a.call.used = Usage{}
+	a.reads.Limits, a.reads.used = a.call.Limits, Usage{}
+}
+
+// ChargeReads sets Call.Account for the reads of all later entries.
+func (a *Applier) ChargeReads(account resp.Account) { a.reads.Account = account }
 
 var errTrailing = errors.New("extra bytes follow the last operation")
 

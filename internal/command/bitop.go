@@ -38,6 +38,9 @@ func doBitOp(c *Call) {
 		}
 		values[i], length = value, max(length, len(value))
 	}
+	if !c.mayWork(len(values)*stepsOf(length)) || !c.mayGrow(length) || !c.mayBorrow(2*length) {
+		return
+	}
 	if length == 0 {
 		c.Delete(c.Args[2])
 	} else {
@@ -217,6 +220,9 @@ func doBitField(c *Call) {
 	}
 	if end > c.MaxValue {
 		c.W.Error(errStringTooLarge)
+		return
+	}
+	if !c.mayExtend(value, end) {
 		return
 	}
 	if end > int64(len(value)) { // even if the operations fail, as in Redis

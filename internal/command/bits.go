@@ -105,6 +105,9 @@ func doSetBit(c *Call) {
 	if !ok {
 		return
 	}
+	if !c.mayExtend(value, at>>3+1) {
+		return
+	}
 	var b byte
 	if at>>3 < int64(len(value)) {
 		b = value[at>>3]
@@ -176,6 +179,7 @@ func doBitCount(c *Call) {
 		c.W.Int(0)
 		return
 	}
+	c.worked(stepsOf(int(r.to-r.from) / 8))
 	c.W.Int(countBits(value, r))
 }
 
@@ -215,6 +219,7 @@ func doBitPos(c *Call) {
 		return
 	}
 	r := places.of(int64(len(value)))
+	c.worked(stepsOf(int(r.to-r.from) / 8))
 	switch at := findBit(value, r, byte(bit)); {
 	case !exists:
 		c.W.Int(-bit)

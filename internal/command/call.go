@@ -22,7 +22,7 @@ import (
 //	}
 //
 // A write is executed by every replica. So Do must depend only on the arguments, Now, Random and the data. It
-// checks all arguments before it changes anything.
+// checks all arguments before it changes anything, and its Limits too.
 type Call struct {
 	Args [][]byte // with the command's name; valid during the call
 	// Now is the time in unix ms: for a write, the log time of its entry.
@@ -32,6 +32,19 @@ type Call struct {
 	MaxValue int64
 	// InScript is set for the reads of a script.
 	InScript bool
+	// Limits are for each call of Read or Write. Account pays for the reply and the scratch memory
+	// of a read while it runs; nil: nobody.
+	Limits  Limits
+	Account resp.Account
+
+	used       Usage
+	scratch    int64       // bytes, of this command
+	borrowed   int64       // the part of scratch that Account has paid
+	refusal    *resp.Error // the limit that the command has exceeded; nil: none
+	replyLimit resp.Limit
+	// counter only counts bytes, because its limit is 0.
+	counter      resp.Writer
+	counterLimit resp.Limit
 
 	spec     *Spec
 	observer store.Observer // of the changes; nil: nobody
@@ -40,7 +53,8 @@ type Call struct {
 	seed     uint64
 	entry    store.Entry
 	open     []*openKey
-	used     int // keys in open; the others are kept for reuse
+	opens    int            // keys in open; the others are kept for reuse
+	openAt   map[string]int // places in open, if there are many
 	wrote    bool
 	steps    *[]Step // nil: not recorded
 	restorer rdb.Restorer
@@ -60,24 +74,22 @@ type unlocker interface{ Unlock() }
 const unlockAt = 1000
 
 // Unlock lets writers continue while a command reads n elements, if these are many. The command must have opened all its keys.
-// The collections stay as they are now. For a write, Unlock does nothing.
+// The collections stay as they are now. The elements count as work. For a write, Unlock does nothing else.
 func (c *Call) Unlock(n int) {
+	c.worked(n)
+	c.detach(n)
+}
+
+// detach is Unlock for a command that counts its work itself.
+func (c *Call) detach(n int) {
 	data, ok := c.data.(unlocker)
 	if !ok || c.index != 0 || n < unlockAt {
 		return
 	}
-	for _, k := range c.open[:c.used] {
+	for _, k := range c.open[:c.opens] {
 		k.Detach()
 	}
 	data.Unlock()
-}
-
-// opened returns the number of elements in all open collections.
-func (c *Call) opened() (n int) {
-	for _, k := range c.open[:c.used] {
-		n += k.Len()
-	}
-	return n
 }
 
 // openKey is a collection that the command has opened.
@@ -97,7 +109,8 @@ type openKey struct {
 func (c *Call) Read(spec *Spec, args [][]byte, w *resp.Writer, data Data, now int64, seed uint64) {
 	c.begin(spec, args, w, data, now, 0)
 	c.seed, c.MaxValue = seed, MaxValueBytes
-	spec.Do(c)
+	c.used = Usage{}
+	c.run(true)
 	c.end()
 }
 
@@ -105,17 +118,22 @@ func (c *Call) Read(spec *Spec, args [][]byte, w *resp.Writer, data Data, now in
 func (c *Call) Write(spec *Spec, args [][]byte, w *resp.Writer, data Data, now, maxValue int64, version uint64) (changed bool) {
 	c.begin(spec, args, w, data, now, version)
 	c.MaxValue = maxValue
-	spec.Do(c)
+	c.used = Usage{}
+	c.run(true)
 	return c.end()
 }
 
+// Used returns what the last Read or Write has used of its Limits.
+func (c *Call) Used() Usage { return c.used }
+
 func (c *Call) begin(spec *Spec, args [][]byte, w *resp.Writer, data Data, now int64, index uint64) {
 	c.spec, c.Args, c.W, c.data, c.Now, c.index, c.seed, c.wrote, c.observer = spec, args, w, data, now, index, 0, false, nil
+	c.scratch, c.borrowed, c.refusal = 0, 0, nil
 }
 
 // end stores the changed collections and reports whether the data has changed.
 func (c *Call) end() (changed bool) {
-	for _, k := range c.open[:c.used] {
+	for _, k := range c.open[:c.opens] {
 		if k.replaces && !k.deleted && k.Len() == 0 {
 			c.Delete(k.key)
 		}
@@ -127,17 +145,37 @@ func (c *Call) end() (changed bool) {
 		k.Discard()
 		k.key = nil
 	}
-	c.used, c.Args, c.W, c.data, c.observer = 0, nil, nil, nil, nil
+	c.opens, c.Args, c.W, c.data, c.observer = 0, nil, nil, nil, nil
+	if len(c.open) > manyKeys {
+		c.open, c.openAt = nil, nil
+	}
 	return c.wrote
+}
+
+// manyKeys is the number of open collections above which Open uses a map, and counts their memory.
+const manyKeys = 32
+
+// findOpen returns the collection that Open has returned for key, or nil.
+func (c *Call) findOpen(key []byte) *openKey {
+	if at, ok := c.openAt[string(key)]; ok && !c.open[at].deleted {
+		return c.open[at]
+	}
+	for _, k := range c.open[:min(c.opens, manyKeys)] {
+		if bytes.Equal(k.key, key) && !k.deleted {
+			return k
+		}
+	}
+	return nil
 }
 
 // Open returns the collection at key, which is empty if the key is absent. If the key holds another type, Open replies with that error and
 // returns nil. For the same key, Open returns the same collection. Changes are stored when Do returns.
 func (c *Call) Open(key []byte, kind uint8) *store.Collection {
-	for _, k := range c.open[:c.used] {
-		if bytes.Equal(k.key, key) && !k.deleted {
-			return &k.Collection
-		}
+	if k := c.findOpen(key); k != nil {
+		return &k.Collection
+	}
+	if c.opens >= manyKeys && !c.mayBorrow(openKeyBytes) {
+		return nil
 	}
 	s, h, found := c.data.Find(key, &c.entry)
 	if found && c.entry.Kind != kind {
@@ -159,7 +197,7 @@ func (c *Call) Open(key []byte, kind uint8) *store.Collection {
 // Replace returns an empty collection that replaces the value of key, of any type, when Do returns. If it is still empty then, the key is removed.
 // Until then, the collection that Open has returned for the same key can be read. So a result can be stored at one of its sources.
 func (c *Call) Replace(key []byte, kind uint8) *store.Collection {
-	for _, k := range c.open[:c.used] {
+	for _, k := range c.open[:c.opens] {
 		k.deleted = k.deleted || bytes.Equal(k.key, key) // end discards it
 	}
 	s, h, found := c.data.Find(key, &c.entry)
@@ -170,13 +208,19 @@ func (c *Call) Replace(key []byte, kind uint8) *store.Collection {
 }
 
 func (c *Call) newKey(key []byte, kind uint8, existed bool) *openKey {
-	if c.used == len(c.open) {
+	if c.opens == len(c.open) {
 		c.open = append(c.open, new(openKey))
 	}
-	k := c.open[c.used]
+	if c.opens == manyKeys {
+		c.openAt = map[string]int{}
+	}
+	if c.opens >= manyKeys {
+		c.openAt[string(key)] = c.opens
+	}
+	k := c.open[c.opens]
 	k.key, k.kind, k.expireAt, k.deleted, k.replaces = key, kind, 0, false, false
 	k.existed, k.also = existed, ""
-	c.used++
+	c.opens++
 	return k
 }
 
@@ -278,7 +322,7 @@ func (c *Call) Delete(key []byte) bool {
 
 // Expire sets the expiry of key, in unix ms; 0: never. If at has passed, it removes the key. It returns false if the key is absent.
 func (c *Call) Expire(key []byte, at int64) bool {
-	for _, k := range c.open[:c.used] {
+	for _, k := range c.open[:c.opens] {
 		if bytes.Equal(k.key, key) {
 			k.expireAt = at
 		}
@@ -301,7 +345,7 @@ func (c *Call) Expire(key []byte, at int64) bool {
 
 // forget drops the changes of an open collection.
 func (c *Call) forget(key []byte) {
-	for _, k := range c.open[:c.used] {
+	for _, k := range c.open[:c.opens] {
 		if bytes.Equal(k.key, key) {
 			k.deleted = true
 			k.Detach()

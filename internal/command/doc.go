@@ -23,6 +23,8 @@
 //     reclaimed. A write to such a key replaces or removes it.
 //     Expired fields of a hash count as absent, too; see hash_expiry.go.
 //   - An op that changes a key's value or expiry sets the key's version to the index of the log entry.
+//   - The commands of an entry stay within its Limits. All replicas refuse the same commands.
+//   - Without a Sink, Apply builds no reply and executes no read.
 //   - The single-op path allocates nothing and holds one stripe's lock.
 //   - While Apply executes a batch, it holds the locks of all stripes involved. So no reader sees half of a
 //     batch within a partition.
@@ -38,7 +40,8 @@
 //	             bit 2, calls write their replies in RESP3;
 //	             bit 3, there are ops with the code 14;
 //	             bit 4, there may be ops with the codes 18 and 19;
-//	             bit 5, the log time leaps ahead (MarkLeap)
+//	             bit 5, the log time leaps ahead (MarkLeap);
+//	             bit 6, limits follow the ops (AppendLimits)
 //	2       2    the largest value an op may build by appending: the lower 11 bits
 //	             shifted left by the upper 5; 0: MaxValueBytes
 //	4       4    number of ops
@@ -47,6 +50,8 @@
 //	32      8    session sequence  (only with flag bit 0)
 //	40      8    session acked     (only with flag bit 0)
 //	...          ops
+//	...     8    Limits: reply, scratch, work, growth, each packed like the value above
+//	             (only with flag bit 6)
 //
 // Apply ignores the session. Package replica uses it, before it calls Apply, to detect a retry and return
 // the result of the first attempt (session and sequence are an idempotency key).
@@ -81,7 +86,8 @@
 //
 // Add one Spec to the table of its group (table_*.go) with a function Do: see Call. Encode and Read are for the most frequent commands
 // on strings, which have ops of their own. Run go test ./internal/command -update to update docs/commands.md; COMMAND and HELP
-// need no change.
+// need no change. If the command can cause much more work, reply or data than its request has bytes, it
+// must count them: see limits.go.
 //
 // # Left out
 //

@@ -48,7 +48,14 @@ func doDump(c *Call) {
 		c.W.Null()
 		return
 	}
-	c.W.Bulk(Dump(e))
+	size := 0
+	eachSize(e, func(bytes int) bool {
+		size += bytes
+		return true
+	})
+	if c.mayWork(stepsOf(size)) && c.mayBorrow(2*size) { // the elements, and the payload
+		c.W.Bulk(Dump(e))
+	}
 }
 
 // Dump returns the value of an entry as the command DUMP does.
@@ -134,10 +141,20 @@ func doRestore(c *Call) {
 	case Expired(at, c.Now):
 		c.Delete(key)
 		c.W.OK()
-	default:
+	case c.mayGrow(bytesOfValue(v)):
 		c.restore(key, v, at)
 		c.W.OK()
 	}
+}
+
+// bytesOfValue returns the size of a value for Limits.Growth. A stream counts as nothing: it stays
+// about as large as its payload.
+func bytesOfValue(v *rdb.Value) int {
+	size := len(v.Text)
+	for _, e := range v.Elements {
+		size += bytesOf(store.Element(e))
+	}
+	return size
 }
 
 // restore replaces key by a value.

@@ -48,6 +48,7 @@ func (c *Call) living(s *store.Collection) (size int, at func(i int) store.Eleme
 	if s.Expired(c.Now) == 0 {
 		return s.Len(), s.At
 	}
+	c.worked(s.Len())
 	var places []int
 	for i, e := range s.From(0) {
 		if !Expired(e.ExpireAt, c.Now) {
@@ -65,7 +66,7 @@ const maxRepeated = 64 << 20
 // RESP3.
 func (c *Call) randomElements(s *store.Collection, count int64, pairs bool, write func(store.Element)) {
 	if count <= -unlockAt || count >= unlockAt { // a reply may have millions of elements, even those of a small collection
-		c.Unlock(unlockAt)
+		c.detach(unlockAt)
 	}
 	size, at := c.living(s)
 	start := len(c.W.Buf)
@@ -86,7 +87,11 @@ func (c *Call) randomElements(s *store.Collection, count int64, pairs bool, writ
 		c.W.Array(0)
 	case count < 0:
 		for header(int(-count)); count < 0; count++ {
-			if add(at(c.Random(size))); len(c.W.Buf)-start > maxRepeated {
+			add(at(c.Random(size)))
+			if !c.mayWork(1) || c.W.Exceeded() {
+				return
+			}
+			if len(c.W.Buf)-start > maxRepeated {
 				c.W.Buf = c.W.Buf[:start]
 				c.W.Error(errOutOfRange)
 				return
@@ -97,7 +102,7 @@ func (c *Call) randomElements(s *store.Collection, count int64, pairs bool, writ
 		for i := range size {
 			add(at(i))
 		}
-	default:
+	case c.mayBorrow(int(count) * elementOverhead):
 		header(int(count))
 		c.sample(size, int(count), func(i int) { add(at(i)) })
 	}
@@ -143,6 +148,7 @@ func (c *Call) scanElements(kind uint8) {
 	counted(c.W, writeCursor, func() int { // the cursor comes first, and is known last
 		counted(c.W, c.W.Array, func() (n int) {
 			cursor = s.Scan(cursor, o.count, func(e store.Element) {
+				c.worked(stepsOf(len(e.Key)))
 				if !Expired(e.ExpireAt, c.Now) && o.pattern.Match(e.Key) {
 					n += o.write(c.W, e, kind)
 				}

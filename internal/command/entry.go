@@ -25,6 +25,7 @@ const (
 	entryOnce       = 8
 	entrySideload   = 16
 	entryLeaps      = 32
+	entryLimits     = 64
 
 	offFlags = 1
 	offLimit = 2
@@ -162,13 +163,25 @@ func EachOnce(entry []byte, each func(s Session, r *Result)) error {
 // if it has at most 11 significant bits; otherwise it is rounded up by less than a thousandth. The limit is
 // part of the entry because every replica must make the same decision, whatever its own settings are.
 func SetValueLimit(entry []byte, limit int64) {
-	bytes := uint64(min(max(limit, 1), MaxValueBytes))
-	exponent := max(bits.Len64(bytes), limitShift) - limitShift
-	mantissa := (bytes + 1<<exponent - 1) >> exponent
+	binary.LittleEndian.PutUint16(entry[offLimit:], packLimit(min(max(limit, 1), MaxValueBytes)))
+}
+
+// maxLimit is the largest number that packLimit can store.
+const maxLimit = (1<<limitShift - 1) << 31
+
+// packLimit stores a number in 16 bits: the lower 11 bits, shifted left by the upper 5. It rounds up.
+func packLimit(limit int64) uint16 {
+	n := uint64(min(max(limit, 0), maxLimit))
+	exponent := max(bits.Len64(n), limitShift) - limitShift
+	mantissa := (n + 1<<exponent - 1) >> exponent
 	if mantissa == 1<<limitShift { // rounded up to one bit more
 		mantissa, exponent = mantissa/2, exponent+1
 	}
-	binary.LittleEndian.PutUint16(entry[offLimit:], uint16(exponent<<limitShift)|uint16(mantissa))
+	return uint16(exponent<<limitShift) | uint16(mantissa)
+}
+
+func unpackLimit(packed uint16) int64 {
+	return int64(packed&(1<<limitShift-1)) << (packed >> limitShift)
 }
 
 // valueLimit returns the limit that SetValueLimit has stored; a stored 0 means MaxValueBytes.
@@ -177,7 +190,7 @@ func valueLimit(entry []byte) int64 {
 	if packed == 0 {
 		return MaxValueBytes
 	}
-	return int64(packed&(1<<limitShift-1)) << (packed >> limitShift)
+	return unpackLimit(packed)
 }
 
 // EntrySession returns the session of the entry. The result is meaningful only if Validate accepts the
@@ -219,7 +232,7 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 			entry[0], EncodingVersion)
 	}
 	flags := entry[offFlags]
-	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce|entrySideload|entryLeaps) != 0 {
+	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce|entrySideload|entryLeaps|entryLimits) != 0 {
 		return nil, fmt.Errorf("entry has flags %#x unknown to this version: run the version that wrote it, or a newer one", flags)
 	}
 	ops = entry[HeaderBytes:]
@@ -228,6 +241,12 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 			return nil, fmt.Errorf("entry of %d bytes ends within its session", len(entry))
 		}
 		ops = ops[sessionBytes:]
+	}
+	if flags&entryLimits != 0 {
+		if len(ops) < limitsBytes {
+			return nil, fmt.Errorf("entry of %d bytes ends within its limits", len(entry))
+		}
+		ops = ops[:len(ops)-limitsBytes]
 	}
 	h.count = binary.LittleEndian.Uint32(entry[offCount:])
 	h.stamp = Stamp(entry)

@@ -150,7 +150,7 @@ func (c *Call) tellNew(key []byte, existed bool) {
 
 // tellAlso adds an event to the command's own event for an open collection. Example: XADD with MAXLEN causes xadd and xtrim.
 func (c *Call) tellAlso(key []byte, event string) {
-	for _, k := range c.open[:c.used] {
+	for _, k := range c.open[:c.opens] {
 		if bytes.Equal(k.key, key) {
 			k.also = event
 		}

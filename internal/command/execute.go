@@ -101,12 +101,21 @@ const maxKeptReply = 64 << 10
 
 // execCall executes a command of Spec.Do. The stripes of its keys are locked.
 func (a *Applier) execCall(i int) {
+	if !a.counts {
+		a.beginCounting()
+	}
+	c, index := &a.call, a.index
+	if a.op.spec.Kind == KindRead {
+		if a.sink == nil {
+			return
+		}
+		c, index = &a.reads, 0
+	}
 	a.reply.Buf, a.reply.Proto = a.reply.Buf[:0], a.h.proto
-	c := &a.call
 	c.MaxValue = a.h.valueLimit
-	c.begin(a.op.spec, a.op.args, &a.reply, a, a.now, a.index)
+	c.begin(a.op.spec, a.op.args, &a.reply, a, a.now, index)
 	c.observer = a.table.Observer()
-	a.op.spec.Do(c)
+	c.run(a.sink != nil)
 	a.result = Result{Kind: ResultReply}
 	if c.end() {
 		a.result.Version = a.index

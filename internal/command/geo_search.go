@@ -151,9 +151,14 @@ func (g *geoSearch) search(c *Call, z *store.Collection) (found []geoPoint) {
 				return g.sorted(found)
 			}
 			lon, lat := geohash.Decode(e.Score)
-			if distance, ok := g.area.Contains(lon, lat); ok {
-				found = append(found, geoPoint{e, lon, lat, distance})
+			distance, ok := g.area.Contains(lon, lat)
+			if !ok {
+				continue
 			}
+			if !c.mayBorrow(2 * mergedBytes) {
+				return nil
+			}
+			found = append(found, geoPoint{e, lon, lat, distance})
 		}
 	}
 	return g.sorted(found)
@@ -179,7 +184,9 @@ func (g *geoSearch) storeAll(c *Call, found []geoPoint) {
 		if g.storeDist {
 			p.Score = p.distance / g.unit
 		}
-		result.SetScore(p.Key, p.Score)
+		if !c.storeMember(result, p.Key, p.Score) {
+			return
+		}
 	}
 	c.W.Int(int64(len(found)))
 }

@@ -134,8 +134,24 @@ func doHPersist(c *Call) {
 	})
 }
 
+// mayReplyFields is mayReply for the values of these fields.
+func (c *Call) mayReplyFields(h *store.Collection, fields [][]byte) bool {
+	if c.Limits.Reply == 0 {
+		return true
+	}
+	for _, name := range fields {
+		if e, _ := c.field(h, name); !c.mayReply(len(e.Value) + elementOverhead) {
+			return false
+		}
+	}
+	return true
+}
+
 func doHGetDel(c *Call) {
 	h := c.openHash()
+	if fields, _ := fieldsAfter(c.Args[2:]); h == nil || !c.mayReplyFields(h, fields) {
+		return
+	}
 	c.eachField(h, func(name []byte, e store.Element, found bool) {
 		if !found {
 			c.W.Null()
@@ -155,6 +171,9 @@ func doHGetEX(c *Call) {
 	fields, err := parseFields(c.Args[2:], 1, otherFaults, func(args [][]byte) (int, *resp.Error) { return x.option(c, args) })
 	if err != nil {
 		c.W.Error(err)
+		return
+	}
+	if !c.mayReplyFields(h, fields) {
 		return
 	}
 	c.W.Array(len(fields))

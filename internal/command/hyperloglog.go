@@ -62,6 +62,9 @@ func (c *Call) sketches(keys [][]byte) (values [][]byte, ok bool) {
 			return nil, false
 		}
 		if v != nil {
+			if !c.mayWork(sketchSteps) {
+				return nil, false
+			}
 			values = append(values, v)
 		}
 	}
@@ -102,9 +105,12 @@ func doPFMerge(c *Call) {
 		return
 	}
 	v, err := hyperloglog.Merge(values...)
-	if !c.sketchOK(err) {
+	if !c.sketchOK(err) || !c.mayGrow(len(v)) {
 		return
 	}
 	c.Put(c.Args[1], v, c.expiry(c.Args[1]))
 	c.W.OK()
 }
+
+// sketchSteps is the work of reading the 16,384 registers of a sketch.
+const sketchSteps = 256

@@ -54,6 +54,10 @@ func doLCS(c *Call) {
 		c.W.Errorf("ERR", "Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
+	cells := len(a) * len(b)
+	if !c.mayWork((cells+len(a)+len(b))/bytesPerStep) || !c.mayBorrow(cells/8+4*len(b)) {
+		return
+	}
 	table := newLCSTable(a, b)
 	switch {
 	case o.length:

@@ -122,6 +122,7 @@ func doLInsert(c *Call) {
 		return
 	}
 	for i, e := range list.From(0) {
+		c.worked(stepsOf(len(e.Value)))
 		if bytes.Equal(e.Value, c.Args[3]) {
 			if after {
 				i++
@@ -149,6 +150,7 @@ func doLRem(c *Call) {
 		search, limit = list.Back(list.Len()-1), int(-count)
 	}
 	for i, e := range search {
+		c.worked(stepsOf(len(e.Value)))
 		if bytes.Equal(e.Value, c.Args[3]) {
 			if found = append(found, i); len(found) == limit {
 				break

@@ -35,16 +35,19 @@ func (end listEnd) push(list *store.Collection, value []byte) {
 }
 
 // pop writes n elements from this end of list, the outermost first, and removes them. The list must have so many.
-func (end listEnd) pop(w *resp.Writer, list *store.Collection, n int) {
+func (end listEnd) pop(c *Call, list *store.Collection, n int) {
 	from, to := 0, n
 	if end == right {
 		from, to = list.Len()-n, list.Len()
+	}
+	if !c.mayReplyRange(list, from, to) {
+		return
 	}
 	for i := range n {
 		if end == right {
 			i = n - 1 - i
 		}
-		w.Bulk(list.At(from + i).Value)
+		c.W.Bulk(list.At(from + i).Value)
 	}
 	list.Cut(from, to)
 }
@@ -86,7 +89,7 @@ func popElements(c *Call, end listEnd) {
 		if counted {
 			c.W.Array(n)
 		}
-		end.pop(c.W, list, n)
+		end.pop(c, list, n)
 	case counted:
 		c.W.NullArray()
 	default:
@@ -142,7 +145,7 @@ func popFirstList(c *Call, keys [][]byte, end listEnd, count int64) (replied boo
 	c.W.Array(2)
 	c.ReplyKey(key)
 	c.W.Array(n)
-	end.pop(c.W, list, n)
+	end.pop(c, list, n)
 	c.stepCount(end.command("pop"), key, int64(n))
 	return true
 }
@@ -175,6 +178,9 @@ func moveElement(c *Call, source, destination []byte, from, to listEnd) (replied
 	i := 0
 	if from == right {
 		i = s.Len() - 1
+	}
+	if !c.mayReplyRange(s, i, i+1) {
+		return true
 	}
 	value := bytes.Clone(s.At(i).Value) // the change of the lists may overwrite it
 	s.Cut(i, i+1)

@@ -25,7 +25,8 @@ func waitingListCommands() []*Spec {
 		},
 		{
 			Name: "blmpop", Arity: -5, Flags: flags, KeyFlags: "RW access delete", FindKeys: findNumberedKeys(2),
-			Since: "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
+			Unbounded: always,
+			Since:     "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
 			Syntax:  "timeout numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
 			Summary: "LMPOP that waits until one of the lists has an element.",
 			Wait:    pop, Do: timed(pop, func(c *Call) { c.as(c.Args[1:], doLMPop) }),
@@ -64,7 +65,7 @@ func popWaited(c *Call, end listEnd) {
 	default:
 		c.W.Array(2)
 		c.ReplyKey(key)
-		end.pop(c.W, list, 1)
+		end.pop(c, list, 1)
 		c.stepCount(end.command("pop"), key, 1)
 	}
 }

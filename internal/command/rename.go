@@ -105,9 +105,12 @@ func doCopy(c *Call) {
 		c.W.Errorf("ERR", "source and destination objects are the same")
 		return
 	}
-	if !o.replace && c.Entry(to) != nil || !c.Copy(from, to, c.expiry(from)) {
+	if !o.replace && c.Entry(to) != nil {
 		c.W.Int(0)
 		return
 	}
-	c.W.Int(1)
+	if e := c.Entry(from); e != nil && !c.mayCopy(e) {
+		return
+	}
+	c.W.Int(oneIf(c.Copy(from, to, c.expiry(from))))
 }

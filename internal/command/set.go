@@ -34,7 +34,8 @@ func setWrites() []*Spec {
 		},
 		{
 			Name: "spop", Arity: -2, Flags: FlagWrite | FlagFast, KeyFlags: "RW access delete",
-			Since: "1.0.0", Complexity: "O(N), N being the number of members returned", Syntax: "key [count]",
+			Unbounded: withCount,
+			Since:     "1.0.0", Complexity: "O(N), N being the number of members returned", Syntax: "key [count]",
 			Summary: "Removes random members from a set and returns them.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doSPop,
@@ -141,6 +142,9 @@ func doSPop(c *Call) {
 		return
 	}
 	count = min(count, int64(s.Len()))
+	if !c.mayPop(s, int(count)) {
+		return
+	}
 	if !one {
 		c.W.Set(int(count))
 	} else if count == 0 {
@@ -161,6 +165,21 @@ func doSPop(c *Call) {
 		c.W.Bulk(e.Key)
 		s.Delete(e.Key)
 	}
+}
+
+// mayPop is mayReply for count random members. SPOP chooses each member after it has removed the
+// last one, so mayPop can only estimate their size, from as many members at equal distances.
+func (c *Call) mayPop(s *store.Collection, count int) bool {
+	if c.Limits.Reply == 0 || count == 0 {
+		return true
+	}
+	step := s.Len() / count
+	for i := range count {
+		if !c.mayReply(bytesOf(s.At(i * step))) {
+			return false
+		}
+	}
+	return true
 }
 
 func doSCard(c *Call) {

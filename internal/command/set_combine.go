@@ -44,40 +44,71 @@ func setCombinations() []*Spec {
 
 var errLimit = &resp.Error{Code: "ERR", Text: "LIMIT can't be negative"}
 
-// A combination calls each for every member of its result, until each returns false.
-type combination func(sets []*store.Collection, each func(member []byte) bool)
+// A combination calls each for every member of its result, until each returns false or the
+// command exceeds its limits.
+type combination func(c *Call, sets []*store.Collection, each func(member []byte) bool)
 
-func intersection(sets []*store.Collection, each func(member []byte) bool) {
+func intersection(c *Call, sets []*store.Collection, each func(member []byte) bool) {
 	smallest := slices.MinFunc(sets, func(a, b *store.Collection) int { return cmp.Compare(a.Len(), b.Len()) })
 	for _, e := range smallest.From(0) {
-		if allOrNone(sets, e.Key, true) && !each(e.Key) {
+		if c.allOrNone(sets, e.Key, true) && !each(e.Key) || c.refusal != nil {
 			return
 		}
 	}
 }
 
-func union(sets []*store.Collection, each func(member []byte) bool) {
+// fewSets is the number of sets up to which a union looks for each member in the sets before.
+// That needs no memory, but its time grows with the square of their number.
+const fewSets = 8
+
+func union(c *Call, sets []*store.Collection, each func(member []byte) bool) {
+	if len(sets) > fewSets {
+		unionOfMany(c, sets, each)
+		return
+	}
 	for i, s := range sets {
 		for _, e := range s.From(0) {
-			if allOrNone(sets[:i], e.Key, false) && !each(e.Key) {
+			if c.allOrNone(sets[:i], e.Key, false) && !each(e.Key) || c.refusal != nil {
 				return
 			}
 		}
 	}
 }
 
-func difference(sets []*store.Collection, each func(member []byte) bool) {
+func unionOfMany(c *Call, sets []*store.Collection, each func(member []byte) bool) {
+	seen := map[string]struct{}{}
+	for _, s := range sets {
+		for _, e := range s.From(0) {
+			if !c.mayWork(stepsOf(len(e.Key))) {
+				return
+			}
+			if _, again := seen[string(e.Key)]; again {
+				continue
+			}
+			if !c.mayBorrow(mergedBytes/2+len(e.Key)) || !each(e.Key) {
+				return
+			}
+			seen[string(e.Key)] = struct{}{}
+		}
+	}
+}
+
+func difference(c *Call, sets []*store.Collection, each func(member []byte) bool) {
 	for _, e := range sets[0].From(0) {
-		if allOrNone(sets[1:], e.Key, false) && !each(e.Key) {
+		if c.allOrNone(sets[1:], e.Key, false) && !each(e.Key) || c.refusal != nil {
 			return
 		}
 	}
 }
 
 // allOrNone reports whether all sets have a member, or with has = false, whether none has it.
-func allOrNone(sets []*store.Collection, member []byte, has bool) bool {
+func (c *Call) allOrNone(sets []*store.Collection, member []byte, has bool) bool {
+	steps := stepsOf(len(member))
+	if !c.mayWork(steps) {
+		return false
+	}
 	for _, s := range sets {
-		if _, found := s.Get(member); found != has {
+		if _, found := s.Get(member); !c.mayWork(steps) || found != has {
 			return false
 		}
 	}
@@ -101,12 +132,12 @@ func returnCombination(c *Call, combine combination) {
 	if sets == nil {
 		return
 	}
-	c.Unlock(c.opened())
+	c.detach(sizeOfAll(sets))
 	counted(c.W, c.W.Set, func() (n int) {
-		combine(sets, func(member []byte) bool {
+		combine(c, sets, func(member []byte) bool {
 			c.W.Bulk(member)
 			n++
-			return true
+			return !c.W.Exceeded()
 		})
 		return n
 	})
@@ -118,7 +149,10 @@ func storeCombination(c *Call, combine combination) {
 		return
 	}
 	result := c.Replace(c.Args[1], store.KindSet)
-	combine(sets, func(member []byte) bool {
+	combine(c, sets, func(member []byte) bool {
+		if !c.mayGrow(len(member) + elementOverhead) {
+			return false
+		}
 		result.Set(member, nil)
 		return true
 	})
@@ -150,11 +184,19 @@ func doSInterCard(c *Call) {
 	if sets == nil {
 		return
 	}
-	c.Unlock(c.opened())
+	c.detach(sizeOfAll(sets))
 	n := int64(0)
-	intersection(sets, func([]byte) bool {
+	intersection(c, sets, func([]byte) bool {
 		n++
 		return n != limit
 	})
 	c.W.Int(n)
+}
+
+// sizeOfAll returns the number of members in all sets. A set that is named twice counts twice.
+func sizeOfAll(sets []*store.Collection) (n int) {
+	for _, s := range sets {
+		n += s.Len()
+	}
+	return n
 }

@@ -132,17 +132,21 @@ func sortElements(c *Call, mayStore bool) {
 			return
 		}
 	}
+	if c.refusal != nil {
+		return
+	}
 	if r.store != 0 {
 		r.keep(c, items)
 		return
 	}
 	c.W.Array(len(items) * max(len(r.get), 1))
-	r.each(c, items, func(value []byte, found bool) {
+	r.each(c, items, func(value []byte, found bool) bool {
 		if found {
 			c.W.Bulk(value)
 		} else {
 			c.W.Null()
 		}
+		return !c.W.Exceeded()
 	})
 }
 
@@ -152,6 +156,12 @@ type sortItem struct {
 	weight float64
 	text   []byte // with ALPHA and BY; nil: the key does not exist
 }
+
+// What an element of SORT counts against the limits, beside its bytes.
+const (
+	sortItemBytes = 64
+	sortSteps     = 4
+)
 
 // items returns the elements of the result in their order.
 func (r *sortRequest) items(c *Call, col *store.Collection, kind uint8) (items []sortItem, err *resp.Error) {
@@ -166,13 +176,19 @@ func (r *sortRequest) items(c *Call, col *store.Collection, kind uint8) (items [
 		if backwards {
 			start, end = n-end, n-start
 		}
-		return copyItems(col, int(start), int(end), backwards, kind), nil
+		return copyItems(c, col, int(start), int(end), backwards, kind), nil
 	}
-	items = copyItems(col, 0, int(n), false, kind)
+	items = copyItems(c, col, 0, int(n), false, kind)
 	for i := range items {
-		if err = r.weigh(c, &items[i]); err != nil {
+		if err = r.weigh(c, &items[i]); err != nil || c.refusal != nil {
 			return nil, err
 		}
+	}
+	if !c.mayWork(sortSteps * len(items)) {
+		return nil, nil
+	}
+	if len(r.get) == 0 { // no key is looked up any more
+		c.detach(len(items))
 	}
 	slices.SortStableFunc(items, func(a, b sortItem) int {
 		if r.desc {
@@ -184,12 +200,18 @@ func (r *sortRequest) items(c *Call, col *store.Collection, kind uint8) (items [
 }
 
 // copyItems copies the elements at the places from … to-1. They must be copies, because looking up other keys may move them.
-func copyItems(col *store.Collection, from, to int, backwards bool, kind uint8) []sortItem {
+func copyItems(c *Call, col *store.Collection, from, to int, backwards bool, kind uint8) []sortItem {
+	if !c.mayBorrow((to - from) * sortItemBytes) {
+		return nil
+	}
 	items := make([]sortItem, 0, to-from)
 	for e := range elements(col, from, to, backwards) {
 		value := e.Key
 		if kind == store.KindList {
 			value = e.Value
+		}
+		if !c.mayWork(stepsOf(len(value))) || !c.mayBorrow(len(value)) {
+			return nil
 		}
 		items = append(items, sortItem{value: append([]byte{}, value...)})
 	}
@@ -204,8 +226,13 @@ func (r *sortRequest) weigh(c *Call, item *sortItem) *resp.Error {
 			return nil
 		}
 	}
+	if !c.mayWork(stepsOf(len(by) + len(r.by))) {
+		return nil
+	}
 	if r.alpha {
-		item.text = append([]byte{}, by...)
+		if c.mayBorrow(len(by)) {
+			item.text = append([]byte{}, by...)
+		}
 		return nil
 	}
 	var ok bool
@@ -226,13 +253,16 @@ func (r *sortRequest) compare(a, b sortItem) int {
 }
 
 // each calls fn with the values of the reply: for each element itself, or what the GET patterns name.
-func (r *sortRequest) each(c *Call, items []sortItem, fn func(value []byte, found bool)) {
+// It stops when fn returns false or the command exceeds its limits.
+func (r *sortRequest) each(c *Call, items []sortItem, fn func(value []byte, found bool) bool) {
 	for _, item := range items {
-		if len(r.get) == 0 {
-			fn(item.value, true)
+		if len(r.get) == 0 && !fn(item.value, true) {
+			return
 		}
 		for _, pattern := range r.get {
-			fn(lookUpPattern(c, pattern, item.value))
+			if !c.mayWork(stepsOf(len(pattern)+len(item.value))) || !fn(lookUpPattern(c, pattern, item.value)) {
+				return
+			}
 		}
 	}
 }
@@ -240,7 +270,17 @@ func (r *sortRequest) each(c *Call, items []sortItem, fn func(value []byte, foun
 // keep stores the result as a list.
 func (r *sortRequest) keep(c *Call, items []sortItem) {
 	var values [][]byte
-	r.each(c, items, func(value []byte, _ bool) { values = append(values, bytes.Clone(value)) })
+	r.each(c, items, func(value []byte, _ bool) bool {
+		size := len(value) + elementOverhead
+		if !c.mayGrow(size) || !c.mayBorrow(size) {
+			return false
+		}
+		values = append(values, bytes.Clone(value))
+		return true
+	})
+	if c.refusal != nil {
+		return
+	}
 	c.Delete(c.Args[r.store])
 	list := c.Open(c.Args[r.store], store.KindList)
 	for i, value := range values {

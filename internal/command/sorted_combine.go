@@ -189,72 +189,107 @@ func orZero(v float64) float64 {
 	return v
 }
 
-// result returns the members of the result with their scores, in the order of a sorted set.
-func (m *sortedMerge) result() (found []store.Element) {
+// scored is a member of a result. member is a view into a source.
+type scored struct {
+	member []byte
+	score  float64
+}
+
+// result returns the members of the result with their scores, in the order of a sorted set. It
+// returns nil if the command has exceeded its limits.
+func (m *sortedMerge) result(c *Call) (found []scored) {
+	add := func(member []byte, score float64) bool {
+		found = append(found, scored{member, score})
+		return c.mayBorrow(mergedBytes)
+	}
 	switch m.op {
 	case inAny:
-		found = m.union()
+		found = m.union(c)
 	case inEach:
-		m.intersection(func(e store.Element) bool {
-			found = append(found, e)
-			return true
-		})
+		m.intersection(c, add)
 	case onlyFirst:
-		found = m.difference()
+		m.difference(c, add)
 	}
-	slices.SortFunc(found, func(a, b store.Element) int {
-		return cmp.Or(cmp.Compare(a.Score, b.Score), bytes.Compare(a.Key, b.Key))
+	if c.refusal != nil {
+		return nil
+	}
+	slices.SortFunc(found, func(a, b scored) int {
+		return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.member, b.member))
 	})
 	return found
 }
 
-func (m *sortedMerge) union() (found []store.Element) {
+// size returns the number of members in all sources. A source that is named twice counts twice.
+func (m *sortedMerge) size() (n int) {
+	for i := range m.sources {
+		n += m.sources[i].Len()
+	}
+	return n
+}
+
+func (m *sortedMerge) union(c *Call) (found []scored) {
 	place := map[string]int{}
 	for i := range m.sources {
 		s := &m.sources[i]
 		for _, e := range s.From(0) {
+			if !c.mayWork(stepsOf(len(e.Key))) {
+				return nil
+			}
 			score := orZero(s.score(e))
 			if at, again := place[string(e.Key)]; again {
-				found[at].Score = m.aggregate(found[at].Score, score)
+				found[at].score = m.aggregate(found[at].score, score)
 				continue
 			}
+			if !c.mayBorrow(mergedBytes + len(e.Key)) {
+				return nil
+			}
 			place[string(e.Key)] = len(found)
-			found = append(found, store.Element{Key: e.Key, Score: score})
+			found = append(found, scored{e.Key, score})
 		}
 	}
 	return found
 }
 
 // intersection calls each for every member that all sources have, until each returns false.
-func (m *sortedMerge) intersection(each func(store.Element) bool) {
+func (m *sortedMerge) intersection(c *Call, each func(member []byte, score float64) bool) {
 	first, others := &m.sources[0], m.sources[1:]
 next:
 	for _, e := range first.From(0) {
+		c.worked(1)
 		score := orZero(first.score(e))
 		for i := range others {
+			if !c.mayWork(stepsOf(len(e.Key))) {
+				return
+			}
 			same, ok := others[i].Get(e.Key)
 			if !ok {
 				continue next
 			}
 			score = m.aggregate(score, others[i].score(same))
 		}
-		if !each(store.Element{Key: e.Key, Score: score}) {
+		if !each(e.Key, score) {
 			return
 		}
 	}
 }
 
-func (m *sortedMerge) difference() (found []store.Element) {
+// difference calls each for every member that only the first source has, until each returns false.
+func (m *sortedMerge) difference(c *Call, each func(member []byte, score float64) bool) {
 next:
 	for _, e := range m.sources[0].From(0) {
+		c.worked(1)
 		for _, other := range m.sources[1:] {
+			if !c.mayWork(stepsOf(len(e.Key))) {
+				return
+			}
 			if _, ok := other.Get(e.Key); ok {
 				continue next
 			}
 		}
-		found = append(found, store.Element{Key: e.Key, Score: m.sources[0].score(e)})
+		if !each(e.Key, m.sources[0].score(e)) {
+			return
+		}
 	}
-	return found
 }
 
 func returnSorted(c *Call, op setOperation) {
@@ -262,12 +297,12 @@ func returnSorted(c *Call, op setOperation) {
 	if !m.read(c, 1, mergeReturns) {
 		return
 	}
-	c.Unlock(c.opened())
-	found := m.result()
+	c.detach(m.size())
+	found := m.result(c)
 	form := scoresFor(c.W, m.withScores)
 	c.W.Array(len(found) * form.width())
 	for _, e := range found {
-		form.write(c.W, e)
+		form.write(c.W, store.Element{Key: e.member, Score: e.score})
 	}
 }
 
@@ -276,12 +311,23 @@ func storeSorted(c *Call, op setOperation) {
 	if !m.read(c, 2, mergeStores) {
 		return
 	}
-	found := m.result()
+	found := m.result(c)
 	z := c.Replace(c.Args[1], store.KindSorted)
 	for _, e := range found {
-		z.SetScore(e.Key, e.Score)
+		if !c.storeMember(z, e.member, e.score) {
+			return
+		}
 	}
 	c.W.Int(int64(len(found)))
+}
+
+// storeMember adds a member to a sorted set of Replace. It returns false if the command is refused.
+func (c *Call) storeMember(z *store.Collection, member []byte, score float64) bool {
+	if !c.mayGrow(2*len(member) + elementOverhead) { // a member is in two trees
+		return false
+	}
+	z.SetScore(member, score)
+	return true
 }
 
 func doZInterCard(c *Call) {
@@ -289,9 +335,9 @@ func doZInterCard(c *Call) {
 	if !m.read(c, 1, mergeCounts) {
 		return
 	}
-	c.Unlock(c.opened())
+	c.detach(m.size())
 	n := int64(0)
-	m.intersection(func(store.Element) bool {
+	m.intersection(c, func([]byte, float64) bool {
 		n++
 		return n != m.limit
 	})

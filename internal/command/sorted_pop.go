@@ -10,13 +10,15 @@ func sortedPops() []*Spec {
 	return []*Spec{
 		{
 			Name: "zpopmin", Arity: -2, Flags: FlagWrite | FlagFast, KeyFlags: "RW access delete",
-			Since: "5.0.0", Complexity: complexity, Syntax: "key [count]",
+			Unbounded: withCount,
+			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
 			Summary: "Removes the members with the lowest scores and returns them.",
 			Do:      func(c *Call) { popSorted(c, lowest) },
 		},
 		{
 			Name: "zpopmax", Arity: -2, Flags: FlagWrite | FlagFast, KeyFlags: "RW access delete",
-			Since: "5.0.0", Complexity: complexity, Syntax: "key [count]",
+			Unbounded: withCount,
+			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
 			Summary: "Removes the members with the highest scores and returns them.",
 			Do:      func(c *Call) { popSorted(c, highest) },
 		},
@@ -49,13 +51,16 @@ func parseSortedEnd(word []byte) (end sortedEnd, err *resp.Error) {
 }
 
 // pop writes an array with up to count members from this end of z, the outermost first, and removes them.
-func (end sortedEnd) pop(w *resp.Writer, z *store.Collection, count int64, form scoreForm) {
+func (end sortedEnd) pop(c *Call, z *store.Collection, count int64, form scoreForm) {
 	n := int(min(count, int64(z.Len())))
 	from, to := 0, n
 	if end == highest {
 		from, to = z.Len()-n, z.Len()
 	}
-	form.writeRange(w, z, from, to, end == highest)
+	if !c.mayReplyRange(z, from, to) {
+		return
+	}
+	form.writeRange(c.W, z, from, to, end == highest)
 	z.Cut(from, to)
 }
 
@@ -75,7 +80,7 @@ func popSorted(c *Call, end sortedEnd) {
 		return
 	}
 	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
-		end.pop(c.W, z, count, form)
+		end.pop(c, z, count, form)
 	}
 }
 
@@ -107,7 +112,7 @@ func popFirstSorted(c *Call, keys [][]byte, end sortedEnd, count int64) (replied
 	}
 	c.W.Array(2)
 	c.ReplyKey(key)
-	end.pop(c.W, z, count, pairedScore)
+	end.pop(c, z, count, pairedScore)
 	c.stepCount(end.popCommand(), key, count)
 	return true
 }

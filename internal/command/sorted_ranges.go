@@ -108,7 +108,9 @@ func doZRangeStore(c *Call) {
 	from, to := r.in(z)
 	result := c.Replace(c.Args[1], store.KindSorted)
 	for e := range elements(z, from, to, false) {
-		result.SetScore(e.Key, e.Score)
+		if !c.storeMember(result, e.Key, e.Score) {
+			return
+		}
 	}
 	c.W.Int(int64(to - from))
 }

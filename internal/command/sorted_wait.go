@@ -22,7 +22,8 @@ func waitingSortedCommands() []*Spec {
 		},
 		{
 			Name: "bzmpop", Arity: -5, Flags: flags, KeyFlags: "RW access delete", FindKeys: findNumberedKeys(2),
-			Since: "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
+			Unbounded: always,
+			Since:     "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
 			Syntax:  "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
 			Summary: "ZMPOP that waits until one of the sorted sets has a member.",
 			Wait:    pop, Do: timed(pop, func(c *Call) { c.as(c.Args[1:], doZMPop) }),
@@ -45,6 +46,9 @@ func popSortedWaited(c *Call, end sortedEnd) {
 		i := 0
 		if end == highest {
 			i = z.Len() - 1
+		}
+		if !c.mayReplyRange(z, i, i+1) {
+			return
 		}
 		e := z.At(i)
 		c.W.Array(3)

@@ -88,6 +88,9 @@ type Spec struct {
 	// Do executes a command on one or more keys (see Call). The other functions are then not needed.
 	Do func(c *Call)
 
+	// Unbounded overrides the flags in NeedsLimits. Example: LPOP has FlagFast, but can return a whole list. May be nil.
+	Unbounded func(args [][]byte) bool
+
 	// Wait is for commands that can wait for their keys; nil: the command never waits.
 	Wait *Wait
 

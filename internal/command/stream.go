@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -57,7 +56,7 @@ func (c *Call) stream(key []byte) *stream {
 	if col == nil {
 		return nil
 	}
-	k := c.open[slices.IndexFunc(c.open, func(k *openKey) bool { return &k.Collection == col })]
+	k := c.findOpen(key)
 	if k.stream == nil {
 		k.stream = new(stream)
 	}

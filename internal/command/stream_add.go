@@ -151,7 +151,7 @@ func (t *trimming) surplus(s *stream) int {
 }
 
 // trim removes entries from the beginning of the stream and returns their number.
-func (s *stream) trim(t *trimming) int64 {
+func (s *stream) trim(c *Call, t *trimming) int64 {
 	n := t.surplus(s)
 	if n == 0 {
 		return 0
@@ -166,6 +166,7 @@ func (s *stream) trim(t *trimming) int64 {
 		if len(remove) == n || t.by == 'i' && i == n {
 			break
 		}
+		c.worked(len(groups))
 		id := s.idOf(e.Key)
 		if t.references == deleteReferences || !referenced(groups, id) {
 			remove = append(remove, id)
@@ -256,7 +257,7 @@ func doXAdd(c *Call) {
 		return
 	}
 	s.add(id, fields)
-	if s.trim(&t) > 0 {
+	if s.trim(c, &t) > 0 {
 		c.tellAlso(c.Args[1], "xtrim")
 	}
 	s.save()
@@ -308,7 +309,7 @@ func doXTrim(c *Call) {
 		return
 	}
 	if s := c.stream(c.Args[1]); s != nil {
-		c.W.Int(s.trim(&t))
+		c.W.Int(s.trim(c, &t))
 	}
 }
 

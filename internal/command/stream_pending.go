@@ -87,6 +87,7 @@ func doXPending(c *Call) {
 	counted(c.W, c.W.Array, func() (n int) {
 		for i, to := g.places(owner, first, last); i < to && int64(n) < count; i++ {
 			p := g.pendingAt(i)
+			c.worked(1)
 			if idle > 0 && c.Now-p.at < idle {
 				continue
 			}
@@ -140,6 +141,36 @@ type claim struct {
 // fits reports whether a pending entry was delivered long enough ago.
 func (t *claim) fits(p pending, now int64) bool { return t.idle <= 0 || now-p.at >= t.idle }
 
+// mayTake is mayReply for an entry that may be claimed.
+func (t *claim) mayTake(c *Call, id streamID) bool {
+	if t.justID || c.Limits.Reply == 0 {
+		return c.mayReply(2 * elementOverhead)
+	}
+	return c.mayReplyID(t.group.stream, id)
+}
+
+// mayTakeFrom is mayTake for all entries that claimFrom will find.
+func (t *claim) mayTakeFrom(c *Call, first streamID, count int64) bool {
+	if c.Limits.Reply == 0 {
+		return true
+	}
+	g := t.group
+	i, end := g.places(nil, first, maxStreamID)
+	for attempts := count * claimAttempts; attempts > 0 && count > 0 && i < end; attempts-- {
+		p := g.pendingAt(i)
+		i++
+		c.worked(1)
+		if g.has(p.id) && !t.fits(p, c.Now) {
+			continue
+		}
+		if !t.mayTake(c, p.id) {
+			return false
+		}
+		count--
+	}
+	return true
+}
+
 // take gives a pending entry to the consumer, and writes its part of the reply.
 func (t *claim) take(w *resp.Writer, p pending, now int64) {
 	before := p.consumer
@@ -184,6 +215,11 @@ func doXClaim(c *Call) {
 	if err != nil {
 		c.W.Error(err)
 		return
+	}
+	for _, id := range ids {
+		if !t.mayTake(c, id) {
+			return
+		}
 	}
 	if g.last.less(last) {
 		g.last = last
@@ -283,7 +319,11 @@ func doXAutoClaim(c *Call) {
 	if g == nil {
 		return
 	}
-	t.group, t.consumer = g, c.reader(c.Args[1], g, c.Args[3])
+	t.group = g
+	if !t.mayTakeFrom(c, first, count) {
+		return
+	}
+	t.consumer = c.reader(c.Args[1], g, c.Args[3])
 	t.claimFrom(c, first, count)
 	t.consumer.save()
 }

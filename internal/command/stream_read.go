@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 func doXLen(c *Call) {
@@ -199,6 +200,9 @@ func doXRead(c *Call) {
 	if !ok {
 		return
 	}
+	if r.group != nil && !r.mayDeliver(c, sources) {
+		return
+	}
 	if c.steps != nil {
 		options := slices.Clip(c.Args[:len(c.Args)-2*len(r.keys)])
 		for i, key := range r.keys {
@@ -219,9 +223,86 @@ func doXRead(c *Call) {
 			if r.write(c, &sources[i]) {
 				n++
 			}
+			if r.group == nil && c.W.Exceeded() {
+				break
+			}
 		}
 		return n
 	})
+}
+
+// mayDeliver is mayReply for the entries that XREADGROUP will deliver.
+func (r *streamRead) mayDeliver(c *Call, sources []streamSource) bool {
+	if c.Limits.Reply == 0 {
+		return true
+	}
+	var skip map[*store.Collection]int // new entries that an earlier source with the same key delivers
+	if len(sources) > 1 {
+		skip = map[*store.Collection]int{}
+	}
+	for i := range sources {
+		x := &sources[i]
+		first, _ := x.after.next()
+		if !x.new {
+			if !r.mayRedeliver(c, x.group, first) {
+				return false
+			}
+			continue
+		}
+		from, to := x.stream.between(first, maxStreamID)
+		from = min(from+skip[x.stream.Collection], to)
+		to = r.endOf(from, to)
+		if skip != nil {
+			skip[x.stream.Collection] += to - from
+		}
+		for e := range elements(x.stream.Collection, from, to, false) {
+			if !c.mayReplyEntry(x.stream, e) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// mayRedeliver is mayReply for the consumer's pending entries from first on.
+func (r *streamRead) mayRedeliver(c *Call, g *group, first streamID) bool {
+	owner := g.consumer(r.consumer)
+	if owner == nil {
+		return true
+	}
+	from, to := g.places(owner, first, maxStreamID)
+	for i := from; i < r.endOf(from, to); i++ {
+		if !c.mayReplyID(g.stream, g.pendingAt(i).id) {
+			return false
+		}
+	}
+	return true
+}
+
+// endOf returns the end of the places from … to-1 that COUNT allows.
+func (r *streamRead) endOf(from, to int) int {
+	if r.count >= 0 && int64(to-from) > r.count {
+		return from + int(r.count)
+	}
+	return to
+}
+
+// mayReplyEntry is mayReply for an entry of a stream. Its reply can be much larger than its element.
+func (c *Call) mayReplyEntry(s *stream, e store.Element) bool {
+	c.counter.Buf = c.counter.Buf[:0]
+	c.counter.BeginLimit(&c.counterLimit)
+	s.writeEntry(&c.counter, e)
+	size, _ := c.counter.EndLimit()
+	return c.mayReply(size)
+}
+
+// mayReplyID is mayReplyEntry for the entry with an ID, which may be deleted.
+func (c *Call) mayReplyID(s *stream, id streamID) bool {
+	e, ok := s.Get(s.entryKey(id))
+	if !ok {
+		return c.mayReply(2 * elementOverhead)
+	}
+	return c.mayReplyEntry(s, e)
 }
 
 // write writes the part of a stream in the reply. It returns false if there is none.

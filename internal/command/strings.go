@@ -75,7 +75,7 @@ func doSetRange(c *Call) {
 		c.W.Int(int64(len(old)))
 	case offset > c.MaxValue-int64(len(part)):
 		c.W.Error(errStringTooLarge)
-	default:
+	case c.mayExtend(old, offset+int64(len(part))):
 		length := max(int64(len(old)), offset+int64(len(part)))
 		c.WriteAt(c.Args[1], int(offset), part)
 		c.W.Int(length)

@@ -37,13 +37,15 @@ func hashExpiryCommands() []*Spec {
 		},
 		{
 			Name: "hgetdel", Arity: -5, Flags: FlagWrite | FlagFast, KeyFlags: "RW access delete",
-			Since: "8.0.0", Complexity: perField, Syntax: "key" + fields,
+			Unbounded: always,
+			Since:     "8.0.0", Complexity: perField, Syntax: "key" + fields,
 			Summary: "Removes fields from a hash and returns their values.",
 			Do:      doHGetDel,
 		},
 		{
 			Name: "hgetex", Arity: -5, Flags: FlagWrite | FlagFast, KeyFlags: "RW access update",
-			Since: "8.0.0", Complexity: perField, Syntax: "key expiration:[" + expirySyntax + " | PERSIST]" + fields,
+			Unbounded: always,
+			Since:     "8.0.0", Complexity: perField, Syntax: "key expiration:[" + expirySyntax + " | PERSIST]" + fields,
 			Summary: "Returns the values of fields in a hash and sets or removes their expiry.",
 			Do:      doHGetEX,
 		},

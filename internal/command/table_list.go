@@ -100,13 +100,15 @@ func popCommands() []*Spec {
 	return []*Spec{
 		{
 			Name: "lpop", Arity: -2, Flags: FlagWrite | FlagFast, KeyFlags: "RW access delete",
-			Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
+			Unbounded: withCount,
+			Since:     "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
 			Summary: "Removes elements from the head of a list and returns them.",
 			Do:      func(c *Call) { popElements(c, left) },
 		},
 		{
 			Name: "rpop", Arity: -2, Flags: FlagWrite | FlagFast, KeyFlags: "RW access delete",
-			Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
+			Unbounded: withCount,
+			Since:     "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
 			Summary: "Removes elements from the tail of a list and returns them.",
 			Do:      func(c *Call) { popElements(c, right) },
 		},

@@ -76,7 +76,8 @@ func streamCommands() []*Spec {
 		},
 		{
 			Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeyFlags: "RO access", FindKeys: streamReadKeys,
-			Since: "5.0.0", Complexity: "O(M*log(N)) for each stream, M being the number of returned entries",
+			Unbounded: always,
+			Since:     "5.0.0", Complexity: "O(M*log(N)) for each stream, M being the number of returned entries",
 			Syntax:  "GROUP group-block:(group consumer) " + block + "[NOACK] STREAMS streams:(key... id...)",
 			Summary: "Delivers entries of streams to a consumer of a group.",
 			Do:      doXRead, Wait: waitForStreams,
@@ -97,7 +98,8 @@ func streamCommands() []*Spec {
 		},
 		{
 			Name: "xclaim", Arity: -6, Flags: write, KeyFlags: "RW update",
-			Since: "5.0.0", Complexity: "O(log(N)) for each entry",
+			Unbounded: always,
+			Since:     "5.0.0", Complexity: "O(log(N)) for each entry",
 			Syntax: "key group consumer min-idle-time id... [IDLE ms:integer] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] " +
 				"[LASTID lastid]",
 			Summary: "Gives pending entries to a consumer.",
@@ -106,7 +108,8 @@ func streamCommands() []*Spec {
 		},
 		{
 			Name: "xautoclaim", Arity: -6, Flags: write, KeyFlags: "RW access delete",
-			Since: "6.2.0", Complexity: "O(log(N)) for each entry", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
+			Unbounded: always,
+			Since:     "6.2.0", Complexity: "O(log(N)) for each entry", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
 			Summary: "Gives pending entries to a consumer that were not acknowledged for some time.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doXAutoClaim,

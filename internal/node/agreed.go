@@ -15,6 +15,7 @@ const (
 	versionReadRounds = 2  // package replica, rounds.go
 	versionStepBack   = 5  // package command, StepBack
 	versionLeaps      = 9  // package command, MarkLeap
+	versionLimits     = 10 // package command, AppendLimits
 	versionCheck      = 7  // package command, AppendCheck
 	versionCall       = 8  // command.AppendCall and its relatives
 	versionDatabases  = 8  // package command, AppendFlush of one database
@@ -35,6 +36,9 @@ func (m *metaReplica) agreedVersion() uint8 { return agreedVersion(m.view.Load()
 // MayCall reports whether entries may contain whole commands and values of all types (command.AppendCall, command.AppendStore), because all nodes
 // know them.
 func (n *Node) MayCall() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionCall }
+
+// MayLimit reports whether entries may contain limits (command.AppendLimits), because all nodes know them.
+func (n *Node) MayLimit() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionLimits }
 
 // MayCheck reports whether entries may contain checks (command.AppendCheck), because all nodes know them.
 func (n *Node) MayCheck() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionCheck }

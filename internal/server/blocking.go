@@ -152,6 +152,7 @@ func (b *blocked) execute(args [][]byte) {
 	command.SetValueLimit(entry, s.srv.live.Current().MaxValueBytes)
 	command.SetProto(entry, s.w.Proto)
 	entry, err := b.spec.Encode(entry, args, s.now)
+	entry = s.srv.limitCommand(entry, b.spec, args)
 	s.keepEncoded(entry)
 	if err == nil {
 		keys := b.spec.KeysOf(args)

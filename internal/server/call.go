@@ -85,6 +85,7 @@ func (d *callData) release() {
 func (s *respSession) reader() *callData {
 	if s.call == nil {
 		s.call = &callData{s: s.Session, keys: &s.multi}
+		s.call.call.Account = &s.account
 	}
 	return s.call
 }
@@ -94,12 +95,8 @@ func (s *respSession) readCall(spec *command.Spec, args [][]byte) {
 	d := s.reader()
 	d.lock(spec, args)
 	defer d.release()
-	mark := len(s.w.Buf)
+	d.call.Limits = s.srv.readLimits()
 	d.call.Read(spec, args, &s.w, d, s.now, rand.Uint64()|1)
-	if int64(len(s.w.Buf)-mark) > s.srv.live.Current().OutputLimit {
-		s.w.Buf = s.w.Buf[:mark]
-		s.w.Error(errReplyTooLarge)
-	}
 }
 
 // together reports whether all keys of a command are in one partition.

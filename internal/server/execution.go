@@ -13,7 +13,7 @@ import (
 )
 
 // execution is a transaction after EXEC. Each key of its commands becomes an operation in the log entry of the key's partition; reads too,
-// so that they see the writes before them and no others.
+// so that they see the writes before them and no others. For a transaction without writes, see execution_read.go.
 //
 // The jobs in transaction_job.go can execute any transaction, but a MULTI with 10 commands costs them twice the CPU, because they copy the keys.
 type execution struct {
@@ -22,8 +22,9 @@ type execution struct {
 	parts    []node.Part
 	results  []partResults // of each part
 	now      int64
-	refused  bool // a watched key has changed, so nothing was executed
-	bytes    int  // size of all replies
+	refused  bool       // a watched key has changed, so nothing was executed
+	bytes    int        // size of all replies
+	limit    resp.Limit // of the reply that take writes
 }
 
 // transactionReply is the reply of one command. Package command calls it with the results of the command's keys.
@@ -42,8 +43,9 @@ type transactionReply struct {
 type partResults struct {
 	x *execution
 	// refs has the command and the key of each operation. A check has no command: -1.
-	refs []opRef
-	w    *wait // in a cluster; nil: the results arrive before SubmitAll returns
+	refs  []opRef
+	calls bool  // the entry has commands of Spec.Do
+	w     *wait // in a cluster; nil: the results arrive before SubmitAll returns
 }
 
 type opRef struct{ command, key int }
@@ -55,7 +57,11 @@ func (s *respSession) runTransaction(spec *command.Spec, args [][]byte) {
 		return
 	}
 	x, err := s.newExecution()
-	if err == nil && len(x.parts) > 0 {
+	switch {
+	case err != nil, len(x.parts) == 0:
+	case s.transaction.onlyReads():
+		err = x.read(spec)
+	default:
 		err = x.submit(spec)
 	}
 	if errors.Is(err, wal.ErrBusy) { // the transaction stays open, and EXEC is repeated
@@ -109,12 +115,33 @@ func (s *respSession) newExecution() (*execution, error) {
 		command.SetCount(x.parts[i].Entry, len(x.results[i].refs))
 		x.parts[i].Sink = &x.results[i]
 	}
+	x.limitParts()
 	if s.clustered && len(x.parts) > 1 {
 		return nil, errTwoPartitions
 	}
 	// SubmitAll wants the parts in the order of their partitions.
 	slices.SortFunc(x.parts, func(a, b node.Part) int { return a.Partition.Number - b.Partition.Number })
 	return x, nil
+}
+
+// limitParts divides the limits among the entries that have commands of Spec.Do.
+func (x *execution) limitParts() {
+	srv, limited := x.s.srv, int64(0)
+	for i := range x.results {
+		if x.results[i].calls {
+			limited++
+		}
+	}
+	if limited == 0 || !srv.node.MayLimit() && !x.s.transaction.onlyReads() {
+		return
+	}
+	limits := srv.writeLimits()
+	limits.Growth = max(limits.Growth/limited, 1)
+	for i := range x.results {
+		if x.results[i].calls {
+			x.parts[i].Entry = command.AppendLimits(x.parts[i].Entry, limits)
+		}
+	}
 }
 
 // part returns the index of the part for a key's partition.
@@ -154,6 +181,7 @@ func (x *execution) encode(i int, c *transactionReply) error {
 		case c.spec.Do != nil:
 			command.SetProto(*entry, c.reply.Proto)
 			*entry = command.AppendCall(*entry, c.args)
+			x.results[part].calls = true
 		case c.spec.Kind == command.KindRead:
 			*entry = command.AppendGet(*entry, keys.At(n))
 		default:
@@ -177,9 +205,7 @@ func (x *execution) submit(spec *command.Spec) error {
 		}
 		return err
 	}
-	w := s.newWait()
-	w.resp.spec, w.resp.slot, w.resp.p = spec, s.routed.slot, x.parts[0].Partition
-	x.results[0].w = w
+	w := x.newWait(spec)
 	w.asyncFn = func() {
 		if w.parts.failure() == nil {
 			x.write(&w.reply)
@@ -191,6 +217,15 @@ func (x *execution) submit(spec *command.Spec) error {
 	}
 	s.queue.push(w)
 	return nil
+}
+
+// newWait returns the wait for the reply in a cluster.
+func (x *execution) newWait(spec *command.Spec) *wait {
+	s := x.s
+	w := s.newWait()
+	w.resp.spec, w.resp.slot, w.resp.p = spec, s.routed.slot, x.parts[0].Partition
+	x.results[0].w = w
+	return w
 }
 
 // Result implements node.Waiter.
@@ -207,16 +242,58 @@ func (p *partResults) Result(i int, r *command.Result) {
 	if c.dropped {
 		return
 	}
-	before := len(c.reply.Buf)
-	c.take(ref.key, r, x.now)
-	x.bytes += len(c.reply.Buf) - before
-	if c.values != nil {
-		x.bytes += len(c.values[ref.key])
+	if !x.take(c, ref.key, r) {
+		x.drop(c)
 	}
-	if int64(x.bytes) > x.s.srv.live.Current().OutputLimit {
-		c.reply.Buf, c.values, c.dropped = nil, nil, true
+}
+
+// smallReply is the size up to which a reply in a transaction is never dropped, in bytes.
+const smallReply = 128
+
+// room returns the size that the next reply may have. write copies all replies once more.
+func (x *execution) room() int {
+	srv := x.s.srv
+	all := min(srv.live.Current().OutputLimit, srv.buffers.Room()/2)
+	return max(int(all)-x.bytes, smallReply)
+}
+
+// take adds the result for one key to the reply of a command. It returns false if there is no room.
+func (x *execution) take(c *transactionReply, key int, r *command.Result) bool {
+	if r.Kind == command.ResultReply {
+		// A write has counted its reply before it changed anything: see command.Limits.
+		if c.spec.Kind == command.KindRead && len(r.Bytes) > smallReply && len(r.Bytes) > x.room() {
+			return false
+		}
+		c.reply.Buf = append(c.reply.Buf, r.Bytes...)
+		x.bytes += len(r.Bytes)
+		return true
+	}
+	w := &c.reply
+	if c.spec.Merge == command.MergeArray {
+		w = &resp.Writer{Proto: c.reply.Proto}
+	}
+	x.limit = resp.Limit{Bytes: x.room()}
+	w.BeginLimit(&x.limit)
+	c.encode(w, r, x.now)
+	size, complete := w.EndLimit()
+	if !complete {
+		return false
+	}
+	if c.spec.Merge == command.MergeArray {
+		c.values[key] = w.Buf
+	}
+	x.bytes += size
+	return true
+}
+
+// drop replaces the reply of a command with an error.
+func (x *execution) drop(c *transactionReply) {
+	c.reply.Buf, c.values, c.dropped = nil, nil, true
+	if c.spec.Kind == command.KindWrite {
 		writeError(&c.reply, errReplyDropped)
+		return
 	}
+	c.reply.Error(command.ErrReplyLimit)
 }
 
 // Later implements node.Waiter.
@@ -228,15 +305,11 @@ func (p *partResults) Done() { p.w.Done() }
 // Failed implements node.Waiter.
 func (p *partResults) Failed(err error) { p.w.Failed(err) }
 
-// take adds the result for one key to the reply.
-func (c *transactionReply) take(key int, r *command.Result, now int64) {
-	if r.Kind == command.ResultReply {
-		c.reply.Buf = append(c.reply.Buf, r.Bytes...)
-		return
-	}
+// encode writes the result of an op for one key.
+func (c *transactionReply) encode(w *resp.Writer, r *command.Result, now int64) {
 	if c.spec.Kind == command.KindWrite {
 		if c.spec.Merge == command.MergeNone {
-			c.spec.Reply(&c.reply, r, c.mode)
+			c.spec.Reply(w, r, c.mode)
 		} else {
 			c.merged.add(c.spec, r)
 		}
@@ -249,11 +322,9 @@ func (c *transactionReply) take(key int, r *command.Result, now int64) {
 	}
 	switch c.spec.Merge {
 	case command.MergeNone:
-		c.spec.Read(&c.reply, c.args, found, now)
+		c.spec.Read(w, c.args, found, now)
 	case command.MergeArray:
-		one := resp.Writer{Proto: c.reply.Proto}
-		c.spec.Read(&one, c.args[:1], found, now)
-		c.values[key] = one.Buf
+		c.spec.Read(w, c.args[:1], found, now)
 	}
 }
 

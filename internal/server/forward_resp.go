@@ -175,7 +175,7 @@ func (f *forward) replyRESP(spec *command.Spec, parts []remote.Part) []byte {
 	}
 	if size > f.w.s.srv.live.Current().OutputLimit {
 		w := resp.Writer{Proto: proto}
-		w.Error(errReplyTooLarge)
+		w.Error(command.ErrReplyLimit)
 		return w.Buf
 	}
 	return remote.Join(spec, proto, parts, replies)

@@ -298,7 +298,7 @@ func (s *respSession) inSlot(spec *command.Spec, args [][]byte, slot uint16, lim
 			})
 			runtime.Gosched() // let other connections run first
 			if int64(len(keys.Buf)) > most {
-				writeError(w, errReplyTooLarge)
+				writeError(w, command.ErrReplyLimit)
 				return
 			}
 			if cursor == 0 {

@@ -269,6 +269,7 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 			continue
 		}
 		d.readOnly, d.inScript, d.broken = false, false, nil
+		d.spent = command.Usage{}
 		wrote, published := d.writes, len(d.messages)
 		err := j.run(ctx, d, j)
 		if d.listed && d.hold.expired.Load() {

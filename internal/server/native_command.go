@@ -289,6 +289,7 @@ func (s *nativeSession) writeCommand(req *wire.Request, c *redisCommand) error {
 		command.SetProto(entry, c.proto)
 	}
 	entry, err := c.encode(entry, s.now)
+	entry = s.srv.limitCommand(entry, c.spec, c.args)
 	s.keepEncoded(entry)
 	if err != nil {
 		return err

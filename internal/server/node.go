@@ -46,6 +46,8 @@ type dataNode interface {
 	MayCheck() bool
 	MayCall() bool
 	MayNameClients() bool
+	MayLimit() bool
+	GrowthLimit() int64
 	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
 	Observation() *store.Observation
 	Libraries(ctx context.Context) (*node.Libraries, error)

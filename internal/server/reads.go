@@ -176,10 +176,13 @@ func (r *clusterReads) beginReads(w *wait, level wire.Consistency, arg uint64) (
 // be read. Otherwise the data is at least as new as permitted.
 func (r *clusterReads) holdParts(w *wait) {
 	for i := range w.read.parts {
-		part := &w.read.parts[i]
-		if part.err == nil && part.grant.Wait {
-			part.held, part.err = r.srv.node.BeginRead(part.p, wire.Local, 0, nil)
-		}
+		r.holdPart(&w.read.parts[i])
+	}
+}
+
+func (r *clusterReads) holdPart(part *readPart) {
+	if part.err == nil && part.grant.Wait {
+		part.held, part.err = r.srv.node.BeginRead(part.p, wire.Local, 0, nil)
 	}
 }
 

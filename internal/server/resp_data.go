@@ -54,6 +54,9 @@ func (s *respSession) writeKey(spec *command.Spec, args [][]byte) {
 		command.SetProto(entry, s.w.Proto)
 	}
 	entry, err := spec.Encode(entry, args, s.now)
+	if spec.Do != nil {
+		entry = s.srv.limitCommand(entry, spec, args)
+	}
 	s.keepEncoded(entry)
 	if err != nil {
 		writeError(s.writer(), err)
@@ -187,6 +190,7 @@ type multiKey struct {
 	keys  []keyPlace
 	parts []node.Part
 	locks []tableLock // of a read, in ascending order
+	limit resp.Limit  // of the reply of a read
 	slots *ring.Table // by which collect has found the partitions
 }
 
@@ -241,19 +245,17 @@ func (s *respSession) readKeys(spec *command.Spec, args [][]byte) {
 		m.lock(args)
 		defer m.unlock()
 	}
-	mark := len(s.w.Buf)
+	beginReply(&s.w, &m.limit, s.srv.live.Current().OutputLimit, &s.account)
+	defer endReply(&s.w, &m.limit)
 	if spec.Merge == command.MergeArray {
 		s.w.Array(len(m.keys))
 	}
 	var present int64
-	limit := s.srv.live.Current().OutputLimit
 	for _, k := range m.keys {
 		if s.readOne(spec, k.p, args[k.arg:k.arg+spec.KeyStep], len(m.keys) == 1) {
 			present++
 		}
-		if int64(len(s.w.Buf)-mark) > limit {
-			s.w.Buf = s.w.Buf[:mark]
-			writeError(&s.w, errReplyTooLarge)
+		if s.w.Exceeded() {
 			return
 		}
 	}
@@ -380,6 +382,3 @@ func (s *respSession) submitParts(spec *command.Spec, parts []node.Part, args []
 	_, err := s.srv.node.SubmitAll(s.now, parts)
 	s.submitted(w, err, args)
 }
-
-// errReplyTooLarge refuses a read whose reply would be too large. Never change it.
-var errReplyTooLarge = &resp.Error{Code: "ERR", Text: "the values exceed output-limit: request fewer keys at once"}

@@ -56,10 +56,12 @@ type scriptData struct {
 	applier command.Applier
 	sum     merge
 	reader  command.Call
-	writes  uint64 // the version of copies after the last write; 0: as they were
-	confirm bool   // commit also if no key was used
-	decides bool   // a job could have written something, depending on what it has found
-	broken  error  // the copies are wrong, so nothing may be written
+	writes  uint64        // the version of copies after the last write; 0: as they were
+	confirm bool          // commit also if no key was used
+	spent   command.Usage // by the writes of the present job
+	limit   resp.Limit    // of the reply of a read
+	decides bool          // a job could have written something, depending on what it has found
+	broken  error         // the copies are wrong, so nothing may be written
 }
 
 // usedKey is a key that a script has read or written, as it was in the node's data.
@@ -321,6 +323,28 @@ func (k *usedKey) live(s *store.Stripe, e *store.Entry, now int64) uint64 {
 	return e.Version
 }
 
+// replyRoom returns the size that the reply of the next command may have. In a transaction, the
+// replies of the earlier commands are in the same buffer.
+func (d *scriptData) replyRoom() int64 {
+	return max(d.srv.live.Current().OutputLimit-int64(len(d.w.Buf)), 1)
+}
+
+// writeLimits returns what the present job has left of the limits of a write. The job's entry has
+// no limits: the replicas execute only the commands that have stayed within them here.
+func (d *scriptData) writeLimits() command.Limits {
+	l := d.srv.writeLimits()
+	l.Reply = d.replyRoom()
+	l.Growth = max(l.Growth-d.spent.Growth, 1)
+	l.Work = max(l.Work-d.spent.Work, 1)
+	return l
+}
+
+// spend counts what a write has used of its limits.
+func (d *scriptData) spend(used command.Usage) {
+	d.spent.Growth += used.Growth
+	d.spent.Work += used.Work
+}
+
 func (d *scriptData) read(spec *command.Spec, args [][]byte) error {
 	if spec.Do != nil {
 		if err := d.copyKeys(spec, args); err != nil {
@@ -328,9 +352,13 @@ func (d *scriptData) read(spec *command.Spec, args [][]byte) error {
 		}
 		finder := finder{scriptData: d}
 		d.reader.InScript = d.inScript
+		d.reader.Limits = d.srv.readLimits()
+		d.reader.Limits.Reply = d.replyRoom()
 		d.reader.Read(spec, args, &d.w, &finder, d.now, rand.Uint64()|1)
 		return finder.err
 	}
+	beginReply(&d.w, &d.limit, d.replyRoom(), nil)
+	defer endReply(&d.w, &d.limit)
 	if spec.Merge == command.MergeNone {
 		_, err := d.readOne(spec, args[spec.FirstKey], args)
 		return err
@@ -436,7 +464,7 @@ func (d *scriptData) writeOne(spec *command.Spec, key []byte, args [][]byte, sin
 	return nil
 }
 
-// apply executes a write on the copies of its keys, which load provides. It returns the write's entry, which is valid until the next call.
+// apply executes a write on the copies of its keys, which load provides. It returns the write's entry, which is valid until the next call, or nil if the write has exceeded its limits.
 func (d *scriptData) apply(spec *command.Spec, args [][]byte, sink command.SinkFunc, load func() error) (entry []byte, err error) {
 	if cap(d.enc) > keepBufferBytes {
 		d.enc = nil
@@ -453,7 +481,12 @@ func (d *scriptData) apply(spec *command.Spec, args [][]byte, sink command.SinkF
 	}
 	command.SetStamp(entry, d.now)
 	d.writes++
-	return entry, d.applier.Apply(d.copies, d.writes, entry, sink)
+	used, refused, err := d.applier.ApplyWithin(d.writeLimits(), d.copies, d.writes, entry, sink)
+	d.spend(used)
+	if refused {
+		return nil, err
+	}
+	return entry, err
 }
 
 // writeCall executes a write of Spec.Do. If its keys are in several partitions, none of them can execute it alone. Then the log gets
@@ -474,7 +507,7 @@ func (d *scriptData) writeCall(spec *command.Spec, args [][]byte) error {
 	d.applier.RecordSteps(steps)
 	entry, err := d.apply(spec, args, func(_ int, r *command.Result) { spec.Reply(&d.w, r, 0) }, func() error { return d.copyKeys(spec, args) })
 	switch {
-	case err != nil:
+	case err != nil, entry == nil:
 		return err
 	case together:
 		d.note(p, entry)
@@ -496,7 +529,9 @@ func (d *scriptData) writeFound(spec *command.Spec, args [][]byte, keys *command
 	}
 	d.writes++
 	finder := finder{scriptData: d}
+	d.reader.Limits = d.writeLimits()
 	d.reader.Write(spec, args, &d.w, &finder, d.now, d.srv.live.Current().MaxValueBytes, d.writes)
+	d.spend(d.reader.Used())
 	if d.broken = finder.err; d.broken != nil {
 		return d.broken
 	}

@@ -205,7 +205,7 @@ func TestRepliesOfATransactionAreBounded(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }})
 	c := h.connect()
 	c.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\n" + strings.Repeat("x", 600000) + "\r\n")
-	if got := words(c.send("MULTI\r\nMGET k k k k\r\nINCR n\r\nEXEC\r\n")); !strings.HasPrefix(got, "+OK +QUEUED +QUEUED *2 -ERR executed") || !strings.HasSuffix(got, " :1") {
+	if got := words(c.send("MULTI\r\nMGET k k k k\r\nINCR n\r\nEXEC\r\n")); !strings.HasPrefix(got, "+OK +QUEUED +QUEUED *2 -ERR the values exceed output-limit") || !strings.HasSuffix(got, " :1") {
 		t.Errorf("values above output-limit: %.300s", got)
 	}
 	if got := words(c.send("MULTI\r\nSTRLEN k\r\nEXISTS k\r\nSTRLEN k\r\nGET n\r\nEXEC\r\n")); !strings.HasSuffix(got, "*4 :600000 :1 :600000 1") {

@@ -67,6 +67,7 @@ type Server struct {
 	MaxPipelineBytes         int64
 	OutputLimit              int64
 	BufferLimit              int64
+	WorkLimit                int
 	HandshakeTimeout         time.Duration
 	FrameTimeout             time.Duration
 	WriteTimeout             time.Duration
@@ -149,6 +150,7 @@ func Default() Server {
 		MaxPipelineBytes: 64 << 20,
 		OutputLimit:      256 << 20,
 		BufferLimit:      1 << 30,
+		WorkLimit:        50_000_000,
 		HandshakeTimeout: 5 * time.Second,
 		FrameTimeout:     30 * time.Second,
 		SlowAfter:        DefaultSlowAfter,

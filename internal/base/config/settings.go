@@ -341,6 +341,13 @@ func limitSettings() []*Setting {
 			bind:   func(c *Server) value { return sizeValue{&c.BufferLimit, 1 << 20, maxSize, false} },
 		},
 		{
+			Name: "work-limit", Group: groupLimits, Example: "500000000", Runtime: true,
+			Help: "elements that one command, or the writes of one transaction or script, may visit",
+			Detail: "A command above the limit gets an error and changes nothing. A union of 30 sets with a million " +
+				"members each visits 30 million. Other writes to the partition wait meanwhile, on every replica.",
+			bind: func(c *Server) value { return intValue{&c.WorkLimit, 1000, math.MaxInt32} },
+		},
+		{
 			Name: "handshake-timeout", Group: groupLimits, Example: "10s", Runtime: true,
 			Help: "timeout for the TLS and native handshakes and, with a users file, for the login",
 			bind: func(c *Server) value {

@@ -118,7 +118,8 @@
 //	9  snapshots with streams have format version 4; an older node refuses them until it is upgraded. Package command: AppendLend and
 //	   AppendTake, which stay in the log of a single node
 //	   package command: entries that make the log time leap (MarkLeap)
-//	10 package server: VEGA AS names the administrator for whom a proxy port forwards a script
+//	10 package command: entries with limits (AppendLimits);
+//	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records the highest version that all
 // members speak (package node, agreed.go). From then on a node that does not speak it is refused, and told why.

@@ -6,12 +6,13 @@ import (
 	"strconv"
 )
 
-// Writer appends replies to Buf in the protocol version Proto, 2 or 3. It has no other state, so a caller
-// can undo a partial reply: keep len(w.Buf) and truncate Buf to it. For a type that RESP2 does not have,
-// Writer writes the same replacement as Redis.
+// Writer appends replies to Buf in the protocol version Proto, 2 or 3. A caller can undo a
+// partial reply: keep len(w.Buf) and truncate Buf to it. For a type that RESP2 does not have, Writer writes
+// the same replacement as Redis.
 type Writer struct {
 	Buf   []byte
 	Proto int
+	limit *Limit // see BeginLimit; nil: none
 }
 
 // OK writes the reply of a command without a result.
@@ -29,6 +30,9 @@ func (w *Writer) Int(v int64) { w.header(':', v) }
 
 // Bulk writes a binary-safe string.
 func (w *Writer) Bulk(b []byte) {
+	if w.lacks(len(b)) && w.skips(headerSize(int64(len(b)))+len(b)+2) {
+		return
+	}
 	w.header('$', int64(len(b)))
 	w.Buf = append(w.Buf, b...)
 	w.crlf()
@@ -36,6 +40,9 @@ func (w *Writer) Bulk(b []byte) {
 
 // BulkString is Bulk for a string.
 func (w *Writer) BulkString(s string) {
+	if w.lacks(len(s)) && w.skips(headerSize(int64(len(s)))+len(s)+2) {
+		return
+	}
 	w.header('$', int64(len(s)))
 	w.Buf = append(w.Buf, s...)
 	w.crlf()
@@ -121,6 +128,9 @@ func (w *Writer) Decimal(v float64) {
 func (w *Writer) double(digits []byte) {
 	if w.Proto < 3 {
 		w.Bulk(digits)
+		return
+	}
+	if w.lacks(len(digits)) && w.skips(1+len(digits)+2) {
 		return
 	}
 	w.Buf = append(w.Buf, ',')
@@ -238,6 +248,9 @@ func (w *Writer) crlf() { w.Buf = append(w.Buf, '\r', '\n') }
 // header writes the type byte, an integer and CR LF. It is optimized for small numbers, because lengths and
 // counts are usually small.
 func (w *Writer) header(kind byte, v int64) {
+	if w.lacks(0) && w.skips(headerSize(v)) {
+		return
+	}
 	if uint64(v) < 10 {
 		w.Buf = append(w.Buf, kind, '0'+byte(v), '\r', '\n')
 		return

@@ -1,0 +1,273 @@
+package command
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Limits bound what a short request can cause. Example: SORT list GET # GET # … STORE k has a few
+// bytes, and its result can have any size. A limit of 0 means none.
+//
+// The limits of a write are part of its log entry (AppendLimits), and hold for all commands of the
+// entry together. What the commands use is computed from the elements alone, never from the memory
+// or the time of a replica. So all replicas refuse the same commands. A refused command has changed
+// nothing, and its reply is an error that names the setting.
+type Limits struct {
+	Reply   int64 // bytes of replies
+	Scratch int64 // bytes that one command uses only while it runs
+	Growth  int64 // bytes by which the data grows beyond the bytes of the request
+	Work    int64 // steps. One step is about one element that is visited or looked up
+}
+
+// Usage is what commands have used of their Limits.
+type Usage struct {
+	Reply, Growth, Work int64
+}
+
+// The errors of refused commands. They are shared, so never change them.
+var (
+	// ErrReplyLimit is for a reply above Limits.Reply.
+	ErrReplyLimit = &resp.Error{Code: "ERR", Text: "the values exceed output-limit: request fewer keys at once"}
+	// ErrBufferLimit is for a command above Limits.Scratch, or whose Account has no room.
+	ErrBufferLimit = &resp.Error{
+		Code: "OOM", Text: "the command needs more memory than buffer-limit has left: use fewer elements at once",
+	}
+	errGrowthLimit = &resp.Error{
+		Code: "OOM", Text: "command not allowed: its result does not fit into the memory that is left (memory-limit)",
+	}
+	errWorkLimit = &resp.Error{
+		Code: "ERR", Text: "the request visits more elements than work-limit allows: divide it into smaller ones",
+	}
+)
+
+// Conversions into the units of Limits. They decide about log entries, so a change of any of them
+// needs a new version of the peer protocol.
+const (
+	bytesPerStep    = 64  // comparing or copying so many bytes is one step
+	elementOverhead = 32  // bytes of an element beside its content, in a reply or in the table
+	mergedBytes     = 128 // scratch memory for a member of a union or an intersection
+	openKeyBytes    = 2048
+)
+
+// freeScratch is the scratch memory that a command gets without a call of its Account.
+const freeScratch = 64 << 10
+
+// stepsOf returns the work of visiting or looking up one element with n bytes.
+func stepsOf(n int) int { return 1 + n/bytesPerStep }
+
+// bytesOf returns the size of an element for Limits.Reply and Limits.Growth.
+func bytesOf(e store.Element) int { return len(e.Key) + len(e.Value) + elementOverhead }
+
+// worked counts steps that the command has taken or will take in any case. Their number must be
+// bounded by the size of the data. They count against the commands that follow.
+func (c *Call) worked(steps int) { c.used.Work += int64(steps) }
+
+// mayWork counts steps that the command wants to take. If mayWork returns false, the command is
+// refused, and must return without a change. Only the collections of Replace may have changed. The
+// same is true for mayGrow, mayBorrow and mayReply.
+func (c *Call) mayWork(steps int) bool {
+	c.worked(steps)
+	return c.within(c.used.Work, c.Limits.Work, errWorkLimit)
+}
+
+// mayGrow counts bytes that the command wants to add to the data.
+func (c *Call) mayGrow(bytes int) bool {
+	c.used.Growth += int64(bytes)
+	return c.within(c.used.Growth, c.Limits.Growth, errGrowthLimit) && c.mayWork(stepsOf(bytes))
+}
+
+// mayExtend is mayGrow for a string that gets at least this length.
+func (c *Call) mayExtend(value []byte, length int64) bool {
+	return c.mayGrow(max(int(length)-len(value), 0))
+}
+
+// mayBorrow counts scratch memory that the command wants to allocate. A write may also use the
+// unused part of Limits.Growth.
+func (c *Call) mayBorrow(bytes int) bool {
+	c.scratch += int64(bytes)
+	spare := max(c.Limits.Growth-c.used.Growth, 0)
+	if !c.within(c.scratch-spare, c.Limits.Scratch, ErrBufferLimit) {
+		return false
+	}
+	if c.Account == nil || c.scratch <= c.borrowed+freeScratch {
+		return true
+	}
+	if !c.Account.Take(int(c.scratch - c.borrowed)) {
+		c.refusal = ErrBufferLimit
+		return false
+	}
+	c.borrowed = c.scratch
+	return true
+}
+
+// mayReply counts bytes of a write's reply. The write calls it before it removes or delivers
+// elements, so that no element is lost in a reply that cannot be sent.
+func (c *Call) mayReply(bytes int) bool {
+	c.used.Reply += int64(bytes)
+	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.mayWork(stepsOf(bytes))
+}
+
+// mayReplyRange is mayReply for the elements at the places from … to-1.
+func (c *Call) mayReplyRange(all *store.Collection, from, to int) bool {
+	if c.Limits.Reply == 0 {
+		return true
+	}
+	for e := range elements(all, from, to, false) {
+		if !c.mayReply(bytesOf(e)) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayCopy is mayGrow for a copy of an entry.
+func (c *Call) mayCopy(e *store.Entry) bool {
+	if c.Limits.Growth == 0 {
+		return true
+	}
+	return eachSize(e, c.mayGrow)
+}
+
+// eachSize calls f with the size of a string, or of each element of a collection, until f returns false.
+func eachSize(e *store.Entry, f func(bytes int) bool) bool {
+	if e.Kind == KindString {
+		return f(len(e.Value))
+	}
+	var all store.Collection
+	all.View(e)
+	for _, part := range [...]*store.Collection{&all, all.Side()} {
+		if part == nil {
+			continue
+		}
+		for _, element := range part.From(0) {
+			if !f(bytesOf(element)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// within refuses the command if used is above limit. It reports whether the command may continue.
+func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
+	if limit != 0 && used > limit && c.refusal == nil {
+		c.refusal = refusal
+	}
+	return c.refusal == nil
+}
+
+// run executes the command within c.Limits. If keepReply is false, the reply is not built.
+func (c *Call) run(keepReply bool) {
+	start, before := len(c.W.Buf), c.used
+	limited := !keepReply || c.index == 0
+	if limited {
+		c.beginReply(keepReply)
+	}
+	if c.mayWork(0) { // earlier commands of the entry may have used up the limit
+		c.spec.Do(c)
+	}
+	if limited {
+		c.endReply(keepReply)
+	}
+	if c.borrowed > 0 {
+		c.Account.Give(int(c.borrowed))
+	}
+	if c.refusal == nil {
+		return
+	}
+	for _, k := range c.open[:c.opens] {
+		k.deleted = k.deleted || k.replaces // end discards it
+	}
+	c.used.Reply, c.used.Growth = before.Reply, before.Growth
+	c.W.Buf = c.W.Buf[:start]
+	c.W.Error(c.refusal)
+}
+
+// beginReply limits the reply while it is built. That is enough for a read, which can stop at any point.
+func (c *Call) beginReply(keep bool) {
+	c.replyLimit = resp.Limit{Account: c.Account}
+	switch {
+	case !keep:
+	case c.Limits.Reply == 0:
+		c.replyLimit.Bytes = math.MaxInt / 2
+	default:
+		c.replyLimit.Bytes = int(max(c.Limits.Reply-c.used.Reply, 0))
+	}
+	c.W.BeginLimit(&c.replyLimit)
+}
+
+// endReply refuses a read whose reply is not complete.
+func (c *Call) endReply(keep bool) {
+	size, complete := c.W.EndLimit()
+	if !keep {
+		return
+	}
+	c.used.Reply += int64(size)
+	c.worked(min(size, c.replyLimit.Bytes) / bytesPerStep)
+	switch {
+	case complete, c.refusal != nil:
+	case size > c.replyLimit.Bytes:
+		c.refusal = ErrReplyLimit
+	default:
+		c.refusal = ErrBufferLimit
+	}
+}
+
+// NeedsLimits reports whether a request can cause much more work, reply or data than it has bytes.
+// The entry of such a write needs AppendLimits. HSET needs none, and LPOP only with a count.
+func (s *Spec) NeedsLimits(args [][]byte) bool {
+	switch {
+	case s.Do == nil:
+		return false
+	case s.Unbounded != nil:
+		return s.Unbounded(args)
+	}
+	return s.Flags&FlagFast == 0 && s.Wait == nil
+}
+
+// Values of Spec.Unbounded.
+func always([][]byte) bool         { return true }
+func withCount(args [][]byte) bool { return len(args) > 2 }
+
+// limitsBytes is the size of the limits at the end of an entry: the four fields of Limits, packed.
+const limitsBytes = 8
+
+// AppendLimits appends limits to an entry that has all its ops. Each is rounded up by less than a
+// thousandth. Versions without AppendLimits refuse such an entry and halt.
+func AppendLimits(entry []byte, l Limits) []byte {
+	entry[offFlags] |= entryLimits
+	for _, limit := range [...]int64{l.Reply, l.Scratch, l.Work, l.Growth} {
+		entry = binary.LittleEndian.AppendUint16(entry, packLimit(limit))
+	}
+	return entry
+}
+
+// HasLimits reports whether AppendLimits was called for the entry.
+func HasLimits(entry []byte) bool {
+	return len(entry) >= HeaderBytes+limitsBytes && entry[offFlags]&entryLimits != 0
+}
+
+// limitsOf returns the limits of an entry whose header is valid.
+func limitsOf(entry []byte) Limits {
+	if !HasLimits(entry) {
+		return Limits{}
+	}
+	field := func(i int) int64 {
+		return unpackLimit(binary.LittleEndian.Uint16(entry[len(entry)-limitsBytes+2*i:]))
+	}
+	return Limits{Reply: field(0), Scratch: field(1), Work: field(2), Growth: field(3)}
+}
+
+// MayTakeLong reports whether applying an entry can take much longer than an ordinary write: it has
+// limits, is large, or is the commit of scripts. It does not decode the ops.
+func MayTakeLong(entry []byte) bool {
+	const large = 64 << 10
+	if HasLimits(entry) || len(entry) > large {
+		return true
+	}
+	_, ops, err := decodeHeader(entry)
+	return err == nil && len(ops) > 0 && (ops[0] == opCheck || ops[0] == opOnce || ops[0] == opTime)
+}

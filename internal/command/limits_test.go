@@ -1,0 +1,206 @@
+package command
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// newFilledExecutor returns an executor with about 100 kB of each type.
+func newFilledExecutor(t *testing.T) *executor {
+	x := newExecutor(t, 2)
+	long := strings.Repeat("v", 200)
+	x.line("XGROUP CREATE stream old 0 MKSTREAM")
+	x.line("XGROUP CREATE stream new 0")
+	for i := range 500 {
+		member := fmt.Sprint(long, i)
+		x.line("RPUSH list " + member)
+		x.line("SADD set " + member)
+		x.line(fmt.Sprint("ZADD sorted ", i, " ", member))
+		x.line("GEOADD places 13 52 " + member)
+		x.line(fmt.Sprint("XADD stream ", i+1, " f ", member))
+		x.line("APPEND string " + long)
+	}
+	x.line("XREADGROUP GROUP old alice STREAMS stream >")
+	x.line("HSET hash f " + strings.Repeat(long, 10))
+	x.line("PFADD sketch a b c")
+	x.line("SET result before")
+	return x
+}
+
+func words(line string) (args [][]byte) {
+	for word := range strings.FieldsSeq(line) {
+		args = append(args, []byte(word))
+	}
+	return args
+}
+
+// applyLimited applies commands as one entry with limits. With a nil reply, it applies them as a follower.
+func (x *executor) applyLimited(l Limits, replies *[]string, lines ...string) {
+	x.entry = Begin(x.entry[:0])
+	for _, line := range lines {
+		x.entry = AppendCall(x.entry, words(line))
+	}
+	SetCount(x.entry, len(lines))
+	x.entry = AppendLimits(x.entry, l)
+	if replies == nil {
+		x.apply(nil)
+		return
+	}
+	x.apply(SinkFunc(func(_ int, r *Result) { *replies = append(*replies, string(r.Bytes)) }))
+}
+
+func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
+
+func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
+	times := strings.Repeat
+	reply, growth := Limits{Reply: 20_000}, Limits{Growth: 20_000}
+	work, scratch := Limits{Work: 20_000}, Limits{Scratch: 20_000}
+	for _, c := range []struct {
+		limits Limits
+		want   *resp.Error
+		lines  []string
+	}{
+		{reply, ErrReplyLimit, []string{
+			"LPOP list 400", "RPOP list 400", "LMPOP 1 list LEFT COUNT 400", "BLMPOP 0 1 list RIGHT COUNT 400",
+			"SPOP set 400", "SPOP set 500", "ZPOPMIN sorted 400", "ZPOPMAX sorted 400",
+			"ZMPOP 1 sorted MIN COUNT 400", "BZMPOP 0 1 sorted MAX COUNT 400",
+			"HGETDEL hash FIELDS 20" + times(" f", 20), "HGETEX hash EX 5 FIELDS 20" + times(" f", 20),
+			"XREADGROUP GROUP new bob NOACK STREAMS stream >", "XREADGROUP GROUP old alice STREAMS stream 0",
+			"XREADGROUP GROUP new bob COUNT 10 STREAMS" + times(" stream", 20) + times(" >", 20),
+			"XCLAIM stream old bob 0" + times(" 1", 200), "XAUTOCLAIM stream old bob 0 0 COUNT 400",
+		}},
+		{growth, errGrowthLimit, []string{
+			"SUNIONSTORE result set", "SINTERSTORE result set set", "SDIFFSTORE result set none", "SUNIONSTORE set set",
+			"ZUNIONSTORE result 1 sorted", "ZINTERSTORE result 2 sorted sorted", "ZDIFFSTORE result 1 sorted",
+			"ZUNIONSTORE sorted 2 sorted set", "ZRANGESTORE result sorted 0 -1",
+			"GEOSEARCHSTORE result places FROMLONLAT 13 52 BYRADIUS 1 KM", "GEORADIUS places 13 52 1 KM STORE result",
+			"SORT list ALPHA STORE result", "SORT list BY none LIMIT 0 1" + times(" GET #", 200) + " STORE result",
+			"COPY string result REPLACE", "COPY list result REPLACE", "COPY stream result REPLACE",
+			"BITOP NOT result string", "SETRANGE result 30000 x", "SETBIT result 300000 1",
+			"BITFIELD result SET u8 300000 1",
+		}},
+		{work, errWorkLimit, []string{
+			"ZUNIONSTORE result 50" + times(" sorted", 50), "ZINTERSTORE result 50" + times(" sorted", 50),
+			"ZDIFFSTORE result 50 sorted" + times(" none", 49), "SUNIONSTORE result" + times(" set", 50),
+			"SINTERSTORE result" + times(" set", 50), "SDIFFSTORE result set" + times(" none", 50),
+			"BITOP OR result" + times(" string", 50), "PFMERGE other" + times(" sketch", 100),
+			"SORT list BY none" + times(" GET none", 50) + " STORE result",
+		}},
+		{scratch, ErrBufferLimit, []string{
+			"ZUNIONSTORE result 1 sorted", "SORT list ALPHA LIMIT 0 1 STORE result",
+			"GEOSEARCHSTORE result places FROMLONLAT 13 52 BYRADIUS 1 KM COUNT 1",
+			"SUNIONSTORE result" + numbered(" key", 100),
+		}},
+	} {
+		leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+		before := Fingerprint(leader.table, leader.now)
+		for _, line := range c.lines {
+			name := line[:min(len(line), 50)]
+			if spec, _ := Resolve(words(line)); !spec.NeedsLimits(words(line)) {
+				t.Errorf("%s: its entry would get no limits", name)
+			}
+			var replies []string
+			leader.applyLimited(c.limits, &replies, line)
+			follower.applyLimited(c.limits, nil, line)
+			if replies[0] != replyOf(c.want) {
+				t.Errorf("%s: %.80q", name, replies[0])
+			}
+			if Fingerprint(leader.table, leader.now) != before || Fingerprint(follower.table, leader.now) != before {
+				t.Fatalf("%s has changed the data", name)
+			}
+		}
+		for _, line := range c.lines { // with room, the limits change nothing
+			var replies []string
+			leader.applyLimited(Limits{1 << 30, 1 << 30, 1 << 30, 1 << 30}, &replies, line)
+			if want := follower.run(words(line)); replies[0] != want {
+				t.Errorf("%.50s within its limits: %.80q, want %.80q", line, replies[0], want)
+			}
+		}
+	}
+}
+
+func numbered(prefix string, n int) (s string) {
+	for i := range n {
+		s += fmt.Sprint(prefix, i)
+	}
+	return s
+}
+
+func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
+	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+	limits := Limits{Reply: 30_000, Growth: 250_000, Work: 1 << 20}
+	lines := []string{
+		"LRANGE list 0 -1", // too large, and a follower does not execute it
+		"COPY string a", "COPY string b", "COPY string c", "SETBIT d 7 1",
+		"LPOP list 100", "LPOP list 100", "LPOP list 10",
+	}
+	var replies []string
+	leader.applyLimited(limits, &replies, lines...)
+	follower.applyLimited(limits, nil, lines...)
+	refused := ""
+	for _, reply := range replies {
+		refused += fmt.Sprint(oneIf(reply[0] == '-'))
+	}
+	if want := "10010010"; refused != want {
+		t.Errorf("refused: %s, want %s", refused, want)
+	}
+	if Fingerprint(leader.table, leader.now) != Fingerprint(follower.table, leader.now) {
+		t.Error("the replicas differ")
+	}
+}
+
+func TestLimits_EndATransactionOfManyScans(t *testing.T) {
+	x := newFilledExecutor(t)
+	for _, line := range []string{
+		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS string 1",
+		"LRANGE list 0 -1", "SORT_RO list ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
+		"XPENDING stream old IDLE 5000 - + 10", "XAUTOCLAIM stream old bob 5000 0", "DUMP list",
+		"SSCAN set 0 COUNT 1000 MATCH none", "MEMORY USAGE list SAMPLES 0",
+	} {
+		var replies []string
+		x.applyLimited(Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
+		if replies[0][0] == '-' || replies[99] != replyOf(errWorkLimit) {
+			t.Errorf("%s: first %.40q, last %.40q", line, replies[0], replies[99])
+		}
+	}
+}
+
+func allocatedBy(f func()) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
+	x := newFilledExecutor(t)
+	times := strings.Repeat
+	for _, line := range []string{
+		"HMGET hash" + times(" f", 5000), "HRANDFIELD hash -5000 WITHVALUES", "SRANDMEMBER set -50000",
+		"ZRANDMEMBER sorted -50000", "SORT_RO list BY none" + times(" GET #", 100),
+		"XREAD STREAMS" + times(" stream", 100) + times(" 0", 100),
+	} {
+		args := words(line)
+		spec, _ := Resolve(args)
+		call, w := Call{Limits: Limits{Reply: 200_000}}, resp.Writer{Proto: 2}
+		allocated := allocatedBy(func() { call.Read(spec, args, &w, testData{x}, x.now, 1) })
+		if string(w.Buf) != replyOf(ErrReplyLimit) || allocated > 1<<20 { // the reply would have 10 MB
+			t.Errorf("%.40s: %d bytes allocated for %.60q", line, allocated, w.Buf)
+		}
+	}
+}
+
+func TestApply_BuildsNoReplyWithoutASink(t *testing.T) {
+	x := newFilledExecutor(t)
+	x.entry = AppendCall(Begin(nil), words("HGETEX hash FIELDS 5000"+strings.Repeat(" f", 5000)))
+	x.entry = AppendCall(x.entry, words("SRANDMEMBER set -50000"))
+	SetCount(x.entry, 2)
+	if allocated := allocatedBy(func() { x.apply(nil) }); allocated > 1<<20 { // the replies would have 20 MB
+		t.Errorf("%d bytes allocated", allocated)
+	}
+}

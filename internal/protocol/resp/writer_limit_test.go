@@ -1,0 +1,64 @@
+package resp
+
+import (
+	"bytes"
+	"testing"
+)
+
+func writeSample(w *Writer, values int) {
+	w.Array(values)
+	for i := range values {
+		w.Bulk(bytes.Repeat([]byte("v"), 1000))
+		w.Int(int64(-i))
+		w.Double(float64(i) / 3)
+	}
+}
+
+type testAccount struct{ held, most int }
+
+func (a *testAccount) Take(n int) bool {
+	if a.held+n > a.most {
+		return false
+	}
+	a.held += n
+	return true
+}
+
+func (a *testAccount) Give(n int) { a.held -= n }
+
+func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
+	for proto := 2; proto <= 3; proto++ {
+		plain := Writer{Proto: proto}
+		writeSample(&plain, 200)
+		for _, room := range []int{0, 100, len(plain.Buf) - 1, len(plain.Buf)} {
+			w := Writer{Buf: []byte("earlier"), Proto: proto}
+			w.BeginLimit(&Limit{Bytes: room})
+			writeSample(&w, 200)
+			largest := cap(w.Buf)
+			size, complete := w.EndLimit()
+			want := "earlier"
+			if room == len(plain.Buf) {
+				want += string(plain.Buf)
+			}
+			if size != len(plain.Buf) || complete != (room == size) || string(w.Buf) != want {
+				t.Errorf("RESP%d, limit %d: counted %d of %d, complete: %v", proto, room, size, len(plain.Buf), complete)
+			}
+			if largest > room+100 {
+				t.Errorf("RESP%d, limit %d: the buffer had %d bytes", proto, room, largest)
+			}
+		}
+	}
+}
+
+func TestLimit_AsksTheAccountBeforeItAllocates(t *testing.T) {
+	account := &testAccount{most: 300_000}
+	w := Writer{Proto: 2}
+	w.BeginLimit(&Limit{Bytes: 1 << 30, Account: account})
+	writeSample(&w, 1000)
+	if account.held < cap(w.Buf) {
+		t.Errorf("the account holds %d bytes for a buffer of %d", account.held, cap(w.Buf))
+	}
+	if _, complete := w.EndLimit(); complete || account.held != 0 {
+		t.Errorf("complete: %v; the account still holds %d bytes", complete, account.held)
+	}
+}
