@@ -321,7 +321,7 @@ func TestVerdictsAreNotRetried(t *testing.T) {
 			})
 			_, err := c.Put(context.Background(), "k", nil)
 			var e *Error
-			if !errors.As(err, &e) || e.Status != Status(status) || e.Message != "because" {
+			if !errors.As(err, &e) || e.Status != Status(status) || !strings.HasSuffix(e.Message, "because") {
 				t.Errorf("%v", err)
 			}
 			if n := s.requests.Load(); n != 1 {

@@ -196,7 +196,7 @@ func (c *Client) onLeaders(ctx context.Context, op wire.Op, opts []Option, allow
 	for {
 		again, err := c.onLeadersOnce(ctx, op, opts, allowed, &partly, done)
 		if e, ok := errors.AsType[*Error](err); ok && partly && op.Writes() {
-			e.Status = Status(wire.UnknownOutcome) // some nodes have certainly executed it
+			e.makeUnknown() // some nodes have executed it, or may have
 		}
 		if !again {
 			return err
@@ -243,7 +243,7 @@ func (c *Client) onLeadersOnce(ctx context.Context, op wire.Op, opts []Option, a
 		cl.dst = cl.scratch[:0]
 	}
 	errs := c.together(ctx, calls)
-	*partly = *partly || slices.Contains(errs, nil)
+	*partly = *partly || slices.Contains(errs, nil) || slices.ContainsFunc(calls, (*call).uncertain)
 	for i, err := range errs {
 		if err == nil {
 			continue

@@ -131,7 +131,9 @@ func (c *Client) succeeded(cl *call) bool {
 		return false
 	}
 	if cl.req.Op == wire.OpWriteBatch || cl.try.Doubt {
-		if cl.try.Status = cl.innerStatus(); cl.try.Status != wire.OK {
+		cl.try.Status = cl.innerStatus()
+		if cl.try.Status != wire.OK {
+			cl.text = "" // of an earlier attempt
 			return false
 		}
 	}
@@ -215,8 +217,8 @@ func (c *Client) failure(cl *call, cause error) error {
 func (c *Client) located(cl *call, e *Error) error {
 	located := *e
 	located.Op, located.Key, located.Node = cl.opName(), cl.errorKey(), cl.node
-	if cl.uncertain() && located.Status.class() != Status(wire.UnknownOutcome) {
-		located.Status = Status(wire.UnknownOutcome)
+	if cl.uncertain() || located.Status.class() == Status(wire.UnknownOutcome) {
+		located.makeUnknown()
 	}
 	return &located
 }

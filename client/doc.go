@@ -62,8 +62,9 @@
 //     identify the write (an idempotency key), so it takes effect only once, even if another node leads by
 //     then.
 //
-// So with sessions, ErrUnknownOutcome only happens when the deadline passes or the context is cancelled.
-// With Options.NoSessions, every lost reply causes it.
+// So with sessions, ErrUnknownOutcome only happens when the deadline passes or the context is cancelled,
+// or when the server has not stored the lost reply, as for MIGRATE. With Options.NoSessions, every
+// lost reply causes it.
 //
 // # Versions
 //

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -132,6 +133,18 @@ func (e *Error) Is(target error) bool {
 		return false
 	}
 	return s.status == e.Status.class()
+}
+
+// makeUnknown turns the error of the last attempt into that of a write with an unknown outcome.
+// It removes every part that says "nothing was executed", because that is true of one attempt only.
+func (e *Error) makeUnknown() {
+	if e.Status != Status(wire.UnknownOutcome) {
+		e.Message = ""
+	}
+	e.Status, e.Message, e.RetryAfter = Status(wire.UnknownOutcome), wire.UnknownText(e.Message), 0
+	if _, refusal := errors.AsType[*Error](e.Cause); refusal {
+		e.Cause = nil
+	}
 }
 
 // class maps statuses to the one that callers compare with.

@@ -210,13 +210,13 @@ func (cl *call) fill(frame []byte, r *wire.Response) error {
 	cl.try.Outcome = retry.Replied
 	cl.try.Status = r.Status
 	cl.version = r.Version
-	if r.Flags&^wire.ReplyVersion != 0 {
+	cl.extra = r.Flags&^wire.ReplyVersion != 0
+	if cl.extra {
 		cl.reply = *r
 		cl.reply.Body, cl.reply.Leader = nil, nil
 		if r.Flags&wire.ReplyLeader != 0 {
 			cl.leader = string(r.Leader)
 		}
-		cl.extra = true
 	}
 	switch {
 	case r.Status >= wire.InvalidArgument:

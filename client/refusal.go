@@ -11,8 +11,12 @@ func (cl *call) innerStatus() wire.Status {
 	switch {
 	case cl.req.Op == wire.OpWriteBatch:
 		return cl.batchStatus()
-	case cl.req.Op == wire.OpCommand && cl.req.Writes() && cl.try.Doubt && refusedForNow(cl.dst):
+	case cl.req.Op != wire.OpCommand || !cl.req.Writes() || !cl.try.Doubt:
+		return wire.OK
+	case refusedForNow(cl.dst):
 		return wire.UnknownOutcome // only this attempt was refused: an earlier one may have been executed
+	case cl.extra && cl.reply.Flags&wire.ReplyRetryAfter != 0:
+		return wire.SessionExpired // the server has not stored this reply, so no retry can decide
 	}
 	return wire.OK
 }
@@ -23,15 +27,16 @@ func refusedForNow(reply []byte) bool {
 	return string(code) == "-BUSY" || string(code) == "-TRYAGAIN" || string(code) == "-OOM"
 }
 
-// batchStatus returns SessionExpired if every write of a batch has that status, for example after the server's clock was set forward. If only some have,
-// the next batch gets a new session. It returns UnknownOutcome if a write was refused for now, but an earlier attempt may have executed it.
+// batchStatus returns SessionExpired or Busy if every write of a batch has that status. If only some
+// have expired, the next batch gets a new session. It returns UnknownOutcome if a write was refused
+// for now, but an earlier attempt may have executed it.
 func (cl *call) batchStatus() wire.Status {
 	var items wire.ItemResults
-	if cl.session == nil || items.Decode(cl.dst) != nil {
+	if cl.session == nil && !cl.try.Doubt || items.Decode(cl.dst) != nil {
 		return wire.OK
 	}
 	var item wire.ItemResult
-	all, expired := items.Len(), 0
+	all, expired, busy := items.Len(), 0, 0
 	for range all {
 		if _, err := items.Next(&item); err != nil {
 			return wire.OK // the caller reports it
@@ -39,16 +44,20 @@ func (cl *call) batchStatus() wire.Status {
 		switch item.Status {
 		case wire.SessionExpired:
 			expired++
-		case wire.Busy, wire.MemoryLimit, wire.NoSpace, wire.Unavailable, wire.ShuttingDown, wire.NotLeader, wire.WrongEpoch:
-			if cl.try.Doubt {
-				return wire.UnknownOutcome
-			}
+		case wire.Busy:
+			busy++
 		}
+		if cl.try.Doubt && (item.Status.Retry() == wire.RetrySafe || item.Status == wire.PermissionDenied) {
+			return wire.UnknownOutcome
+		}
+	}
+	if busy > 0 && busy == all {
+		return wire.Busy
 	}
 	if expired > 0 && expired == all {
 		return wire.SessionExpired
 	}
-	if expired > 0 {
+	if expired > 0 && cl.session != nil {
 		cl.session.conn.dropSession(cl.session)
 	}
 	return wire.OK

@@ -64,6 +64,9 @@ func (c *Client) between(cl *call) (wait time.Duration, again bool) {
 	if decision.Refresh && (cl.try.Outcome == retry.Replied || c.routes.Load() != nil) {
 		c.refreshSoon()
 	}
+	if cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && !cl.try.Doubt && cl.session != nil {
+		cl.unlist() // its number would keep later replies from being acknowledged, and the server may wait for that
+	}
 	if decision.Renew != retry.Keep {
 		c.renew(cl, decision.Renew == retry.Plain)
 	}
@@ -105,6 +108,11 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 	permission := cl.try.Resend(cl.request(), place, cn.sessions, retry.DefaultAges(), time.Now())
 	if permission == retry.Renumber {
 		cl.unlist()
+	}
+	if s := cl.session; s != nil { // the server may need the room of acknowledged replies
+		s.conn.mu.Lock()
+		cl.req.Acknowledged = s.Acked()
+		s.conn.mu.Unlock()
 	}
 	return permission != retry.Refused
 }

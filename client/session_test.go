@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -132,8 +133,62 @@ func TestRefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) {
 			})
 			_, err := c.Increment(context.Background(), fc.keyIn(1), 1)
 			wantErr(t, err, ErrUnknownOutcome)
+			text := err.Error()
+			if !strings.Contains(text, "may or may not have taken effect") || strings.Contains(text, "refused") {
+				t.Errorf("%v: %s", status, text)
+			}
 		})
 	}
+}
+
+func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+		var lose bool
+		var flags wire.ReplyFlags
+		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			switch {
+			case r.Op != wire.OpCommand:
+				return false
+			case lose:
+				lose = false
+				fs.nc.Close()
+			default:
+				reply := wire.Response{ID: r.ID, Flags: flags, Body: []byte("-ERR Function not found\r\n")}
+				fs.out = reply.Append(fs.out)
+			}
+			return true
+		}, nil)
+		for _, lost := range []bool{false, true} {
+			for _, flags = range []wire.ReplyFlags{wire.ReplyRetryAfter, 0} {
+				lose = lost
+				_, err := c.Do(context.Background(), [][]byte{[]byte("FCALL"), []byte("f")}, false, 2)
+				if unknown := lost && flags != 0; errors.Is(err, ErrUnknownOutcome) != unknown || !unknown && err != nil {
+					t.Errorf("lost %v, flags %v: %v", lost, flags, err)
+				}
+			}
+		}
+	})
+}
+
+// The server may be waiting for the acknowledgement of large replies.
+func TestSession_ARetryAfterBusyAcknowledgesAllEarlierWrites(t *testing.T) {
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+		var seen [][2]uint64
+		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			if r.Op != wire.OpIncrement {
+				return false
+			}
+			seen = append(seen, [2]uint64{r.Sequence, r.Acknowledged})
+			if len(seen) == 1 {
+				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
+			}
+			return len(seen) == 1
+		}, nil)
+		_, err := c.Increment(context.Background(), "k", 1)
+		if want := [][2]uint64{{1, 0}, {2, 1}}; err != nil || !slices.Equal(seen, want) {
+			t.Errorf("%v: numbers and acknowledgements are %v, want %v", err, seen, want)
+		}
+	})
 }
 
 func TestVerdictAfterALostReplyIsTheOutcome(t *testing.T) {

@@ -361,8 +361,8 @@ func (b *batchRun) verdict() ([]Result, error) {
 	case b.op == wire.OpGetBatch:
 		return b.results, b.err
 	}
-	return b.results, &Error{Op: b.op.Name(), Status: Status(wire.UnknownOutcome), Cause: b.err,
-		Message: fmt.Sprintf("%d of %d writes failed or have an unknown outcome: see the results", b.failed, len(b.results))}
+	text := fmt.Sprintf("%d of %d writes failed or have an unknown outcome: see the results", b.failed, len(b.results))
+	return b.results, &Error{Op: b.op.Name(), Status: Status(wire.UnknownOutcome), Cause: b.err, Message: wire.UnknownText(text)}
 }
 
 // awaitRoutes waits until the routes are known. It returns nil if ctx ends first.

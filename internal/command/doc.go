@@ -41,7 +41,8 @@
 //	             bit 3, there are ops with the code 14;
 //	             bit 4, there may be ops with the codes 18 and 19;
 //	             bit 5, the log time leaps ahead (MarkLeap);
-//	             bit 6, limits follow the ops (AppendLimits)
+//	             bit 6, limits follow the ops (AppendLimits);
+//	             bit 7, sessions store replies of any size (KeepReplies)
 //	2       2    the largest value an op may build by appending: the lower 11 bits
 //	             shifted left by the upper 5; 0: MaxValueBytes
 //	4       4    number of ops

@@ -26,6 +26,7 @@ const (
 	entrySideload   = 16
 	entryLeaps      = 32
 	entryLimits     = 64
+	entryKeeps      = 128 // the last free bit: a further flag needs a new EncodingVersion
 
 	offFlags = 1
 	offLimit = 2
@@ -135,6 +136,33 @@ func SetProto(entry []byte, proto int) {
 	}
 }
 
+// SmallReplyBytes is the size up to which a group stores a reply without KeepReplies.
+const SmallReplyBytes = 4 << 10
+
+// KeepReplies marks an entry with sessions, so that its group stores replies of any size. Other
+// entries stay unchanged. Versions without KeepReplies refuse a marked entry and halt.
+func KeepReplies(entry []byte) {
+	if HasSessions(entry) {
+		entry[offFlags] |= entryKeeps
+	}
+}
+
+// KeepsReplies reports whether the entry has the mark of KeepReplies.
+func KeepsReplies(entry []byte) bool {
+	return len(entry) >= HeaderBytes && entry[offFlags]&entryKeeps != 0
+}
+
+// HasSessions reports whether an entry with a header belongs to a session or contains AppendOnce.
+func HasSessions(entry []byte) bool { return entry[offFlags]&(entryHasSession|entryOnce) != 0 }
+
+// OnceBytes returns the size of the replies in an entry with AppendOnce.
+func OnceBytes(entry []byte) (bytes int64) {
+	if HasOnce(entry) {
+		_ = EachOnce(entry, func(_ Session, r *Result) { bytes += int64(len(r.Bytes)) }) // Apply reports the error
+	}
+	return bytes
+}
+
 // SetOnce says that the entry contains AppendOnce.
 func SetOnce(entry []byte) { entry[offFlags] |= entryOnce }
 
@@ -182,6 +210,11 @@ func packLimit(limit int64) uint16 {
 
 func unpackLimit(packed uint16) int64 {
 	return int64(packed&(1<<limitShift-1)) << (packed >> limitShift)
+}
+
+// ValueLimit returns the limit of SetValueLimit, in bytes. ok is false if the entry has none.
+func ValueLimit(entry []byte) (limit int64, ok bool) {
+	return valueLimit(entry), binary.LittleEndian.Uint16(entry[offLimit:]) != 0
 }
 
 // valueLimit returns the limit that SetValueLimit has stored; a stored 0 means MaxValueBytes.
@@ -232,9 +265,6 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 			entry[0], EncodingVersion)
 	}
 	flags := entry[offFlags]
-	if flags&^(entryHasSession|entryStepsBack|entryRESP3|entryOnce|entrySideload|entryLeaps|entryLimits) != 0 {
-		return nil, fmt.Errorf("entry has flags %#x unknown to this version: run the version that wrote it, or a newer one", flags)
-	}
 	ops = entry[HeaderBytes:]
 	if flags&entryHasSession != 0 {
 		if len(ops) < sessionBytes {

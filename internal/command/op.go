@@ -56,7 +56,7 @@ const (
 	ExpireLT                     // only when earlier than the present expiry; none counts as endless
 )
 
-// onceCut is the option of once: the reply is too long to be stored.
+// onceCut is the option of once: the reply is left out.
 const onceCut OpFlags = 1
 
 // storeCompact is the option of store: the value may be a compact stream. Versions that would misread it refuse the flag.
@@ -246,18 +246,15 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 
 // AppendOnce appends an op that changes nothing. Nothing of the entry is executed if the group has already executed this write of the
 // session; the result of each op is then VersionMismatch. Otherwise the group remembers reply, which is in RESP, as the write's result. The entry needs
-// SetOnce.
+// SetOnce. If reply is nil, a retry gets UnknownOutcome.
 func AppendOnce(dst []byte, s Session, reply []byte) []byte {
 	flags := OpFlags(0)
-	if len(reply) > maxOnceReply {
-		flags, reply = onceCut, nil
+	if reply == nil {
+		flags = onceCut
 	}
 	dst = s.append(append(dst, opOnce, byte(flags)))
 	return appendBytes(dst, reply)
 }
-
-// maxOnceReply is the longest reply that a group remembers, in bytes.
-const maxOnceReply = 4 << 10
 
 func appendKey(dst []byte, code byte, flags OpFlags, key []byte) []byte {
 	dst = append(dst, code, byte(flags))

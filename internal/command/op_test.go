@@ -153,7 +153,6 @@ func TestWhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 		want  string
 	}{
 		{"encoding version", changed(0, 2), "encoding version 2"},
-		{"header flag", changed(1, 128), "entry has flags 0x80"},
 		{"code 0", changed(16, 0), "operation 0 is unknown"},
 		{"code 99", changed(16, 99), "operation 99 is unknown"},
 		{"call of no command", AppendCall(Begin(nil), [][]byte{[]byte("nosuch")}), "\"nosuch\" is unknown to this version"},

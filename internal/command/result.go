@@ -11,6 +11,9 @@ const (
 	ResultInt                     // Int
 	ResultBytes                   // Bytes
 	ResultReply                   // Bytes holds the reply of a command of Spec.Do, in RESP
+	// ResultRefused means that nothing of the entry was executed, because its session has no room
+	// for the reply. Status is Busy or TooLarge.
+	ResultRefused
 )
 
 // Result is the outcome of one op.

@@ -22,6 +22,7 @@ const (
 	versionLibraries  = 8  // package meta, SetLibraries
 	versionSplits     = 8  // package meta, Split, and package command, AppendSplit
 	versionUsersSeen  = 8  // package meta, SetUsers.Seen
+	versionReplies    = 10 // package command, KeepReplies
 	versionOrigin     = 10 // package server, VEGA AS ADMIN
 )
 
@@ -39,6 +40,11 @@ func (n *Node) MayCall() bool { return !n.clustered.Load() || n.meta.agreedVersi
 
 // MayLimit reports whether entries may contain limits (command.AppendLimits), because all nodes know them.
 func (n *Node) MayLimit() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionLimits }
+
+// KeepsReplies reports whether sessions store replies of any size (command.KeepReplies), because all nodes can.
+func (n *Node) KeepsReplies() bool {
+	return !n.clustered.Load() || n.meta.agreedVersion() >= versionReplies
+}
 
 // MayCheck reports whether entries may contain checks (command.AppendCheck), because all nodes know them.
 func (n *Node) MayCheck() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionCheck }

@@ -58,7 +58,10 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			return fmt.Errorf("%d of %d partitions were not flushed, because their leaders did not answer; try again: %w", len(left), known, cmp.Or(last, ErrNoLeader))
+			// The other partitions are empty now, and a silent leader may have flushed its own.
+			text := fmt.Sprintf("the leaders of %d of %d partitions did not confirm the flush", len(left), known)
+			unknown := &wire.Error{Status: wire.UnknownOutcome, Text: wire.UnknownText(text)}
+			return errors.Join(unknown, cmp.Or(last, ErrNoLeader))
 		}
 	}
 }

@@ -29,7 +29,7 @@ var ErrNoLeader = errors.New("the partition has no leader at present; try again 
 
 // ErrUnknownOutcome is the error of a write if leadership was lost before the write was known to be
 // committed. It may or may not take effect.
-var ErrUnknownOutcome = errors.New("leadership was lost before the write was known to be committed")
+var ErrUnknownOutcome = errors.New("leadership was lost, and the write may or may not have taken effect")
 
 // LeaderWaiter is a Waiter that can accept an acknowledgement by only the leader. That is possible only for
 // a put without conditions and session, because only its result is known before it is applied.

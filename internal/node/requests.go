@@ -31,7 +31,7 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	case r.worker.waiting.Load() >= 2*r.opts.LogQueueBytes, r.worker.held.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
 		r.busy.Add(1)
 		return wal.ErrBusy
-	case int64(len(entry)) > r.opts.MaxRecordBytes && r.opts.MaxRecordBytes > 0:
+	case r.tooLarge(entry):
 		return wal.ErrTooLarge
 	}
 	if err := r.spaceFor(p); err != nil {
@@ -44,6 +44,9 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	if p.group.Behind(now) && r.meta.agreedVersion() >= versionLeaps {
 		command.MarkLeap(entry)
 	}
+	if command.HasSessions(entry) && r.meta.agreedVersion() >= versionReplies {
+		command.KeepReplies(entry)
+	}
 	var waiter replica.Waiter // a nil Waiter must stay one
 	if sink != nil {
 		waiter = sink
@@ -53,6 +56,16 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 		return wal.ErrClosed
 	}
 	return nil
+}
+
+// tooLarge reports whether an entry exceeds MaxRecordBytes. Stored replies may add as much again,
+// because a script can both write and return a value of the largest size.
+func (r *raftRequests) tooLarge(entry []byte) bool {
+	size, limit := int64(len(entry)), r.opts.MaxRecordBytes
+	if size <= limit || limit <= 0 {
+		return false
+	}
+	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
 }
 
 // spaceFor returns an error if disks do not have enough space for a write to p; see raftloop.Disks. p.mu is

@@ -60,19 +60,19 @@ func (s *sweeper) run() {
 // expired by the log's time. Otherwise a later write with an earlier time stamp could find the entry on
 // some replicas but not on others. If entries are expired only by the node's clock, and no write advances
 // the log's time, sweep proposes an entry without effect. The same entry sets the log's time back after a
-// wrong clock has moved it far ahead.
+// wrong clock has moved it far ahead, and frees the large replies of expired sessions.
 func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) {
 	n := s.n
 	now := n.Now()
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
-	ahead := p.group.Ahead(now)
+	stale := p.group.Ahead(now) || p.group.NeedsPurge(now)
 	p.mu.Unlock()
 	swept := p.Table.SweepUntil(limit, now, sweepBatch)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)
-	if !swept.Due && !ahead || !n.Leads(p) || began.Sub(*clockEntryAt) < clockEntryEvery {
+	if !swept.Due && !stale || !n.Leads(p) || began.Sub(*clockEntryAt) < clockEntryEvery {
 		return
 	}
 	*clockEntryAt = began

@@ -55,7 +55,10 @@ func (s *State) Retriable(r Request, open bool) bool {
 		switch s.Status {
 		case wire.NotLeader, wire.WrongEpoch:
 			return !r.Stays
-		case wire.Busy, wire.Unavailable, wire.ShuttingDown, wire.Loading:
+		case wire.Busy:
+			// A proxy passes it on to the owner of the session, which may have to acknowledge replies.
+			return r.Own || !r.Numbered || s.Doubt
+		case wire.Unavailable, wire.ShuttingDown, wire.Loading:
 			return true
 		case wire.UnknownOutcome:
 			s.Doubt = true

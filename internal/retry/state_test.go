@@ -37,7 +37,7 @@ func TestWhatMayBeTriedAgain(t *testing.T) {
 		{"left, sent", CanceledSent, 0, nil, false},
 		{"not the leader", Replied, wire.NotLeader, []Request{read, bare, numbered, foreign}, false},
 		{"another epoch", Replied, wire.WrongEpoch, []Request{read, bare, numbered, foreign}, false},
-		{"busy", Replied, wire.Busy, all, false},
+		{"busy", Replied, wire.Busy, []Request{read, bare, numbered, pinned, whole}, false},
 		{"unavailable", Replied, wire.Unavailable, all, false},
 		{"shutting down", Replied, wire.ShuttingDown, all, false},
 		{"loading", Replied, wire.Loading, all, false},

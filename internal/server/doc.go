@@ -113,7 +113,8 @@
 //	emit ◀── answered: joins the parts' replies ◀── Complete ◀── wait.Done ◀──┘
 //
 // Requests of one RESP connection run in parallel, but requests with a common key run one after the other
-// (order.go). Equal reads that wait for the same key are sent only once. Native requests have no order. The
+// (order.go). Equal reads that wait for the same key are sent only once, and writes together (forward_join.go).
+// After a failure, the later ones are not sent (forward_failure.go). Native requests have no order. The
 // number of requests in progress depends on the size of their replies (window.go).
 //
 // # Order

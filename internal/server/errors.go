@@ -21,7 +21,9 @@ func statusOf(err error) (wire.Status, string) {
 	var coded *wire.Error
 	var elsewhere *node.NotLeaderError
 	switch {
-	case errors.As(err, &coded):
+	case errors.As(err, &coded) && coded.Status == wire.UnknownOutcome:
+		return coded.Status, wire.UnknownText(coded.Text)
+	case coded != nil:
 		return coded.Status, coded.Text
 	case errors.Is(err, wal.ErrBusy):
 		return wire.Busy, "the log's queue is full; try again in a moment"

@@ -68,7 +68,7 @@ func (s *respSession) runTransaction(spec *command.Spec, args [][]byte) {
 		s.refused(spec, err, args)
 		return
 	}
-	slot := s.routed.slot
+	slot, watched := s.routed.slot, len(s.transaction.watched) > 0
 	if err != nil {
 		s.dropTransaction()
 	}
@@ -79,7 +79,7 @@ func (s *respSession) runTransaction(spec *command.Spec, args [][]byte) {
 		s.dependOnAll() // the reply shows that a key has changed
 		s.w.NullArray()
 	case err != nil:
-		s.w.Error(respError(err, slot))
+		writeExecError(&s.w, respError(err, slot), watched)
 	case len(x.results) == 0 || x.results[0].w == nil:
 		x.write(&s.w)
 		ended.recycle()
@@ -224,6 +224,7 @@ func (x *execution) newWait(spec *command.Spec) *wait {
 	s := x.s
 	w := s.newWait()
 	w.resp.spec, w.resp.slot, w.resp.p = spec, s.routed.slot, x.parts[0].Partition
+	w.resp.watched = len(s.transaction.watched) > 0
 	x.results[0].w = w
 	return w
 }

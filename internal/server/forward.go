@@ -15,13 +15,15 @@ import (
 // forwarding is the state of a session whose commands other nodes execute.
 type forwarding struct {
 	*Session
-	cluster *remote.Cluster
-	ctx     context.Context // ends with the connection, because then no client waits for the replies
-	cancel  context.CancelFunc
-	order   order // for RESP requests
-	window  window
-	bytes   int // size of the requests in progress
-	held    int // size of replies that are not in the output yet
+	cluster    *remote.Cluster
+	ctx        context.Context // ends with the connection, because then no client waits for the replies
+	cancel     context.CancelFunc
+	order      order // for RESP requests
+	failed     failedKeys
+	scriptTime time.Duration // for one script of the latest request with scripts
+	window     window
+	bytes      int // size of the requests in progress
+	held       int // size of replies that are not in the output yet
 }
 
 // forward is a client request that other nodes execute. A wait takes the place of its reply.
@@ -35,14 +37,19 @@ type forward struct {
 	parts    []forwardPart // one for each partition
 	first    [1]forwardPart
 	bytes    int
+	started  time.Time
 	deadline time.Time
 	// ownDeadline is set if the client has sent a deadline. Otherwise request-timeout applies, which the Go
 	// client checks itself, because that is cheaper than a timer for each request.
 	ownDeadline bool
-	session     bool       // for RESP at level SessionReads
-	twins       []*wait    // equal reads that get the same reply
-	joined      []*forward // scripts that are sent with this one
+	session     bool    // for RESP at level SessionReads
+	twins       []*wait // equal reads that get the same reply
+	joins       joinKind
+	joined      []*forward // scripts or writes that are sent with this one
 	joinedBytes int
+	alone       []byte                          // the body of the request without the joined ones
+	skipped     bool                            // it must not be sent: see errSkipped
+	stopped     bool                            // not all joined writes were sent
 	render      func(f *forward) (reply []byte) // creates the client's reply from the parts' replies
 }
 
@@ -58,7 +65,7 @@ type forwardPart struct {
 	undeclared bool
 }
 
-// errLate is the error of a request that has waited too long for earlier ones. Never change it.
+// errLate is the error of a request whose time is up before a further attempt. Never change it.
 var errLate = &wire.Error{Status: wire.Timeout, Text: wire.Timeout.Description()}
 
 // Run sends the request and waits for its reply. It implements remote.Job.
@@ -69,8 +76,12 @@ func (p *forwardPart) Run() {
 			again = p.adapt()
 		}
 	}
-	if p.err == nil && p.scattered() {
+	switch {
+	case p.err != nil:
+	case p.scattered():
 		p.redivide()
+	case p.refusedTogether():
+		p.sendApart()
 	}
 	p.f.w.Done()
 }
@@ -111,7 +122,7 @@ var keySeed = maphash.MakeSeed()
 
 // newForward returns a forward with n parts.
 func (s *forwarding) newForward(w *wait, n int) *forward {
-	f := &forward{r: s, w: w, deadline: w.began.Add(s.cluster.RequestTimeout())}
+	f := &forward{r: s, w: w}
 	if f.parts = f.first[:]; n != 1 {
 		f.parts = make([]forwardPart, n)
 	}
@@ -123,12 +134,23 @@ func (s *forwarding) newForward(w *wait, n int) *forward {
 	return f
 }
 
-// start sends the parts to their partitions.
+// start sends the parts to their partitions. request-timeout begins now, so the time behind earlier
+// requests of the connection does not count.
 func (f *forward) start() {
-	if len(f.joined) > 0 {
+	if f.deadline.IsZero() {
+		f.started = time.Now()
+		f.deadline = f.started.Add(f.r.cluster.RequestTimeout())
+	}
+	if f.joins == joinsScripts { // each also waits for the joined scripts before it
+		f.deadline = f.deadline.Add(2 * f.r.scriptTime * time.Duration(len(f.joined)))
+	}
+	if len(f.joined) > 0 && !f.skipped {
 		f.merge()
 	}
 	for i := range f.parts {
+		if f.skipped {
+			f.parts[i].err = errSkipped
+		}
 		if f.session {
 			f.r.askSeen(&f.parts[i])
 		}
@@ -177,7 +199,7 @@ func (s *forwarding) answered(f *forward) {
 		}
 	}
 	if len(f.joined) > 0 {
-		r.answerScripts(f)
+		r.answerJoined(f)
 	} else {
 		reply := f.render(f)
 		r.answer(f.w, reply)
@@ -185,6 +207,10 @@ func (s *forwarding) answered(f *forward) {
 			r.answer(twin, reply)
 		}
 	}
+	if f.joins == joinsScripts {
+		r.scriptTime = time.Since(f.started) / time.Duration(1+len(f.joined))
+	}
+	r.skipFollowers(f)
 	for _, next := range r.order.remove(f, nil) {
 		next.start()
 	}
@@ -220,7 +246,10 @@ func (p *forwardPart) failure() error {
 		return p.err
 	}
 	text := string(p.reply.Body)
-	if text == "" {
+	switch {
+	case p.reply.Status.Retry() == wire.RetryUnknown && p.req.Writes():
+		text = wire.UnknownText(text)
+	case text == "":
 		text = p.reply.Status.Description()
 	}
 	return &wire.Error{Status: p.reply.Status, Text: text}

@@ -64,13 +64,20 @@ func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *f
 		if render == nil && isScript(spec) {
 			s.queue.kind = queuedScripts
 			f.keys = append(f.keys[:0], scriptOrder)
+			if !f.parts[0].undeclared {
+				f.joins = joinsScripts
+			}
 		}
 	}
+	if render == nil && len(f.keys) == 1 && joinsAsWrite(spec, args) {
+		f.joins = joinsWrites
+	}
+	f.skipped = spec.Kind != command.KindRead && s.failed.hasAny(f.keys)
 	if s.joinTwin(spec, f) {
 		return
 	}
 	s.track(f)
-	if s.queue.kind == queuedScripts && s.joinScript(f) {
+	if s.join(f) {
 		return
 	}
 	if len(parts) > 1 {

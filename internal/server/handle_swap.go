@@ -63,7 +63,7 @@ func (s *nativeSession) swapDatabases(req *wire.Request, c *redisCommand) error 
 		s.async(func(ctx context.Context, w *wait) {
 			ok := resp.Writer{Proto: proto}
 			ok.OK()
-			w.answer(ok.Buf, s.srv.node.SwapDatabases(ctx, a, b))
+			w.answerAttempt(ok.Buf, s.srv.node.SwapDatabases(ctx, a, b))
 		}, nil)
 		return nil
 	}

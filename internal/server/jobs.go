@@ -37,6 +37,19 @@ type job struct {
 
 	abandoned *abandoned
 
+	// readOnly is set if no attempt of the job can write, as for EVAL_RO.
+	readOnly bool
+	// fenced is set if the job has failed, and the partition must store its error. Otherwise a late
+	// attempt could still write after the client has got the error.
+	fenced bool
+	// stored is set if the partition has the reply, so that every attempt gets the same one.
+	stored bool
+	// needsReply is set if the job has changed something, so that a large reply must be stored, too.
+	needsReply bool
+	noRoom     bool // the partition has no room for a reply that is not needed
+	// unsure is set if the reply should have been stored, but the log has refused it.
+	unsure bool
+
 	failed bool
 	err    error  // why nothing was executed, if that is not the command's own error
 	until  uint64 // log position that the reply depends on
@@ -84,7 +97,8 @@ var errRolledBack = errors.New("the transaction was rolled back")
 
 // fail makes err the reply.
 func (j *job) fail(err error) {
-	if j.failed = true; errors.Is(err, errEnded) {
+	j.failed, j.fenced = true, false
+	if errors.Is(err, errEnded) {
 		return
 	}
 	j.w.Buf = j.w.Buf[:0]
@@ -95,6 +109,21 @@ func (j *job) fail(err error) {
 		j.err = &wire.Error{Status: wire.ShuttingDown, Text: own.Text}
 	}
 }
+
+// storesReply reports whether a commit of the job includes its reply.
+func (j *job) storesReply() bool { return j.session != nil && (!j.failed || j.fenced) }
+
+// replyToStore returns the reply for a commit. It is nil if the job has changed nothing, and
+// the reply is large or has no room.
+func (j *job) replyToStore() []byte {
+	if !j.needsReply && (j.noRoom || len(j.w.Buf) > command.SmallReplyBytes) {
+		return nil
+	}
+	return j.w.Buf
+}
+
+// decided reports whether the reply is true of all attempts of the job, also of earlier and later ones.
+func (j *job) decided() bool { return j.stored || j.readOnly || !j.failed && !j.unsure }
 
 // lane holds jobs that would mostly conflict, because they use the same keys. They run one after the other on the same copies, and all
 // that they write becomes one log entry for each partition. So the time that the log or the other nodes need is paid once for all of them.
@@ -200,7 +229,14 @@ func (x *scripts) execute(ctx context.Context, d *scriptData, jobs []*job) (n in
 		}
 		jobs = jobs[:n]
 		d.jobs = jobs
+		if d.refuseWithoutRoom() {
+			continue
+		}
 		err := d.commit(ctx)
+		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !x.srv.node.Clustered() {
+			jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
+			err = d.commit(ctx)
+		}
 		switch {
 		case errors.Is(err, errConflict):
 			if x.answerRepeated(jobs) || try < scriptTries {
@@ -215,7 +251,8 @@ func (x *scripts) execute(ctx context.Context, d *scriptData, jobs []*job) (n in
 			continue
 		}
 		for _, j := range jobs {
-			if j.until = max(j.until, d.until); err != nil && !j.failed {
+			j.until = max(j.until, d.until)
+			if err != nil && (!j.failed || j.fenced) {
 				j.fail(err)
 			}
 		}
@@ -226,7 +263,7 @@ func (x *scripts) execute(ctx context.Context, d *scriptData, jobs []*job) (n in
 // answerRepeated answers jobs that were already executed with the result of that time.
 func (x *scripts) answerRepeated(jobs []*job) (found bool) {
 	for _, j := range jobs {
-		if j.session != nil && !j.failed && x.answerFrom(j.place, j) {
+		if j.storesReply() && x.answerFrom(j.place, j) {
 			found = true
 		}
 	}
@@ -240,7 +277,8 @@ func (x *scripts) answerFrom(p *node.Partition, j *job) bool {
 	case isNew:
 		return false
 	case r.Status == wire.OK:
-		j.w.Buf, j.failed = append(j.w.Buf[:0], r.Bytes...), true
+		j.w.Buf = append(j.w.Buf[:0], r.Bytes...)
+		j.failed, j.fenced, j.stored = true, false, true
 	default:
 		j.fail(&wire.Error{Status: r.Status, Text: r.Status.Description()})
 	}
@@ -252,10 +290,10 @@ func (x *scripts) answerFrom(p *node.Partition, j *job) bool {
 // had written: the others must run without it.
 func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n int, again bool) {
 	d.begin(jobs[0].home)
-	began := time.Now()
+	began, replyBytes := time.Now(), 0
 	for n < len(jobs) {
 		j := jobs[n]
-		if n > 0 && (j.home != d.home || d.bytes > batchBytes || time.Since(began) > batchTime || repeats(jobs[:n], j)) {
+		if n > 0 && (j.home != d.home || d.bytes+replyBytes > batchBytes || time.Since(began) > batchTime || repeats(jobs[:n], j)) {
 			break // without declared keys, d.home is known after the first job
 		}
 		n++
@@ -272,6 +310,8 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		d.spent = command.Usage{}
 		wrote, published := d.writes, len(d.messages)
 		err := j.run(ctx, d, j)
+		j.needsReply = err == nil && (d.writes != wrote || len(d.messages) != published)
+		replyBytes += len(j.replyToStore())
 		if d.listed && d.hold.expired.Load() {
 			d.broken = errHeldTooLong
 		}
@@ -289,6 +329,8 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 			return 1, false
 		case err != nil:
 			j.fail(err)
+			// In a cluster, any partition could execute a late attempt of a job without keys.
+			j.fenced = j.session != nil && j.err == nil && !j.readOnly && (j.home != nil || !x.srv.node.Clustered())
 			d.messages = d.messages[:published]
 			if d.writes != wrote {
 				return 0, true
@@ -329,6 +371,7 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 		}
 	}
 	j := &job{user: user, origin: from, slot: noSlot, slots: s.routing, abandoned: &abandoned{}, lane: int(s.srv.scripts.next.Add(1))}
+	j.readOnly = spec.Flags&command.FlagReadOnly != 0
 	if keys := spec.KeysOf(args); keys.Len() > 0 {
 		j.slot, j.lane = ring.Slot(keys.At(0)), int(ring.Slot(keys.At(0)))%lanes
 		j.home = s.srv.partition(keys.At(0))
@@ -358,9 +401,17 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 			j.run = t.run
 		}
 	default:
-		j.run = func(_ context.Context, d *scriptData, j *job) error { return d.into(j.w, args) }
+		j.run = func(_ context.Context, d *scriptData, j *job) error {
+			d.decides = d.decides || mayWrite(spec)
+			return d.into(j.w, args)
+		}
 	}
 	return j, err
+}
+
+// mayWrite reports whether a command can change data.
+func mayWrite(spec *command.Spec) bool {
+	return spec.Flags&command.FlagWrite != 0 || isScript(spec) && spec.Flags&command.FlagReadOnly == 0
 }
 
 // isScript reports whether a command calls a script or a function.
@@ -432,7 +483,7 @@ func (s *respSession) runScript(spec *command.Spec, args [][]byte) {
 	}
 	j, err := s.newJob(spec, cloneArgs(args), s.scriptUser())
 	if err != nil {
-		s.writer().Error(respError(err, slotOf(spec, args)))
+		s.writer().Error(s.keyError(err, slotOf(spec, args)))
 		s.drain()
 		return
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -113,11 +114,24 @@ func (s *nativeSession) command(req *wire.Request) error {
 		return nil
 	}
 	var says *resp.Error
-	if errors.As(err, &says) {
+	switch {
+	case !errors.As(err, &says):
+		return err
+	case req.Flags&wire.FlagSession != 0:
+		var reply resp.Writer
+		reply.Error(says)
+		s.w.Buf = attemptReply(s.w.Buf, req.ID, reply.Buf)
+	default:
 		s.answerCommand(req, 0, func(w *resp.Writer) { w.Error(says) })
-		return nil
 	}
-	return err
+	return nil
+}
+
+// attemptReply appends the reply to a COMMAND that its session has not stored. The field "retry
+// after" tells the client that the reply is true of this attempt only: another one may have written.
+func attemptReply(dst []byte, id uint32, body []byte) []byte {
+	reply := wire.Response{ID: id, Flags: wire.ReplyRetryAfter, Body: body}
+	return reply.Append(dst)
 }
 
 func (s *nativeSession) serveCommand(req *wire.Request) error {
@@ -156,6 +170,11 @@ func (s *nativeSession) runScript(req *wire.Request, c *redisCommand) error {
 	if c.spec == migrateSpec {
 		return s.migrate(req, c)
 	}
+	if c.spec == execSpec {
+		if done, err := s.execWrites(req, c); done {
+			return err
+		}
+	}
 	j, err := s.newJob(c.spec, cloneArgs(c.args), s.scriptUser())
 	if err != nil {
 		return err
@@ -174,7 +193,11 @@ func (s *nativeSession) runScript(req *wire.Request, c *redisCommand) error {
 	}
 	j.w = &resp.Writer{Proto: c.proto}
 	j.done = func() {
-		w.answer(j.w.Buf, j.err)
+		if j.decided() {
+			w.answer(j.w.Buf, j.err)
+		} else {
+			w.answerAttempt(j.w.Buf, j.err)
+		}
 		w.Done()
 	}
 	s.srv.scripts.start(j)
@@ -191,7 +214,7 @@ func (s *nativeSession) migrate(req *wire.Request, c *redisCommand) error {
 	s.async(func(ctx context.Context, w *wait) {
 		reply := resp.Writer{Proto: proto}
 		m.run(ctx, keys, &reply)
-		w.answer(reply.Buf, nil)
+		w.answerAttempt(reply.Buf, nil)
 	}, func() { s.depend(m.until) })
 	return nil
 }
@@ -208,7 +231,11 @@ func (s *nativeSession) manageFunctions(req *wire.Request, c *redisCommand) {
 	go func() {
 		defer s.srv.background.Done()
 		s.srv.runFunctionCommand(s.srv.ctx, reply, spec, args, user, session)
-		w.answer(reply.Buf, nil)
+		if bytes.HasPrefix(reply.Buf, []byte("-")) {
+			w.answerAttempt(reply.Buf, nil)
+		} else {
+			w.answer(reply.Buf, nil)
+		}
 		w.Done()
 	}()
 }

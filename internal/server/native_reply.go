@@ -179,7 +179,7 @@ func (n *nativeResult) take(dst []byte, req *wire.Request, r *command.Result, be
 		r = &put
 	}
 	start := len(dst)
-	n.status, n.version = n.command.status(r.Status), r.Version
+	n.status, n.version = n.command.status(r), r.Version
 	dst = begin(dst)
 	if n.command.spec != nil && n.status == wire.OK {
 		dst = n.command.append(dst, r)
@@ -194,6 +194,9 @@ func (n *nativeResult) take(dst []byte, req *wire.Request, r *command.Result, be
 func (n *nativeResult) finish(dst []byte, begin func(dst []byte) []byte) []byte {
 	start := len(dst)
 	n.status = n.command.unexecuted
+	if exec := n.command.exec; exec != nil && n.status == wire.OK && !exec.complete() {
+		n.status = wire.UnknownOutcome
+	}
 	dst = begin(dst)
 	if n.status == wire.OK {
 		dst = n.command.append(dst, nil)
@@ -322,39 +325,48 @@ type commandReply struct {
 	spec  *command.Spec
 	mode  uint8
 	proto int
-	sum   merge       // for a command that combines its results
-	w     resp.Writer // stored here to avoid an allocation
-	// unexecuted is the status if the session no longer knows the result of a repeated request.
+	sum   merge        // for a command that combines its results
+	w     resp.Writer  // stored here to avoid an allocation
+	exec  *execReplies // for VEGA EXEC; nil: it is one command
+	// unexecuted is the status if the session has refused the request, or no longer knows its result.
 	unexecuted wire.Status
 }
 
 // status returns the status of the request for the result of its write. Errors of the command are in its
 // reply, so they do not change the status. Errors of the session do.
-func (c *commandReply) status(result wire.Status) wire.Status {
-	if c.spec == nil || result == wire.SessionExpired || result == wire.UnknownOutcome {
-		return result
+func (c *commandReply) status(r *command.Result) wire.Status {
+	if c.spec == nil || r.Kind == command.ResultRefused || r.Status == wire.SessionExpired || r.Status == wire.UnknownOutcome {
+		return r.Status
 	}
 	return wire.OK
 }
 
 // merges reports whether several results are combined into one reply.
-func (c *commandReply) merges() bool { return c.spec != nil && c.spec.Merge != command.MergeNone }
+func (c *commandReply) merges() bool {
+	return c.exec != nil || c.spec != nil && c.spec.Merge != command.MergeNone
+}
 
 // add adds one of several results.
 func (c *commandReply) add(r *command.Result) {
-	if status := c.status(r.Status); status != wire.OK {
+	switch status := c.status(r); {
+	case status != wire.OK:
 		c.unexecuted = status
-		return
+	case c.exec != nil:
+		c.exec.add(r)
+	default:
+		c.sum.add(c.spec, r)
 	}
-	c.sum.add(c.spec, r)
 }
 
 // append encodes the command's reply, from r or from all added results.
 func (c *commandReply) append(dst []byte, r *command.Result) []byte {
 	c.w = resp.Writer{Buf: dst, Proto: c.proto}
-	if c.merges() {
+	switch {
+	case c.exec != nil:
+		c.exec.write(&c.w)
+	case c.merges():
 		c.sum.reply(c.spec, &c.w)
-	} else {
+	default:
 		c.spec.Reply(&c.w, r, c.mode)
 	}
 	dst, c.w.Buf = c.w.Buf, nil

@@ -48,6 +48,8 @@ type dataNode interface {
 	MayNameClients() bool
 	MayLimit() bool
 	GrowthLimit() int64
+	KeepsReplies() bool
+	HasRoom(p *node.Partition, id command.Session, bytes int) bool
 	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
 	Observation() *store.Observation
 	Libraries(ctx context.Context) (*node.Libraries, error)

@@ -24,11 +24,14 @@ import (
 
 // realCluster is three nodes with peers, with disks in memory and sockets on the
 // loopback, behind servers.
-func realCluster(t *testing.T, policy wal.SyncPolicy) (servers [3]*Server) {
+func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Server)) (servers [3]*Server) {
 	var first *node.Node
 	for i := range servers {
 		settings := config.Default()
 		settings.Partitions = 8
+		for _, f := range change {
+			f(&settings)
+		}
 		peers := &node.ClusterOptions{PeerAddr: "127.0.0.1:0", Replicas: 3, Version: "test"}
 		o := node.Options{
 			Machine: node.Machine{FS: vfs.NewMem()}, Dir: "data", Partitions: 8, Durability: policy, LogSegmentBytes: 1 << 20, LogQueueBytes: 4 << 20, MaxRecordBytes: 1 << 20, Cluster: peers,

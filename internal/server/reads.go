@@ -270,7 +270,7 @@ func (s *respSession) showRead(w *wait, args [][]byte) {
 	}
 	if err != nil {
 		s.w.Buf = s.w.Buf[:mark]
-		s.w.Error(respError(err, w.resp.slot))
+		s.w.Error(s.keyError(err, w.resp.slot))
 	} else {
 		s.reads.noteSeen(part.p)
 	}

@@ -386,7 +386,7 @@ func (s *respSession) route(spec *command.Spec, args [][]byte) error {
 		return nil
 	}
 	if err := s.srv.node.Leader(s.routed.p); err != nil {
-		return respError(err, slot)
+		return s.keyError(err, slot)
 	}
 	if spec.Do != nil && !s.srv.node.MayCall() {
 		return errOldNodes

@@ -114,7 +114,7 @@ func (s *respSession) submitted(w *wait, err error, args [][]byte) {
 // the command waits until the earlier writes are done, or for a moment if there are none.
 func (s *respSession) refused(spec *command.Spec, err error, args [][]byte) {
 	if !errors.Is(err, wal.ErrBusy) {
-		s.writer().Error(respError(err, slotOf(spec, args)))
+		s.writer().Error(s.keyError(err, slotOf(spec, args)))
 		s.drain()
 		return
 	}

@@ -25,8 +25,10 @@ func (d *scriptData) commit(ctx context.Context) (err error) {
 	if !d.listed {
 		d.releaseWrites() // of an earlier attempt
 	}
+	logged := d.writes > 0 || d.remembers() || len(d.messages) > 0 && d.home != nil // a repeated job must not send a message again
+	unsure := false
 	switch {
-	case d.writes == 0 && !d.remembers() && (len(d.messages) == 0 || d.home == nil): // a message must not be sent again by a repeated job
+	case !logged:
 		err = d.confirmReads()
 	case d.home != nil:
 		err = d.commitHome(ctx)
@@ -34,9 +36,15 @@ func (d *scriptData) commit(ctx context.Context) (err error) {
 		err = d.commitHere(ctx)
 	}
 	if d.writes == 0 && len(d.messages) == 0 && (errors.Is(err, wal.ErrNoSpace) || errors.Is(err, node.ErrMemoryLimit)) {
-		err = d.confirmReads() // reading goes on, and a late attempt cannot write either
+		logged, unsure = false, true
+		err = d.confirmReads() // reading goes on
 	}
 	if err == nil {
+		for _, j := range d.jobs {
+			if j.storesReply() {
+				j.stored, j.unsure = logged, unsure
+			}
+		}
 		d.releaseWrites()
 		d.sendMessages(ctx)
 	}
@@ -46,7 +54,34 @@ func (d *scriptData) commit(ctx context.Context) (err error) {
 // remembers reports whether replies must be remembered although nothing was written. A client that repeats a request may get its reply before the first
 // attempt arrives, which must not write then: a script that has answered "the lock is taken" would take it.
 func (d *scriptData) remembers() bool {
-	return d.decides && (d.home != nil || !d.srv.node.Clustered()) && slices.ContainsFunc(d.jobs, func(j *job) bool { return j.session != nil && !j.failed })
+	if d.home == nil && d.srv.node.Clustered() {
+		return false
+	}
+	return slices.ContainsFunc(d.jobs, func(j *job) bool { return j.fenced || d.decides && j.storesReply() })
+}
+
+// errNoReplyRoom refuses a job for now. Never change it.
+var errNoReplyRoom = &wire.Error{
+	Status: wire.Busy,
+	Text:   "too many replies wait for their clients, and nothing was executed; try again in a moment",
+}
+
+// refuseWithoutRoom lets the jobs fail that have changed something, and whose replies their partition
+// cannot store now. If it returns true, the other jobs must run again.
+func (d *scriptData) refuseWithoutRoom() (refused bool) {
+	d.findPlaces()
+	for _, j := range d.jobs {
+		if !j.storesReply() || j.readOnly || d.srv.node.HasRoom(j.place, *j.session, len(j.replyToStore())) {
+			continue
+		}
+		if j.needsReply {
+			j.fail(errNoReplyRoom)
+			refused = true
+		} else {
+			j.noRoom = true
+		}
+	}
+	return refused
 }
 
 // sendMessages publishes what the jobs have published. In a cluster, a message may be lost if a node fails, as always.
@@ -71,7 +106,7 @@ func (d *scriptData) entries() []node.Part {
 		partitions = append(partitions, k.p)
 	}
 	for _, j := range d.jobs {
-		if j.session != nil && !j.failed {
+		if j.storesReply() {
 			partitions = append(partitions, j.place)
 		}
 	}
@@ -85,8 +120,8 @@ func (d *scriptData) entries() []node.Part {
 			}
 		}
 		for _, j := range d.jobs {
-			if j.session != nil && !j.failed && j.place == p {
-				c.Once(*j.session, j.w.Buf)
+			if j.storesReply() && j.place == p {
+				c.Once(*j.session, j.replyToStore())
 			}
 		}
 		var ops []byte
@@ -194,7 +229,7 @@ func (d *scriptData) confirmReads() error {
 	}
 	d.findPlaces()
 	for _, j := range d.jobs {
-		if j.session != nil && !j.failed {
+		if j.storesReply() {
 			if _, isNew := d.srv.node.Outcome(j.place, *j.session); !isNew {
 				return errConflict
 			}

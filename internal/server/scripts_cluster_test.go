@@ -63,6 +63,9 @@ type nativeClient struct {
 	conn    net.Conn
 	in      *bufio.Reader
 	session [16]byte
+
+	acknowledged uint64
+	flags        wire.ReplyFlags // of the last reply
 }
 
 func newNativeClient(t *testing.T, s *Server) *nativeClient {
@@ -78,8 +81,10 @@ func newNativeClient(t *testing.T, s *Server) *nativeClient {
 func (c *nativeClient) do(sequence uint64, args ...string) string {
 	req := commandOf(0, 2, args...)
 	req.ID, req.Flags, req.Sequence, req.Session = 1, wire.FlagSession, sequence, c.session
+	req.Acknowledged = c.acknowledged
 	write(c.t, c.conn, string(req.Append(nil)))
 	r := readReply(c.t, c.in)
+	c.flags = r.Flags
 	if r.Status != wire.OK {
 		return r.Status.String() + ": " + string(r.Body)
 	}

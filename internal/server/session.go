@@ -214,6 +214,9 @@ func (b *inputBuffer) release() {
 // remaining input counts as new.
 func (s *Session) finishInput(progress bool) {
 	s.publishWork()
+	if s.proxy != nil && !s.hasUnreadInput() {
+		s.proxy.failed = failedKeys{}
+	}
 	unread := len(s.input.buf) - s.input.off
 	limit := s.srv.live.Current()
 	if max := limit.MaxQueryBytes + limit.MaxPipelineBytes; int64(unread) > max {

@@ -21,6 +21,7 @@ import (
 type transaction struct {
 	open     bool
 	broken   bool // a command was refused, so EXEC will execute nothing
+	lost     bool // the watched keys have another leader or partition, so EXEC will answer nil
 	whole    bool // if a command fails, nothing is changed: VEGA COMMIT
 	database int  // of the connection at MULTI. It has that one again if nothing is executed
 	bytes    int  // memory of the queued commands and of the watched keys
@@ -117,6 +118,9 @@ func (s *respSession) inTransaction(spec *command.Spec, args [][]byte, err error
 		}
 	}
 	if err != nil {
+		err = s.queueError(err)
+	}
+	if err != nil {
 		s.transaction.broken = true
 		s.replyError(spec, err)
 		return true
@@ -184,10 +188,13 @@ func cloneArgs(args [][]byte) [][]byte {
 // join checks that the keys that route has just located are in the partition of the transaction, which this node must lead.
 func (t *transaction) join(s *respSession) error {
 	if err := s.srv.node.Leader(s.routed.p); err != nil {
-		return respError(err, s.routed.slot)
+		return s.keyError(err, s.routed.slot)
 	}
 	if t.p != nil && t.p != s.routed.p {
-		return errTwoPartitions
+		if !s.watchesSlot(s.routed.slot) {
+			return errTwoPartitions
+		}
+		t.lost = true // a split has moved the watched keys
 	}
 	t.p = s.routed.p
 	return nil
@@ -214,7 +221,7 @@ func handleDiscard(s *respSession, _ *command.Spec, _ [][]byte) {
 func handleUnwatch(s *respSession, _ *command.Spec, _ [][]byte) {
 	s.transaction.watched = nil
 	if !s.transaction.open {
-		s.transaction.p, s.transaction.bytes = nil, 0
+		s.transaction.p, s.transaction.bytes, s.transaction.lost = nil, 0, false
 	}
 	s.w.OK()
 }
@@ -273,6 +280,9 @@ func handleExec(s *respSession, spec *command.Spec, args [][]byte) {
 	case t.broken:
 		s.dropTransaction()
 		s.w.Error(errExecAbort)
+	case t.lost:
+		s.dropTransaction()
+		s.w.NullArray()
 	default:
 		if err := t.recheck(s); err != nil {
 			s.w.Error(s.abortTransaction(err))

@@ -18,7 +18,7 @@ import (
 // run executes the commands and writes the reply of EXEC.
 func (t *transaction) run(ctx context.Context, d *scriptData, j *job) error {
 	d.database = t.database
-	d.decides = d.decides || slices.ContainsFunc(t.queue, func(c queuedCommand) bool { return c.spec.Flags&command.FlagWrite != 0 })
+	d.decides = d.decides || slices.ContainsFunc(t.queue, func(c queuedCommand) bool { return mayWrite(c.spec) })
 	unchanged, err := d.unchanged(t.watched)
 	switch {
 	case err != nil:
@@ -72,13 +72,14 @@ var selectSpec = command.Lookup([]byte("select"))
 func (s *respSession) detachTransaction() (t *transaction, finish func(reply []byte) []byte) {
 	all, part := s.transaction.queue, s.transaction
 	s.transaction.reset()
-	added := 0
+	added, proto := 0, s.w.Proto
 	if slices.ContainsFunc(all, func(c queuedCommand) bool { return c.spec.Kind == command.KindServer }) {
 		// A command without keys does not tell another node its database.
 		first := queuedCommand{selectSpec, [][]byte{[]byte("select"), []byte(strconv.Itoa(part.database))}}
 		part.queue, added = slices.DeleteFunc(append([]queuedCommand{first}, all...), func(c queuedCommand) bool { return isPersonal(c.spec) }), 1
 	}
 	return &part, func(reply []byte) []byte {
+		reply = execReply(reply, len(part.watched) > 0, proto)
 		if s.executed(part.database, reply); added == 0 || s.closed.Load() {
 			return reply
 		}

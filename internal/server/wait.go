@@ -49,12 +49,13 @@ type wait struct {
 
 // respWait holds the data for the reply of a waiting RESP command.
 type respWait struct {
-	spec   *command.Spec
-	mode   uint8
-	slot   uint16          // of the command's keys
-	p      *node.Partition // the written partition, if there is only one
-	mu     sync.Mutex      // guards merged, because several goroutines may apply parts
-	merged merge
+	spec    *command.Spec
+	mode    uint8
+	watched bool            // it is an EXEC with watched keys
+	slot    uint16          // of the command's keys
+	p       *node.Partition // the written partition, if there is only one
+	mu      sync.Mutex      // guards merged, because several goroutines may apply parts
+	merged  merge
 }
 
 // countdown counts the parts of a request until all are done. It is safe for concurrent use.
@@ -159,7 +160,7 @@ func (w *wait) Failed(err error) {
 }
 
 // errPartly is the reply to a write of several partitions if only some were written. Never change it.
-var errPartly = &wire.Error{Status: wire.UnknownOutcome, Text: "some keys were written and others were not, because the leader of their partition has changed"}
+var errPartly = &wire.Error{Status: wire.UnknownOutcome, Text: "the write may or may not have taken effect for each key: the leader of some has changed"}
 
 // complete completes the reply of a delivered wait.
 func (w *wait) complete() {
@@ -187,7 +188,7 @@ func (w *wait) fail(err error) {
 		w.reply.Buf = appendFailure(w.reply.Buf, &w.native.req, err)
 		return
 	}
-	w.reply.Error(respError(err, w.resp.slot))
+	writeExecError(&w.reply, w.s.resp.keyError(err, w.resp.slot), w.resp.watched)
 }
 
 // requestQueue holds the requests of a connection that have no reply yet. For RESP, they are in the order of the
@@ -213,6 +214,7 @@ func (s *Session) newWait() *wait {
 	}
 	w.next, w.asyncFn, w.words, w.failed, w.done, w.muted = nil, nil, nil, false, false, s.resp.muted
 	w.resp.spec, w.resp.mode, w.resp.slot, w.resp.p, w.resp.merged = nil, 0, noSlot, nil, merge{}
+	w.resp.watched = false
 	w.native = nativeWait{}
 	w.reply.Buf, w.reply.Proto = w.reply.Buf[:0], s.w.Proto
 	w.parts.expect(1)
@@ -436,6 +438,15 @@ func (s *Session) resumeAfter(d time.Duration) {
 
 // busyRetry is how long a write waits if the log's queue is full.
 const busyRetry = time.Millisecond
+
+// answerAttempt is answer for a COMMAND whose reply no session has stored: see attemptReply.
+func (w *wait) answerAttempt(body []byte, err error) {
+	if err != nil || w.native.req.Flags&wire.FlagSession == 0 {
+		w.answer(body, err)
+		return
+	}
+	w.reply.Buf = attemptReply(w.reply.Buf, w.native.req.ID, body)
+}
 
 // answer encodes the reply of work that another goroutine has done.
 func (w *wait) answer(body []byte, err error) {

@@ -94,7 +94,7 @@ type explanation struct {
 // answered reports whether a node refused the request for now. The cluster is running, and a retry is safe.
 func answered(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
-	return ok && errors.Is(err, client.ErrUnavailable) && failed.Message != "" && !strings.HasPrefix(failed.Message, "not connected")
+	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" && !strings.HasPrefix(failed.Message, "not connected")
 }
 
 // statusCode returns the exit code for an error of the server or the client. The first match counts.

@@ -30,11 +30,12 @@ type Replica struct {
 }
 
 // stateVersion is the version of a group's encoded state. With watches it is watchedVersion, and after a split splitVersion. Older programs do
-// not know these.
+// not know these, nor the bit withReplyRoom, which is added after the first entry with command.KeepReplies.
 const (
 	stateVersion   = 1
 	watchedVersion = 2
 	splitVersion   = 3
+	withReplyRoom  = 4
 )
 
 var errState = errors.New("not a group's state")
@@ -49,7 +50,8 @@ type groupState struct {
 
 // append encodes the part of a group's snapshot that is not keys and values:
 //
-//	version u8 | conf index uvarint | configuration | sessions | watches, if there are any | borders, after a split
+//	version u8 | conf index uvarint | configuration | sessions | watches, if there are any | borders, after a split |
+//	reply room, with the bit withReplyRoom
 //
 // Equal states have equal encodings.
 func (s *groupState) append(dst []byte) []byte {
@@ -63,12 +65,19 @@ func (s *groupState) append(dst []byte) []byte {
 	case w != nil:
 		version = watchedVersion
 	}
-	dst = s.sessions.append(s.conf.append(append(dst, version)))
+	room := byte(0)
+	if s.sessions.maxValue != 0 {
+		room = withReplyRoom
+	}
+	dst = s.sessions.append(s.conf.append(append(dst, version|room)))
 	if w != nil {
 		dst = w.append(dst)
 	}
 	if version == splitVersion {
 		dst = s.borders.append(dst)
+	}
+	if room != 0 {
+		dst = s.sessions.appendRoom(dst)
 	}
 	return dst
 }
@@ -77,19 +86,23 @@ func decodeState(b []byte) (s groupState, err error) {
 	if len(b) == 0 { // a snapshot from a version without this state
 		return groupState{conf: &Configuration{}, sessions: NewSessions()}, nil
 	}
-	if b[0] < stateVersion || b[0] > splitVersion {
-		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0], splitVersion)
+	version := b[0] &^ withReplyRoom
+	if version < stateVersion || version > splitVersion {
+		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0], splitVersion|withReplyRoom)
 	}
 	d := decoder{b: b[1:]}
 	s.conf, s.sessions = d.configuration(), d.sessions()
-	if b[0] >= watchedVersion {
+	if version >= watchedVersion {
 		s.watches = d.watches()
 	}
-	if b[0] == splitVersion {
+	if version == splitVersion {
 		s.borders = d.borders()
 		if s.watches != nil && s.watches.none() {
 			s.watches = nil
 		}
+	}
+	if b[0]&withReplyRoom != 0 {
+		d.room(s.sessions)
 	}
 	if d.failed || len(d.b) != 0 {
 		return groupState{}, fmt.Errorf("%w: cut off or with bytes behind it", errState)
@@ -173,6 +186,33 @@ func (s *Sessions) append(dst []byte) []byte {
 		}
 	}
 	return dst
+}
+
+// appendRoom appends the replicated part of replyRoom, and the time of each outcome:
+//
+//	max value varint | term uvarint | since varint | reclaimed at varint | at varint, in the order of append
+func (s *Sessions) appendRoom(dst []byte) []byte {
+	dst = binary.AppendUvarint(binary.AppendVarint(dst, s.maxValue), s.term)
+	dst = binary.AppendVarint(binary.AppendVarint(dst, s.since), s.reclaimedAt)
+	for _, ses := range s.sorted() {
+		for i := ses.head; i < len(ses.outcomes); i++ {
+			dst = binary.AppendVarint(dst, ses.outcomes[i].at)
+		}
+	}
+	return dst
+}
+
+func (d *decoder) room(s *Sessions) {
+	s.maxValue, s.term = d.varint(), d.uvarint()
+	s.since, s.reclaimedAt = d.varint(), d.varint()
+	if s.maxValue <= 0 {
+		d.fail()
+	}
+	for _, ses := range s.sorted() {
+		for i := range ses.outcomes {
+			ses.outcomes[i].at = d.varint()
+		}
+	}
 }
 
 func (o *outcome) append(dst []byte) []byte {
@@ -268,7 +308,7 @@ func (d *decoder) sessions() *Sessions {
 				return s
 			}
 			s.outcomes++
-			s.values += ses.outcomes[len(ses.outcomes)-1].bytes()
+			s.book(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
 		}
 		s.byID[ses.id] = ses
 		if d.failed {

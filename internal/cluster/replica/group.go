@@ -5,6 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -110,6 +111,7 @@ func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 	if g.Behind(now) {
 		command.MarkLeap(entry)
 	}
+	command.KeepReplies(entry)
 	rec.Group, rec.Type, rec.Term, rec.Index, rec.Payload = g.id, RecordEntry, g.term, g.last+1, entry
 }
 
@@ -149,16 +151,20 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	if command.Leaps(entry) {
 		g.sessions.leap(g.appliedStamp, command.Stamp(entry))
 	}
+	if len(entry) >= command.HeaderBytes {
+		g.sessions.tick(entry, term, max(command.Stamp(entry), g.appliedStamp))
+	}
 	execute := true
 	session, sent := command.EntrySession(entry)
 	sent = sent && !mutant.On(mutant.RetryWithoutSession) // treat every entry as a new write
 	if sent {
-		sink, execute = g.sessions.begin(session, max(command.Stamp(entry), g.appliedStamp), command.Count(entry), sink)
+		sink, execute = g.beginWrite(t, index, entry, session, sink)
 	}
 	if execute {
 		once, stamp := command.HasOnce(entry), g.appliedStamp
 		if once {
 			stamp = max(stamp, command.Stamp(entry))
+			g.sessions.purge(stamp)
 			g.applier.SetRefused(!g.sessions.allNew(entry, stamp) && !mutant.On(mutant.RepeatedScript))
 		}
 		if err := g.applyWatched(t, index, entry, sink); err != nil {
@@ -168,8 +174,8 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 			g.sessions.recordAll(entry, stamp)
 		}
 	}
-	if sent {
-		g.sessions.end()
+	if sent && execute {
+		g.endWrite(session)
 	}
 	g.Advance(index, term, nil)
 	g.appliedStamp = max(g.appliedStamp, command.Stamp(entry))
@@ -181,6 +187,33 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		return g.split(s)
 	}
 	return nil
+}
+
+// beginWrite is Sessions.begin for an entry. It also refuses the write if there is no room for its reply.
+func (g *Group) beginWrite(
+	t *store.Table, index uint64, entry []byte, id command.Session, sink command.Sink,
+) (record command.Sink, execute bool) {
+	s, stamp, count := g.sessions, max(command.Stamp(entry), g.appliedStamp), command.Count(entry)
+	record, execute = s.begin(id, stamp, count, sink)
+	if !execute || !command.KeepsReplies(entry) {
+		return record, execute
+	}
+	s.taking.at = stamp
+	status := s.refusal(id, count, func() int64 { return g.applier.ReturnedBytes(t, index, entry) })
+	if status != wire.OK {
+		s.cancel(id, count, status)
+	}
+	return record, status == wire.OK
+}
+
+// endWrite stores the results of the write that beginWrite has admitted. Results without stored
+// values, such as those of a batch of puts, were not measured. They are dropped if there is no room.
+func (g *Group) endWrite(id command.Session) {
+	s := g.sessions
+	if o := s.taking; o.at != 0 && o.extra != nil && !s.admits(s.last, id, o.size()) {
+		o.forget()
+	}
+	s.end()
 }
 
 // applyWatched changes the table, and remembers the changes that clients watch.

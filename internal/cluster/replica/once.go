@@ -27,15 +27,15 @@ func (s *Sessions) look(id command.Session, stamp int64) (r command.Result, isNe
 		return expired, created > s.floor
 	}
 	if at, known := ses.search(id.Seq); known {
-		ses.outcomes[at].replay(command.SinkFunc(func(_ int, kept *command.Result) { r = *kept }))
+		ses.outcomes[at].replay(command.SinkFunc(func(_ int, kept *command.Result) { r = *kept }), 1)
 		return r, false
 	}
 	return expired, id.Seq > ses.acked
 }
 
-// allNew reports whether no write of an entry with AppendOnce is a repetition.
+// allNew reports whether no write of an entry with AppendOnce is a repetition. It changes nothing,
+// because Group.Lock also asks for entries that never reach the log.
 func (s *Sessions) allNew(entry []byte, stamp int64) bool {
-	s.purge(stamp)
 	all := true
 	_ = command.EachOnce(entry, func(id command.Session, _ *command.Result) { // Apply reports the error
 		_, isNew := s.look(id, stamp)
@@ -48,6 +48,9 @@ func (s *Sessions) allNew(entry []byte, stamp int64) bool {
 func (s *Sessions) recordAll(entry []byte, stamp int64) {
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {
 		if record, isNew := s.begin(id, stamp, 1, nil); isNew {
+			if command.KeepsReplies(entry) {
+				s.taking.at = stamp
+			}
 			record.Result(0, r)
 			s.end()
 		}

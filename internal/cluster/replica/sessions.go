@@ -21,9 +21,9 @@ import (
 // that, its writes are refused. Writes that the client had acknowledged are refused too, because the group
 // can no longer tell whether they are repeated.
 //
-// Limits: maxSessions sessions, maxOutcomes results per session and maxOutcomesTotal in total, keptBytes
-// per value and keptBytesTotal in total. If a result was dropped because of a limit, a repeated write is
-// refused and not executed again.
+// Limits: maxSessions sessions, maxOutcomes results per session and maxOutcomesTotal in total, and the
+// bytes of replies.go. If a result was dropped because of a limit, a repeated write is refused and not
+// executed again.
 type Sessions struct {
 	byID map[[16]byte]*session
 	last *session // last used session; nil: none
@@ -34,8 +34,10 @@ type Sessions struct {
 	purgedAt int64
 	outcomes int   // number in all sessions
 	values   int64 // size of all stored values
-	// taking is the result that is being recorded, between begin and end.
+	replyRoom
+	// taking is the result that is being recorded, between begin and end. Its session is last.
 	taking *outcome
+	taken  int64 // size of its values
 	sink   command.Sink
 }
 
@@ -47,11 +49,13 @@ type session struct {
 	// arrive and are acknowledged in order, so the list works like a queue.
 	outcomes []outcome
 	head     int
+	held     [sizeClasses]int64 // bytes of the replies in outcomes
 }
 
 // outcome is the result of one write. A batch has one result per operation.
 type outcome struct {
 	seq   uint64
+	at    int64 // log time of the write; 0: its entry had no command.KeepReplies
 	one   result
 	n     int    // number of results
 	extra *extra // nil: at most one result, without a value
@@ -70,16 +74,15 @@ type result struct {
 	expireAt int64
 	status   wire.Status
 	kind     command.ResultKind
-	cut      bool // the value was too long to store
+	cut      bool // the value is not stored
 }
 
 const (
 	maxSessions      = 1 << 16
 	maxOutcomes      = 4096
 	maxOutcomesTotal = 1 << 17
-	reservedResults  = 1024 // memory that a batch gets in advance, because its count is not checked yet
-	keptBytes        = 4 << 10
-	keptBytesTotal   = 8 << 20
+	reservedResults  = 1024    // memory that a batch gets in advance, because its count is not checked yet
+	keptBytesTotal   = 8 << 20 // of values, for entries without command.KeepReplies
 	purgeEveryMs     = 60_000
 	leapMs           = 120_000 // a larger step of the log time is a leap
 	leapSessions     = 1024    // see leap
@@ -110,12 +113,13 @@ func (s *Sessions) begin(id command.Session, stamp int64, count int, sink comman
 			return nil, false
 		}
 		ses = s.create(id.ID, created)
+		s.last = ses
 	}
 	s.acknowledge(ses, id.Acked)
 	at, known := ses.search(id.Seq)
 	switch {
 	case known:
-		ses.outcomes[at].replay(sink)
+		ses.outcomes[at].replay(sink, count)
 		return nil, false
 	case id.Seq <= ses.acked:
 		refuse(sink, count)
@@ -180,14 +184,27 @@ func (ses *session) insert(at int, seq uint64) *outcome {
 
 // Result stores the result of one operation and passes it on.
 func (s *Sessions) Result(i int, r *command.Result) {
-	s.values += s.taking.keep(r, s.values < keptBytesTotal)
+	fits := len(r.Bytes) <= command.SmallReplyBytes && s.values+s.taken < keptBytesTotal
+	s.taken += s.taking.keep(r, fits || s.keepsLarge())
 	if s.sink != nil {
 		s.sink.Result(i, r)
 	}
 }
 
 // end completes the write that begin has started.
-func (s *Sessions) end() { s.taking, s.sink = nil, nil }
+func (s *Sessions) end() {
+	s.book(s.last, s.taking, 1)
+	s.taking, s.taken, s.sink = nil, 0, nil
+}
+
+// cancel takes back the write id that begin has started, and refuses its count operations.
+func (s *Sessions) cancel(id command.Session, count int, status wire.Status) {
+	at, _ := s.last.search(id.Seq)
+	s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
+	s.outcomes--
+	answerAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRefused})
+	s.taking, s.sink = nil, nil
+}
 
 // create adds a session, and removes old ones if there are too many.
 func (s *Sessions) create(id [16]byte, created int64) *session {
@@ -267,10 +284,9 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 	ses.acked = seq
 	from := ses.head
 	for ses.head < len(ses.outcomes) && ses.outcomes[ses.head].seq <= seq {
-		if o := &ses.outcomes[ses.head]; o.extra != nil {
-			s.values -= o.bytes()
-			o.extra = nil
-		}
+		o := &ses.outcomes[ses.head]
+		s.book(ses, o, -1)
+		o.extra = nil
 		ses.head++
 	}
 	s.outcomes -= ses.head - from
@@ -285,7 +301,7 @@ func (o *outcome) keep(r *command.Result, room bool) int64 {
 	kept := result{status: r.Status, kind: r.Kind, int: r.Int, version: r.Version, expireAt: r.ExpireAt}
 	var value []byte
 	switch {
-	case len(r.Bytes) > keptBytes, len(r.Bytes) > 0 && !room:
+	case len(r.Bytes) > 0 && !room:
 		kept.cut = true
 	case len(r.Bytes) > 0:
 		value = bytes.Clone(r.Bytes)
@@ -332,9 +348,13 @@ func (o *outcome) bytes() (n int64) {
 	return n
 }
 
-// replay passes the stored results to sink.
-func (o *outcome) replay(sink command.Sink) {
+// replay passes the stored results to sink, for a write with count operations.
+func (o *outcome) replay(sink command.Sink, count int) {
 	if sink == nil {
+		return
+	}
+	if o.n != count { // see forget; or the first attempt had another form
+		answerAll(sink, count, command.Result{Status: wire.UnknownOutcome})
 		return
 	}
 	for i := range o.n {
@@ -352,10 +372,14 @@ func (o *outcome) replay(sink command.Sink) {
 
 // refuse answers all operations of an entry whose session has expired.
 func refuse(sink command.Sink, count int) {
+	answerAll(sink, count, command.Result{Status: wire.SessionExpired})
+}
+
+// answerAll gives all operations of an entry the same result. sink may be nil.
+func answerAll(sink command.Sink, count int, r command.Result) {
 	if sink == nil {
 		return
 	}
-	r := command.Result{Status: wire.SessionExpired}
 	for i := range count {
 		sink.Result(i, &r)
 	}

@@ -120,6 +120,7 @@
 //	   package command: entries that make the log time leap (MarkLeap)
 //	10 package command: entries with limits (AppendLimits);
 //	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
+//	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records the highest version that all
 // members speak (package node, agreed.go). From then on a node that does not speak it is refused, and told why.

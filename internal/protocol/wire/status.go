@@ -1,6 +1,9 @@
 package wire
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // Status is the result of a request. Both protocols, the server's own errors and the Go client use the same
 // list. The meaning of a published number never changes. docs/protocol.md has the same table, and a test
@@ -163,6 +166,20 @@ func (s Status) Retry() Retry { return s.Info().Retry }
 
 // RESPCode returns the first word of the RESP error for this status.
 func (s Status) RESPCode() string { return s.Info().RESPCode }
+
+// UnknownText returns the message for a write with an unknown outcome. Every such message has the
+// words "may or may not have taken effect", which programs may look for. reason may be empty.
+// A reason that begins with "executed, but" knows more, and stays as it is.
+func UnknownText(reason string) string {
+	const words = "may or may not have taken effect"
+	switch {
+	case strings.Contains(reason, words), strings.HasPrefix(reason, "executed, but "):
+		return reason
+	case reason == "":
+		return UnknownOutcome.Description()
+	}
+	return "The request " + words + ": " + reason
+}
 
 // Description returns one or two sentences for people.
 func (s Status) Description() string { return s.Info().Description }

@@ -1,9 +1,13 @@
 package remote
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Part is the part of a command for one partition. Example: in MGET a b c, the key b is in another partition than a
@@ -46,16 +50,13 @@ func Divide(spec *command.Spec, args [][]byte, slots *ring.Table) []Part {
 	return parts
 }
 
-// partlyDone is added to the error of a divided write.
-const partlyDone = " (the command was divided by partition: other keys may have been changed)"
-
 // Join combines the RESP replies of the parts into the reply to the command. If a part has failed, the reply is its
-// error.
+// error, or an unknown outcome for a write that other parts may have executed.
 func Join(spec *command.Spec, proto int, parts []Part, replies [][]byte) []byte {
 	keys, size := 0, 0
 	for i, reply := range replies {
 		if len(reply) > 0 && reply[0] == '-' {
-			return joinedError(spec, reply)
+			return joinedError(spec, reply, replies)
 		}
 		keys += len(parts[i].Places)
 		size += len(reply)
@@ -79,12 +80,19 @@ func Join(spec *command.Spec, proto int, parts []Part, replies [][]byte) []byte 
 	return w.Buf
 }
 
-func joinedError(spec *command.Spec, reply []byte) []byte {
-	if spec.Kind != command.KindWrite || len(reply) < 3 {
-		return reply
+// joinedError returns the reply to a command whose first failed part has the reply failed. A code
+// such as CLUSTERDOWN tells a client that nothing was executed, so all parts must agree on that.
+func joinedError(spec *command.Spec, failed []byte, replies [][]byte) []byte {
+	mayHaveWritten := func(reply []byte) bool {
+		return !bytes.HasPrefix(reply, []byte("-")) || bytes.HasPrefix(reply, []byte("-ERR "))
 	}
-	joined := append([]byte(nil), reply[:len(reply)-2]...)
-	return append(append(joined, partlyDone...), "\r\n"...)
+	if spec.Kind != command.KindWrite || !slices.ContainsFunc(replies, mayHaveWritten) {
+		return failed
+	}
+	var w resp.Writer
+	reason := "the command was divided by partition, and one part has failed"
+	w.Errorf("ERR", "%s (%s)", wire.UnknownText(reason), bytes.TrimSpace(failed[1:]))
+	return w.Buf
 }
 
 func joinSum(w *resp.Writer, replies [][]byte) bool {

@@ -146,7 +146,7 @@ func clientStatus(e *client.Error) (wire.Status, string) {
 	status := wire.Status(e.Status)
 	switch {
 	case errors.Is(e, client.ErrUnknownOutcome):
-		status = wire.UnknownOutcome
+		return wire.UnknownOutcome, wire.UnknownText(e.Message)
 	case errors.Is(e, client.ErrUnavailable), errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrPermission),
 		errors.Is(e, client.ErrProtocol):
 		// The end client is not at fault if this process cannot log in at a node.

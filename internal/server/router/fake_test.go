@@ -120,6 +120,21 @@ func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
 // command executes a Redis command. f.mu is held.
 func (f *fakeCluster) command(partition int, req *wire.Request) []byte {
 	args, proto := commandArgs(f.t, req)
+	if len(args) < 3 || args[0] != "vega" || args[1] != "exec" {
+		return f.execute(partition, req, args, proto)
+	}
+	keys, _ := strconv.Atoi(args[2])
+	var replies [][]byte
+	for args = args[3+2*keys:]; len(args) > 0; {
+		n, _ := strconv.Atoi(args[0])
+		replies = append(replies, f.execute(partition, req, args[1:1+n], proto))
+		args = args[1+n:]
+	}
+	return remote.Array(replies)
+}
+
+// execute executes one command of a request. f.mu is held.
+func (f *fakeCluster) execute(partition int, req *wire.Request, args []string, proto int) []byte {
 	f.executed = append(f.executed, strings.Join(args, " "))
 	w := &resp.Writer{Proto: proto}
 	raw := make([][]byte, len(args))

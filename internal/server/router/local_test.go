@@ -199,8 +199,11 @@ func TestARequestThatTakesTooLongIsAnError(t *testing.T) {
 	c := r.dial()
 	began := time.Now()
 	c.send(append(slices.Repeat([]string{"INCR slow"}, 100), "PING")...)
-	for range 100 {
-		if got := c.reply(); got != "-ERR "+wire.Timeout.Description() {
+	if got := c.reply(); got != "-ERR "+wire.Timeout.Description() {
+		t.Errorf("%q", got)
+	}
+	for range 99 {
+		if got := c.reply(); !strings.HasSuffix(got, "this one was not executed") {
 			t.Errorf("%q", got)
 		}
 	}

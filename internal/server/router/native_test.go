@@ -331,7 +331,7 @@ func TestAPartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 		}
 	}
 	failing[1] = true
-	if r := c.ask(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome || string(r.Body) != "who knows" {
+	if r := c.ask(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome || string(r.Body) != wire.UnknownText("who knows") {
 		t.Errorf("all parts failed: %+v", r)
 	}
 }

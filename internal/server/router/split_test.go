@@ -51,7 +51,9 @@ func TestACutWriteThatFailsInPartSaysSo(t *testing.T) {
 		return false, nil
 	}
 	c := startRouter(t, f).dial()
-	c.ask(fmt.Sprintf("MSET %s 1 %s 2", a, b), "-CLUSTERDOWN no leader (the command was divided by partition: other keys may have been changed)")
+	c.ask(fmt.Sprintf("MSET %s 1 %s 2", a, b), "-ERR The request may or may not have taken effect: "+
+		"the command was divided by partition, and one part has failed (CLUSTERDOWN no leader)")
+	c.ask(fmt.Sprintf("MSET %s 1 %s 2", b, f.keyIn(2, 1)), "-CLUSTERDOWN no leader")
 	c.ask("GET "+a, "1")
 	c.ask(fmt.Sprintf("MGET %s %s", a, b), "-CLUSTERDOWN no leader")
 }

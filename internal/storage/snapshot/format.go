@@ -33,8 +33,8 @@ const (
 	// so this is a plausibility check, not a memory limit.
 	MaxEntryBytes = 2 << 30
 
-	// MaxStateBytes is the largest Meta.State.
-	MaxStateBytes = 64 << 20
+	// MaxStateBytes is the largest Meta.State. It has room for the stored replies of sessions.
+	MaxStateBytes = 1<<31 - 2
 )
 
 var (

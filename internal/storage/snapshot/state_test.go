@@ -43,12 +43,13 @@ func readOldFile(t *testing.T, name string, state []byte) {
 func TestStateBeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	fs := newMem(t)
 	m := testMeta(1, 10)
-	m.State = make([]byte, MaxStateBytes+1)
-	if _, err := Write(context.Background(), fs, testDir, m, nil, WriteOptions{}); err == nil || !strings.Contains(err.Error(), "the limit is 67108864") {
+	h := header{Meta: m, stateBytes: MaxStateBytes + 1}
+	_, err := writeFile(context.Background(), fs, pathOf(1, 10), h, nil, &WriteOptions{}, 0)
+	if err == nil || !strings.Contains(err.Error(), "the limit is 2147483646") {
 		t.Errorf("error is %v", err)
 	}
 	assertNames(t, fs)
-	m.State = m.State[:MaxStateBytes]
+	m.State = make([]byte, 65<<20) // with a reply of the default max-value-bytes
 	info := write(t, fs, m, nil)
 	got, err := Verify(fs, info.Path)
 	check(t, err)

@@ -66,6 +66,8 @@ var catalogue = []entry{
 		"cluster/replica", "TestAnEntryWithARepeatedWriteIsNotExecuted", false},
 	{mutant.ForgottenReply, "a pop whose reply was lost gets an empty one", "replica `outcome.replay`",
 		"cluster/replica", "TestAnEntryWithARepeatedWriteIsNotExecuted", false},
+	{mutant.LargeReplyLost, "a job above 4 KiB is lost with the reply to its pop", "replica `Sessions.keepsLarge`",
+		"cluster/replica", "TestSessions_StoreALargeReplyOrRefuseItsWrite", false},
 	{mutant.StaleRank, "a member of a sorted set keeps its place when its score changes", "store `Collection.SetScore`",
 		"storage/store", "TestAMemberMovesWithItsScore", false},
 	{mutant.RepeatedDelivery, "a consumer group gives the same entries to several consumers", "command `group.advance`",

@@ -65,7 +65,8 @@
 //
 //	transactions  Transact, and WATCH with MULTI, are strictly serializable. One that is rolled back writes nothing
 //	scripts       a script is atomic and takes effect once
-//	queues        a list is linearizable, also with pops that wait. A client that has waited during all faults wakes up
+//	queues        a list is linearizable, also with large elements and with pops that wait. A retried pop gets its elements.
+//	              A client that has waited during all faults wakes up
 //	sorted        a sorted set is linearizable
 //	streams       a consumer group delivers each entry once, and keeps it pending until it is acknowledged
 //	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive

@@ -40,6 +40,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.UncheckedCommit:  small + "-faults none -features transactions",
 	mutant.RepeatedScript:   small + "-faults links -features scripts",
 	mutant.ForgottenReply:   small + "-faults links -features queues",
+	mutant.LargeReplyLost:   small + "-faults links -features queues",
 	mutant.StaleRank:        small + "-faults none -features sorted",
 	mutant.RepeatedDelivery: small + "-faults none -features streams",
 	mutant.RepeatedMessage:  small + "-faults links -features pubsub",

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
@@ -47,6 +48,9 @@ func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, 
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
 	o := &watched{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
+	if command.KeepsReplies(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
+		o.dropped = func() { v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index) }
+	}
 	v.open[g] = o
 	return o
 }
@@ -93,11 +97,15 @@ type watched struct {
 	inner   command.Sink
 	hash    uint64
 	halfway func() // called at the second result
+	dropped func() // called if a session no longer has the result; may be nil
 }
 
 // Result implements command.Sink.
 func (o *watched) Result(i int, r *command.Result) {
 	o.hash = hashNumbers(o.hash, uint64(r.Status)<<8|uint64(r.Kind), uint64(r.Int), r.Version, hashOf(r.Bytes))
+	if r.Status == wire.UnknownOutcome && o.dropped != nil {
+		o.dropped()
+	}
 	if i == 1 {
 		o.halfway()
 	}

@@ -88,6 +88,7 @@ type visit struct {
 func (v visit) record(kind history.Kind, request string, do func() history.Reply) history.Reply {
 	call := v.rec.Begin(history.Op{Client: v.number, Kind: kind, Key: v.key, Value: request})
 	reply := do()
+	reply.Got = strings.ReplaceAll(reply.Got, largeFiller(), largeMark)
 	call.End(reply)
 	v.w.log.Debug("REQUEST", "client", v.number, "key", v.key, "request", request, "outcome", reply.Outcome, "reply", reply.Got+reply.Error)
 	if reply.Outcome == history.Unknown && kind.Writes() {
@@ -107,5 +108,12 @@ func (v visit) write(format string, args ...any) history.Reply {
 
 func (v visit) command(kind history.Kind, text string) history.Reply {
 	text = strings.ReplaceAll(text, "@", v.key)
-	return v.record(kind, text, func() history.Reply { return v.send(v.ctx, v.key, !kind.Writes(), strings.Fields(text)...) })
+	args := strings.Fields(strings.ReplaceAll(text, largeMark, largeFiller()))
+	return v.record(kind, text, func() history.Reply { return v.send(v.ctx, v.key, !kind.Writes(), args...) })
 }
+
+// largeMark stands for largeFiller in requests, replies and models, which so stay short.
+const largeMark = "…"
+
+// largeFiller returns the end of a large value. A reply with it counts as large for a session.
+func largeFiller() string { return strings.Repeat("_", 5000) }

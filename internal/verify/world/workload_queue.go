@@ -15,13 +15,18 @@ import (
 )
 
 // The queue: users push elements and pop them, also with commands that wait. No element is lost, and none is popped twice.
+// Some elements are large. The witness checks that a retried pop still gets them.
 
 func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
 
 func queueStep(v visit) {
-	switch name := pick(v.rng, []string{"rpush", "rpush", "rpush", "lpush", "lpop", "rpop", "blpop", "blpop", "lmove", "lrange"}); name {
+	switch name := pick(v.rng, []string{"rpush", "rpush", "rpush", "lpush", "lpop", "rpop", "blpop", "blpop", "lmove", "lrange", "several", "script"}); name {
 	case "rpush", "lpush":
-		v.write("%s @ %s", name, v.value())
+		v.write("%s @ %s%s", name, v.value(), pick(v.rng, []string{"", "", largeMark}))
+	case "several":
+		v.write("lpop @ 3")
+	case "script":
+		v.write("eval return(redis.call('lpop',KEYS[1])) 1 @")
 	case "blpop":
 		v.record(history.Do, "blpop "+v.key, func() history.Reply { return v.blockingPop(v.key, 3*beat) })
 	case "lmove":
@@ -68,6 +73,11 @@ func queueModel(state, request string) (reply, next string) {
 	}
 	if len(list) == 0 {
 		return "nil", ""
+	}
+	if args[0] == "lpop" && len(args) == 3 {
+		n, _ := strconv.Atoi(args[2])
+		n = min(n, len(list))
+		return array(list[:n]...), strings.Join(list[n:], " ")
 	}
 	reply = list[at]
 	list = append(list[:at:at], list[at+1:]...)

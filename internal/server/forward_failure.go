@@ -1,0 +1,81 @@
+package server
+
+import (
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/remote"
+)
+
+// A pipeline on one key has no holes. Example: RPUSH q 1 … RPUSH q 9, and the cluster does not answer
+// the fourth. Then the other five are not sent. They would leave a gap in the list, and the fourth
+// could still be executed after them. Each would also wait for the whole request-timeout again.
+
+// errSkipped is the reply to a command that follows a failed one with the same key. Never change it.
+var errSkipped = &wire.Error{
+	Status: wire.Unavailable,
+	Text:   "an earlier command of this pipeline has failed, so this one was not executed",
+}
+
+// failedKeys has the hashes of the keys whose writes have failed while more input was unread. That
+// input was sent before the client could know of the failure.
+type failedKeys struct {
+	some map[uint64]bool
+	all  bool // there were more than mostFailedKeys
+}
+
+const mostFailedKeys = 4096
+
+func (k *failedKeys) add(keys []uint64) {
+	if k.all || len(k.some)+len(keys) > mostFailedKeys {
+		*k = failedKeys{all: true}
+		return
+	}
+	if k.some == nil {
+		k.some = map[uint64]bool{}
+	}
+	for _, key := range keys {
+		k.some[key] = true
+	}
+}
+
+func (k *failedKeys) hasAny(keys []uint64) bool {
+	for _, key := range keys {
+		if k.all || k.some[key] {
+			return true
+		}
+	}
+	return false
+}
+
+// interrupted reports whether the part has failed for a reason that says nothing about its command.
+func (p *forwardPart) interrupted() bool {
+	err := p.failure()
+	if err == nil {
+		return false
+	}
+	switch status, _ := remote.StatusOf(err); status {
+	case wire.Timeout, wire.Unavailable, wire.Busy, wire.ShuttingDown, wire.Loading:
+		return true
+	default:
+		return status.Retry() == wire.RetryUnknown
+	}
+}
+
+// skipFollowers lets the requests fail that follow an answered one, if it was interrupted.
+func (s *forwarding) skipFollowers(f *forward) {
+	interrupted := f.stopped
+	for i := range f.parts {
+		interrupted = interrupted || f.parts[i].interrupted()
+	}
+	if !interrupted || len(f.keys) == 0 {
+		return
+	}
+	for _, next := range f.after {
+		next.skipped = true
+	}
+	if f.parts[0].req.Writes() && s.hasUnreadInput() {
+		s.failed.add(f.keys)
+	}
+}
+
+// hasUnreadInput reports whether the session has received commands that it has not started.
+func (s *Session) hasUnreadInput() bool { return s.input.off < len(s.input.buf) || s.resp.held.full }

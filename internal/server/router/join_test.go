@@ -1,0 +1,116 @@
+package router
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestPipeline_WritesToOneKeyShareRequests(t *testing.T) {
+	const n = 3000
+	f := newFakeCluster(t)
+	f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
+		time.Sleep(time.Millisecond) // the disk
+		return false, nil
+	}
+	c := startRouter(t, f).dial()
+	c.send(slices.Repeat([]string{"INCR k"}, n)...)
+	for i := range n {
+		if got := c.reply(); got != fmt.Sprint(i+1) {
+			t.Fatalf("reply %d is %q", i+1, got)
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.requests) > n/30 {
+		t.Errorf("%d writes took %d requests", n, len(f.requests))
+	}
+}
+
+// The pipeline is longer than the number of requests that a connection may have in progress.
+func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
+	const n = 200
+	for _, status := range []wire.Status{wire.UnknownOutcome, wire.Unavailable, wire.Timeout} {
+		f := newFakeCluster(t)
+		var requests atomic.Int64
+		f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+			if args, _ := commandArgs(t, req); args[1] == "other" || requests.Add(1) != 2 {
+				return false, nil
+			}
+			reply.Status = status
+			return true, nil
+		}
+		c := startRouter(t, f).dial()
+		c.send(append(slices.Repeat([]string{"INCR k"}, n), "INCR other")...)
+		for i := range n {
+			if got := c.reply(); strings.HasPrefix(got, "-") != (i > 0) {
+				t.Fatalf("%v: reply %d is %q", status, i+1, got)
+			}
+		}
+		if got := c.reply(); got != "1" {
+			t.Errorf("%v: another key: %q", status, got)
+		}
+		c.ask("INCR k", "2")
+	}
+}
+
+func TestPipeline_WritesThatAreRefusedTogetherAreSentApart(t *testing.T) {
+	f := newFakeCluster(t)
+	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		args, _ := commandArgs(t, req)
+		if slices.Contains(args, "APPEND") {
+			reply.Status, reply.Body = wire.MemoryLimit, []byte("full")
+		}
+		return reply.Status != wire.OK, nil
+	}
+	c := startRouter(t, f).dial()
+	c.send("INCR k", "INCR k", "APPEND k 0", "DEL k")
+	for _, want := range []string{"1", "2", "-OOM full", "1"} {
+		if got := c.reply(); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// Reads and writes take turns, so none are joined. Together they need more than request-timeout.
+func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
+	f := newFakeCluster(t)
+	f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
+		time.Sleep(50 * time.Millisecond) // the disk
+		return false, nil
+	}
+	c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 500 * time.Millisecond }).dial()
+	c.send(slices.Repeat([]string{"INCR k", "STRLEN k"}, 7)...)
+	for range 14 {
+		if got := c.reply(); strings.HasPrefix(got, "-") {
+			t.Fatal(got)
+		}
+	}
+}
+
+func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
+	f := newFakeCluster(t)
+	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		if args, _ := commandArgs(t, req); args[1] == "version" {
+			reply.Body = []byte("*1\r\n$1\r\n7\r\n")
+		} else {
+			reply.Status = wire.Unavailable
+		}
+		return true, nil
+	}
+	c := startRouter(t, f).dial()
+	c.ask("WATCH k", "OK")
+	c.ask("MULTI", "OK")
+	c.ask("INCR k", "QUEUED")
+	c.send("EXEC")
+	if got := string(c.verbatim()); got != "*-1\r\n" {
+		t.Errorf("%q", got)
+	}
+}

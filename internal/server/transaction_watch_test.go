@@ -1,0 +1,67 @@
+package server
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/node"
+)
+
+// MayCheck is true, because all nodes of the fake cluster know WATCH.
+func (p *peer) MayCheck() bool { return true }
+
+func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
+	const aborted = "+OK\r\n+QUEUED\r\n*-1\r\n"
+	for name, move := range map[string]func(*peer){
+		"another leader":  func(p *peer) { p.elsewhere("10.0.0.2:7000", 0) },
+		"without address": func(p *peer) { p.elsewhere("", 0) },
+		"no leader":       func(p *peer) { p.leaderless(0) },
+	} {
+		for _, command := range []string{"SET @ 1", "GET @", "EVAL return(1) 1 @"} {
+			h, p := clustered(t, harnessOptions{})
+			c, key := h.connect(), h.keyIn(0)
+			transaction := "MULTI\r\n" + strings.ReplaceAll(command, "@", key) + "\r\nEXEC\r\n"
+			c.input("WATCH " + key + "\r\n")
+			move(p)
+			if got := c.input(transaction); got != aborted {
+				t.Errorf("%s, %s: %q", name, command, got)
+			}
+			if got := c.input(transaction); !strings.Contains(got, "-EXECABORT") {
+				t.Errorf("%s, %s, without WATCH: %q", name, command, got)
+			}
+		}
+	}
+}
+
+func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	c, key := h.connect(), h.keyIn(0)
+	for fault, want := range map[error]string{
+		&node.NotLeaderError{Addr: "10.0.0.2:7000"}: "*-1\r\n",
+		node.ErrNoLeader:       "*-1\r\n",
+		node.ErrUnknownOutcome: "-ERR leadership was lost, and the write may or may not have taken effect\r\n",
+	} {
+		c.input("WATCH " + key + "\r\nMULTI\r\nSET " + key + " 1\r\nEXEC\r\n")
+		p.fail(fault)
+		if got := c.ready(); got != want {
+			t.Errorf("%v: %q", fault, got)
+		}
+	}
+}
+
+func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
+	for _, command := range []string{"GET", "INCR", "WATCH"} {
+		h, p := clustered(t, harnessOptions{})
+		c, key, other := h.connect(), h.keyIn(0), h.keyIn(1)
+		c.input("WATCH " + key + "\r\n")
+		p.elsewhere("10.0.0.2:7000", 0, 1)
+		for _, step := range [][2]string{{other, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {
+			if got := c.input(command + " " + step[0] + "\r\n"); !strings.HasPrefix(got, step[1]) {
+				t.Errorf("%s %s: %q, want %q", command, step[0], got, step[1])
+			}
+		}
+		if got := c.input("MULTI\r\nSET " + other + " 1\r\nDISCARD\r\n"); !strings.Contains(got, "-CROSSSLOT") {
+			t.Errorf("a key of another partition: %q", got)
+		}
+	}
+}
