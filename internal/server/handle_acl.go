@@ -310,6 +310,8 @@ const refusalsKept = 128
 func (l *refusals) add(s *Session, reason, object, user string) {
 	now := s.srv.nowMs()
 	c := s.describe()
+	object = strings.Clone(object[:min(len(object), auditBytes)]) // a key or name can be very long
+	user = strings.Clone(user[:min(len(user), auditBytes)])
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := slices.IndexFunc(l.all, func(r refusal) bool { return r.reason == reason && r.object == object && r.user == user })
@@ -335,7 +337,7 @@ func (s *respSession) noteDenied(err error, spec *command.Spec, args [][]byte) {
 	case errors.Is(err, errChannelForbidden):
 		reason, object = "channel", deniedChannel(user, spec, args)
 	}
-	s.srv.refusals.add(s.Session, reason, string(object[:min(len(object), auditBytes)]), user.Name)
+	s.srv.refusals.add(s.Session, reason, string(object), user.Name)
 }
 
 func handleACLLog(s *respSession, _ *command.Spec, args [][]byte) {

@@ -99,10 +99,13 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		for accepted < 100 && c.send(request(accepted))[0] != '-' {
 			accepted++
 		}
-		if used := h.srv.buffers.Used(); accepted == 0 || accepted*len(long) > limit || used < int64(accepted*len(long)) {
+		if used := h.srv.buffers.Used(); accepted == 0 || accepted*len(long) > limit/subscriptionShare || used < int64(accepted*len(long)) {
 			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
 		}
-		if c.send("RESET\r\n"); h.srv.buffers.Used() >= int64(len(long)) {
+		if got := words(h.connect().send("SUBSCRIBE news\r\n")); got != "*3 subscribe news :1" {
+			t.Errorf("%s: another client gets %s", name, got)
+		}
+		if c.send("RESET\r\n"); h.srv.buffers.Used()+h.srv.subscribed.Used() >= int64(len(long)) {
 			t.Errorf("%s: %d bytes stay charged", name, h.srv.buffers.Used())
 		}
 	}

@@ -71,6 +71,8 @@ type Server struct {
 	// buffers counts the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to one connection is charged through Session.account.
 	buffers *budget.Budget
+	// subscribed counts the part of buffers that subscriptions take.
+	subscribed *budget.Budget
 	// partitions, slots and memory are copied from the node, because calling it for each request would cost time.
 	partitions []*node.Partition
 	slots      *atomic.Pointer[ring.Table]
@@ -163,6 +165,7 @@ func New(o Options) *Server {
 	}
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
 	s.tracking.budget = s.buffers
+	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
 	s.descriptors = divideDescriptors(descriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {

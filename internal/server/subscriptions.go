@@ -2,10 +2,12 @@ package server
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
@@ -15,6 +17,9 @@ const (
 	// maxSubscriptionBytes limits the memory of one client's channels and patterns: about 100,000
 	// short names.
 	maxSubscriptionBytes = 32 << 20
+	// subscriptionShare: those of all clients take at most this part of buffer-limit, 1/4. They can stay
+	// for ever, and requests need the rest.
+	subscriptionShare = 4
 	// subscriptionOverhead is about what a subscription takes here and in the broker beside its name.
 	subscriptionOverhead = 256
 	// messageOverhead is about what a message takes in addition to its payload.
@@ -27,9 +32,11 @@ const (
 type subscriptions struct {
 	s *respSession
 	// names has the channels and patterns of each kind. Only the session's goroutine uses it.
-	names  [3]map[string]struct{}
-	count  int
-	memory int               // bytes of all subscriptions; see subscriptionBytes
+	names [3]map[string]struct{}
+	count int
+	peak  int // the greatest count since the maps were made
+	// memory has the bytes of all subscriptions, as a part of Server.subscribed.
+	memory budget.Account
 	spare  []*pubsub.Message // empty; the next unread
 
 	arrived wait // passes messages to the session's goroutine
@@ -45,6 +52,7 @@ func (s *respSession) listen() *subscriptions {
 		for kind := range u.names {
 			u.names[kind] = map[string]struct{}{}
 		}
+		u.memory.Open(s.srv.subscribed)
 		u.arrived.s, u.arrived.push = s.Session, u.deliver
 		s.subscriptions = u
 	}
@@ -159,9 +167,39 @@ func (u *subscriptions) end() {
 		}
 		clear(names)
 	}
-	u.s.account.Give(u.memory)
-	u.count, u.memory = 0, 0
+	u.release(int(u.memory.Held()))
+	u.count = 0
+	u.shrink()
 	u.s.meta.listening.Store(false)
+}
+
+// reserve charges the memory of a subscription, and reports whether there was room.
+func (u *subscriptions) reserve(size int) bool {
+	if !u.memory.Take(size) {
+		return false
+	}
+	if !u.s.account.Take(size) {
+		u.memory.Give(size)
+		return false
+	}
+	return true
+}
+
+func (u *subscriptions) release(size int) {
+	u.memory.Give(size)
+	u.s.account.Give(size)
+}
+
+// shrink replaces the maps when most subscriptions have ended, because a map never gets smaller.
+func (u *subscriptions) shrink() {
+	const small = 8
+	if u.peak <= max(2*u.count, small) {
+		return
+	}
+	for kind, names := range u.names {
+		u.names[kind] = maps.Collect(maps.All(names))
+	}
+	u.peak = u.count
 }
 
 // counted is what replies call the number of subscriptions: sharded channels are counted by themselves.
@@ -209,19 +247,19 @@ func (u *subscriptions) subscribe(kind pubsub.Kind, name []byte) error {
 		return errChannelForbidden
 	case known:
 		return nil
-	case size > maxSubscriptionBytes-u.memory:
+	case int64(size) > maxSubscriptionBytes-u.memory.Held():
 		return errTooManySubscriptions
-	case !u.s.account.Take(size):
+	case !u.reserve(size):
 		return errNoRoomToListen
 	}
 	own := string(name)
 	if err := u.s.srv.broker.Subscribe(kind, own, u); err != nil {
-		u.s.account.Give(size)
+		u.release(size)
 		return err
 	}
 	u.names[kind][own] = struct{}{}
 	u.count++
-	u.memory += size
+	u.peak = max(u.peak, u.count)
 	return nil
 }
 
@@ -246,9 +284,7 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 			if _, known := u.names[kind][string(name)]; known {
 				s.srv.broker.Unsubscribe(kind, string(name), u)
 				delete(u.names[kind], string(name))
-				size := subscriptionBytes(kind, name)
-				s.account.Give(size)
-				u.memory -= size
+				u.release(subscriptionBytes(kind, name))
 				u.count--
 			}
 			s.w.Push(3)
@@ -262,6 +298,7 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 			s.w.Null()
 			s.w.Int(u.counted(kind))
 		}
+		u.shrink()
 		s.meta.listening.Store(u.count > 0)
 		s.publishInfo()
 	}
