@@ -235,14 +235,12 @@ func (c *conn) finished() bool {
 // account updates the amount of waiting output after the kernel has taken some.
 func (c *conn) account(taken int) {
 	unsent, waiting := c.unsent.len(), c.waiting()
+	c.ses.noteUnsent(waiting)
 	if unsent == 0 {
 		c.room = outputRoom{}
 		if waiting == 0 && c.held == 0 {
 			return
 		}
-	}
-	if c.held != waiting {
-		c.ses.meta.work.unsent.Store(int64(waiting))
 	}
 	c.loop.srv.holdOutput(&c.held, waiting)
 	c.ses.checkOutput(unsent, taken > 0)

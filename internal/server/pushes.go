@@ -24,8 +24,7 @@ type unreadMessages struct {
 // caller drops the message, and the connection is being closed. It is safe for concurrent use.
 func (s *Session) queueMessage(n int) bool {
 	m := &s.meta.unread
-	inOutput := min(m.written.Load(), s.meta.work.unsent.Load())
-	switch waiting := m.queued.Add(int64(n)) + inOutput; {
+	switch waiting := m.queued.Add(int64(n)) + m.written.Load(); {
 	case s.cut.Load():
 	case waiting > maxUnreadMessages:
 		s.srv.cutOff(s, ClosedOutputLimit, slowSubscriber)
@@ -45,19 +44,29 @@ const slowSubscriber = "the client leaves 32 MiB of messages unread (SUBSCRIBE, 
 
 // dequeueMessages returns the bytes that queueMessage has charged.
 func (s *Session) dequeueMessages(n int) {
-	s.meta.unread.queued.Add(-int64(n))
-	s.account.Give(n)
+	if n > 0 {
+		s.account.Give(n)
+		s.meta.unread.queued.Add(-int64(n))
+	}
 }
 
 // wroteMessages records that n bytes of messages were added to the output. The driver charges them
 // to buffer-limit with the replies.
 func (s *Session) wroteMessages(n int) {
-	m := &s.meta.unread
-	output := s.meta.work.unsent.Load() + int64(s.gate.bytes+len(s.w.Buf))
-	written := min(m.written.Load()+int64(n), output)
-	m.written.Store(written)
-	if written > maxUnreadMessages {
+	if n > 0 && s.meta.unread.written.Add(int64(n)) > maxUnreadMessages {
 		s.closing, s.abrupt = true, true
 		s.srv.cutOff(s, ClosedOutputLimit, slowSubscriber)
+	}
+}
+
+// noteUnsent records the size of all output that the client has not received. The driver calls it
+// after each attempt to send.
+func (s *Session) noteUnsent(size int) {
+	n := int64(size)
+	if unsent := &s.meta.work.unsent; unsent.Load() != n {
+		unsent.Store(n)
+	}
+	if written := &s.meta.unread.written; written.Load() > n {
+		written.Store(n)
 	}
 }

@@ -194,7 +194,7 @@ func (l *streamLink) advance() {
 		l.ses.Resume()
 		l.settle()
 	}
-	l.ses.meta.work.unsent.Store(int64(l.unread()))
+	l.ses.noteUnsent(l.unread())
 	l.driver.srv.holdOutput(&l.held, l.unread()) // the writer cannot count it while the client reads nothing
 	signal(l.wake)
 }
@@ -342,7 +342,7 @@ func (l *streamLink) take(spare []byte, readerGone bool) (out []byte, last bool)
 
 // hold updates the size of the replies that the client has not received. l.mu is held.
 func (l *streamLink) hold(bytes int) {
-	l.ses.meta.work.unsent.Store(int64(bytes))
+	l.ses.noteUnsent(bytes)
 	if l.driver.srv.holdOutput(&l.held, bytes); bytes > pauseOutput {
 		l.ses.limitOutput(bytes)
 	}
@@ -376,7 +376,7 @@ func (l *streamLink) send(out []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sending = 0
-	l.ses.meta.work.unsent.Store(int64(l.unread()))
+	l.ses.noteUnsent(l.unread())
 	srv.holdOutput(&l.held, l.unread())
 	return true
 }

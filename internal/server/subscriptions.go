@@ -88,15 +88,14 @@ func (u *subscriptions) deliver() {
 	unread, size := u.unread, u.bytes
 	u.unread, u.spare, u.bytes = u.spare, nil, 0
 	u.mu.Unlock()
-	if size > 0 {
-		u.s.dequeueMessages(size)
-	}
 	if u.s.closing {
+		u.s.dequeueMessages(size)
 		return
 	}
 	start := len(u.s.w.Buf)
 	u.s.w.Buf = slices.Grow(u.s.w.Buf, size) // in one step
 	u.write(unread)
+	u.s.dequeueMessages(size)
 	u.s.wroteMessages(len(u.s.w.Buf) - start)
 	if clear(unread); cap(unread) <= keepMessages {
 		u.spare = unread[:0]

@@ -189,10 +189,8 @@ func (in *invalidations) take(keep func(changedKey) bool) (keys []changedKey, al
 		}
 		keys = slices.DeleteFunc(keys, keep)
 	}
-	if kept != in.bytes {
-		in.s.dequeueMessages(in.bytes - kept)
-		in.bytes = kept
-	}
+	in.s.dequeueMessages(in.bytes - kept)
+	in.bytes = kept
 	in.s.depend(in.after)
 	return keys, all
 }

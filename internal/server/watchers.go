@@ -164,13 +164,15 @@ func (m *monitor) deliver() {
 	m.lines = nil
 	m.mu.Unlock()
 	s := m.s
-	s.dequeueMessages(len(lines))
+	written := 0
 	switch {
 	case s.closing || s.monitor != m:
 	case !grants(s.currentUser(), monitorSpec.Access):
 		s.stopMonitor()
 	default:
 		s.w.Buf = append(s.w.Buf, lines...)
-		s.wroteMessages(len(lines))
+		written = len(lines)
 	}
+	s.dequeueMessages(len(lines))
+	s.wroteMessages(written)
 }
