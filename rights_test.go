@@ -352,7 +352,7 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 				foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == auth.Write)
 				allowed := u.role >= leastRole(spec) && !foreign
 				for wayName, send := range ways {
-					if spec.Group == "pubsub" && strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
+					if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
 						continue // the native protocol has no subscriptions
 					}
 					checked++
@@ -459,7 +459,8 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 		for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
 			reply := send([]string{"PUBSUB", list})
 			anyNode := wayName == "data port, native" // the client picks a node, and asks only that one
-			if strings.Contains(reply, "secret") || !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode {
+			missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
+			if missing || strings.Contains(reply, "secret") {
 				t.Errorf("%s at the %s: %s", list, wayName, reply)
 			}
 		}

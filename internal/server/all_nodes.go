@@ -70,7 +70,9 @@ func (s *nativeSession) broadcast(c *redisCommand) {
 }
 
 // broadcast executes a broadcastCommand on this node, or on all that answer.
-func (s *Server) broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool) {
+func (s *Server) broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
+	spec *command.Spec, args [][]byte, toAll bool,
+) {
 	c := broadcastOf(spec)
 	if c.lists && !user.AllKeys() {
 		all := resp.Writer{Proto: w.Proto}

@@ -25,17 +25,18 @@ func trackingHandlers() map[string]handler {
 
 // Redis's errors.
 var (
-	errPrefixMode    = &resp.Error{Code: "ERR", Text: "PREFIX option requires BCAST mode to be enabled"}
-	errModeSwitch    = &resp.Error{Code: "ERR", Text: "You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."}
-	errBothOpts      = &resp.Error{Code: "ERR", Text: "You can't specify both OPTIN mode and OPTOUT mode"}
-	errOptsBcast     = &resp.Error{Code: "ERR", Text: "OPTIN and OPTOUT are not compatible with BCAST"}
-	errOptSwitch     = &resp.Error{Code: "ERR", Text: "You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."}
-	errNoRedirect    = &resp.Error{Code: "ERR", Text: "The client ID you want redirect to does not exist"}
-	errTwoRedirects  = &resp.Error{Code: "ERR", Text: "A client can only redirect to a single other client"}
-	errCachingMode   = &resp.Error{Code: "ERR", Text: "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"}
-	errCachingYes    = &resp.Error{Code: "ERR", Text: "CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."}
-	errCachingNo     = &resp.Error{Code: "ERR", Text: "CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."}
-	errManyPrefixes  = resp.Errorf("ERR", "too many prefixes: a client may have %d, with %d KiB in all", maxPrefixes, maxPrefixBytes>>10)
+	errPrefixMode   = &resp.Error{Code: "ERR", Text: "PREFIX option requires BCAST mode to be enabled"}
+	errModeSwitch   = &resp.Error{Code: "ERR", Text: "You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."}
+	errBothOpts     = &resp.Error{Code: "ERR", Text: "You can't specify both OPTIN mode and OPTOUT mode"}
+	errOptsBcast    = &resp.Error{Code: "ERR", Text: "OPTIN and OPTOUT are not compatible with BCAST"}
+	errOptSwitch    = &resp.Error{Code: "ERR", Text: "You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."}
+	errNoRedirect   = &resp.Error{Code: "ERR", Text: "The client ID you want redirect to does not exist"}
+	errTwoRedirects = &resp.Error{Code: "ERR", Text: "A client can only redirect to a single other client"}
+	errCachingMode  = &resp.Error{Code: "ERR", Text: "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"}
+	errCachingYes   = &resp.Error{Code: "ERR", Text: "CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."}
+	errCachingNo    = &resp.Error{Code: "ERR", Text: "CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."}
+	errManyPrefixes = resp.Errorf("ERR", "too many prefixes: a client may have %d, with %d KiB in all",
+		maxPrefixes, maxPrefixBytes>>10)
 	errTrackingProxy = &resp.Error{Code: "ERR", Text: "BCAST and REDIRECT need a connection to a node's data port"}
 )
 

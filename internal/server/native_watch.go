@@ -31,8 +31,8 @@ const (
 var (
 	errCompacted      = &wire.Error{Status: wire.Compacted, Text: "the changes since this place are not known any more, or were never watched: read the keys again, and begin a new watch"}
 	errWatchPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no such partition"}
-	errWatchKey       = &wire.Error{Status: wire.TooLarge, Text: "a watched key or prefix may have 2 KiB: watch a shorter prefix"}
-	errWatchRoom      = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another waiting watch; try again in a moment"}
+	errWatchKey       = &wire.Error{Status: wire.TooLarge, Text: "a watched key or prefix may have 2 KiB"}
+	errWatchRoom      = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another watch"}
 	errOldWatch       = &wire.Error{Status: wire.Unsupported, Text: "watching has to wait until all nodes of the cluster are upgraded"}
 )
 

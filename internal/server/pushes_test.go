@@ -57,9 +57,11 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 						})
 					}
 				}
+				// Invalidations that wait for a blocked writer become one message about all keys.
 				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
-				if !ses.cut.Load() && (!shrinks || h.srv.buffers.Used() > maxUnreadMessages+1<<20) || sent < maxUnreadMessages*9/10 {
-					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, ses.cut.Load(), h.srv.buffers.Used())
+				cut, used := ses.cut.Load(), h.srv.buffers.Used()
+				if !cut && (!shrinks || used > maxUnreadMessages+1<<20) || sent < maxUnreadMessages*9/10 {
+					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
 				}
 				absent.conn.Close()
 				h.srv.cutOff(ses, ClosedKilled, "the test is over")
@@ -84,22 +86,33 @@ func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
 	})
 }
 
+func withBufferLimit(t *testing.T, limit int64) *harness {
+	return newHarness(t, harnessOptions{settings: func(c *config.Server) {
+		c.OutputLimit, c.BufferLimit = 1<<20, limit
+	}})
+}
+
 func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 	const limit = 4 << 20
 	long := strings.Repeat("x", 100_000)
 	for name, request := range map[string]func(i int) string{
-		"channels":        func(i int) string { return encoded("SUBSCRIBE", fmt.Sprint(i, long)) },
-		"shard channels":  func(i int) string { return encoded("SSUBSCRIBE", fmt.Sprint(i, long)) },
-		"patterns":        func(i int) string { return encoded("PSUBSCRIBE", fmt.Sprint(i, long)) },
-		"costly patterns": func(i int) string { return encoded("PSUBSCRIBE", fmt.Sprint(i, strings.Repeat("*?", 20), "*")) },
-		"prefixes":        func(i int) string { return encoded("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", fmt.Sprint(i, long)) },
+		"channels":       func(i int) string { return encoded("SUBSCRIBE", fmt.Sprint(i, long)) },
+		"shard channels": func(i int) string { return encoded("SSUBSCRIBE", fmt.Sprint(i, long)) },
+		"patterns":       func(i int) string { return encoded("PSUBSCRIBE", fmt.Sprint(i, long)) },
+		"costly patterns": func(i int) string {
+			return encoded("PSUBSCRIBE", fmt.Sprint(i, strings.Repeat("*?", 20), "*"))
+		},
+		"prefixes": func(i int) string {
+			return encoded("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", fmt.Sprint(i, long))
+		},
 	} {
-		h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 1<<20, limit }})
+		h := withBufferLimit(t, limit)
 		c, accepted := h.connect(), 0
 		for accepted < 100 && c.send(request(accepted))[0] != '-' {
 			accepted++
 		}
-		if used := h.srv.buffers.Used(); accepted == 0 || accepted*len(long) > limit/subscriptionShare || used < int64(accepted*len(long)) {
+		used := h.srv.buffers.Used()
+		if accepted == 0 || accepted*len(long) > limit/subscriptionShare || used < int64(accepted*len(long)) {
 			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
 		}
 		if got := words(h.connect().send("SUBSCRIBE news\r\n")); got != "*3 subscribe news :1" {
@@ -110,22 +123,25 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		}
 	}
 	c := newHarness(t, harnessOptions{}).connect()
-	if got := c.send(encoded("PSUBSCRIBE", strings.Repeat("?", 1<<20))); !strings.HasPrefix(got, "-ERR too many subscriptions") {
+	got := c.send(encoded("PSUBSCRIBE", strings.Repeat("?", 1<<20)))
+	if !strings.HasPrefix(got, "-ERR too many subscriptions") {
 		t.Errorf("a pattern that compiles to 32 MiB: %.80q", got)
 	}
 }
 
 func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 	const limit = 4 << 20
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 1<<20, limit }})
+	h := withBufferLimit(t, limit)
 	c, told := h.connect(), 0
 	c.send("HELLO 3\r\nCLIENT TRACKING ON\r\n")
 	const keys, keyBytes = 100, 50_000
 	for i := range keys {
-		told += strings.Count(c.send(encoded("GET", fmt.Sprint(i, strings.Repeat("x", keyBytes))))+c.pushed(), "invalidate")
+		reply := c.send(encoded("GET", fmt.Sprint(i, strings.Repeat("x", keyBytes))))
+		told += strings.Count(reply+c.pushed(), "invalidate")
 	}
 	kept := len(h.srv.tracking.readers)
-	if kept == 0 || kept*keyBytes > limit/trackingShare || told != keys-kept || h.srv.buffers.Used() < int64(kept*keyBytes) {
+	if kept == 0 || kept*keyBytes > limit/trackingShare || told != keys-kept ||
+		h.srv.buffers.Used() < int64(kept*keyBytes) {
 		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.buffers.Used())
 	}
 	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.buffers.Used() >= keyBytes {

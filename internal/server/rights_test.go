@@ -72,7 +72,8 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 				}
 				t.Run(fmt.Sprint(name, "/", change, "/", queued), func(t *testing.T) {
 					h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.KeyspaceEvents = "KEA" }})
-					h.setUsers([2]string{"bob", `role = "admin"`}, [2]string{"shop", "role = \"write\"\nprefixes = [\"shop:\"]"})
+					h.setUsers([2]string{"bob", `role = "admin"`},
+						[2]string{"shop", "role = \"write\"\nprefixes = [\"shop:\"]"})
 					c, root := h.as("bob"), h.as("root")
 					c.send(listen + "\r\n")
 					if !queued {
@@ -173,7 +174,8 @@ func TestLogin_GetsTheRightsOfAChangeDuringThePasswordCheck(t *testing.T) {
 func TestAdministrators_WaitUntilTheStoredUsersAreLoaded(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	h.beforeLoad()
-	if got := words(h.as("root").send("ECHO a\r\nACL WHOAMI\r\nCONFIG SET console write\r\n")); !strings.Contains(got, "root -LOADING") {
+	got := words(h.as("root").send("ACL WHOAMI\r\nCONFIG SET console write\r\n"))
+	if !strings.Contains(got, "root -LOADING") {
 		t.Errorf("%q", got)
 	}
 }
@@ -184,7 +186,8 @@ func TestFunctionStats_ShowsArgumentsOnlyToAdministrators(t *testing.T) {
 	root.send(`FUNCTION LOAD "#!lua name=l\nredis.register_function('spin', function() while true do end end)"` + "\r\n")
 	busy.input("FCALL spin 1 secret\r\n")
 	h.await("the function runs", func() bool { return strings.Contains(root.send("FUNCTION STATS\r\n"), "secret") })
-	if got := h.as("shop").send("FUNCTION STATS\r\n"); !strings.Contains(got, "spin") || strings.Contains(got, "secret") {
+	got := h.as("shop").send("FUNCTION STATS\r\n")
+	if !strings.Contains(got, "spin") || strings.Contains(got, "secret") {
 		t.Errorf("%q", got)
 	}
 	root.send("FUNCTION KILL\r\n")
@@ -196,7 +199,8 @@ func TestSetUser_HonoursOrRefusesEachRule(t *testing.T) {
 	root := h.as("root")
 	for _, rules := range []string{"-@dangerous", "-flushall", "-@pubsub", "-@read", "off", "nopass", "resetchannels",
 		"~shop:*", "%R~shop:*", "&news", "<pw", `resetkeys "~\xff*"`} {
-		if got := root.send("ACL SETUSER default " + rules + "\r\n"); !strings.HasPrefix(got, "-ERR Error in ACL SETUSER") {
+		got := root.send("ACL SETUSER default " + rules + "\r\n")
+		if !strings.HasPrefix(got, "-ERR Error in ACL SETUSER") {
 			t.Errorf("%s: %q", rules, got)
 		}
 	}
@@ -205,7 +209,8 @@ func TestSetUser_HonoursOrRefusesEachRule(t *testing.T) {
 			t.Fatalf("%s: %q", category, got)
 		}
 		for id := range command.MaxID() + 1 {
-			if spec := command.ByID(uint16(id)); spec.InCategory(category) && grants(h.srv.userNamed("default"), spec.Access) {
+			spec := command.ByID(uint16(id))
+			if spec.InCategory(category) && grants(h.srv.userNamed("default"), spec.Access) {
 				t.Errorf("-@%s allows %s", category, spec.FullName())
 			}
 		}

@@ -211,10 +211,11 @@ func (u *subscriptions) counted(kind pubsub.Kind) int64 {
 }
 
 var (
-	errTooManySubscriptions = resp.Errorf("ERR", "too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
-	errNoRoomToListen       = &resp.Error{Code: "OOM", Text: "buffer-limit has no room for more subscriptions or prefixes"}
-	errNoSubscribers        = &resp.Error{Code: "ERR", Text: "a router has no subscribers: subscribe at a node"}
-	errChannelForbidden     = &resp.Error{Code: "NOPERM", Text: "the channel is outside the user's prefixes"}
+	errTooManySubscriptions = resp.Errorf("ERR", "too many subscriptions: those of a client may take %d MiB",
+		maxSubscriptionBytes>>20)
+	errNoRoomToListen   = &resp.Error{Code: "OOM", Text: "buffer-limit has no room for more subscriptions"}
+	errNoSubscribers    = &resp.Error{Code: "ERR", Text: "a router has no subscribers: subscribe at a node"}
+	errChannelForbidden = &resp.Error{Code: "NOPERM", Text: "the channel is outside the user's prefixes"}
 )
 
 func subscribeHandler(kind pubsub.Kind) handler {
