@@ -8,14 +8,15 @@ import (
 // cache holds compiled scripts by their digest, up to a number of bytes.
 type cache struct {
 	mu      sync.Mutex
-	limit   int
+	limit   func() int
+	changed func(bytes int)
 	bytes   int                      // guarded by mu, like all below
 	scripts map[string]*list.Element // of *Script
 	recent  *list.List               // the last used first
 }
 
-func newCache(limit int) *cache {
-	return &cache{limit: limit, scripts: map[string]*list.Element{}, recent: list.New()}
+func newCache(limit func() int, changed func(bytes int)) *cache {
+	return &cache{limit: limit, changed: changed, scripts: map[string]*list.Element{}, recent: list.New()}
 }
 
 func (c *cache) get(digest string) *Script {
@@ -37,12 +38,14 @@ func (c *cache) put(s *Script) {
 		return
 	}
 	c.scripts[s.digest] = c.recent.PushFront(s)
+	before := c.bytes
 	c.bytes += s.bytes
-	for c.bytes > c.limit && c.recent.Len() > 1 {
+	for c.bytes > c.limit() && c.recent.Len() > 1 {
 		oldest := c.recent.Remove(c.recent.Back()).(*Script)
 		delete(c.scripts, oldest.digest)
 		c.bytes -= oldest.bytes
 	}
+	c.changed(c.bytes - before)
 }
 
 func (c *cache) flush() {
@@ -50,5 +53,6 @@ func (c *cache) flush() {
 	defer c.mu.Unlock()
 	clear(c.scripts)
 	c.recent.Init()
+	c.changed(-c.bytes)
 	c.bytes = 0
 }

@@ -67,7 +67,47 @@ func compile(source, name string, number int) (c *chunk, err error) {
 	return c, nil
 }
 
+// The most that parser and compiler allocate, in bytes: see TestCompileCost_CoversTheCompiler.
+const (
+	sourceByteCost = 6
+	tokenCost      = 600
+	lengthCost     = 2 << 10 // "#" is rewritten to an expression with eight nodes
+	functionCost   = 24 << 10
+)
+
+// compileCost returns the memory that compiling source needs. It stops counting above limit.
+func compileCost(source string, limit int) int {
+	cost := 2*functionCost + sourceByteCost*len(source)
+	scanner, lexer := parse.NewScanner(strings.NewReader(source), ""), new(parse.Lexer)
+	for cost <= limit {
+		token, err := scanner.Scan(lexer)
+		switch {
+		case err != nil, token.Type == parse.EOF:
+			return cost
+		case token.Type == parse.TFunction:
+			cost += functionCost
+		case token.Type == '#':
+			cost += lengthCost
+		}
+		cost += tokenCost
+	}
+	return cost
+}
+
+// smallMaps changes each {} so that its first field gets a small map, and not one for 32 fields.
+func smallMaps(code []uint32) {
+	for pc := 0; pc < len(code); pc++ {
+		switch inst := code[pc]; {
+		case opcode(inst) == lua.OP_NEWTABLE && argC(inst) == 0:
+			code[pc] |= 1 << 9
+		case opcode(inst) == lua.OP_SETLIST && argC(inst) == 0:
+			pc++ // the next word is a number
+		}
+	}
+}
+
 func (c *chunk) index(p *lua.FunctionProto) {
+	smallMaps(p.Code)
 	c.funcs = append(c.funcs, p)
 	c.first = append(c.first, len(c.lines))
 	for pc, line := range p.DbgSourcePositions {
@@ -100,7 +140,16 @@ func (c *chunk) locate(instruction int) (*lua.FunctionProto, int) {
 func (c *chunk) size() int {
 	n := 500 + 4*cap(c.lines)
 	for _, f := range c.funcs {
-		n += 300 + 4*cap(f.Code) + 8*cap(f.DbgSourcePositions) + 32*cap(f.Constants) + 40*cap(f.DbgLocals) + 24*cap(f.DbgCalls) + 16*cap(f.DbgUpvalues)
+		n += 1300 + 4*cap(f.Code) + 8*cap(f.DbgSourcePositions) + 64*cap(f.Constants)
+		n += 56*cap(f.DbgLocals) + 32*cap(f.DbgCalls) + 16*cap(f.DbgUpvalues)
+		for _, constant := range f.Constants {
+			if text, ok := constant.(lua.LString); ok {
+				n += len(text)
+			}
+		}
+		for _, local := range f.DbgLocals {
+			n += len(local.Name)
+		}
 	}
 	return n
 }
@@ -133,7 +182,7 @@ func explainSyntax(name, source string, err error) error {
 func chunkName(name string) string {
 	const shown = 43
 	if strings.HasPrefix(name, "=") || strings.HasPrefix(name, "@") {
-		return name[1:min(len(name), 60)]
+		return strings.Clone(name[1:min(len(name), 60)])
 	}
 	line := name
 	if end := strings.IndexAny(line, "\r\n"); end >= 0 {

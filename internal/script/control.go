@@ -54,9 +54,7 @@ func (c *Control) Wrote() bool { return c.state.Load() == wrote }
 func (c *Control) Stop(err error) { c.cause.CompareAndSwap(nil, &err) }
 
 // Cause returns the error with which the script was stopped, or nil.
-func (c *Control) Cause() error { return c.stopped() }
-
-func (c *Control) stopped() error {
+func (c *Control) Cause() error {
 	if err := c.cause.Load(); err != nil {
 		return *err
 	}

@@ -35,10 +35,14 @@
 //
 // # Memory
 //
-// A run that keeps more than Options.MaxMemory ends with an error. gopher-lua does not count what it allocates, so
-// the meter asks the Go runtime how much the process has allocated. When that exceeds what the script may
-// still use, all values that the script can reach are counted (reachable.go). Between two checks, about a thousand instructions,
-// a script that makes nothing but large sparse tables can exceed the limit by some hundred megabytes.
+// A run that keeps more than Options.MaxMemory ends with an error that it cannot catch. The limit
+// includes its arguments, compiling, its reply, and the bytes that the caller keeps for it
+// (Input.Elsewhere). All of a run's own memory above 256 KiB is also charged to a Budget.
+//
+// Functions written in Go reserve memory before they allocate it (allocate.go). gopher-lua does not
+// count what it allocates, so the meter asks the Go runtime how much the process has allocated. When
+// that exceeds the run's allowance, all values that the script can reach are counted (reachable.go).
+// A check follows at most 16 slow instructions later, and one instruction can allocate 1 MiB.
 //
 // # Left out
 //

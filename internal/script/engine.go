@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -14,11 +15,15 @@ import (
 type Options struct {
 	// Version is redis.REDIS_VERSION, such as "7.2.0".
 	Version string
-	// MaxMemory is how many bytes a running script may keep. Default: 256 MiB.
+	// MaxMemory is how many bytes a running script may keep, or a compilation may need. Default: 256 MiB.
 	MaxMemory int
-	// CacheBytes bounds the memory of compiled scripts. The script that was not used for the longest time is
-	// dropped first. Default: 64 MiB.
-	CacheBytes int
+	// CacheBytes returns the present limit on the memory of compiled scripts. The script that was not
+	// used for the longest time is dropped first. Default: 64 MiB.
+	CacheBytes func() int
+	// CacheChanged is called with each change of that memory, in bytes. It may be nil.
+	CacheChanged func(bytes int)
+	// Budget covers Load and LoadLibrary, and runs without a budget of their own. Default: no limit.
+	Budget Budget
 	// IdleVMs is how many Lua states are kept for the next scripts. Default: 4.
 	IdleVMs int
 }
@@ -33,12 +38,20 @@ type Engine struct {
 // New returns an engine with an empty cache.
 func New(o Options) *Engine {
 	setDefault(&o.MaxMemory, 256<<20)
-	setDefault(&o.CacheBytes, 64<<20)
+	if o.CacheBytes == nil {
+		o.CacheBytes = func() int { return 64 << 20 }
+	}
+	if o.CacheChanged == nil {
+		o.CacheChanged = func(int) {}
+	}
+	if o.Budget == nil {
+		o.Budget = unlimited{}
+	}
 	setDefault(&o.IdleVMs, 4)
 	if o.Version == "" {
 		o.Version = "7.2.0"
 	}
-	return &Engine{options: o, cache: newCache(o.CacheBytes), idle: make(chan *machine, o.IdleVMs)}
+	return &Engine{options: o, cache: newCache(o.CacheBytes, o.CacheChanged), idle: make(chan *machine, o.IdleVMs)}
 }
 
 func setDefault(value *int, otherwise int) {
@@ -77,13 +90,28 @@ func (e *Engine) Load(source string) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := compile(body, scriptName, 0)
+	c, err := e.compile(body, scriptName, e.options.Budget)
 	if err != nil {
-		return nil, errors.New("ERR Error compiling script (new function): " + err.Error())
+		return nil, fmt.Errorf("ERR Error compiling script (new function): %w", err)
 	}
 	s := &Script{digest: digest, source: source, flags: flags, chunk: c, bytes: c.size() + len(source)}
 	e.cache.put(s)
 	return s, nil
+}
+
+// compile compiles source within Options.MaxMemory and a budget.
+func (e *Engine) compile(source, name string, budget Budget) (*chunk, error) {
+	cost := compileCost(source, e.options.MaxMemory)
+	if cost > e.options.MaxMemory {
+		return nil, ErrMemory
+	}
+	if cost > freeBytes {
+		if err := budget.Take(cost); err != nil {
+			return nil, err
+		}
+		defer budget.Give(cost)
+	}
+	return compile(source, name, 0)
 }
 
 // Find returns a script of the cache by its digest, in upper or lower case, or nil.
@@ -116,10 +144,39 @@ type Input struct {
 	Log func(level int, text string)
 	// Control can stop the run. It may be nil.
 	Control *Control
+	// Stopped is called often during a long run, which ends with its error. It may be nil.
+	Stopped func() error
+	// Budget covers the memory of the run. Default: Options.Budget.
+	Budget Budget
+	// Elsewhere returns how many bytes the caller keeps for this run, such as queued writes. They
+	// count for Options.MaxMemory; a negative number raises it. It is called at the start and after
+	// each Call, and may be nil.
+	Elsewhere func() int
+}
+
+func (in *Input) stopped() error {
+	if in.Control != nil && in.Control.Cause() != nil {
+		return in.Control.Cause()
+	}
+	if in.Stopped != nil {
+		return in.Stopped()
+	}
+	return nil
+}
+
+func (in *Input) elsewhere() int {
+	if in.Elsewhere == nil {
+		return 0
+	}
+	return in.Elsewhere()
 }
 
 // Run executes a script and writes its result, or its error, as one reply. It also returns the error.
+// That is a *StopError if the script did not end by itself.
 func (e *Engine) Run(w *resp.Writer, s *Script, in Input) error {
+	if in.Budget == nil {
+		in.Budget = e.options.Budget
+	}
 	vm := e.take()
 	err := vm.run(w, s, &in)
 	if !vm.broken {
@@ -127,6 +184,12 @@ func (e *Engine) Run(w *resp.Writer, s *Script, in Input) error {
 	}
 	return err
 }
+
+// StopError is the error of a run that was ended from outside or by a limit.
+type StopError struct{ Cause error }
+
+func (e *StopError) Error() string { return e.Cause.Error() }
+func (e *StopError) Unwrap() error { return e.Cause }
 
 func (e *Engine) take() *machine {
 	select {
@@ -151,24 +214,33 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	L := vm.state
 	var failure *lua.ApiError
 	arguments := 0
-	if s.function == "" {
+	switch {
+	case !vm.meter.fits(listBytes(in.Keys) + listBytes(in.Args)):
+		failure = &lua.ApiError{Object: lua.LNil}
+	case s.function == "":
+		vm.globals.RawSetString("KEYS", vm.list(in.Keys))
+		vm.globals.RawSetString("ARGV", vm.list(in.Args))
+		vm.meter.building = 0
 		vm.instantiate(L, s.chunk)
-	} else if failure = vm.pushFunction(s, in); failure == nil {
-		arguments = 2
+	default:
+		failure, arguments = vm.pushFunction(s, in), 2
+		vm.meter.building = 0
 	}
 	if failure == nil {
 		failure = vm.protectRun(L, arguments)
 	}
 	if failure == nil {
-		out := replyWriter{Writer: w, vm: vm}
+		out, start := replyWriter{Writer: w, vm: vm}, len(w.Buf)
 		out.value(L.Get(-1))
-		L.Pop(1)
-		return nil
+		if vm.meter.stopped == nil {
+			return nil
+		}
+		w.Buf = append([]byte(nil), w.Buf[:start]...) // frees the unfinished reply
 	}
 	text := vm.errorText(failure) + " script: " + s.digest + ", on " + vm.position + "."
 	(&replyWriter{Writer: w, vm: vm}).failure(text)
 	if vm.meter.stopped != nil {
-		return vm.meter.stopped
+		return &StopError{vm.meter.stopped}
 	}
 	return errors.New(text)
 }
@@ -197,13 +269,18 @@ func (vm *machine) errorText(failure *lua.ApiError) string {
 	}
 	t, ok := failure.Object.(*lua.LTable)
 	if !ok {
-		return "ERR " + vm.describeValue(failure.Object)
+		return "ERR " + shortError(vm.describeValue(failure.Object))
 	}
 	if text, ok := toText(vm.open(t).RawGetString("err")); ok {
-		return text
+		return shortError(text)
 	}
 	return "ERR unknown error"
 }
+
+// maxErrorBytes limits the text of an error that ends a script. It is copied several times.
+const maxErrorBytes = 64 << 10
+
+func shortError(text string) string { return text[:min(len(text), maxErrorBytes)] }
 
 func (vm *machine) begin(s *Script, in *Input) {
 	vm.input, vm.resp, vm.json = in, 2, defaultJSON
@@ -211,11 +288,16 @@ func (vm *machine) begin(s *Script, in *Input) {
 	vm.names, vm.threads = map[lua.LValue]int{}, map[*lua.LState]*lua.LFunction{}
 	vm.random.seed(in.Seed)
 	vm.nesting, vm.compiled, vm.position = 0, 0, "=[C]:-1"
-	if s.function == "" {
-		vm.globals.RawSetString("KEYS", vm.list(in.Keys))
-		vm.globals.RawSetString("ARGV", vm.list(in.Args))
+	vm.meter.start(in)
+	vm.meter.elsewhere = in.elsewhere()
+}
+
+// listBytes returns the memory that list needs.
+func listBytes(values [][]byte) (n int) {
+	for i, v := range values {
+		n += elementBytes(i) + slotBytes + len(v)
 	}
-	vm.meter.start(in.Control)
+	return n
 }
 
 func (vm *machine) list(values [][]byte) *lua.LTable {
@@ -228,7 +310,10 @@ func (vm *machine) list(values [][]byte) *lua.LTable {
 
 func (vm *machine) end() {
 	clear(vm.chunks)
-	vm.input, vm.names, vm.threads, vm.meter.control = nil, nil, nil, nil
+	// Large registers and lists would stay with the machine. A new one is cheap beside such a run.
+	vm.broken = vm.broken || vm.meter.grew
+	vm.meter.end()
+	vm.input, vm.names, vm.threads = nil, nil, nil
 	vm.globals.RawSetString("KEYS", lua.LNil)
 	vm.globals.RawSetString("ARGV", lua.LNil)
 	vm.state.SetTop(0)

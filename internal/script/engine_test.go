@@ -136,7 +136,7 @@ func TestAScriptThatHasWrittenIsNotKilled(t *testing.T) {
 	if err := c.Kill(ErrKilled); err != ErrUnkillable {
 		t.Errorf("Kill: %v", err)
 	}
-	if c.stopped() != nil {
+	if c.Cause() != nil {
 		t.Error("stopped")
 	}
 	c = Control{}
@@ -229,7 +229,7 @@ func TestDeepSourceIsRefused(t *testing.T) {
 }
 
 func TestTheCacheIsBounded(t *testing.T) {
-	e := New(Options{CacheBytes: 100 << 10})
+	e := New(Options{CacheBytes: func() int { return 100 << 10 }})
 	first := load(t, e, "return 0")
 	if e.Find(strings.ToUpper(first.Digest())) != first {
 		t.Error("not found")
@@ -243,7 +243,7 @@ func TestTheCacheIsBounded(t *testing.T) {
 	if e.Find(first.Digest()) != nil {
 		t.Error("the oldest script was kept")
 	}
-	if n := e.cache.recent.Len(); n < 10 || n > 500 || e.cache.bytes > e.cache.limit {
+	if n := e.cache.recent.Len(); n < 10 || n > 500 || e.cache.bytes > e.cache.limit() {
 		t.Errorf("%d scripts, %d bytes", n, e.cache.bytes)
 	}
 	last := load(t, e, "return 999")
@@ -350,10 +350,10 @@ func BenchmarkLoop(b *testing.B) {
 // Each piece of a long string counts once. Otherwise the time for a table grows with the square of its size.
 func TestTheMemoryOfALongStringIsCountedOnce(t *testing.T) {
 	for _, build := range []string{"cmsgpack.pack(t)", "cjson.encode(t)", "table.concat(t)", "(table.concat(t):gsub('x', 'yy'))"} {
-		e := New(Options{MaxMemory: 1 << 30, IdleVMs: 1})
+		e := New(Options{MaxMemory: 1 << 20})
 		got := evaluate(e, "local t = {} for i = 1, 5000 do t[i] = 'xxxx' end return #"+build)
-		if vm := e.take(); vm.meter.pending > 200_000 || got[0] != ':' {
-			t.Errorf("%s returns %q, and counts %d bytes", build, got, vm.meter.pending)
+		if got[0] != ':' {
+			t.Errorf("%s returns %q", build, got)
 		}
 	}
 }

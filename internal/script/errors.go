@@ -52,7 +52,7 @@ func (vm *machine) fail(L *lua.LState, format string, args ...any) {
 func message(format string, args []any) string {
 	for i, arg := range args {
 		if text, ok := arg.(string); ok {
-			args[i], _, _ = strings.Cut(text, "\x00")
+			args[i], _, _ = strings.Cut(shortError(text), "\x00")
 		}
 	}
 	return fmt.Sprintf(format, args...)

@@ -62,6 +62,7 @@ func stringFormat(vm *machine, L *lua.LState) int {
 	var b []byte
 	arg := 1
 	for i := 0; i < len(format); i++ {
+		b = vm.meter.grow(L, b, 1)
 		if format[i] != '%' {
 			b = append(b, format[i])
 			continue
@@ -76,10 +77,11 @@ func stringFormat(vm *machine, L *lua.LState) int {
 		if arg++; arg > L.GetTop() {
 			vm.badArgument(L, arg, "no value")
 		}
-		if d.verb == 's' {
-			if s := vm.text(L, arg); d.prec < 0 && len(s) >= 100 {
-				vm.meter.grow(L, len(b), len(s))
-			}
+		switch { // other directives add a few hundred bytes at most
+		case d.verb == 's' && d.prec < 0:
+			b = vm.meter.grow(L, b, len(vm.text(L, arg)))
+		case d.verb == 'q':
+			b = vm.meter.grow(L, b, escapedBytes(vm.text(L, arg)))
 		}
 		b = vm.format(L, b, d, arg)
 	}

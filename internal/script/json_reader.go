@@ -70,7 +70,7 @@ func (r *jsonReader) parse() lua.LValue {
 }
 
 func (r *jsonReader) object() lua.LValue {
-	t := r.L.CreateTable(0, 0)
+	t := r.vm.newTable(r.L, 0)
 	r.next()
 	if r.kind == "T_OBJ_END" {
 		return t
@@ -79,13 +79,13 @@ func (r *jsonReader) object() lua.LValue {
 		if r.kind != "T_STRING" {
 			r.expected("object key string")
 		}
-		key := string(r.value.(lua.LString))
+		key := r.value
 		r.next()
 		if r.kind != "T_COLON" {
 			r.expected("colon")
 		}
 		r.next()
-		t.RawSetString(key, r.parse())
+		r.vm.addEntry(r.L, t, key, r.parse())
 		r.next()
 		if r.kind == "T_OBJ_END" {
 			return t
@@ -98,13 +98,13 @@ func (r *jsonReader) object() lua.LValue {
 }
 
 func (r *jsonReader) array() lua.LValue {
-	t := r.L.CreateTable(0, 0)
+	t := r.vm.newTable(r.L, 4)
 	r.next()
 	if r.kind == "T_ARR_END" {
 		return t
 	}
 	for i := 1; ; i++ {
-		tableSet(t, i, r.parse())
+		r.vm.addElement(r.L, t, i, r.parse())
 		r.next()
 		if r.kind == "T_ARR_END" {
 			return t
@@ -183,7 +183,7 @@ func (r *jsonReader) number() {
 func (r *jsonReader) text() {
 	r.at++
 	if end := strings.IndexAny(r.data[r.at:], "\"\\\x00"); end >= 0 && r.data[r.at+end] == '"' {
-		r.word("T_STRING", lua.LString(r.data[r.at:r.at+end]), end+1)
+		r.word("T_STRING", r.vm.substring(r.L, r.data[r.at:r.at+end]), end+1)
 		return
 	}
 	var b []byte
@@ -192,6 +192,7 @@ func (r *jsonReader) text() {
 			r.bad("unexpected end of string")
 			return
 		}
+		b = r.vm.meter.grow(r.L, b, utf8.UTFMax)
 		c := r.data[r.at]
 		r.at++
 		switch c {

@@ -104,6 +104,7 @@ func baseError(vm *machine, L *lua.LState) int {
 	value := L.Get(1)
 	level := int(int32(vm.optInteger(L, 2, 1)))
 	if text, ok := toText(value); ok && level > 0 {
+		vm.meter.reserve(L, len(text))
 		value = lua.LString(vm.where(L, level) + text)
 	}
 	vm.raise(L, value)
@@ -393,7 +394,7 @@ func baseLoad(vm *machine, L *lua.LState) int {
 	if L.Get(2) != lua.LNil {
 		name = vm.text(L, 2)
 	}
-	var source strings.Builder
+	var source []byte
 	for {
 		L.Push(reader)
 		vm.invoke(L, 0, 1)
@@ -401,18 +402,18 @@ func baseLoad(vm *machine, L *lua.LState) int {
 		L.Pop(1)
 		text, ok := toText(piece)
 		if piece == lua.LNil || ok && text == "" {
-			return vm.load(L, source.String(), name)
+			return vm.load(L, string(source), name)
 		}
 		if !ok {
 			vm.raise(L, lua.LString("reader function must return a string"))
 		}
-		vm.meter.reserve(L, source.Len()+len(text))
-		source.WriteString(text)
+		source = vm.meter.append(L, source, text)
 	}
 }
 
 // load pushes the function of a chunk, or nil and an error message.
 func (vm *machine) load(L *lua.LState, source, name string) int {
+	vm.meter.reserve(L, compileCost(source, vm.meter.limit))
 	c, err := compile(source, chunkName(name), len(vm.chunks))
 	if err != nil {
 		L.Push(lua.LNil)

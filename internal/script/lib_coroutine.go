@@ -36,16 +36,17 @@ var coroutineFunctions = map[string]function{
 	},
 	"wrap": func(vm *machine, L *lua.LState) int {
 		th := vm.newThread(L)
-		L.Push(vm.native(func(vm *machine, L *lua.LState) int {
+		L.Push(vm.closure(func(vm *machine, L *lua.LState) int {
 			results, err := vm.resume(L, th, arguments(L, 1))
 			if err != lua.LNil {
 				if text, ok := toText(err); ok {
+					vm.meter.reserve(L, len(text))
 					err = lua.LString(vm.where(L, 1) + text)
 				}
 				vm.raise(L, err)
 			}
 			return pushAll(L, results)
-		}))
+		}, th))
 		return 1
 	},
 	"yield": func(vm *machine, L *lua.LState) int {
@@ -111,6 +112,7 @@ func (vm *machine) newThread(L *lua.LState) *lua.LState {
 	if !ok || fn.IsG {
 		vm.badArgument(L, 1, "Lua function expected")
 	}
+	vm.meter.reserve(L, 2*coroutineBytes)
 	th, _ := vm.state.NewThread()
 	th.SetContext(&vm.meter)
 	L.Push(vm.starter)
@@ -136,10 +138,10 @@ func (vm *machine) resume(L, th *lua.LState, args []lua.LValue) ([]lua.LValue, l
 	}
 	fn := vm.threads[th]
 	delete(vm.threads, th)
-	nesting := vm.nesting
+	nesting, building := vm.nesting, vm.meter.building
 	vm.nesting++
 	state, err, results := L.Resume(th, fn, args...)
-	vm.nesting = nesting
+	vm.nesting, vm.meter.building = nesting, building
 	if vm.meter.stopped != nil {
 		vm.raise(L, lua.LString(vm.meter.stopped.Error()))
 	}

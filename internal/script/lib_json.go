@@ -148,6 +148,7 @@ const maxJSONDepth = maxStack - 3
 
 func (w *jsonWriter) value(v lua.LValue, depth int) {
 	w.vm.meter.tick(w.L)
+	w.buf = w.vm.meter.grow(w.L, w.buf, 2*numberTextBytes)
 	switch v := v.(type) {
 	case lua.LString:
 		w.text(string(v))
@@ -252,7 +253,7 @@ func (w *jsonWriter) number(f float64) {
 }
 
 func (w *jsonWriter) text(s string) {
-	w.vm.meter.grow(w.L, len(w.buf), len(s))
+	w.buf = w.vm.meter.grow(w.L, w.buf, escapedBytes(s)+numberTextBytes)
 	w.buf = append(w.buf, '"')
 	for i := range len(s) {
 		switch c := s[i]; {
@@ -265,6 +266,20 @@ func (w *jsonWriter) text(s string) {
 		}
 	}
 	w.buf = append(w.buf, '"')
+}
+
+// escapedBytes returns the most that a quoted string needs, in JSON or in Lua.
+func escapedBytes(s string) int {
+	n := len(s) + 2
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c < ' ' || c == 0x7f:
+			n += 5
+		case c == '"' || c == '\\' || c == '/':
+			n++
+		}
+	}
+	return n
 }
 
 func escape(c byte) string {

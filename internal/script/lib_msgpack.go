@@ -23,7 +23,10 @@ func (vm *machine) openMessagePack() {
 	}, text("_NAME", "cmsgpack"), text("_VERSION", "lua-cmsgpack 0.4.0"))
 }
 
-const maxPackDepth = 16
+const (
+	maxPackDepth     = 16
+	messageHeadBytes = 9 // the most for a number, or for the type and length of another value
+)
 
 func packMessage(vm *machine, L *lua.LState) int {
 	if L.GetTop() == 0 {
@@ -39,9 +42,10 @@ func packMessage(vm *machine, L *lua.LState) int {
 
 func (vm *machine) appendMessage(L *lua.LState, b []byte, v lua.LValue, depth int) []byte {
 	vm.meter.tick(L)
+	b = vm.meter.grow(L, b, messageHeadBytes)
 	switch v := v.(type) {
 	case lua.LString:
-		vm.meter.grow(L, len(b), len(v))
+		b = vm.meter.grow(L, b, messageHeadBytes+len(v))
 		if len(v) >= 32 && len(v) <= math.MaxUint8 {
 			b = append(b, 0xd9, byte(len(v)))
 		} else {
@@ -195,7 +199,7 @@ func (r *messageReader) value() lua.LValue {
 	case c < 0xa0:
 		return r.array(int(c & 15))
 	case c < 0xc0:
-		return lua.LString(r.take(int(c & 31)))
+		return r.vm.substring(r.L, r.take(int(c&31)))
 	case c >= 0xe0:
 		return lua.LNumber(int8(c))
 	case c == 0xc0:
@@ -212,9 +216,9 @@ func (r *messageReader) value() lua.LValue {
 		unused := 64 - 8<<(c-0xd0)
 		return lua.LNumber(int64(r.unsigned(1<<(c-0xd0))<<unused) >> unused)
 	case c == 0xd9:
-		return lua.LString(r.take(int(r.unsigned(1))))
+		return r.vm.substring(r.L, r.take(int(r.unsigned(1))))
 	case c == 0xda, c == 0xdb:
-		return lua.LString(r.take(r.size(c - 0xda)))
+		return r.vm.substring(r.L, r.take(r.size(c-0xda)))
 	case c == 0xdc, c == 0xdd:
 		return r.array(r.size(c - 0xdc))
 	case c == 0xde, c == 0xdf:
@@ -237,9 +241,9 @@ func (r *messageReader) descend(function string) {
 func (r *messageReader) array(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_array")
 	defer func() { r.depth-- }()
-	t := r.L.CreateTable(min(n, len(r.data)-r.at, arrayLimit), 0)
+	t := r.vm.newTable(r.L, min(n, len(r.data)-r.at))
 	for i := range n {
-		tableSet(t, i+1, r.value())
+		r.vm.addElement(r.L, t, i+1, r.value())
 	}
 	return t
 }
@@ -247,10 +251,10 @@ func (r *messageReader) array(n int) lua.LValue {
 func (r *messageReader) entries(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_hash")
 	defer func() { r.depth-- }()
-	t := r.L.CreateTable(0, min(n, len(r.data)-r.at))
+	t := r.vm.newTable(r.L, 0)
 	for range n {
 		key := r.value()
-		r.L.RawSet(t, key, r.value())
+		r.vm.addEntry(r.L, t, key, r.value())
 	}
 	return t
 }

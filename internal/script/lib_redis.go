@@ -83,7 +83,7 @@ func (vm *machine) commandLine(L *lua.LState) ([][]byte, string) {
 	for i := 1; i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:
-			vm.bytes = append(vm.bytes, v...)
+			vm.bytes = vm.meter.append(L, vm.bytes, string(v))
 		case lua.LNumber:
 			vm.bytes = appendArgument(vm.bytes, float64(v))
 		default:
@@ -99,6 +99,17 @@ func (vm *machine) commandLine(L *lua.LState) ([][]byte, string) {
 	return vm.words, ""
 }
 
+// keepBytes is the size up to which the buffers of redis.call are used again.
+const keepBytes = 64 << 10
+
+// dropCommandLine frees the result of commandLine, if it is large.
+func (vm *machine) dropCommandLine() {
+	if cap(vm.bytes) > keepBytes {
+		vm.meter.building = max(vm.meter.building-cap(vm.bytes), 0)
+		vm.words, vm.bytes = nil, nil
+	}
+}
+
 func redisCall(vm *machine, L *lua.LState, raise bool) int {
 	var result lua.LValue
 	failed := true
@@ -106,14 +117,20 @@ func redisCall(vm *machine, L *lua.LState, raise bool) int {
 		result = vm.errorTable(problem)
 	} else {
 		vm.reply = vm.input.Call(vm.reply[:0], vm.resp, args)
-		r := replyReader{vm: vm, buf: vm.reply}
+		vm.dropCommandLine()
+		vm.meter.elsewhere = vm.input.elsewhere()
+		if vm.input.Control != nil && vm.meter.stopped == nil { // the command may have met a limit
+			vm.meter.stopped = vm.input.Control.Cause()
+		}
+		vm.meter.reserve(L, 0)
+		r := replyReader{vm: vm, L: L, buf: vm.reply}
 		var err error
 		if result, err = r.value(); err != nil {
 			result = vm.errorTable("-" + err.Error())
 		} else {
 			failed = vm.reply[0] == '-'
 		}
-		if cap(vm.reply) > 1<<16 {
+		if cap(vm.reply) > keepBytes {
 			vm.reply = nil
 		}
 	}
@@ -133,6 +150,7 @@ func redisAllowed(vm *machine, L *lua.LState) int {
 	if vm.input.Allowed != nil {
 		allowed, known = vm.input.Allowed(args)
 	}
+	vm.dropCommandLine()
 	if !known {
 		vm.raiseTable(L, "Invalid command passed to redis.acl_check_cmd()")
 	}
@@ -145,6 +163,7 @@ func redisDigest(vm *machine, L *lua.LState) int {
 		vm.raiseTable(L, "wrong number of arguments")
 	}
 	s, _ := toText(L.Get(1))
+	vm.meter.reserve(L, len(s))
 	L.Push(lua.LString(Digest(s)))
 	return 1
 }
@@ -163,6 +182,7 @@ func oneText(L *lua.LState) (string, bool) {
 
 func redisErrorReply(vm *machine, L *lua.LState) int {
 	text, ok := oneText(L)
+	vm.meter.reserve(L, 2*len(text))
 	if !ok {
 		text = "wrong number or type of arguments"
 	} else if !strings.HasPrefix(text, "-") {
@@ -181,6 +201,9 @@ func redisStatusReply(vm *machine, L *lua.LState) int {
 	return 1
 }
 
+// maxLogBytes limits the text of redis.log.
+const maxLogBytes = 1 << 10
+
 func redisLog(vm *machine, L *lua.LState) int {
 	if L.GetTop() < 2 {
 		vm.raiseTable(L, "redis.log() requires two arguments or more.")
@@ -197,9 +220,10 @@ func redisLog(vm *machine, L *lua.LState) int {
 		return 0
 	}
 	var words []string
-	for i := 2; i <= L.GetTop(); i++ {
+	for i, room := 2, maxLogBytes; i <= L.GetTop() && room > 0; i++ {
 		if text, ok := toText(L.Get(i)); ok {
-			words = append(words, text)
+			words = append(words, text[:min(len(text), room)])
+			room -= len(text) + 1
 		}
 	}
 	vm.input.Log(int(level), strings.Join(words, " "))

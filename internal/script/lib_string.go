@@ -1,6 +1,7 @@
 package script
 
 import (
+	"math"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -54,7 +55,7 @@ func stringSub(vm *machine, L *lua.LState) int {
 	if from > to {
 		L.Push(lua.LString(""))
 	} else {
-		L.Push(lua.LString(s[from-1 : to]))
+		L.Push(vm.substring(L, s[from-1:to]))
 	}
 	return 1
 }
@@ -98,10 +99,7 @@ func stringDump(vm *machine, L *lua.LState) int {
 func stringRep(vm *machine, L *lua.LState) int {
 	s := vm.text(L, 1)
 	n := max(vm.int32(L, 2), 0)
-	if len(s) > 0 && n > vm.meter.limit/len(s) {
-		vm.raise(L, lua.LString(ErrMemory.Error()))
-	}
-	vm.meter.reserve(L, len(s)*n)
+	vm.meter.reserve(L, int(min(int64(len(s))*int64(n), math.MaxInt/4)))
 	L.Push(lua.LString(strings.Repeat(s, n)))
 	return 1
 }
@@ -156,7 +154,7 @@ func stringFind(vm *machine, L *lua.LState, find bool) int {
 func stringGmatch(vm *machine, L *lua.LState) int {
 	s, pattern := vm.text(L, 1), vm.text(L, 2)
 	from := 0
-	L.Push(vm.native(func(vm *machine, L *lua.LState) int {
+	L.Push(vm.closure(func(vm *machine, L *lua.LState) int {
 		m := &matcher{vm: vm, L: L, subject: s, pattern: pattern}
 		for at := from; at <= len(s); at++ {
 			end := m.try(at, 0)
@@ -170,7 +168,7 @@ func stringGmatch(vm *machine, L *lua.LState) int {
 			return m.push(at, end, true)
 		}
 		return 0
-	}))
+	}, lua.LString(s), lua.LString(pattern)))
 	return 1
 }
 
@@ -194,15 +192,13 @@ func stringGsub(vm *machine, L *lua.LState) int {
 		end := m.try(at, p)
 		if end >= 0 {
 			count++
-			before := len(b)
 			b = m.replace(b, replacement, at, end)
-			vm.meter.grow(L, before, len(b)-before)
 		}
 		switch {
 		case end > at:
 			at = end
 		case at < len(s):
-			b = append(b, s[at])
+			b = m.append(b, s[at:at+1])
 			at++
 		default:
 			at++
@@ -212,7 +208,7 @@ func stringGsub(vm *machine, L *lua.LState) int {
 		}
 	}
 	if at < len(s) {
-		b = append(b, s[at:]...)
+		b = m.append(b, s[at:])
 	}
 	L.Push(lua.LString(b))
 	L.Push(lua.LNumber(count))
@@ -222,6 +218,7 @@ func stringGsub(vm *machine, L *lua.LState) int {
 // replace appends what gsub puts in the place of a match.
 func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 	var value lua.LValue
+	building := m.vm.meter.building
 	switch by := by.(type) {
 	case *lua.LTable:
 		value = m.L.GetTable(by, m.value(0, from, to))
@@ -235,35 +232,38 @@ func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 		text, _ := toText(by)
 		return m.expand(b, text, from, to)
 	}
+	m.vm.meter.building = building // the captures are reachable or garbage
 	if lua.LVIsFalse(value) {
-		return append(b, m.subject[from:to]...)
+		return m.append(b, m.subject[from:to])
 	}
 	text, ok := toText(value)
 	if !ok {
 		m.fail("invalid replacement value (a %s)", value.Type())
 	}
-	return append(b, text...)
+	return m.append(b, text)
 }
+
+func (m *matcher) append(b []byte, s string) []byte { return m.vm.meter.append(m.L, b, s) }
 
 // expand appends a replacement text with its %0 to %9.
 func (m *matcher) expand(b []byte, text string, from, to int) []byte {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if c != '%' {
-			b = append(b, c)
+			b = m.append(b, text[i:i+1])
 			continue
 		}
 		i++
 		switch {
 		case i >= len(text):
-			b = append(b, 0)
+			b = m.append(b, "\x00")
 		case !isDigit(text[i]):
-			b = append(b, text[i])
+			b = m.append(b, text[i:i+1])
 		case text[i] == '0':
-			b = append(b, m.subject[from:to]...)
+			b = m.append(b, m.subject[from:to])
 		default:
-			captured, _ := toText(m.value(int(text[i]-'1'), from, to))
-			b = append(b, captured...)
+			captured, _ := toText(m.view(int(text[i]-'1'), from, to))
+			b = m.append(b, captured)
 		}
 	}
 	return b

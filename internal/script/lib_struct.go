@@ -115,6 +115,7 @@ func structPack(vm *machine, L *lua.LState) int {
 		if !ok {
 			break
 		}
+		b = vm.meter.grow(L, b, 2*maxIntegerSize) // for the padding and a number
 		b = append(b, make([]byte, l.padding(option, len(b), size))...)
 		switch option {
 		case ' ':
@@ -134,7 +135,7 @@ func structPack(vm *machine, L *lua.LState) int {
 			if len(s) < size {
 				vm.badArgument(L, arg+1, "string too short") // Redis counts one too many
 			}
-			vm.meter.grow(L, len(b), size)
+			b = vm.meter.grow(L, b, size+1)
 			b = append(b, s[:size]...)
 			if option == 's' {
 				b = append(b, 0)
@@ -226,7 +227,7 @@ func structUnpack(vm *machine, L *lua.LState) int {
 				L.Pop(1)
 				need(size)
 			}
-			L.Push(lua.LString(data[at : at+size]))
+			L.Push(vm.substring(L, data[at:at+size]))
 		case 's':
 			for size = 0; ; size++ {
 				if at+size >= len(data) {
@@ -236,7 +237,7 @@ func structUnpack(vm *machine, L *lua.LState) int {
 					break
 				}
 			}
-			L.Push(lua.LString(data[at : at+size]))
+			L.Push(vm.substring(L, data[at:at+size]))
 			size++
 		default:
 			L.Push(l.integer(data[at:at+size], isLower(option)))

@@ -127,17 +127,14 @@ func tableConcat(vm *machine, L *lua.LState) int {
 	for i := from; i <= to; i++ {
 		switch v := tableGet(t, i).(type) {
 		case lua.LString:
-			if len(b)+len(v) > cap(b) {
-				vm.meter.grow(L, len(b), len(v))
-			}
-			b = append(b, v...)
+			b = vm.meter.append(L, b, string(v))
 		case lua.LNumber:
-			b = appendNumber(b, float64(v))
+			b = appendNumber(vm.meter.grow(L, b, numberTextBytes), float64(v))
 		default:
 			vm.fail(L, "invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
 		}
 		if i < to {
-			b = append(b, separator...)
+			b = vm.meter.append(L, b, separator)
 		}
 	}
 	L.Push(lua.LString(b))
@@ -185,6 +182,7 @@ func tableSort(vm *machine, L *lua.LState) int {
 		s.less = vm.function(L, 2)
 	}
 	vm.writable(L, t)
+	vm.meter.reserve(L, slotBytes*n)
 	s.values = make([]lua.LValue, n+2) // a bad order function leads one element too far, on both sides
 	for i := range s.values {
 		s.values[i] = tableGet(t, i)

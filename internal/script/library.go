@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 type Library struct {
 	Name      string
 	Functions []*Function // in the order of registration
+	Bytes     int         // of its memory, roughly
 }
 
 // Function is one of its functions. As a Script, it can be passed to Run.
@@ -39,20 +41,29 @@ const (
 
 // LoadLibrary compiles a library and executes its code, which registers the functions. The error's text is the whole error reply with its code.
 func (e *Engine) LoadLibrary(source string) (*Library, error) {
+	return e.loadLibrary(source, e.options.Budget)
+}
+
+// ReloadLibrary is LoadLibrary for a library that was accepted earlier. The budget cannot refuse it.
+func (e *Engine) ReloadLibrary(source string) (*Library, error) {
+	return e.loadLibrary(source, unlimited{})
+}
+
+func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 	name, body, err := parseLibraryHeader(source)
 	if err != nil {
 		return nil, err
 	}
-	c, err := compile(body, libraryChunk, 0)
+	c, err := e.compile(body, libraryChunk, budget)
 	if err != nil {
-		return nil, errors.New("ERR Error compiling function: " + err.Error())
+		return nil, fmt.Errorf("ERR Error compiling function: %w", err)
 	}
 	all := &registration{}
 	control := new(Control)
 	limit := time.AfterFunc(loadTime, func() { control.Stop(errLoadTimeout) })
 	defer limit.Stop()
 	vm := e.take()
-	err = vm.register(&Script{source: source, chunk: c}, all, control)
+	err = vm.register(&Script{source: source, chunk: c}, all, &Input{Control: control, Budget: budget})
 	if !vm.broken {
 		e.release(vm)
 	}
@@ -65,7 +76,7 @@ func (e *Engine) LoadLibrary(source string) (*Library, error) {
 	for _, f := range all.functions {
 		f.Script = Script{digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name}
 	}
-	return &Library{Name: name, Functions: all.functions}, nil
+	return &Library{Name: name, Functions: all.functions, Bytes: c.size() + len(source) + all.bytes}, nil
 }
 
 // parseLibraryHeader returns the library's name, and the source with an empty first line.
@@ -117,12 +128,13 @@ func validName(name string) bool {
 type registration struct {
 	only      string // the name of the function that will be called; "": all are wanted
 	functions []*Function
+	bytes     int            // of functions
 	callback  *lua.LFunction // of the function named only
 }
 
 // register executes the code of a library, which sees nothing but redis.register_function and a few relatives.
-func (vm *machine) register(s *Script, into *registration, control *Control) error {
-	vm.begin(s, &Input{Control: control})
+func (vm *machine) register(s *Script, into *registration, in *Input) error {
+	vm.begin(s, in)
 	defer vm.end()
 	if failure := vm.registerFunctions(s, into); failure != nil {
 		return errors.New("ERR Error registering functions: " + vm.errorText(failure))
@@ -219,7 +231,9 @@ func registerFunction(vm *machine, L *lua.LState, own string) int {
 	if problem != "" {
 		vm.raiseTable(L, problem)
 	}
-	vm.meter.reserve(L, len(f.Name)+len(f.Description))
+	size := 2*entryBytes + 2*len(f.Name) + len(f.Description) // its name is also kept in lower case
+	vm.meter.reserve(L, size)
+	into.bytes += size
 	into.functions = append(into.functions, f)
 	return 0
 }

@@ -3,6 +3,7 @@ package script
 import (
 	"errors"
 	"runtime/metrics"
+	"slices"
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
@@ -11,24 +12,64 @@ import (
 // ErrMemory is the error of a script that needs more memory than Options.MaxMemory.
 var ErrMemory = errors.New("not enough memory")
 
-// A meter watches a run. gopher-lua asks the context of a state before each instruction whether it is done;
-// the meter is this context. Every checkInterval instructions it looks for a stop from outside, and whether
-// enough memory was allocated since the last measurement to make another one necessary.
+// Budget is memory that scripts share with others. Sizes are in bytes.
+type Budget interface {
+	// Take charges n bytes that are needed. Its error ends the script or the compilation.
+	Take(n int) error
+	// TakeSpare charges n bytes that only save time, and reports whether there was plenty of room.
+	TakeSpare(n int) bool
+	// Give returns n bytes.
+	Give(n int)
+}
+
+type unlimited struct{}
+
+func (unlimited) Take(int) error     { return nil }
+func (unlimited) TakeSpare(int) bool { return true }
+func (unlimited) Give(int)           {}
+
+// A meter limits the memory of a run, and stops the run on request. gopher-lua asks the context of a
+// state before each instruction whether it is done; the meter is this context.
+//
+// The run has an allowance, which the budget covers. Functions written in Go call reserve before
+// they allocate. The VM's own allocations are seen in the statistics of the Go runtime. When either
+// may have used up the allowance, measure counts what the script can still reach.
 type meter struct {
 	vm      *machine
-	control *Control
+	input   *Input
 	limit   int // bytes that a script may keep
 	stopped error
 	steps   uint
-	next    uint64 // allocations of the process at which to measure; 0: not yet known
-	pending int    // bytes of large strings since then
-	sample  [1]metrics.Sample
+	checked time.Time // of the last check; zero: none in this run
+
+	charged   int    // to the budget; the allowance is freeBytes more
+	kept      int    // at the last measurement, and all that was reserved since
+	building  int    // reserved by the running functions in Go, so not reachable yet
+	elsewhere int    // see Input.Elsewhere
+	next      uint64 // allocations of the process at which to measure; 0: not yet known
+	grew      bool   // the run has kept more than freeBytes
+	sample    [1]metrics.Sample
 }
 
-const checkInterval = 1 << 10
+const (
+	// freeBytes is the allowance of a run or a compilation that charges nothing. So small scripts
+	// work when the budget is used up.
+	freeBytes = 256 << 10
+	// A check follows after checkSteps instructions, or after checkTime. The time matters, because
+	// one instruction can fill a megabyte: t[60000] = 1. The clock is read every clockSteps.
+	checkSteps = 1 << 10
+	clockSteps = 1 << 4
+	checkTime  = 500 * time.Microsecond
+)
 
-func (m *meter) start(control *Control) {
-	m.control, m.stopped, m.steps, m.pending, m.next = control, nil, 0, 0, 0
+func (m *meter) start(in *Input) { *m = meter{vm: m.vm, limit: m.limit, input: in} }
+
+// end returns the memory of the run to the budget.
+func (m *meter) end() {
+	if m.charged > 0 {
+		m.input.Budget.Give(m.charged)
+	}
+	m.input, m.charged = nil, 0
 }
 
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
@@ -36,28 +77,37 @@ var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c
 // Done is called before each instruction.
 func (m *meter) Done() <-chan struct{} {
 	m.steps++
-	if m.steps%checkInterval != 0 && m.stopped == nil {
-		return nil
-	}
-	return m.check()
-}
-
-func (m *meter) check() <-chan struct{} {
-	if m.stopped == nil && m.control != nil {
-		m.stopped = m.control.stopped()
-	}
-	if m.stopped == nil {
-		switch allocated := m.allocated(); {
-		case m.next == 0: // the first check of this run; most scripts end before it
-			m.next = allocated + uint64(m.limit)
-		case allocated >= m.next:
-			m.measure()
-		}
+	if m.stopped == nil && m.steps%clockSteps == 0 {
+		m.look()
 	}
 	if m.stopped != nil {
 		return closed
 	}
 	return nil
+}
+
+// look makes a check if one is due.
+func (m *meter) look() {
+	if m.input == nil { // the machine is being set up
+		return
+	}
+	if m.checked.IsZero() {
+		m.checked = time.Now()
+		return
+	}
+	slow := time.Since(m.checked) > checkTime
+	if !slow && m.steps%checkSteps != 0 {
+		return
+	}
+	m.stopped = m.input.stopped()
+	switch allocated := m.allocated(); {
+	case m.stopped != nil:
+	case m.next == 0 && !slow: // the first check; a short time cannot fill much memory
+		m.next = allocated + freeBytes
+	case allocated >= m.next:
+		m.measure()
+	}
+	m.checked = time.Now()
 }
 
 // allocated returns how many bytes the process has allocated since its start. Freed memory is included.
@@ -67,43 +117,79 @@ func (m *meter) allocated() uint64 {
 	return m.sample[0].Value.Uint64()
 }
 
-// measure stops the script if it keeps more than the limit. What was allocated since the last measurement
-// may be garbage, or belong to others. So the values that the script can still reach are counted.
+// most returns the size at which a run is measured at the latest. It is above the limit, so that a
+// script just below the limit is not measured all the time.
+func (m *meter) most() int { return m.limit + m.limit/8 - m.elsewhere }
+
+// measure stops the script if it keeps more than the limit, and otherwise renews its allowance.
+// What was allocated since the last measurement may be garbage, or belong to others.
 func (m *meter) measure() {
-	kept := m.vm.reachable(m.limit)
-	if kept > m.limit {
+	limit := m.limit - m.elsewhere
+	m.kept = m.building + m.vm.reachable(limit-m.building)
+	m.grew = m.grew || m.kept > freeBytes
+	if m.kept > limit {
 		m.stopped = ErrMemory
 		return
 	}
-	m.pending = 0
-	m.next = m.allocated() + uint64(max(m.limit-kept, m.limit/8))
+	// A buffer that grows, or becomes a string, exists twice for a moment.
+	needed := m.kept + m.kept/8 + m.building + freeBytes/2
+	ample := max(needed, min(4*m.kept+4*freeBytes, m.most()+m.building))
+	budget, allowance := m.input.Budget, m.charged+freeBytes
+	switch {
+	case allowance > ample:
+		budget.Give(allowance - ample)
+		allowance = ample
+	case allowance >= 2*needed:
+	case budget.TakeSpare(ample - allowance):
+		allowance = ample
+	case allowance < needed:
+		m.stopped = budget.Take(needed - allowance)
+		if m.stopped != nil {
+			return
+		}
+		allowance = needed
+	}
+	m.charged = allowance - freeBytes
+	m.next = m.allocated() + uint64(min(allowance-m.building, m.most())-m.kept)
 }
 
-// tick is called by long loops of functions written in Go.
-func (m *meter) tick(L *lua.LState) {
-	m.steps++
-	if m.steps%checkInterval == 0 && m.check() != nil {
+// fits is reserve for callers that cannot raise an error. After false, the script is stopped.
+func (m *meter) fits(n int) bool {
+	m.kept += n
+	m.building += n
+	if m.stopped == nil && (m.kept+m.building > m.charged+freeBytes || m.kept > m.most()) {
+		m.measure()
+	}
+	return m.stopped == nil
+}
+
+// reserve must be called before a function written in Go allocates n bytes. They count until the
+// function returns, and afterwards if the script can reach them.
+func (m *meter) reserve(L *lua.LState, n int) {
+	if !m.fits(n) {
 		m.vm.raise(L, lua.LString(m.stopped.Error()))
 	}
 }
 
-// reserve must be called before a string of n bytes is made.
-func (m *meter) reserve(L *lua.LState, n int) { m.grow(L, 0, n) }
+// grow returns b with room for n more bytes.
+func (m *meter) grow(L *lua.LState, b []byte, n int) []byte {
+	if n <= cap(b)-len(b) {
+		return b
+	}
+	size := max(len(b)+n, cap(b)+cap(b)/2, 64)
+	m.reserve(L, size-cap(b))
+	return append(slices.Grow([]byte(nil), size), b...)
+}
 
-// grow must be called before a string of n bytes that is being made gets more bytes.
-func (m *meter) grow(L *lua.LState, n, more int) {
-	if n+more < 1<<10 {
-		return
-	}
-	if n+more > m.limit {
-		m.vm.raise(L, lua.LString(ErrMemory.Error()))
-	}
-	m.pending += more
-	if m.pending > m.limit/4 {
-		m.measure()
-		if m.stopped != nil {
-			m.vm.raise(L, lua.LString(m.stopped.Error()))
-		}
+// append is the built-in append after grow.
+func (m *meter) append(L *lua.LState, b []byte, s string) []byte {
+	return append(m.grow(L, b, len(s)), s...)
+}
+
+// tick is called by long loops of functions written in Go.
+func (m *meter) tick(L *lua.LState) {
+	if m.Done() != nil {
+		m.vm.raise(L, lua.LString(m.stopped.Error()))
 	}
 }
 

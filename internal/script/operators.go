@@ -2,6 +2,7 @@ package script
 
 import (
 	"math"
+	"slices"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -11,24 +12,34 @@ import (
 // concat is a .. b .. c, from right to left.
 func concat(vm *machine, L *lua.LState) int {
 	n := L.GetTop()
-	var room [128]byte
-	b := room[:0]
+	size := 0
 	for i := 1; i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:
-			if len(b)+len(v) > cap(b) {
-				vm.meter.grow(L, len(b), len(v))
-			}
+			size += len(v)
+		case lua.LNumber:
+			size += numberTextBytes
+		default:
+			return concatValues(vm, L, n)
+		}
+	}
+	vm.meter.reserve(L, size)
+	var room [128]byte
+	b := slices.Grow(room[:0], size)
+	for i := 1; i <= n; i++ {
+		switch v := L.Get(i).(type) {
+		case lua.LString:
 			b = append(b, v...)
 		case lua.LNumber:
 			b = appendNumber(b, float64(v))
-		default:
-			return concatValues(vm, L, n)
 		}
 	}
 	L.Push(lua.LString(b))
 	return 1
 }
+
+// numberTextBytes is the most that appendNumber appends.
+const numberTextBytes = 24
 
 // concatValues is concat where an operand is neither text nor a number: metamethods decide.
 func concatValues(vm *machine, L *lua.LState, n int) int {

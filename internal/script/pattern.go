@@ -324,6 +324,15 @@ func inClass(c, class byte) bool {
 
 // value returns a capture (from 0). Without captures, the whole match counts as the first.
 func (m *matcher) value(i, from, to int) lua.LValue {
+	v := m.view(i, from, to)
+	if part, ok := v.(lua.LString); ok {
+		return m.vm.substring(m.L, string(part))
+	}
+	return v
+}
+
+// view is value without a copy, so the script must not get it.
+func (m *matcher) view(i, from, to int) lua.LValue {
 	if i >= len(m.captures) {
 		if i > 0 {
 			m.fail("invalid capture index")

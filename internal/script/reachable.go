@@ -2,20 +2,40 @@ package script
 
 import (
 	"reflect"
+	"unsafe"
 
 	lua "github.com/yuin/gopher-lua"
 )
 
+// The memory of gopher-lua's values in bytes, for 64-bit processors.
+const (
+	slotBytes     = 16  // a value in an array or a register, or the header of a string
+	tableBytes    = 160 // an empty table
+	entryBytes    = 128 // an entry in the two maps of a table, at their average load
+	smallMapBytes = 400 // what these maps need beyond entryBytes for their first entries
+	// argTableBytes is the map of a function's table "arg", which has room for 32 entries.
+	argTableBytes = 2400
+	// numberBlock is the size of the blocks in which the VM allocates numbers. One number keeps its
+	// whole block in memory.
+	numberBlock    = 256
+	coroutineBytes = 24 << 10 // without its registers
+	frameBytes     = 80       // a call, which has at least one register
+)
+
 // reachable estimates the bytes of all values that the run can reach. It stops counting above limit.
-//
-// gopher-lua does not tell how large a table or a stack is. The sizes are read by reflection from
-// unexported fields; TestEveryKindOfMemoryIsCounted fails if a new version has renamed them.
 func (vm *machine) reachable(limit int) int {
 	w := walk{limit: limit, bytes: vm.compiled, seen: map[uintptr]struct{}{}}
 	w.add(vm.state)
 	for thread, fn := range vm.threads {
 		w.add(thread)
 		w.add(fn)
+	}
+	for named := range vm.names {
+		w.bytes += entryBytes / 2
+		w.add(named)
+	}
+	if vm.registration != nil {
+		w.bytes += vm.registration.bytes
 	}
 	w.add(vm.globals.RawGetString("KEYS"))
 	w.add(vm.globals.RawGetString("ARGV"))
@@ -31,22 +51,27 @@ type walk struct {
 	limit int
 	bytes int
 	seen  map[uintptr]struct{}
+	block uintptr      // of the last number
 	todo  []lua.LValue // tables, functions and coroutines whose contents are not yet counted
 }
 
-const slotBytes = 16 // of a value in an array; numbers need 8 more
+// addressOf returns the place of the data that an interface value refers to.
+func addressOf(v lua.LValue) uintptr { return (*[2]uintptr)(unsafe.Pointer(&v))[1] }
 
 func (w *walk) add(v lua.LValue) {
-	switch v := v.(type) {
+	switch typed := v.(type) {
 	case lua.LNumber:
-		w.bytes += 8
-	case lua.LString:
+		if block := addressOf(v) &^ (numberBlock - 1); block != w.block && w.first(block) {
+			w.block = block
+			w.bytes += numberBlock
+		}
+	case lua.LString: // no string is a part of a longer one: see machine.substring
 		w.bytes += slotBytes
-		if len(v) > 32 && w.first(reflect.ValueOf(string(v)).Pointer()) {
-			w.bytes += len(v)
+		if len(typed) <= 64 || w.first(uintptr(unsafe.Pointer(unsafe.StringData(string(typed))))) {
+			w.bytes += len(typed)
 		}
 	case *lua.LTable, *lua.LFunction, *lua.LState:
-		if w.first(reflect.ValueOf(v).Pointer()) {
+		if w.first(addressOf(v)) {
 			w.todo = append(w.todo, v)
 		}
 	}
@@ -63,12 +88,7 @@ func (w *walk) first(address uintptr) bool {
 func (w *walk) contents(v lua.LValue) {
 	switch v := v.(type) {
 	case *lua.LTable:
-		w.bytes += tableBytes(v)
-		w.add(v.Metatable)
-		for key, value := v.Next(lua.LNil); key != lua.LNil && w.bytes <= w.limit; key, value = v.Next(key) {
-			w.add(key)
-			w.add(value)
-		}
+		w.table(v)
 	case *lua.LFunction:
 		w.bytes += 100 + 60*len(v.Upvalues)
 		for _, u := range v.Upvalues {
@@ -77,35 +97,50 @@ func (w *walk) contents(v lua.LValue) {
 			}
 		}
 	case *lua.LState:
-		w.stack(v)
+		values, top := registers(v)
+		w.bytes += coroutineBytes + slotBytes*len(values) + frameBytes*top
+		for _, value := range values {
+			w.add(value)
+		}
 	}
 }
 
-// tableBytes estimates what a table itself takes, without its keys and values.
-func tableBytes(t *lua.LTable) int {
-	fields := reflect.ValueOf(t).Elem()
-	slots := fields.FieldByName("array").Cap() + fields.FieldByName("keys").Cap()
-	entries := fields.FieldByName("strdict").Len() + fields.FieldByName("dict").Len() + fields.FieldByName("k2i").Len()
-	return 100 + slotBytes*slots + 3*slotBytes*entries
+// gopher-lua does not tell how large a table or a stack is, so its unexported fields are read.
+// TestEveryKindOfMemoryIsCounted fails if a new version has changed them.
+var arrayOffset, keysOffset = tableField("array"), tableField("keys")
+
+func tableField(name string) uintptr {
+	f, ok := reflect.TypeFor[lua.LTable]().FieldByName(name)
+	if !ok || f.Type != reflect.TypeFor[[]lua.LValue]() {
+		panic("gopher-lua's table has no list " + name)
+	}
+	return f.Offset
 }
 
-// stack adds the registers of a coroutine or of the main thread.
-func (w *walk) stack(L *lua.LState) {
-	registers := reflect.ValueOf(L).Elem().FieldByName("reg").Elem()
-	array, top := registers.FieldByName("array"), int(registers.FieldByName("top").Int())
-	w.bytes += 1000 + slotBytes*array.Len()
-	for i := 0; i < min(top, array.Len()) && w.bytes <= w.limit; i++ {
-		v := array.Index(i).Elem()
-		if !v.IsValid() {
-			continue
-		}
-		switch v.Kind() {
-		case reflect.String:
-			w.add(lua.LString(v.String()))
-		case reflect.Pointer:
-			if value, ok := reflect.NewAt(v.Type().Elem(), v.UnsafePointer()).Interface().(lua.LValue); ok {
-				w.add(value)
-			}
+func (w *walk) table(t *lua.LTable) {
+	array := *(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), arrayOffset))
+	keys := *(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), keysOffset)) // also those of removed entries
+	w.bytes += tableBytes + slotBytes*cap(array) + entryBytes*len(keys)
+	if len(keys) > 0 {
+		w.bytes += smallMapBytes
+		if keys[0] == lua.LString("n") {
+			w.bytes += argTableBytes
 		}
 	}
+	w.add(t.Metatable)
+	for _, value := range array {
+		w.add(value)
+	}
+	for _, key := range keys {
+		w.add(key)
+		w.add(t.RawGetH(key))
+	}
+}
+
+// registers returns all registers of a coroutine or of the main thread, and how many are in use.
+func registers(L *lua.LState) (values []lua.LValue, top int) {
+	registry := reflect.ValueOf(L).Elem().FieldByName("reg").Elem()
+	array := registry.FieldByName("array")
+	values = unsafe.Slice((*lua.LValue)(array.UnsafePointer()), array.Len())
+	return values, int(registry.FieldByName("top").Int())
 }

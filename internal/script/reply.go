@@ -15,6 +15,7 @@ var errReply = errors.New("ERR malformed reply of a command")
 // A replyReader converts a command's reply to Lua values, as Redis documents it in "Data type conversion".
 type replyReader struct {
 	vm    *machine
+	L     *lua.LState
 	buf   []byte
 	depth int
 }
@@ -35,6 +36,7 @@ func (r *replyReader) take(n int) ([]byte, error) {
 	if n < 0 || len(r.buf) < n+2 {
 		return nil, errReply
 	}
+	r.vm.meter.reserve(r.L, slotBytes+n)
 	b := r.buf[:n]
 	r.buf = r.buf[n+2:]
 	return b, nil
@@ -48,6 +50,9 @@ func (r *replyReader) value() (lua.LValue, error) {
 		return nil, errReply
 	}
 	kind, rest := line[0], line[1:]
+	if kind != '$' && kind != ':' && kind != '*' { // most of the others become a table with one field
+		r.vm.meter.reserve(r.L, tableBytes+smallMapBytes+entryBytes+len(rest))
+	}
 	switch kind {
 	case '+':
 		return r.vm.record("ok", lua.LString(rest)), nil
@@ -103,20 +108,20 @@ func (r *replyReader) value() (lua.LValue, error) {
 }
 
 func (r *replyReader) array(n int) (lua.LValue, error) {
-	t := r.vm.state.CreateTable(min(n, len(r.buf)/3, arrayLimit), 0)
+	t := r.vm.newTable(r.L, min(n, len(r.buf)/3))
 	for i := range n {
 		v, err := r.value()
 		if err != nil {
 			return nil, err
 		}
-		tableSet(t, i+1, v)
+		r.vm.addElement(r.L, t, i+1, v)
 	}
 	return t, nil
 }
 
 // table reads a map, or a set as a table from each member to true.
 func (r *replyReader) table(kind string, n int, pairs bool) (lua.LValue, error) {
-	t := r.vm.state.CreateTable(0, min(max(n, 0), len(r.buf)/3))
+	t := r.vm.newTable(r.L, 0)
 	for range n {
 		key, err := r.value()
 		if err != nil {
@@ -129,7 +134,7 @@ func (r *replyReader) table(kind string, n int, pairs bool) (lua.LValue, error) 
 			}
 		}
 		if key != lua.LNil {
-			t.RawSet(key, value)
+			r.vm.addEntry(r.L, t, key, value)
 		}
 	}
 	return r.vm.record(kind, t), nil
@@ -178,13 +183,19 @@ const maxResultDepth = maxStack - 5
 func (w *replyWriter) value(v lua.LValue) {
 	w.depth++
 	defer func() { w.depth-- }()
+	if !w.fits("") { // a table can contain another one many times
+		return
+	}
 	if w.depth > maxResultDepth {
+		w.fits("ERR reached lua stack limit")
 		w.failure("ERR reached lua stack limit")
 		return
 	}
 	switch v := v.(type) {
 	case lua.LString:
-		w.BulkString(string(v))
+		if w.fits(v) {
+			w.BulkString(string(v))
+		}
 	case lua.LNumber:
 		w.Int(toInt64(float64(v)))
 	case lua.LBool:
@@ -203,12 +214,18 @@ func (w *replyWriter) value(v lua.LValue) {
 	}
 }
 
+// fits counts a value with this text. After false, the script is stopped and the reply is dropped.
+func (w *replyWriter) fits(text lua.LString) bool {
+	const head = 12 // its type, length and line ends, on average
+	return w.vm.meter.Done() == nil && w.vm.meter.fits(head+len(text))
+}
+
 func (w *replyWriter) table(t *lua.LTable) {
-	if text, ok := t.RawGetString("err").(lua.LString); ok {
+	if text, ok := t.RawGetString("err").(lua.LString); ok && w.fits(text) {
 		w.failure(string(text))
 		return
 	}
-	if text, ok := t.RawGetString("ok").(lua.LString); ok {
+	if text, ok := t.RawGetString("ok").(lua.LString); ok && w.fits(text) {
 		w.Simple(oneLine(string(text)))
 		return
 	}
@@ -216,15 +233,15 @@ func (w *replyWriter) table(t *lua.LTable) {
 		w.Double(float64(f))
 		return
 	}
-	if text, ok := t.RawGetString("big_number").(lua.LString); ok {
+	if text, ok := t.RawGetString("big_number").(lua.LString); ok && w.fits(text) {
 		w.BigNumber(oneLine(string(text)))
 		return
 	}
 	if text, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok {
 		format, ok1 := text.RawGetString("format").(lua.LString)
 		content, ok2 := text.RawGetString("string").(lua.LString)
-		if ok1 && ok2 {
-			w.Verbatim((string(format) + "   ")[:3], string(content))
+		if ok1 && ok2 && w.fits(content) {
+			w.Verbatim((string(format[:min(len(format), 3)]) + "   ")[:3], string(content))
 			return
 		}
 	}

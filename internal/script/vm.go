@@ -38,7 +38,7 @@ type machine struct {
 	position     string // where the last error was raised
 	names        map[lua.LValue]int
 	threads      map[*lua.LState]*lua.LFunction // coroutines that were not yet started
-	broken       bool                           // a panic inside gopher-lua: the state must not be used again
+	broken       bool                           // after a panic inside gopher-lua, or with large registers: not to be used again
 
 	// Buffers of redis.call.
 	words [][]byte
@@ -90,9 +90,7 @@ func newVM(o Options) *machine {
 // function is a library function. As in gopher-lua, it pushes its results and returns their number.
 type function func(vm *machine, L *lua.LState) int
 
-func (vm *machine) native(f function) *lua.LFunction {
-	return vm.state.NewFunction(func(L *lua.LState) int { return f(vm, L) })
-}
+func (vm *machine) native(f function) *lua.LFunction { return vm.state.NewFunction(vm.metered(f)) }
 
 // library adds a read-only table of functions to the globals. more has other fields.
 func (vm *machine) library(name string, functions map[string]function, more ...field) {
@@ -172,10 +170,10 @@ func (vm *machine) invoke(L *lua.LState, args, results int) {
 
 // protect is invoke that returns an error instead of raising it.
 func (vm *machine) protect(L *lua.LState, args, results int) *lua.ApiError {
-	nesting := vm.nesting
+	nesting, building := vm.nesting, vm.meter.building
 	L.Insert(vm.guard, L.GetTop()-args)
 	err := L.PCall(args+1, results, nil)
-	vm.nesting = nesting
+	vm.nesting, vm.meter.building = nesting, building
 	if err == nil {
 		return nil
 	}

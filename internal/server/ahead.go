@@ -183,6 +183,7 @@ func (s *respSession) executeAhead(a *ahead, n int) (took int) {
 			break
 		}
 		args := a.args[c.arg0:c.arg1]
+		s.memory.request = requestCost(c.end-took, len(args))
 		took = c.end
 		s.place = a.places[i]
 		s.executeAs(c.spec, args, c.err)

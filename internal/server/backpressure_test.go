@@ -100,7 +100,7 @@ func TestOldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	if values, refused := strings.Count(out, fmt.Sprintf("$%d\r\n", size)), strings.Count(out, "-"+wire.UnknownOutcome.RESPCode()+" "); values+refused != 20 || values > total/size || refused == 0 {
 		t.Errorf("%d values and %d refusals", values, refused)
 	}
-	if held := h.srv.buffers.Used(); held != 0 {
+	if held := h.srv.unsent.Load(); held != 0 {
 		t.Errorf("%d bytes stay counted", held)
 	}
 

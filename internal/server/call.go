@@ -137,7 +137,8 @@ var errPatternSlot = &resp.Error{Code: "ERR", Text: "the keys formed by the patt
 // runApart executes a transaction in the way of a script, because one of its commands has keys in several partitions of this node.
 func (s *respSession) runApart(spec *command.Spec) {
 	t, finish := s.detachTransaction()
-	j := &job{abandoned: &abandoned{}, user: s.scriptUser(), origin: s.origin(), home: t.p, slots: s.routing, slot: s.routed.slot, lane: int(s.srv.scripts.next.Add(1))}
+	j := &job{client: s.Session, user: s.scriptUser(), origin: s.origin(), home: t.p, slots: s.routing, slot: s.routed.slot}
+	j.lane = int(s.srv.scripts.next.Add(1))
 	if t.p != nil {
 		j.lane = t.p.Number
 	}

@@ -242,7 +242,7 @@ func (c *conn) account(taken int) {
 			return
 		}
 	}
-	c.loop.srv.holdOutput(&c.held, waiting)
+	c.ses.holdOutput(&c.held, waiting)
 	c.ses.checkOutput(unsent, taken > 0)
 	if waiting > pauseOutput {
 		c.ses.limitOutput(waiting)
@@ -330,7 +330,7 @@ func (c *conn) retire() bool {
 		return false
 	}
 	c.ended = true
-	c.loop.srv.holdOutput(&c.held, 0)
+	c.ses.holdOutput(&c.held, 0)
 	c.unsent = backlog{}
 	c.loop.srv.noteEnd(c.ses)
 	c.loop.srv.forget(c.ses)

@@ -30,15 +30,21 @@ func divideDescriptors(limit int) descriptors {
 
 // maxConnections returns the maximum number of client connections.
 func (s *Server) maxConnections(c *config.Server) int {
+	most := min(c.MaxConnections, s.connectionsWithin(c.BufferLimit))
 	if s.descriptors.clients == 0 {
-		return c.MaxConnections
+		return most
 	}
-	return min(c.MaxConnections, s.descriptors.clients)
+	return min(most, s.descriptors.clients)
 }
 
-// checkConnections logs a warning if the process cannot open max-connections files.
+// checkConnections logs a warning if the process cannot have max-connections connections.
 func (s *Server) checkConnections(c *config.Server) {
-	if most := s.maxConnections(c); most < c.MaxConnections {
+	switch most := s.maxConnections(c); most {
+	case c.MaxConnections:
+	case s.connectionsWithin(c.BufferLimit):
+		s.logger.Warn("max-connections is above what buffer-limit allows: raise buffer-limit or lower max-connections",
+			"max_connections", c.MaxConnections, "buffer_limit", c.BufferLimit, "connections_allowed", most)
+	default:
 		s.logger.Warn("max-connections is above what the limit on open files allows: raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
 			"max_connections", c.MaxConnections, "open_files_limit", s.descriptors.limit, "connections_allowed", most)
 	}

@@ -130,6 +130,7 @@ func (s *forwarding) newForward(w *wait, n int) *forward {
 		f.parts[i].f = f
 	}
 	w.forward = f
+	w.keep(n * workerBytes)
 	w.parts.expect(n)
 	return f
 }
@@ -236,7 +237,7 @@ func (s *forwarding) answer(w *wait, reply []byte) {
 func (s *forwarding) holdReply(w *wait, reply []byte) {
 	w.reply.Buf = reply
 	w.forward.r.held += len(reply)
-	s.srv.holdOutput(&w.held, len(reply))
+	s.holdOutput(&w.held, len(reply))
 	s.limitOutput(w.forward.r.held)
 }
 

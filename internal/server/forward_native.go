@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
@@ -169,7 +171,20 @@ func (s *forwarding) commandRequest(req *wire.Request) error {
 		args := s.forwardable(c.args)
 		req.Body = appendCommandBody(make([]byte, 0, commandBytes(args)), c.proto, args)
 	}
+	if c.spec.Kind == command.KindScript && c.spec != migrateSpec {
+		s.limitDeadline(req)
+	}
 	return s.asIs(req, c.partition, (*forward).replyNative)
+}
+
+// limitDeadline gives a script request-timeout at most. The node does not learn that the client has
+// left, so only the deadline ends an endless script.
+func (s *forwarding) limitDeadline(req *wire.Request) {
+	most := uint32(min(s.cluster.RequestTimeout().Milliseconds(), math.MaxUint32))
+	if req.Flags&wire.FlagDeadline == 0 || req.DeadlineMs > most {
+		req.Flags |= wire.FlagDeadline
+		req.DeadlineMs = most
+	}
 }
 
 // scan requests a page from the cursor's partition. It removes keys for which the user has no

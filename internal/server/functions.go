@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,6 +19,7 @@ type functions struct {
 	srv     *Server
 	mu      sync.Mutex
 	present *librarySet // guarded by mu
+	charged int         // its bytes; guarded by mu
 }
 
 // librarySet is the compiled form of the node's libraries. It never changes.
@@ -49,15 +51,34 @@ func (f *functions) load(ctx context.Context) (*librarySet, error) {
 		compiled := f.present.find(l)
 		if compiled == nil {
 			var err error
-			if compiled, err = f.srv.scripts.engine.LoadLibrary(string(l.Code)); err != nil {
+			if compiled, err = f.srv.scripts.engine.ReloadLibrary(string(l.Code)); err != nil {
 				f.srv.logger.Error("a function library cannot be used by this version of VegaDB", "library", l.Name, "error", err)
 				compiled = &script.Library{Name: l.Name} // without functions, but it stays in the list
 			}
 		}
 		set.add(library{compiled, l})
 	}
+	f.srv.buffers.Add(compiledBytes(set.all) - f.charged)
+	f.charged = compiledBytes(set.all)
 	f.present = set
 	return set, nil
+}
+
+// compiledBytes returns the memory of libraries.
+func compiledBytes(all []library) (n int) {
+	for _, l := range all {
+		n += l.Bytes
+	}
+	return n
+}
+
+// checkSize returns an error if libraries need more memory than compiled code may have, and more
+// than the ones before them.
+func (f *functions) checkSize(all, before []library) error {
+	if most := f.srv.codeBytes(); compiledBytes(all) > max(most, compiledBytes(before)) {
+		return resp.Errorf("ERR", "the compiled libraries would need more than %d bytes: see buffer-limit", most)
+	}
+	return nil
 }
 
 // find returns the compiled form of a library with the same code; nil: there is none.
@@ -113,7 +134,7 @@ func (f functionRequest) change(ctx context.Context, edit func(all []library) ([
 		}
 		all, err := edit(slices.Clone(now.all))
 		if err == nil {
-			err = checkFunctionNames(all)
+			err = cmp.Or(checkFunctionNames(all), f.checkSize(all, now.all))
 		}
 		if err != nil {
 			return err

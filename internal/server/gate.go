@@ -90,6 +90,9 @@ func (s *Session) join(start int, until uint64) (waits bool) {
 // after node.Settle, until it returns nil.
 func (s *Session) next() []byte {
 	out := s.takeSafe()
+	if s.memory.charged > 0 {
+		s.recount() // the driver charges the output from now on
+	}
 	if len(s.gate.late) > 0 { // afterwards, because the log may become safe at any moment, and no call of next follows the last reply
 		s.countLate()
 	}

@@ -125,6 +125,11 @@ var errUnblockReason = &resp.Error{Code: "ERR", Text: "CLIENT UNBLOCK reason sho
 // clientNames holds the names that a client has set for itself and its library.
 type clientNames struct{ Name, LibName, LibVersion string }
 
+// maxNameBytes limits the names of a client and its library. SLOWLOG and ACL LOG keep copies.
+const maxNameBytes = 1 << 10
+
+var errLongName = resp.Errorf("ERR", "a name may have at most %d bytes", maxNameBytes)
+
 // validName reports whether every byte is a visible ASCII character.
 func validName(name []byte) bool {
 	return !slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' })
@@ -134,6 +139,9 @@ func validName(name []byte) bool {
 func (n *clientNames) SetName(args [][]byte) *resp.Error {
 	if !validName(args[2]) {
 		return errClientName
+	}
+	if len(args[2]) > maxNameBytes {
+		return errLongName
 	}
 	n.Name = string(args[2])
 	return nil
@@ -156,6 +164,8 @@ func (n *clientNames) SetInfo(args [][]byte) *resp.Error {
 		return resp.Errorf("ERR", "Unrecognized option '%s'", args[2])
 	case !validName(args[3]):
 		return resp.Errorf("ERR", "%s cannot contain spaces, newlines or special characters.", attribute)
+	case len(args[3]) > maxNameBytes:
+		return errLongName
 	case attribute == "lib-name":
 		n.LibName = string(args[3])
 	default:

@@ -180,6 +180,9 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 			if !validName(h.Name) {
 				return h, errClientName
 			}
+			if len(h.Name) > maxNameBytes {
+				return h, errLongName
+			}
 		default:
 			return h, resp.Errorf("ERR", "Syntax error in HELLO option '%s'", rest[0])
 		}

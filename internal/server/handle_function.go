@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -51,7 +52,10 @@ func (s *Server) runFunctionCommand(ctx context.Context, w *resp.Writer, spec *c
 }
 
 // errEngine returns the error of the script engine, whose text begins with the code.
-func errEngine(err error) *resp.Error {
+func errEngine(err error) error {
+	if lacksBuffers(err) {
+		return errors.Unwrap(err)
+	}
 	code, text, _ := strings.Cut(err.Error(), " ")
 	return resp.Errorf(code, "%s", text)
 }
@@ -168,6 +172,9 @@ func (f functionRequest) restore(ctx context.Context, sources [][]byte, policy s
 			return errEngine(err)
 		}
 		restored = append(restored, library{loaded, node.Library{Name: loaded.Name, Code: bytes.Clone(code)}})
+		if err := f.checkSize(restored, nil); err != nil {
+			return err
+		}
 	}
 	return f.change(ctx, func(all []library) ([]library, error) {
 		if policy == "flush" {

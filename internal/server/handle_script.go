@@ -32,7 +32,7 @@ func handleScriptShow(s *respSession, _ *command.Spec, args [][]byte) {
 // writeLoaded executes SCRIPT LOAD.
 func (x *scripts) writeLoaded(w *resp.Writer, source string) {
 	if loaded, err := x.engine.Load(source); err != nil {
-		w.Error(errEngine(err))
+		writeError(w, errEngine(err))
 	} else {
 		w.BulkString(loaded.Digest())
 	}

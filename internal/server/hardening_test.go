@@ -238,23 +238,28 @@ func TestSlowPeersAreCutOff(t *testing.T) {
 }
 
 func TestRepliesThatNobodyReadsAreBounded(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 1000, 1500 }})
-	a, b := h.connect(), h.connect()
-	var heldA, heldB int
-	h.srv.holdOutput(&heldA, 900)
+	const mib = 1 << 20
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
+	a, b, small := h.connect(), h.connect(), h.connect()
+	var heldA, heldB, heldSmall int
+	a.ses.holdOutput(&heldA, 7*mib)
 	if a.ses.checkOutput(heldA, false); a.ses.Closing() {
 		t.Error("closed below the limit")
 	}
-	h.srv.holdOutput(&heldB, 700)
+	b.ses.holdOutput(&heldB, 9*mib)
+	small.ses.holdOutput(&heldSmall, 100)
+	if small.ses.checkOutput(heldSmall, false); small.ses.Closing() {
+		t.Error("closed for the replies of others")
+	}
 	if b.ses.checkOutput(heldB, false); !b.ses.Closing() {
-		t.Error("1,600 bytes in all are within a total of 1,500")
+		t.Error("16 MiB in all are within a total of 15")
 	}
-	h.srv.holdOutput(&heldB, 0)
-	h.srv.holdOutput(&heldA, 1001)
+	b.ses.holdOutput(&heldB, 0)
+	a.ses.holdOutput(&heldA, 10*mib+1)
 	if a.ses.checkOutput(heldA, true); !a.ses.Closing() {
-		t.Error("1,001 bytes are within 1,000")
+		t.Error("one byte more is within output-limit")
 	}
-	h.srv.holdOutput(&heldA, 0)
+	a.ses.holdOutput(&heldA, 0)
 
 	slow := h.connect()
 	slow.ses.checkOutput(10, false)

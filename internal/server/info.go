@@ -106,7 +106,9 @@ func infoMemory(s *Server, b *infoText) {
 	b.Field("maxmemory", st.LimitBytes)
 	b.Field("maxmemory_human", humanSize(st.LimitBytes))
 	b.Field("maxmemory_policy", s.live.Current().Eviction)
-	b.Field("output_held", s.buffers.Used())
+	b.Field("output_held", s.unsent.Load())
+	b.Field("buffers_used", s.buffers.Used())
+	b.Field("buffer_limit", s.buffers.Limit())
 }
 
 // humanSize formats bytes as Redis does in INFO: 512B, 64.45K, 19.95M.

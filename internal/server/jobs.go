@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -35,7 +34,10 @@ type job struct {
 	session *command.Session
 	place   *node.Partition // that remembers the session: the one that is written
 
-	abandoned *abandoned
+	// A script ends when its client has left, or at the deadline: see whyStop.
+	client   *Session
+	deadline time.Time // zero: none
+	outer    *job      // the transaction that the script is a part of; nil: none
 
 	// readOnly is set if no attempt of the job can write, as for EVAL_RO.
 	readOnly bool
@@ -53,39 +55,6 @@ type job struct {
 	failed bool
 	err    error  // why nothing was executed, if that is not the command's own error
 	until  uint64 // log position that the reply depends on
-}
-
-// abandoned ends a script when nobody waits for its reply any more. Otherwise scripts without an end would use up all slots.
-type abandoned struct {
-	mu      sync.Mutex
-	control *script.Control // of the running script; guarded by mu
-	done    bool            // guarded by mu
-}
-
-var errAbandoned = errors.New("the client has left")
-
-// abandon may be called at any time.
-func (a *abandoned) abandon() {
-	if a == nil {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.done = true; a.control != nil {
-		a.control.Stop(errAbandoned)
-	}
-}
-
-// watch lets abandon end a script.
-func (a *abandoned) watch(control *script.Control) {
-	if a == nil {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.control = control; a.done && control != nil {
-		control.Stop(errAbandoned)
-	}
 }
 
 // errEnded is the error of a run that has written its error reply itself.
@@ -144,6 +113,7 @@ const (
 
 // start executes a job on another goroutine.
 func (x *scripts) start(j *job) {
+	j.client.meta.hadJobs.Store(true)
 	l := &x.lanes[j.lane%lanes]
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,7 +125,7 @@ func (x *scripts) start(j *job) {
 	}
 }
 
-// serve executes the jobs of a lane until none is left. Jobs stay in the lane while there is no slot, so that refuseWaiting finds them.
+// serve executes the jobs of a lane until none is left. Jobs stay in the lane while there is no slot, so that dropJobs finds them.
 func (x *scripts) serve(l *lane) {
 	defer x.srv.background.Done()
 	ctx := x.srv.ctx
@@ -170,6 +140,7 @@ func (x *scripts) serve(l *lane) {
 			continue
 		}
 		n := 0
+		d.taken = jobs
 		if len(jobs) > 0 {
 			n = x.execute(ctx, d, jobs[:min(len(jobs), batchJobs)])
 		}
@@ -198,24 +169,6 @@ func refuse(jobs []*job, err error) {
 	for _, j := range jobs {
 		j.fail(err)
 		j.done()
-	}
-}
-
-// refuseWaiting answers the jobs that wait for a script that has run for too long. Otherwise their clients would wait without knowing why.
-func (x *scripts) refuseWaiting() {
-	after, ok := x.blocked()
-	if !ok {
-		return
-	}
-	for i := range x.lanes {
-		var jobs []*job
-		l := &x.lanes[i]
-		l.mu.Lock()
-		if time.Since(l.since) > after {
-			jobs, l.waiting = l.waiting, nil
-		}
-		l.mu.Unlock()
-		refuse(jobs, errBusyScript)
 	}
 }
 
@@ -290,10 +243,10 @@ func (x *scripts) answerFrom(p *node.Partition, j *job) bool {
 // had written: the others must run without it.
 func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n int, again bool) {
 	d.begin(jobs[0].home)
-	began, replyBytes := time.Now(), 0
+	began := time.Now()
 	for n < len(jobs) {
 		j := jobs[n]
-		if n > 0 && (j.home != d.home || d.bytes+replyBytes > batchBytes || time.Since(began) > batchTime || repeats(jobs[:n], j)) {
+		if n > 0 && (j.home != d.home || d.memory.bytes > batchBytes || time.Since(began) > batchTime || repeats(jobs[:n], j)) {
 			break // without declared keys, d.home is known after the first job
 		}
 		n++
@@ -309,9 +262,12 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		d.readOnly, d.inScript, d.broken = false, false, nil
 		d.spent = command.Usage{}
 		wrote, published := d.writes, len(d.messages)
+		d.replied = 0
 		err := j.run(ctx, d, j)
+		if err == nil {
+			err = d.reserveReply(j)
+		}
 		j.needsReply = err == nil && (d.writes != wrote || len(d.messages) != published)
-		replyBytes += len(j.replyToStore())
 		if d.listed && d.hold.expired.Load() {
 			d.broken = errHeldTooLong
 		}
@@ -370,7 +326,7 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 			return nil, err
 		}
 	}
-	j := &job{user: user, origin: from, slot: noSlot, slots: s.routing, abandoned: &abandoned{}, lane: int(s.srv.scripts.next.Add(1))}
+	j := &job{user: user, origin: from, slot: noSlot, slots: s.routing, client: s, lane: int(s.srv.scripts.next.Add(1))}
 	j.readOnly = spec.Flags&command.FlagReadOnly != 0
 	if keys := spec.KeysOf(args); keys.Len() > 0 {
 		j.slot, j.lane = ring.Slot(keys.At(0)), int(ring.Slot(keys.At(0)))%lanes
@@ -422,7 +378,7 @@ func isScript(spec *command.Spec) bool {
 // sameLane reports whether a script can run in the same lane as the last one, and so after it. On a single node, any script can. In a cluster, a lane
 // belongs to a partition, and the lane of a script without keys is arbitrary.
 func (s *respSession) sameLane(spec *command.Spec, args [][]byte) bool {
-	last, keys := s.job.Load(), spec.KeysOf(args)
+	last, keys := s.job, spec.KeysOf(args)
 	return last != nil && (!s.clustered || keys.Len() > 0 && s.srv.partition(keys.At(0)) == last.home)
 }
 
@@ -445,14 +401,16 @@ func (s *respSession) startJob(spec *command.Spec, j *job) *wait {
 	s.queue.push(w)
 	if s.barrier = s.clustered && j.home == nil || !isScript(spec); !s.barrier {
 		s.queue.kind = queuedScripts
-		if last := s.job.Load(); last != nil {
-			j.lane, j.abandoned = last.lane, last.abandoned // they do not run at the same time
+		if last := s.job; last != nil {
+			j.lane = last.lane // they do not run at the same time
 		}
 	}
-	s.job.Store(j)
+	s.job = j
 	w.asyncFn = func() {
 		s.barrier = false
-		s.job.CompareAndSwap(j, nil)
+		if s.job == j {
+			s.job = nil
+		}
 		s.depend(j.until)
 		s.scripts.note(len(w.reply.Buf))
 	}

@@ -71,7 +71,6 @@ func (s *Server) runReaper() {
 		}
 		s.reapAll(s.nowMs())
 		s.checkLeaders()
-		s.scripts.refuseWaiting()
 		s.rates.update(s)
 	}
 }

@@ -87,6 +87,9 @@ func (s *nativeSession) executeFrame(frame []byte) {
 		err = s.admitRequest(req)
 	}
 	if err == nil {
+		err = s.makeRoomForRequest(req)
+	}
+	if err == nil {
 		err = s.serveOp(req)
 	}
 	if s.queue.open == waits {

@@ -99,6 +99,11 @@ const (
 // poolBatchBytes is the maximum size of a batch in Server.batches. A bulk load would otherwise allocate all buffers again for each request.
 const poolBatchBytes = 4 << 20
 
+// size returns the memory of the batch in bytes, roughly.
+func (b *writeBatch) size() int {
+	return cap(b.ops) + cap(b.entries) + cap(b.replies) + cap(b.items)*argBytes
+}
+
 // takeBatch returns an empty batch.
 func (s *nativeSession) takeBatch() *writeBatch {
 	b := s.spareBatch

@@ -185,11 +185,7 @@ func (s *nativeSession) runScript(req *wire.Request, c *redisCommand) error {
 	w := s.waitFor(req)
 	w.asyncFn = func() { s.depend(j.until) }
 	if req.Flags&wire.FlagDeadline != 0 {
-		limit := time.AfterFunc(time.Duration(req.DeadlineMs)*time.Millisecond, j.abandoned.abandon)
-		w.asyncFn = func() {
-			limit.Stop()
-			s.depend(j.until)
-		}
+		j.deadline = time.Now().Add(time.Duration(req.DeadlineMs) * time.Millisecond)
 	}
 	j.w = &resp.Writer{Proto: c.proto}
 	j.done = func() {
@@ -198,6 +194,7 @@ func (s *nativeSession) runScript(req *wire.Request, c *redisCommand) error {
 		} else {
 			w.answerAttempt(j.w.Buf, j.err)
 		}
+		w.bound()
 		w.Done()
 	}
 	s.srv.scripts.start(j)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -127,11 +128,19 @@ func (b *backlog) took(n int) {
 }
 
 // holdOutput updates the total size of unsent output. *held is the connection's old value, now its new one.
-func (s *Server) holdOutput(held *int, now int) {
+func (s *Session) holdOutput(held *int, now int) {
 	if *held != now {
-		s.buffers.Add(now - *held)
+		s.account.Add(now - *held)
+		s.srv.unsent.Add(int64(now - *held))
 		*held = now
 	}
+}
+
+// exceedsBuffers reports whether buffer-limit is exceeded, and this connection has to give way: it
+// holds much, and evicting a larger one does not help. It is safe for concurrent use.
+func (s *Session) exceedsBuffers() bool {
+	excess, held := s.srv.buffers.Used()-s.srv.buffers.Limit(), s.account.Held()
+	return excess > 0 && held > budget.Small && !s.srv.evictAbove(held, excess)
 }
 
 // checkOutput closes a connection if its client leaves too much output unread. held is the size of unsent
@@ -151,7 +160,7 @@ func (s *Session) checkOutput(held int, progress bool) {
 func (s *Session) limitOutput(held int) {
 	c := s.srv.live.Current()
 	switch {
-	case c.BufferLimit > 0 && s.srv.buffers.Used() > c.BufferLimit:
+	case s.exceedsBuffers():
 		s.abrupt = true
 		s.fail(ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, held))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:

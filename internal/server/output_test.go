@@ -88,9 +88,7 @@ func TestOnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
 		t.Errorf("at the limit: %v", err)
 	}
 	r = outputRoom{}
-	others := 0
-	h.srv.holdOutput(&others, 90<<20)
-	defer h.srv.holdOutput(&others, 0)
+	h.srv.buffers.Add(90 << 20)
 	r.look(h.srv, 0)
 	if err := r.look(h.srv, 0); r.size() != pauseOutput || err == nil || err.reason != ClosedBufferLimit {
 		t.Errorf("when others use most of the total: %d bytes, %v", r.size(), err)

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -32,15 +31,15 @@ type respSession struct {
 	multi         multiKey
 	held          heldCommand
 	silence       silence
-	muted         bool                // the present command gets no reply
-	subscriptions *subscriptions      // nil: the client has never subscribed
-	tracker       *tracker            // nil: CLIENT TRACKING is off
-	last          uint16              // ID of the last command, and 1
-	calls         int64               // commands executed
-	monitor       *monitor            // nil: the client does not see the commands of others
-	call          *callData           // of reads; nil: not needed yet
-	scripts       window              // of those in the queue; the zero value lets the first one run alone
-	job           atomic.Pointer[job] // the script or transaction that runs; nil: none. Another goroutine may end it
+	muted         bool           // the present command gets no reply
+	subscriptions *subscriptions // nil: the client has never subscribed
+	tracker       *tracker       // nil: CLIENT TRACKING is off
+	last          uint16         // ID of the last command, and 1
+	calls         int64          // commands executed
+	monitor       *monitor       // nil: the client does not see the commands of others
+	call          *callData      // of reads; nil: not needed yet
+	scripts       window         // of those in the queue; the zero value lets the first one run alone
+	job           *job           // the script or transaction that runs; nil: none
 }
 
 // setParserLimits sets the parser's limits. They are lower before the login.
@@ -81,7 +80,7 @@ func (s *respSession) consume(data []byte) int {
 			break
 		}
 		n += took
-		s.args = args
+		s.args, s.memory.request = args, requestCost(took, len(args))
 		mark := len(s.w.Buf)
 		if len(args) > 0 {
 			s.execute(args)
@@ -155,6 +154,9 @@ func (s *respSession) executeAs(spec *command.Spec, args [][]byte, err error) {
 func (s *respSession) executeAloud(spec *command.Spec, args [][]byte, err error) {
 	if spec == moveSpec && err == nil && !s.clusterMode() {
 		spec, args = moved(args)
+	}
+	if err == nil && s.needed() > s.memory.charged && !s.makeRoomForCommand(spec, args) {
+		return
 	}
 	if s.transaction.open && s.inTransaction(spec, args, err) {
 		return

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -31,6 +32,11 @@ type scriptData struct {
 	inScript bool            // not in a transaction
 	home     *node.Partition // in a cluster, the partition of all keys; nil: not known yet
 	jobs     []*job          // that have used the copies
+	taken    []*job          // from the lane; the others among them wait
+
+	memory     jobMemory
+	copiesSize store.Memory
+	replied    int // bytes of the present job's reply that memory includes
 
 	now    int64     // unix ms
 	time   time.Time // for TIME: it stands still while a script runs
@@ -39,7 +45,6 @@ type scriptData struct {
 	places map[string]struct{} // the keys in used
 	parts  []node.Part         // the writes so far, without headers, in no order
 	counts []int               // of operations in each part
-	bytes  int                 // of the values in copies and parts, roughly
 	until  uint64              // log position that the script's result depends on
 	// sideloads are the large collections that the writes take.
 	sideloads []*node.Sideload
@@ -79,10 +84,16 @@ type scriptMessage struct {
 }
 
 func newScriptData(s *Server) *scriptData {
-	return &scriptData{srv: s, copies: newCopies(), places: map[string]struct{}{}}
+	d := &scriptData{srv: s, places: map[string]struct{}{}}
+	d.copies = d.newCopies()
+	d.memory.srv = s
+	d.memory.account.Open(s.buffers)
+	return d
 }
 
-func newCopies() *store.Table { return store.New(store.Options{Stripes: 1}) }
+func (d *scriptData) newCopies() *store.Table {
+	return store.New(store.Options{Stripes: 1, Memory: &d.copiesSize})
+}
 
 // begin prepares a run. home is the partition of all keys, in a cluster.
 func (d *scriptData) begin(home *node.Partition) {
@@ -113,9 +124,10 @@ func (d *scriptData) dropWrites() {
 	for _, s := range d.sideloads {
 		s.Close()
 	}
-	if d.sideloads = nil; d.writes > 0 && d.copies.Stats().Mapped > keepCopiesBytes {
+	d.sideloads = nil
+	if (d.writes > 0 || d.memory.charged > 0) && d.copies.Stats().Mapped > keepCopiesBytes {
 		d.copies.Close()
-		d.copies = newCopies()
+		d.copies = d.newCopies()
 	}
 	clear(d.parts)
 	clear(d.messages)
@@ -130,7 +142,13 @@ func (d *scriptData) forget() {
 	clear(d.flushed[:])
 	d.jobs, d.broken, d.listed = nil, nil, false
 	d.confirm, d.decides = false, false
-	d.used, d.bytes, d.until = d.used[:0], 0, 0
+	d.used, d.until = d.used[:0], 0
+	if d.memory.bytes > 2*batchBytes { // the lists of a large job would stay uncounted
+		d.used, d.places, d.messages, d.enc = nil, map[string]struct{}{}, nil, nil
+		d.applier, d.reader = command.Applier{}, command.Call{}
+	}
+	d.memory.reset()
+	d.memory.copies = int(d.copiesSize.Used())
 }
 
 // The errors of commands in scripts, as in Redis.
@@ -138,21 +156,8 @@ var (
 	errScriptUnknown  = &resp.Error{Code: "ERR", Text: "Unknown Redis command called from script"}
 	errScriptArity    = &resp.Error{Code: "ERR", Text: "Wrong number of args calling Redis command from script"}
 	errScriptRefused  = &resp.Error{Code: "ERR", Text: "This Redis command is not allowed from script"}
-	errScriptLarge    = &resp.Error{Code: "ERR", Text: "the values that the script uses and writes exceed 256 MiB"}
 	errScriptReadOnly = &resp.Error{Code: "ERR", Text: "Write commands are not allowed from read-only scripts."}
 )
-
-// maxScriptData bounds the memory of copies and writes.
-const maxScriptData = 256 << 20
-
-// reserve must be called before n bytes are copied.
-func (d *scriptData) reserve(n int) error {
-	if d.bytes+n > maxScriptData {
-		return errScriptLarge
-	}
-	d.bytes += n
-	return nil
-}
 
 // call executes a command of the script and appends its reply to dst.
 func (d *scriptData) call(dst []byte, version int, args [][]byte) []byte {
@@ -164,6 +169,9 @@ func (d *scriptData) call(dst []byte, version int, args [][]byte) []byte {
 	if err := d.execute(args); err != nil {
 		d.w.Buf = d.w.Buf[:len(dst)]
 		writeError(&d.w, err)
+	}
+	if len(d.used) > 0 { // an element of a large collection is in no copy
+		d.memory.noteValue(len(d.w.Buf) - len(dst))
 	}
 	dst, d.w.Buf = d.w.Buf, nil
 	return dst
@@ -240,6 +248,9 @@ func (d *scriptData) copy(key []byte) error {
 	if _, ok := d.places[string(key)]; ok {
 		return nil
 	}
+	if err := d.reserve(usedKeyBytes + 2*len(key)); err != nil { // it is also checked at the commit
+		return err
+	}
 	k := usedKey{key: string(key), p: d.srv.partition(key)}
 	if err := d.settle(k.p, ring.Slot(key)); err != nil {
 		return err
@@ -252,6 +263,8 @@ func (d *scriptData) copy(key []byte) error {
 	if k.version = k.live(stripe, &d.entry, d.now); k.version != 0 {
 		e := &d.entry
 		k.large = e.Large()
+		d.memory.noteValue(len(e.Value))
+		d.memory.copies += len(e.Value)
 		if err := d.reserve(len(e.Value)); err != nil {
 			stripe.Unlock()
 			return err
@@ -486,7 +499,7 @@ func (d *scriptData) apply(spec *command.Spec, args [][]byte, sink command.SinkF
 	if refused {
 		return nil, err
 	}
-	return entry, err
+	return entry, cmp.Or(err, d.reserveGrowth())
 }
 
 // writeCall executes a write of Spec.Do. If its keys are in several partitions, none of them can execute it alone. Then the log gets
@@ -516,8 +529,10 @@ func (d *scriptData) writeCall(spec *command.Spec, args [][]byte) error {
 		return d.noteValues(&keys)
 	}
 	for _, step := range *steps {
+		if err := d.reserve(2 * len(step.Entry)); err != nil {
+			return err
+		}
 		d.note(d.srv.partition(step.Key), step.Entry)
-		d.bytes += len(step.Entry)
 	}
 	return nil
 }
@@ -535,7 +550,7 @@ func (d *scriptData) writeFound(spec *command.Spec, args [][]byte, keys *command
 	if d.broken = finder.err; d.broken != nil {
 		return d.broken
 	}
-	return d.noteValues(keys)
+	return cmp.Or(d.reserveGrowth(), d.noteValues(keys))
 }
 
 // noteValues adds the present values of keys to the writes of their partitions.
@@ -567,7 +582,7 @@ func (d *scriptData) noteValue(key []byte) error {
 		}
 	}
 	d.note(d.srv.partition(key), entry)
-	return d.reserve(len(entry))
+	return d.reserve(2 * len(entry))
 }
 
 // note adds the operation of an entry to the write of its partition.

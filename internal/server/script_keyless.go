@@ -80,6 +80,9 @@ func (d *scriptData) publish(kind pubsub.Kind, channel, payload []byte) error {
 	if d.readOnly {
 		return errScriptReadOnly
 	}
+	if err := d.reserve(messageBytes + len(channel) + len(payload)); err != nil {
+		return err
+	}
 	d.messages = append(d.messages, scriptMessage{kind, bytes.Clone(channel), bytes.Clone(payload)})
 	d.w.Int(int64(d.srv.broker.Receivers(kind, channel)))
 	return nil

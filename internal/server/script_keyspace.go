@@ -115,14 +115,18 @@ func (d *scriptData) listKeys(args [][]byte) error {
 		return bad
 	}
 	keys := d.newKeyList(pattern, nil)
+	counted := 0
+	defer func() { d.memory.bytes -= counted }() // the caller counts the reply
 	for cursor := uint64(0); ; {
 		cursor = d.walk(cursor, keyStep, keys.visit)
 		keys.compare()
+		if err := d.reserve(len(keys.found.Buf) - counted); err != nil {
+			return err
+		}
+		counted = len(keys.found.Buf)
 		switch {
 		case d.hold.expired.Load():
 			return errHeldTooLong
-		case len(d.w.Buf)+len(keys.found.Buf) > maxScriptData:
-			return errScriptLarge
 		case cursor == 0:
 			writeKeyList(&d.w, &keys.found, keys.n)
 			return nil

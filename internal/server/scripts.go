@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -24,14 +25,15 @@ type scripts struct {
 	srv    *Server
 	engine *script.Engine
 	// slots bounds how many lanes run at once. Each slot has the tables of one lane; nil: not made yet.
-	slots chan *scriptData
-	lanes [lanes]lane
-	next  atomic.Uint64 // the lane of the next job without keys
-	// busyAfter is how long a script may run before those that wait for it get an error; guarded by mu.
-	busyAfter time.Duration
-	overdue   atomic.Int32  // scripts that have exceeded the setting busy-reply-threshold
-	holding   chan struct{} // has an element while a job makes other writes wait: see script_hold.go
-	holdFor   time.Duration
+	slots       chan *scriptData
+	lanes       [lanes]lane
+	next        atomic.Uint64 // the lane of the next job without keys
+	patience    atomic.Int64  // scriptPatience; tests change it
+	strictUntil atomic.Int64  // unix ns; until then shortPatience applies
+	starved     atomic.Int32  // lanes that wait for a slot
+	overdue     atomic.Int32  // scripts that have exceeded the setting busy-reply-threshold
+	holding     chan struct{} // has an element while a job makes other writes wait: see script_hold.go
+	holdFor     time.Duration
 
 	mu      sync.Mutex
 	running map[*script.Control]*scriptRun // guarded by mu
@@ -41,19 +43,17 @@ type scripts struct {
 // scriptRun describes a script or function that is running.
 type scriptRun struct {
 	since    time.Time
-	function string      // "": a script
-	alarm    *time.Timer // for busy-reply-threshold; may be nil
-	command  [][]byte    // with which the client has called it
+	function string          // "": a script
+	alarm    *time.Timer     // for busy-reply-threshold; may be nil
+	account  *budget.Account // of its memory
+	command  [][]byte        // with which the client has called it
 }
 
 const (
-	scriptMemory = 64 << 20
 	// scriptTries is how often a script runs when other clients keep changing its keys.
 	scriptTries = 1000
 	// killAfter is how long a script in a cluster has run before SCRIPT KILL ends it. That command reaches all nodes, and most have only harmless scripts.
 	killAfter = 100 * time.Millisecond
-	// scriptBusyAfter is the time after which Redis answers BUSY by default.
-	scriptBusyAfter = 5 * time.Second
 )
 
 var (
@@ -71,10 +71,11 @@ var (
 func newScripts(s *Server) *scripts {
 	n := max(4, 2*runtime.GOMAXPROCS(0))
 	x := &scripts{
-		srv: s, busyAfter: scriptBusyAfter, slots: make(chan *scriptData, n), running: map[*script.Control]*scriptRun{},
+		srv: s, slots: make(chan *scriptData, n), running: map[*script.Control]*scriptRun{},
 		holding: make(chan struct{}, 1), holdFor: longestHold,
-		engine: script.New(script.Options{Version: redisVersion, MaxMemory: scriptMemory, IdleVMs: n}),
+		engine: script.New(s.engineOptions(n)),
 	}
+	x.patience.Store(int64(scriptPatience))
 	for range n {
 		x.slots <- nil
 	}
@@ -84,6 +85,10 @@ func newScripts(s *Server) *scripts {
 
 // take waits for a slot. It returns nil if the server stops.
 func (x *scripts) take(ctx context.Context) *scriptData {
+	if len(x.slots) == 0 {
+		x.starved.Add(1)
+		defer x.starved.Add(-1)
+	}
 	select {
 	case d := <-x.slots:
 		if d == nil {
@@ -98,6 +103,7 @@ func (x *scripts) take(ctx context.Context) *scriptData {
 func (x *scripts) release(d *scriptData) {
 	d.releaseWrites()
 	d.forget()
+	d.taken = nil
 	x.slots <- d
 }
 
@@ -128,16 +134,6 @@ func (x *scripts) longest(function bool) *scriptRun {
 		return x.running[c]
 	}
 	return nil
-}
-
-// blocked returns how long a script or function may run, and whether one has run for longer.
-func (x *scripts) blocked() (after time.Duration, ok bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, run := range x.running {
-		ok = ok || time.Since(run.since) > x.busyAfter
-	}
-	return x.busyAfter, ok
 }
 
 // oldest is longest for a caller that holds mu. It returns the control of the run.
@@ -325,18 +321,24 @@ func (x *scripts) askAll(j *job) error {
 
 // run executes a script once. A script that fails keeps what it has written before, as in Redis, but not a script that was killed.
 func (x *scripts) run(d *scriptData, j *job, s *script.Script, in script.Input, run *scriptRun) error {
+	m := &d.memory
+	run.account = &m.account
 	control := x.begin(run)
-	j.abandoned.watch(control)
-	defer j.abandoned.watch(nil)
 	defer x.end(control)
-	d.inScript = true
-	defer func() { d.inScript = false }()
+	d.inScript, m.control, m.before, m.largest = true, control, m.bytes, 0
+	defer func() { d.inScript, m.control = false, nil }()
+	for _, arg := range in.Args {
+		m.noteValue(len(arg))
+	}
 	in.Seed, in.Call, in.Allowed, in.Control = rand.Int32(), d.call, d.allowed, control
+	in.Budget, in.Elsewhere = m, m.elsewhere
+	in.Stopped = func() error { return x.whyStop(d, j, run.since) }
 	err := x.engine.Run(j.w, s, in)
+	stop, stopped := err.(*script.StopError)
 	switch {
-	case errors.Is(err, errShutdown):
-		return errShutdown
-	case errors.Is(err, script.ErrKilled), errors.Is(err, script.ErrFunctionKilled), errors.Is(err, script.ErrMemory), errors.Is(err, errAbandoned):
+	case errors.Is(err, errShutdown), lacksBuffers(err):
+		return stop.Cause
+	case stopped:
 		return errEnded
 	case !control.BeginWrite():
 		return resp.Errorf("ERR", "%s", control.Cause())

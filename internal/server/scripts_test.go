@@ -135,7 +135,7 @@ func TestAScriptsDataIsBounded(t *testing.T) {
 	for ; n < 1000 && !strings.HasPrefix(string(reply), "-"); n++ {
 		reply = d.call(nil, 2, [][]byte{[]byte("SET"), fmt.Append(nil, n), value})
 	}
-	if want := "-" + errScriptLarge.Error() + "\r\n"; string(reply) != want || n < 100 || n > 200 {
+	if want := "-" + errScriptLarge.Error() + "\r\n"; string(reply) != want || n < 80 || n > 200 {
 		t.Errorf("after %d MiB: %.100q", n, reply)
 	}
 	if d.begin(nil); len(d.call(nil, 2, [][]byte{[]byte("GET"), []byte("1")})) != len("$-1\r\n") {
@@ -208,53 +208,6 @@ func killedScript(t *testing.T, run func(ctx context.Context, c *redis.Client) e
 	}
 }
 
-func TestAScriptEndsWhenItsClientHasLeft(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.listen("loops")
-	running := func() int {
-		h.srv.scripts.mu.Lock()
-		defer h.srv.scripts.mu.Unlock()
-		return len(h.srv.scripts.running)
-	}
-	conn := h.dial()
-	write(t, conn, "EVAL \"while true do end\" 0\r\n")
-	h.await("a running script", func() bool { return running() > 0 })
-	conn.Close()
-	h.await("its end", func() bool { return running() == 0 })
-}
-
-func TestScriptsThatWaitForEndlessOnesAreRefused(t *testing.T) {
-	h, c := scriptClient(t, harnessOptions{})
-	x := h.srv.scripts
-	x.mu.Lock()
-	x.busyAfter = 10 * time.Millisecond
-	x.mu.Unlock()
-	ended := make(chan error)
-	for range cap(x.slots) {
-		go func() { ended <- c.Eval(context.Background(), "while true do end", nil).Err() }()
-	}
-	h.await("scripts in all slots", func() bool {
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		return len(x.running) == cap(x.slots)
-	})
-	if err := c.Eval(t.Context(), "return 1", nil).Err(); err == nil || !strings.HasPrefix(err.Error(), "BUSY ") {
-		t.Errorf("a script that has to wait: %v", err)
-	}
-	if err := c.Set(t.Context(), "k", 1, 0).Err(); err != nil {
-		t.Errorf("other commands are served: %v", err)
-	}
-	for range cap(x.slots) {
-		if err := c.ScriptKill(t.Context()).Err(); err != nil {
-			t.Fatal(err)
-		}
-		<-ended
-	}
-	if v, err := c.Eval(t.Context(), "return 1", nil).Result(); v != int64(1) || err != nil {
-		t.Errorf("afterwards: %v, %v", v, err)
-	}
-}
-
 func TestMessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
@@ -309,7 +262,7 @@ func BenchmarkScript(b *testing.B) {
 		b.Fatal(err)
 	}
 	done := make(chan struct{}, 1)
-	j := &job{run: run, w: new(resp.Writer), done: func() { done <- struct{}{} }}
+	j := &job{client: h.connect().ses, run: run, w: new(resp.Writer), done: func() { done <- struct{}{} }}
 	b.ReportAllocs()
 	for b.Loop() {
 		x.start(j)

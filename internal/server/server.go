@@ -121,6 +121,7 @@ type Server struct {
 	inFlight atomic.Int64 // requests whose replies are not in an output buffer yet
 	// blockedClients wait for keys.
 	blockedClients atomic.Int64
+	unsent         atomic.Int64 // bytes of replies that wait, a part of buffers
 	door           door[*Session]
 	background     sync.WaitGroup
 	ctx            context.Context // for background work; ends with Stop
@@ -166,6 +167,7 @@ func New(o Options) *Server {
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
 	s.tracking.budget = s.buffers
 	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
+	s.slow.account.Open(s.buffers)
 	s.descriptors = divideDescriptors(descriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {
@@ -299,6 +301,7 @@ func (s *Server) admit(from, to netip.AddrPort, l link) (*Session, CloseReason) 
 
 // enter counts a connection and makes its session.
 func (s *Server) enter(l link, from, to netip.AddrPort) *Session {
+	s.buffers.Add(s.connectionBytes())
 	s.stats.accepted.Add(1)
 	s.stats.connections[ProtocolUnknown].Add(1)
 	return s.newSession(l, from, to)
@@ -313,8 +316,8 @@ func (s *Server) forget(ses *Session) {
 	if ses.resp.subscriptions != nil {
 		ses.resp.subscriptions.end()
 	}
-	if j := ses.resp.job.Load(); j != nil {
-		j.abandoned.abandon()
+	if ses.meta.hadJobs.Load() {
+		s.scripts.dropJobs(ses)
 	}
 	ses.resp.stopTracking()
 	for _, r := range ses.meta.blocked.list() {
@@ -323,6 +326,7 @@ func (s *Server) forget(ses *Session) {
 	ses.resp.stopMonitor()
 	ses.account.Close()
 	if s.door.Leave(ses, ses.remote.Addr()) {
+		s.buffers.Give(s.connectionBytes())
 		s.stats.connections[ses.meta.proto.Load()].Add(-1)
 	}
 }

@@ -43,6 +43,7 @@ type Session struct {
 	// account is the connection's part of buffer-limit. Any goroutine may use it. It is closed with
 	// the connection, which returns all its bytes.
 	account budget.Account
+	memory  sessionMemory
 
 	input  inputBuffer
 	parked bool // the session reads no more input, see canResume
@@ -95,6 +96,8 @@ type sessionMeta struct {
 	greeted    atomic.Bool  // logged in, or no login necessary
 	listening  atomic.Bool  // the client has subscribed to channels
 	hungUp     atomic.Bool  // the client sends nothing more
+	left       atomic.Bool  // it has hung up, and a script was ended for that
+	hadJobs    atomic.Bool
 	blocked    waitingRequests
 	inbox      atomic.Pointer[invalidations] // nil: none yet
 	proto      atomic.Uint32
@@ -128,6 +131,9 @@ func (s *Session) Input(data []byte) {
 		s.input.keep(data[n:])
 	} else {
 		s.input.compact()
+		if !s.makeRoomForInput(len(data)) {
+			return
+		}
 		s.input.buf = append(s.input.buf, data...)
 		n = s.consume(s.input.buf[s.input.off:])
 		s.input.off += n
@@ -217,6 +223,10 @@ func (s *Session) finishInput(progress bool) {
 	if s.proxy != nil && !s.hasUnreadInput() {
 		s.proxy.failed = failedKeys{}
 	}
+	if !s.resp.held.full {
+		s.memory.request = 0
+	}
+	s.recount()
 	unread := len(s.input.buf) - s.input.off
 	limit := s.srv.live.Current()
 	if max := limit.MaxQueryBytes + limit.MaxPipelineBytes; int64(unread) > max {
@@ -239,15 +249,24 @@ const crowdedOutput = 1 << 20
 
 // crowded stops the session if it has enough output for now.
 func (s *Session) crowded() bool {
-	if len(s.w.Buf) < crowdedOutput {
+	if !s.muchOutput() {
 		return false
 	}
 	s.parked = true
 	return true
 }
 
+// muchOutput reports whether the driver must take the output before the session continues.
+func (s *Session) muchOutput() bool {
+	n := len(s.w.Buf)
+	return n >= chargeStep && (n >= crowdedOutput || s.srv.scarce())
+}
+
 // full reports whether the driver must stop reading.
-func (s *Session) full() bool { return s.parked && len(s.input.buf)-s.input.off > pauseInput }
+func (s *Session) full() bool {
+	unread := len(s.input.buf) - s.input.off
+	return s.parked && (unread > pauseInput || unread > freeBytes && s.srv.scarce())
+}
 
 // idle reports whether everything that was asked for has been answered.
 func (s *Session) idle() bool { return s.queue.open == 0 && !s.parked && len(s.gate.held) == 0 }
@@ -274,6 +293,7 @@ func (s *Session) trim() {
 	s.resp.held, s.resp.multi = heldCommand{}, multiKey{}
 	s.native.spareBatch = nil
 	s.resp.parser = resp.Parser{Limits: s.resp.parser.Limits}
+	s.recount()
 }
 
 // fail ends the connection for a reason that the operator should see.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -42,6 +43,8 @@ type slowLog struct {
 	mu   sync.Mutex
 	id   int64         // of the last command; guarded by mu
 	kept []SlowCommand // guarded by mu; the newest is the last
+	// account holds the memory of kept, which is at most a sixteenth of buffer-limit.
+	account budget.Account
 }
 
 // SlowCommand is a command that has taken long.
@@ -56,16 +59,27 @@ type SlowCommand struct {
 	Name    string   `json:"name"`   // that the client has given itself
 }
 
-// keep remembers a command beside the last most-1 others.
-func (l *slowLog) keep(c SlowCommand, most int) {
+// size returns the memory of the command in bytes, roughly.
+func (c *SlowCommand) size() int {
+	n := itemBytes + len(c.Command) + len(c.Name)
+	for _, arg := range c.Args {
+		n += argOverhead + len(arg)
+	}
+	return n
+}
+
+// keep remembers a command. It forgets the oldest ones above most commands or mostBytes.
+func (l *slowLog) keep(c SlowCommand, most int, mostBytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id++
 	c.ID = l.id
 	l.kept = append(l.kept, c)
-	if surplus := len(l.kept) - most; surplus > 0 {
-		clear(l.kept[:surplus])
-		l.kept = l.kept[surplus:]
+	l.account.Add(c.size())
+	for len(l.kept) > most || l.account.Held() > mostBytes {
+		l.account.Give(l.kept[0].size())
+		l.kept[0] = SlowCommand{}
+		l.kept = l.kept[1:]
 	}
 }
 
@@ -81,6 +95,7 @@ func (l *slowLog) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.kept = nil
+	l.account.Give(int(l.account.Held()))
 }
 
 // SlowCommands returns the last slow commands, the newest first.
@@ -98,7 +113,7 @@ func (s *Server) noteSlow(ses *Session, command string, args []string, took time
 	now, last := s.nowMs(), s.slow.last.Load()
 	s.slow.keep(SlowCommand{
 		At: now, Command: command, Args: args, Seconds: took.Seconds(), Client: ses.id, Remote: shownAddr(ses.remote), Name: ses.meta.info.Load().Name,
-	}, s.live.Current().SlowKept)
+	}, s.live.Current().SlowKept, s.buffers.Limit()/16)
 	if took < slowAfter {
 		return // only SLOWLOG has it
 	}

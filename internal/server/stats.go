@@ -70,7 +70,7 @@ func (s *Server) Stats() Stats {
 	out := Stats{
 		StartedAt: st.startedAt, Addr: s.addr.String(), Accepted: st.accepted.Load(),
 		Connections: map[string]int64{}, Closed: map[string]uint64{},
-		BytesIn: st.bytesIn.Load(), BytesOut: st.bytesOut.Load(), OutputHeld: s.buffers.Used(), InFlight: s.inFlight.Load() - s.blockedClients.Load() - s.follows.waiting.Load(), Blocked: s.blockedClients.Load(),
+		BytesIn: st.bytesIn.Load(), BytesOut: st.bytesOut.Load(), OutputHeld: s.unsent.Load(), InFlight: s.inFlight.Load() - s.blockedClients.Load() - s.follows.waiting.Load(), Blocked: s.blockedClients.Load(),
 		Watching: s.follows.waiting.Load(), ChangesSent: s.follows.sent.Load(), Compacted: s.follows.gone.Load(),
 		AuthFailures: st.authFailures.Load(), Hits: st.hits.Load(), Misses: st.misses.Load(),
 	}

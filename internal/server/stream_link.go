@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 )
 
 // streamLink is one connection of a streamDriver, with two goroutines. The reader passes input to the
@@ -185,7 +187,7 @@ func (l *streamLink) crowded() bool { return l.unread() >= l.room.size() }
 func (l *streamLink) advance() {
 	l.settle()
 	for !l.crowded() && !l.broken {
-		if len(l.ses.w.Buf) >= crowdedOutput {
+		if l.ses.muchOutput() {
 			l.stash()
 		}
 		if !l.ses.canResume() {
@@ -195,7 +197,7 @@ func (l *streamLink) advance() {
 		l.settle()
 	}
 	l.ses.noteUnsent(l.unread())
-	l.driver.srv.holdOutput(&l.held, l.unread()) // the writer cannot count it while the client reads nothing
+	l.ses.holdOutput(&l.held, l.unread()) // the writer cannot count it while the client reads nothing
 	signal(l.wake)
 }
 
@@ -343,7 +345,8 @@ func (l *streamLink) take(spare []byte, readerGone bool) (out []byte, last bool)
 // hold updates the size of the replies that the client has not received. l.mu is held.
 func (l *streamLink) hold(bytes int) {
 	l.ses.noteUnsent(bytes)
-	if l.driver.srv.holdOutput(&l.held, bytes); bytes > pauseOutput {
+	l.ses.holdOutput(&l.held, bytes)
+	if bytes > budget.Small {
 		l.ses.limitOutput(bytes)
 	}
 }
@@ -377,7 +380,7 @@ func (l *streamLink) send(out []byte) bool {
 	defer l.mu.Unlock()
 	l.sending = 0
 	l.ses.noteUnsent(l.unread())
-	srv.holdOutput(&l.held, l.unread())
+	l.ses.holdOutput(&l.held, l.unread())
 	return true
 }
 
@@ -416,6 +419,6 @@ func (l *streamLink) end() {
 	l.mu.Lock()
 	l.takeBack()
 	l.ses.drain()
-	l.driver.srv.holdOutput(&l.held, 0)
+	l.ses.holdOutput(&l.held, 0)
 	l.mu.Unlock()
 }

@@ -81,7 +81,7 @@ func (u *subscriptions) Receive(m *pubsub.Message) {
 // deliver writes the messages that have arrived to the output. Those of subscriptions that have ended in the meantime are dropped. While a
 // script or transaction of the client runs, which may have sent them, they wait for its reply, as in Redis: see Session.emit.
 func (u *subscriptions) deliver() {
-	if u.s.job.Load() != nil {
+	if u.s.job != nil {
 		return
 	}
 	u.mu.Lock()

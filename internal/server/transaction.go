@@ -288,6 +288,7 @@ func handleExec(s *respSession, spec *command.Spec, args [][]byte) {
 			s.w.Error(s.abortTransaction(err))
 			return
 		}
+		s.memory.request = t.cost() // a wait keeps this charge after the transaction has ended
 		if s.forwards != nil {
 			s.forwards.exec(args)
 			return

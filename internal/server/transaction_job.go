@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -33,6 +34,9 @@ func (t *transaction) run(ctx context.Context, d *scriptData, j *job) error {
 		if err := t.runCommand(ctx, d, j, c); err != nil {
 			return err
 		}
+		if err := cmp.Or(d.broken, d.reserveReply(j)); err != nil {
+			return err
+		}
 		if t.whole && j.w.Buf[began] == '-' {
 			j.w.Buf = append(j.w.Buf[:0], j.w.Buf[began:]...)
 			return errRolledBack
@@ -46,12 +50,12 @@ func (t *transaction) runCommand(ctx context.Context, d *scriptData, j *job, c q
 	if c.spec.Kind != command.KindScript {
 		return d.into(j.w, c.args)
 	}
-	inner := &job{abandoned: j.abandoned, w: &resp.Writer{Proto: j.w.Proto}, user: j.user, slot: j.slot, session: j.session, home: j.home}
+	inner := &job{client: j.client, deadline: j.deadline, outer: j, lane: j.lane, w: &resp.Writer{Proto: j.w.Proto}, user: j.user, slot: j.slot, session: j.session, home: j.home}
 	run, err := d.srv.scripts.parseEval(c.spec, c.args)
 	if err == nil {
 		err = run(ctx, d, inner)
 	}
-	if errors.Is(err, errShutdown) {
+	if errors.Is(err, errShutdown) || lacksBuffers(err) {
 		return err
 	}
 	if errors.Is(err, errEnded) { // a killed script has changed nothing, so the transaction has not either
@@ -166,6 +170,7 @@ func (s *forwarding) watch(args [][]byte) {
 		if versions := bytes.Split(reply, []byte("\r\n")); reply[0] == '*' && len(versions) > 2*len(keys) {
 			for i, key := range keys { // *2, $1, 7, $2, 14
 				version, _ := strconv.ParseUint(string(versions[2+2*i]), 10, 64)
+				s.resp.transaction.bytes += len(key) + argOverhead
 				s.resp.transaction.watched = append(s.resp.transaction.watched, watchedKey{key, version})
 			}
 			return []byte("+OK\r\n")

@@ -36,6 +36,7 @@ type wait struct {
 	failed bool // the reply is an error
 	muted  bool // the client does not want the reply
 	held   int  // size of a large reply, included in the server's total
+	cost   int  // memory of the request, see keep
 
 	messageBytes int // of invalidations in reply; charged with queueMessage
 
@@ -123,12 +124,11 @@ func (w *wait) bound() {
 	if len(w.reply.Buf) <= keepWaitBytes {
 		return
 	}
-	srv := w.s.srv
-	srv.holdOutput(&w.held, len(w.reply.Buf))
-	if limit := srv.live.Current().BufferLimit; limit <= 0 || srv.buffers.Used() <= limit {
+	w.s.holdOutput(&w.held, len(w.reply.Buf))
+	if !w.s.exceedsBuffers() {
 		return
 	}
-	srv.holdOutput(&w.held, 0)
+	w.s.holdOutput(&w.held, 0)
 	w.reply.Buf = nil
 	if w.s.proto == ProtocolNative {
 		w.failed, w.native.dropped = true, true
@@ -182,7 +182,7 @@ func (w *wait) isRead() bool { return len(w.read.parts) > 0 }
 // fail replaces the reply with an error.
 func (w *wait) fail(err error) {
 	w.failed = true
-	w.s.srv.holdOutput(&w.held, 0)
+	w.s.holdOutput(&w.held, 0)
 	w.reply.Buf = w.reply.Buf[:0]
 	if w.s.proto == ProtocolNative {
 		w.reply.Buf = appendFailure(w.reply.Buf, &w.native.req, err)
@@ -219,6 +219,7 @@ func (s *Session) newWait() *wait {
 	w.reply.Buf, w.reply.Proto = w.reply.Buf[:0], s.w.Proto
 	w.parts.expect(1)
 	w.began, w.parent = s.batch.arrival(), s.parent
+	w.keep(s.memory.request + waitBytes)
 	s.queue.open++
 	s.srv.inFlight.Add(1)
 	return w
@@ -245,11 +246,13 @@ func (s *Session) abandon(w *wait) {
 // Maximum buffer sizes that a session keeps for reuse, until it is idle (Session.trim).
 const (
 	freeWaits     = 1024 // a thousand goroutines can share one connection of the Go client
+	fewWaits      = 4    // while buffer-limit is scarce
 	keepWaitBytes = 1 << 10
 )
 
 func (q *requestQueue) recycle(w *wait) {
-	if q.freeCount >= freeWaits {
+	w.release()
+	if q.freeCount >= freeWaits || q.freeCount >= fewWaits && w.s.srv.scarce() {
 		return // without references, it can be freed
 	}
 	if cap(w.reply.Buf) > keepWaitBytes || w.forward != nil { // several requests may share the reply of a forward
@@ -388,7 +391,7 @@ func (w *wait) stats() *callStats {
 func (s *Session) canResume() bool {
 	switch {
 	case s.queue.stalled:
-		return len(s.w.Buf) < crowdedOutput
+		return !s.muchOutput()
 	case !s.parked, s.closing, s.barrier:
 		return false
 	case s.forwards != nil && !s.resp.held.full && !s.forwards.roomToForward():
@@ -398,7 +401,7 @@ func (s *Session) canResume() bool {
 	case s.proto == ProtocolNative && s.native.tooManyWait():
 		return false
 	}
-	return len(s.w.Buf) < crowdedOutput
+	return !s.muchOutput()
 }
 
 // Resume continues with the unread input if the session does not have to wait.
@@ -420,7 +423,7 @@ func (w *wait) releaseReply() {
 	if w.forward != nil {
 		w.forward.r.held -= len(w.reply.Buf)
 	}
-	w.s.srv.holdOutput(&w.held, 0)
+	w.s.holdOutput(&w.held, 0)
 }
 
 // resumeSoon stops the session for a moment.

@@ -176,14 +176,9 @@ func (w *waitingRequests) tell(event uint32) bool {
 	return len(all) > 0
 }
 
-const scriptGrace = 5 * time.Second
-
 // hangUp ends the waiting of a client that has closed its side of the connection. Otherwise an element could be removed for nobody. A script may
 // go on for a while, because the client may still read its reply.
 func (s *Session) hangUp() {
-	if j := s.resp.job.Load(); j != nil {
-		time.AfterFunc(scriptGrace, j.abandoned.abandon)
-	}
 	s.meta.hungUp.Store(true)
 	s.meta.blocked.tell(eventHungUp)
 }

@@ -16,6 +16,7 @@ import (
 // run runs a router until a signal ends it.
 func run(env *Env, s config.Router) error {
 	logger := commandline.NewLogger(env.Stderr, &s.Front, new(slog.LevelVar))
+	defer commandline.LimitHeap(s.HeapBytes)()
 	r, err := env.Start(router.Options{Settings: s, Version: version.Build(), Logger: logger})
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -34,6 +35,9 @@ func runServer(env *Env, c config.Server, file, importing string) error {
 		r.logger.Info("memory-limit follows the limit of the cgroup", "memory_limit", c.MemoryLimit, "cgroup_limit", cgroup)
 		r.settings = c
 	}
+	var heap atomic.Int64
+	heap.Store(c.HeapBytes())
+	defer commandline.LimitHeap(heap.Load)()
 	node, err := r.launch(vegadb.Config{
 		Server:    c,
 		Import:    importing,
@@ -51,6 +55,7 @@ func runServer(env *Env, c config.Server, file, importing string) error {
 		},
 		OnSettings: func(_, now *config.Server) error {
 			level.Set(config.SlogLevel(now.LogLevel))
+			heap.Store(now.HeapBytes())
 			return nil
 		},
 	})

@@ -337,7 +337,7 @@ func limitSettings() []*Setting {
 		{
 			Name: "buffer-limit", Group: groupLimits, Example: "2GiB", Runtime: true,
 			Help:   "memory for the requests, replies and scripts of all connections together",
-			Detail: "At least `output-limit`. When it is used up, the connections that hold the most get errors, and small requests continue.",
+			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, the connections that hold the most get errors, and small requests continue.",
 			bind:   func(c *Server) value { return sizeValue{&c.BufferLimit, 1 << 20, maxSize, false} },
 		},
 		{

@@ -107,6 +107,9 @@ func splitList(list string) (parts []string) {
 	return parts
 }
 
+// requestCopies is how often a value is in a server's buffers while it is written, rounded up.
+const requestCopies = 4
+
 // checkFront checks the settings for clients: addresses, TLS, limits.
 func (c *Server) checkFront() error {
 	if c.Addr == "" {
@@ -131,6 +134,10 @@ func (c *Server) checkFront() error {
 	}
 	if c.BufferLimit < c.OutputLimit {
 		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)", FormatSize(c.BufferLimit), FormatSize(c.OutputLimit))
+	}
+	if least := requestCopies * c.MaxValueBytes; c.BufferLimit < least {
+		return fmt.Errorf("buffer-limit: %s is too small to write the largest value: raise it to %s or lower max-value-bytes (%s)",
+			FormatSize(c.BufferLimit), FormatSize(least), FormatSize(c.MaxValueBytes))
 	}
 	return nil
 }

@@ -57,6 +57,14 @@ func (p *Parser) Next(buf []byte, args [][]byte) (out [][]byte, n int, err error
 // commands.
 func (p *Parser) Pending() bool { return p.pending }
 
+// Arguments returns how many arguments of an incomplete command have arrived. Each needs memory.
+func (p *Parser) Arguments() int {
+	if !p.pending {
+		return 0
+	}
+	return len(p.complete)
+}
+
 // Reset discards an incomplete command, so that the Parser can be used for another connection.
 func (p *Parser) Reset() { p.finish() }
 

@@ -1,0 +1,154 @@
+package script
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// testBudget has limit bytes, and none to spare.
+type testBudget struct{ limit, used, most int }
+
+var errTestBudget = errors.New("the budget is used up")
+
+func (b *testBudget) Take(n int) error {
+	if b.used+n > b.limit {
+		return errTestBudget
+	}
+	b.used += n
+	b.most = max(b.most, b.used)
+	return nil
+}
+
+func (b *testBudget) TakeSpare(int) bool { return false }
+func (b *testBudget) Give(n int)         { b.used -= n }
+
+func heapBytes() (live, ever int) {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc), int(m.TotalAlloc)
+}
+
+func TestCompileCost_CoversTheCompiler(t *testing.T) {
+	for _, piece := range []string{
+		"a=1 ", "f()", "f''", "f{}", "a=#b ", "a=b..c ", "a=b%c ", "a=-b ", "a=b<c ", "a=b and c or d ", "a.b.c=d ", "a:b()",
+		"do end ", "if a then end ", "while a do end ", "repeat until a ", "for i=a,b,c do end ", "for k in a do end ",
+		"a=function() end ", "do local a,b,c end ", "a={1,2,3,4,5,6} ", "a={b=1} ", "a='" + strings.Repeat("x", 5000) + "'",
+	} {
+		source := strings.Repeat(piece, 500)
+		_, before := heapBytes()
+		if _, err := compile(source, "test", 0); err != nil {
+			t.Fatalf("%q: %v", piece, err)
+		}
+		_, after := heapBytes()
+		if cost := compileCost(source, 1<<30); after-before > cost {
+			t.Errorf("%.30q: %d bytes were allocated, and %d expected", piece, after-before, cost)
+		}
+	}
+}
+
+func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
+	budget := &testBudget{limit: 2 << 20}
+	e := New(Options{MaxMemory: 4 << 20, Budget: budget})
+	for functions, want := range map[int]error{10: nil, 100: errTestBudget, 200: ErrMemory} {
+		source := strings.Repeat("f(function() end) ", functions)
+		if _, err := e.Load(source); !errors.Is(err, want) || budget.used != 0 {
+			t.Errorf("%d functions: %v, and %d bytes stay charged", functions, err, budget.used)
+		}
+	}
+}
+
+// Each script ends with a call of a command, during which the heap is measured.
+func TestRun_ChargesWhatTheScriptKeeps(t *testing.T) {
+	const loop = "local s, t = ('x'):rep(5e4), {} for i = 1, %d do %s end for i = 1, 300 do local x = s .. i end redis.call('PING')"
+	for _, test := range []struct {
+		times int
+		body  string
+	}{
+		{100, "t[i] = (s .. i):sub(1, 1)"},
+		{100, "t[i] = (s .. i):match('x')"},
+		{100, "t[i] = (s .. i):gmatch('x')"},
+		{100, "t[i] = struct.unpack('c1', s .. i)"},
+		{100, `t[i] = cjson.decode('["a","' .. s .. '"]')[1]`},
+		{100, "t[i] = cmsgpack.unpack(cmsgpack.pack('a', s))"},
+		{100, "t[s .. i] = 1 t[s .. i] = nil"},
+		{100, "tostring({s .. i})"},
+		{100, "t[i] = coroutine.wrap(function() local own = s .. i coroutine.yield() end) t[i]()"},
+		{100, "t[i] = loadstring('return 1', '=' .. s .. i)"},
+		{100, "t[i] = loadstring('return \"' .. s .. '\"')"},
+		{5, "t[i] = {} t[i][60000] = 1"},
+		{5000, "t[i] = {} t[i].field = i"},
+		{2000, "t[i] = (function(...) return arg end)(i)"},
+		{20000, "for j = 1000, 1015 do t[i] = j + 0.5 end"},
+	} {
+		budget := &testBudget{limit: 1 << 30}
+		e := New(Options{Budget: budget})
+		s := load(t, e, fmt.Sprintf(loop, test.times, test.body))
+		before, _ := heapBytes()
+		err := e.Run(&resp.Writer{Proto: 2}, s, Input{Call: func(dst []byte, _ int, _ [][]byte) []byte {
+			if live, _ := heapBytes(); live-before > budget.used+2*freeBytes {
+				t.Errorf("%s: the script keeps %d bytes, and %d are charged", test.body, live-before, budget.used)
+			}
+			return append(dst, "+PONG\r\n"...)
+		}})
+		if err != nil || budget.used != 0 {
+			t.Errorf("%s: %v, and %d bytes stay charged", test.body, err, budget.used)
+		}
+	}
+}
+
+// Each script would need 100 MB or more in one step.
+func TestRun_EndsBeforeALargeResultIsAllocated(t *testing.T) {
+	const limit = 4 << 20
+	const begin = "local s, t = ('x'):rep(1e5), {} for i = 1, 1000 do t[i] = s end " +
+		"local wide = {1} for i = 1, 15 do wide = {wide, wide, wide, wide} end "
+	e := New(Options{MaxMemory: limit})
+	long := []byte("*2000000\r\n" + strings.Repeat("*0\r\n", 2e6))
+	for _, source := range []string{
+		"return t", "return wide", "for i = 1, 1000 do t[i] = {ok = s} end return t",
+		"redis.pcall('ECHO', unpack(t))", "redis.acl_check_cmd('ECHO', unpack(t))", "redis.pcall('LONG')",
+		"pcall(table.concat, t)", "for i = 1, 1000 do t[i] = 1 end table.concat(t, s)",
+		"s:gsub('.+', ('%0'):rep(1000))", "string.format(('%q'):rep(1000), unpack(t))",
+		"local function f() return (s .. 'y'):gsub('y', f) end f()",
+		"cjson.encode(wide)", "cjson.encode_sparse_array(false, 0) cjson.encode({[1e8] = 1})",
+		"cjson.decode('[' .. ('{},'):rep(5e5) .. '1]')",
+		"cmsgpack.pack(wide)", "cmsgpack.unpack(('\\129\\205\\234\\96\\1'):rep(100))",
+		"struct.pack(('s'):rep(1000), unpack(t))", "loadstring(('f(function() end)'):rep(5000))",
+		"for i = 1, 100 do t[i] = {} t[i][60000] = 1 end",
+	} {
+		s, w := load(t, e, begin+source), resp.Writer{Proto: 2}
+		_, before := heapBytes()
+		err := e.Run(&w, s, Input{Call: func([]byte, int, [][]byte) []byte { return long }})
+		_, after := heapBytes()
+		if !errors.Is(err, ErrMemory) || !strings.HasPrefix(string(w.Buf), "-ERR not enough memory") || after-before > 16*limit {
+			t.Errorf("%s: %v, %.40q, after allocating %d bytes", source, err, w.Buf, after-before)
+		}
+	}
+}
+
+func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
+	e := New(Options{MaxMemory: 4 << 20})
+	run := func(source string, in Input) error { return e.Run(&resp.Writer{Proto: 2}, load(t, e, source), in) }
+	queued := 0
+	err := run("for i = 1, 100 do redis.pcall('PING') end", Input{
+		Call:      func(dst []byte, _ int, _ [][]byte) []byte { queued += 1 << 20; return append(dst, ":1\r\n"...) },
+		Elsewhere: func() int { return queued },
+	})
+	if !errors.Is(err, ErrMemory) || queued > 5<<20 {
+		t.Errorf("with %d bytes at the caller: %v", queued, err)
+	}
+	if err := run("return 1", Input{Args: [][]byte{make([]byte, 5<<20)}}); !errors.Is(err, ErrMemory) {
+		t.Errorf("with a large argument: %v", err)
+	}
+	if err := run("pcall(string.rep, 'x', 1e6)", Input{Budget: &testBudget{}}); !errors.Is(err, errTestBudget) {
+		t.Errorf("a large script without a budget: %v", err)
+	}
+	if err := run("local s for i = 1, 1e5 do s = 'a' .. i end", Input{Budget: &testBudget{}}); err != nil {
+		t.Errorf("a small script without a budget: %v", err)
+	}
+}

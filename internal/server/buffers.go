@@ -1,0 +1,121 @@
+package server
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// This file decides who gets memory when buffer-limit is used up. session_memory.go counts the
+// memory of a connection, and script_memory.go that of scripts. See docs/decisions/0046.
+
+// Errors of requests for which buffer-limit has no room. They are shared, so never change them.
+var (
+	errBuffersFull = &wire.Error{
+		Status: wire.Busy,
+		Text:   "buffer-limit is used up, and the request was not executed; try again in a moment",
+	}
+	errBuffersTooSmall = &wire.Error{
+		Status: wire.TooLarge,
+		Text:   "the request needs more memory than buffer-limit has room for, and was not executed",
+	}
+	errEvicted = &wire.Error{
+		Status: wire.TooLarge,
+		Text:   "buffer-limit is used up, and this client holds the most memory",
+	}
+)
+
+// scarce reports whether more than half of buffer-limit is in use. Then pipelines are slowed down
+// (backpressure), which keeps the other half for requests that cannot be divided.
+func (s *Server) scarce() bool { return s.buffers.Used() > s.buffers.Limit()/2 }
+
+// takeBuffers charges n bytes to an account. If there is no room, it ends a connection or script
+// that holds much more than this account would. Otherwise one client could keep the whole budget.
+func (s *Server) takeBuffers(account *budget.Account, n int) error {
+	if account.Take(n) {
+		return nil
+	}
+	wanted := account.Held() + int64(n)
+	if s.evictAbove(2*wanted, s.buffers.Lack(n)) {
+		account.Add(n) // the evicted memory is free in a moment
+		return nil
+	}
+	if wanted > s.buffers.Limit()/2 {
+		return errBuffersTooSmall // another attempt would hardly help
+	}
+	return errBuffersFull
+}
+
+// evictAbove reports whether lack bytes will be free in a moment. Unless earlier evictions free that
+// much, it ends the connection or script that holds the most memory, if that is more than least
+// bytes and more than budget.Small.
+func (s *Server) evictAbove(least, lack int64) bool {
+	most := max(least, budget.Small)
+	var largest *Session
+	for _, ses := range s.door.Open() {
+		switch held := ses.account.Held(); {
+		case ses.cut.Load():
+			lack -= held
+		case held > most && ses.remote.IsValid(): // another node's connection serves many clients
+			most, largest = held, ses
+		}
+	}
+	run, held, ending := s.scripts.largest()
+	lack -= ending
+	switch {
+	case lack <= 0:
+		return true
+	case held > most:
+		run.Stop(errEvicted)
+		return held >= lack
+	case largest == nil:
+		return false
+	}
+	if !largest.cut.Swap(true) {
+		s.noteClose(largest, ClosedBufferLimit, fmt.Errorf("%s: %d bytes", errEvicted.Text, most))
+		go largest.evict() // it may lock the session, and the caller may have locked another one
+	}
+	return most >= lack
+}
+
+// evictTime is how long an evicted connection has to receive its error.
+const evictTime = 100 * time.Millisecond
+
+// evict closes the connection to free its memory. It is safe for concurrent use.
+func (s *Session) evict() {
+	if s.meta.work.unsent.Load() > 0 {
+		s.link.close() // the client would not read the error either
+		return
+	}
+	time.AfterFunc(evictTime, s.link.close)
+	s.link.deliver(&wait{s: s, push: func() {
+		if !s.closing && !s.closed.Load() {
+			s.closing = true
+			s.dropInput(errEvicted)
+		}
+	}})
+}
+
+// The memory of a connection without requests, in bytes. Both include freeBytes.
+const (
+	loopConnectionBytes   = 12 << 10
+	streamConnectionBytes = 48 << 10 // with two goroutines and the buffers of TLS
+)
+
+// leastConnections are allowed with any buffer-limit.
+const leastConnections = 64
+
+// connectionBytes returns what each connection is charged when it is accepted.
+func (s *Server) connectionBytes() int {
+	if _, streams := s.driver.(*streamDriver); streams {
+		return streamConnectionBytes
+	}
+	return loopConnectionBytes
+}
+
+// connectionsWithin returns how many connections without requests fit into half of a buffer-limit.
+func (s *Server) connectionsWithin(limit int64) int {
+	return int(max(min(limit/2/int64(s.connectionBytes()), 1<<30), leastConnections))
+}

@@ -1,0 +1,167 @@
+package server
+
+import (
+	"bufio"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const testBufferLimit = 8 << 20
+
+func smallBuffers() harnessOptions {
+	return harnessOptions{settings: func(c *config.Server) {
+		c.MaxValueBytes, c.OutputLimit, c.BufferLimit = 1<<20, 4<<20, testBufferLimit
+	}}
+}
+
+// asRequest encodes a command.
+func asRequest(args ...string) string {
+	var w resp.Writer
+	w.Array(len(args))
+	for _, arg := range args {
+		w.BulkString(arg)
+	}
+	return string(w.Buf)
+}
+
+func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
+	word := strings.Repeat("x", 30<<10)
+	for name, test := range map[string]struct{ first, again string }{
+		"transaction":                 {"MULTI\r\n", asRequest("SET", "k", word)},
+		"transaction of small writes": {"MULTI\r\n", strings.Repeat("INCR k\r\n", 200)},
+		"watched keys":                {"", asRequest("WATCH", word)},
+		"incomplete command":          {"*1000\r\n", fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)},
+		"empty arguments":             {"*1000000\r\n", strings.Repeat("$0\r\n\r\n", 1000)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, smallBuffers())
+			hog, other := h.connect(), h.connect()
+			idle := h.srv.buffers.Used()
+			reply := hog.send(test.first)
+			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
+				reply = hog.send(test.again)
+				if used := h.srv.buffers.Used(); used > testBufferLimit {
+					t.Fatalf("%d bytes are used", used)
+				}
+			}
+			if !strings.Contains(reply, "-ERR "+errBuffersTooSmall.Text) {
+				t.Fatalf("last reply: %.100q", reply)
+			}
+			if got := other.send("SET a b\r\nEVAL \"return redis.call('GET', 'a')\" 0\r\n"); got != "+OK\r\n$1\r\nb\r\n" {
+				t.Errorf("another client gets %q", got)
+			}
+			if test.first == "MULTI\r\n" {
+				if got := hog.send("EXEC\r\nEXISTS k\r\n"); !strings.HasPrefix(got, "-EXECABORT") || !strings.HasSuffix(got, ":0\r\n") {
+					t.Errorf("EXEC: %q", got)
+				}
+			}
+			hog.send("UNWATCH\r\nSCRIPT FLUSH\r\n")
+			other.send("SCRIPT FLUSH\r\n")
+			if used := h.srv.buffers.Used(); used != idle {
+				t.Errorf("%d bytes stay charged", used-idle)
+			}
+		})
+	}
+}
+
+func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
+	h := newHarness(t, smallBuffers())
+	c, n := h.connect(), h.connectNative()
+	h.srv.buffers.Add(testBufferLimit)
+	large := strings.Repeat("x", 100<<10)
+	want := "-BUSY " + errBuffersFull.Text + "\r\n+OK\r\n:0\r\n"
+	if got := c.send(asRequest("SET", "large", large) + "SET small 1\r\nEXISTS large\r\n"); got != want {
+		t.Errorf("got %q", got)
+	}
+	script := "redis.call('SET', 'half', 1) pcall(string.rep, 'x', 1e6)"
+	if got := c.send("MULTI\r\n" + asRequest("EVAL", script, "0") + "EXEC\r\nEXISTS half\r\n"); !strings.Contains(got, "QUEUED\r\n-BUSY ") || !strings.HasSuffix(got, ":0\r\n") {
+		t.Errorf("a transaction with a large script: %q", got)
+	}
+	for body, want := range map[string]wire.Status{"small": wire.OK, large: wire.Busy} {
+		if got := n.roundTrip(wire.Request{Op: wire.OpPing, Body: []byte(body)}); got.Status != want {
+			t.Errorf("a native request of %d bytes: %v", len(body), got.Status)
+		}
+	}
+}
+
+func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
+	key := strings.Repeat("k", 30<<10)
+	blocked := append(append([]string{"BLPOP"}, strings.Fields(strings.Repeat("{a} ", 48_000))...), "0")
+	for name, request := range map[string]string{
+		"transaction":     "MULTI\r\n" + strings.Repeat(asRequest("GET", key), 60) + "PING\r\n",
+		"blocked command": asRequest(blocked...),
+		"script":          asRequest("EVAL", "local s = ('x'):rep(2500000) while true do end", "0"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			onDrivers(t, func(t *testing.T, driver string) {
+				h := newHarness(t, smallBuffers())
+				h.listen(driver)
+				hog, other := h.dial(), h.dial()
+				write(t, hog, request)
+				h.await("the large request", func() bool {
+					queued := slices.ContainsFunc(h.srv.door.Open(), func(s *Session) bool { return s.meta.work.queued.Load() == 61 })
+					return queued || h.srv.blockedClients.Load() > 0 || h.runningScripts() > 0 && h.srv.buffers.Used() > 2<<20
+				})
+				others := h.srv.buffers.Room() - 100<<10
+				h.srv.buffers.Add(int(others))
+				write(t, other, asRequest("SET", "k", strings.Repeat("x", 200<<10)))
+				if line, err := bufio.NewReader(other).ReadString('\n'); line != "+OK\r\n" {
+					t.Errorf("the other client gets %q, %v", line, err)
+				}
+				h.await("free memory", func() bool { return h.srv.buffers.Used() < others+1<<20 })
+			})
+		})
+	}
+}
+
+func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 }})
+	c := h.connect()
+	idle := h.srv.buffers.Used()
+	for _, call := range []string{"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'"} {
+		source := "local s = ('x'):rep(5e4) redis.call('SET', 'first', 1) for i = 1, 2000 do redis.pcall(" + call + ") end"
+		got := c.send(asRequest("EVAL", source, "0") + "DBSIZE\r\nSCRIPT FLUSH\r\n")
+		if !strings.HasPrefix(got, "-ERR not enough memory") || !strings.HasSuffix(got, ":0\r\n+OK\r\n") {
+			t.Errorf("%s: %.200q", call, got)
+		}
+		if used := h.srv.buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
+			t.Errorf("%s: %d bytes stay charged", call, used-idle)
+		}
+		idle = h.srv.buffers.Used()
+	}
+}
+
+func TestScript_CanUseTheLargestValue(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	h.preload("k", int(config.Default().MaxValueBytes))
+	if got := h.connect().send(asRequest("EVAL", "return #redis.call('GET', 'k')", "0")); got != ":67108864\r\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
+	h := newHarness(t, smallBuffers())
+	c := h.connect()
+	name := strings.Repeat("n", maxNameBytes+1)
+	for _, args := range [][]string{{"CLIENT", "SETNAME", name}, {"CLIENT", "SETINFO", "lib-ver", name}, {"HELLO", "2", "SETNAME", name}} {
+		if got := c.send(asRequest(args...)); got != "-ERR "+errLongName.Text+"\r\n" {
+			t.Errorf("%s: %.80q", args[1], got)
+		}
+	}
+	for i := range 100 {
+		c.send(asRequest("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 50<<10))))
+	}
+	if _, bytes := h.srv.scripts.engine.Cached(); bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.buffers.Used() < int64(bytes) {
+		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.buffers.Used())
+	}
+	library := "#!lua name=l\nredis.register_function{function_name='f', callback=function() end, description=('x'):rep(2e6)}"
+	if got := c.send(asRequest("FUNCTION", "LOAD", library)); !strings.Contains(got, "buffer-limit") {
+		t.Errorf("a large library: %q", got)
+	}
+}

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const endless = `EVAL "while true do end" 0` + "\r\n"
+
+func (h *harness) runningScripts() int {
+	h.srv.scripts.mu.Lock()
+	defer h.srv.scripts.mu.Unlock()
+	return len(h.srv.scripts.running)
+}
+
+func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
+	for name, requests := range map[string]string{
+		"alone":              endless,
+		"in a transaction":   "MULTI\r\n" + endless + "EXEC\r\n",
+		"behind other waits": "SCRIPT LOAD return\r\n" + strings.Repeat(endless, 300),
+	} {
+		t.Run(name, func(t *testing.T) {
+			onDrivers(t, func(t *testing.T, driver string) {
+				h := newHarness(t, harnessOptions{})
+				h.srv.scripts.patience.Store(int64(50 * time.Millisecond))
+				h.listen(driver)
+				conn := h.dial()
+				write(t, conn, requests)
+				h.await("a running script", func() bool { return h.runningScripts() > 0 })
+				conn.CloseWrite()
+				h.await("the end", func() bool { return len(h.srv.door.Open()) == 0 && h.runningScripts() == 0 })
+			})
+		})
+	}
+}
+
+func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	c := h.connectNative()
+	args := [][]byte{[]byte("eval"), []byte("while true do end"), []byte("0")}
+	req := wire.Request{Op: wire.OpCommand, ID: 1, Body: appendCommandBody(nil, 2, args)}
+	c.ses.Input(req.Append(nil))
+	h.await("a running script", func() bool { return h.runningScripts() > 0 })
+	h.srv.forget(c.ses)
+	h.await("its end", func() bool { return h.runningScripts() == 0 })
+}
+
+func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
+	for name, keys := range map[string][]string{"for its lane": {"k"}, "for a slot": nil} {
+		t.Run(name, func(t *testing.T) {
+			h, c := scriptClient(t, harnessOptions{})
+			x := h.srv.scripts
+			hogs := 1
+			if keys == nil {
+				hogs = cap(x.slots)
+			}
+			x.patience.Store(int64(time.Hour))
+			ended := make(chan error, hogs)
+			for range hogs {
+				go func() { ended <- c.Eval(context.Background(), "while true do end", keys).Err() }()
+			}
+			h.await("endless scripts", func() bool { return h.runningScripts() == hogs })
+			x.patience.Store(int64(10 * time.Millisecond))
+			if v, err := c.Eval(t.Context(), "return 1", keys).Result(); v != int64(1) || err != nil {
+				t.Errorf("the script that has waited: %v, %v", v, err)
+			}
+			if err := <-ended; err == nil || !strings.Contains(err.Error(), errTooSlow.Error()) {
+				t.Errorf("the endless script: %v", err)
+			}
+		})
+	}
+}
