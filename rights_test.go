@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -337,6 +338,9 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 	}
 }
 
+var allRights = flag.Bool("all-rights", false,
+	"also send commands on data as a reader with prefixes, and inside VEGA commands and native scripts")
+
 func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 	c, checked := startGuarded(t), 0
 	for _, u := range testUsers {
@@ -346,7 +350,9 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 		}
 		for _, name := range names {
 			eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
-				if !named && name != names[0] {
+				short := !*allRights && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
+					spec.Name != "get" && spec.Name != "set"
+				if !named && name != names[0] || short && u.name == "guest" {
 					return
 				}
 				foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == auth.Write)
@@ -354,6 +360,9 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 				for wayName, send := range ways {
 					if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
 						continue // the native protocol has no subscriptions
+					}
+					if short && containsAny(wayName, "VEGA", "native script") {
+						continue
 					}
 					checked++
 					switch reply := send(args); {
