@@ -247,6 +247,10 @@ bench: ## Go benchmarks of the hot paths (BENCH=regexp)
 bench-peers: ## measure beside Redis and memcached (ROWS=all ROUNDS=5 ARGS="--quick --update-docs")
 	$(GO) -C bench run ./cmd/peers --rows '$(ROWS)' --rounds $(ROUNDS) $(ARGS)
 
+.PHONY: bench-hits
+bench-hits: ## hit ratios of eviction beside Redis, at the same memory limit; three minutes
+	$(GO) -C bench run ./cmd/hits $(ARGS)
+
 .PHONY: bench-cluster
 bench-cluster: ## measure three nodes beside etcd and replicated Redis, kills and a join (ROWS=all ROUNDS=5 ARGS="--quick --update-docs")
 	$(GO) -C bench run ./cmd/cluster --rows '$(ROWS)' --rounds $(ROUNDS) $(ARGS)

@@ -231,7 +231,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Partitions: c.Partitions, Durability: durability(c.Fsync), MemoryLimit: c.MemoryLimit,
 		MaxRecordBytes: maxRecordBytes(&c.Server), LogSegmentBytes: c.LogSegmentBytes, LogQueueBytes: c.LogQueueBytes,
 		SnapshotLogBytes: c.SnapshotLogBytes, SnapshotKeep: c.SnapshotKeep, SnapshotRate: c.SnapshotRate,
-		SweepBudget: c.SweepBudget, Import: c.Import, Logger: c.Logger, OnFatal: c.OnFatal,
+		SweepBudget: c.SweepBudget, Import: c.Import, MaxValueBytes: c.MaxValueBytes, Logger: c.Logger, OnFatal: c.OnFatal,
 	}
 	if o.OnFatal == nil {
 		o.OnFatal = func(err error) { panic(err) }

@@ -188,10 +188,13 @@ func EachOnce(entry []byte, each func(s Session, r *Result)) error {
 }
 
 // SetValueLimit sets the largest value that an op of this entry may build by appending. The limit is exact
-// if it has at most 11 significant bits; otherwise it is rounded up by less than a thousandth. The limit is
-// part of the entry because every replica must make the same decision, whatever its own settings are.
+// if it has at most 11 significant bits; otherwise it is rounded down by less than a thousandth, so that a
+// restore accepts every value. The limit is part of the entry because every replica must make the same
+// decision, whatever its own settings are.
 func SetValueLimit(entry []byte, limit int64) {
-	binary.LittleEndian.PutUint16(entry[offLimit:], packLimit(min(max(limit, 1), MaxValueBytes)))
+	bytes := uint64(min(max(limit, 1), MaxValueBytes))
+	dropped := max(bits.Len64(bytes), limitShift) - limitShift
+	binary.LittleEndian.PutUint16(entry[offLimit:], packLimit(int64(bytes>>dropped<<dropped)))
 }
 
 // maxLimit is the largest number that packLimit can store.

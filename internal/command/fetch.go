@@ -66,13 +66,8 @@ func Grows(entry []byte) bool {
 			return false
 		}
 		ops, err = o.decode(ops)
-		switch o.code {
-		case opPut, opAppend, opIncr, opStore, opTake:
+		if o.grows() {
 			return true
-		case opCall:
-			if o.spec.Flags&FlagDenyOOM != 0 {
-				return true
-			}
 		}
 	}
 	return false

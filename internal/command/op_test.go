@@ -115,7 +115,7 @@ func TestASessionTellsWhenItWasCreated(t *testing.T) {
 	}
 }
 
-func TestValueLimitIsRoundedUpALittle(t *testing.T) {
+func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 	entry := Begin(nil)
 	if got := valueLimit(entry); got != MaxValueBytes {
 		t.Fatalf("without a limit: %d", got)
@@ -129,7 +129,7 @@ func TestValueLimitIsRoundedUpALittle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(1, MaxValueBytes).Draw(t, "limit")
 		SetValueLimit(entry, limit)
-		if got := valueLimit(entry); got < limit || float64(got) > float64(limit)*1.001+1 {
+		if got := valueLimit(entry); got > limit || float64(got) < float64(limit)*0.999 {
 			t.Fatalf("limit %d became %d", limit, got)
 		}
 	})

@@ -97,12 +97,12 @@ type cluster struct {
 // ownState is the state of this node that matters to its peers, because it should not lead or cannot take more data.
 // Only the worker writes it, except for stopping.
 type ownState struct {
-	stopping  atomic.Bool
-	impeded   atomic.Bool  // groups that were led here could not commit: see replica.Host.Impeded
-	stalled   atomic.Bool  // the disk does not respond
-	full      atomic.Bool  // the disk is full; see space.go in package raftloop
-	fullSince atomic.Int64 // time on the worker's clock
-	overLimit bool         // the node has reached its memory limit; used by the worker
+	stopping    atomic.Bool
+	impeded     atomic.Bool  // groups that were led here could not commit: see replica.Host.Impeded
+	stalled     atomic.Bool  // the disk does not respond
+	full        atomic.Bool  // the disk is full; see space.go in package raftloop
+	fullSince   atomic.Int64 // time on the worker's clock
+	memoryState byte         // see memoryFlags; used by the worker
 }
 
 // rests reports whether the node wants no leadership: it is about to stop, its disk does not answer or is full, or
@@ -119,10 +119,7 @@ func (s *ownState) flags() (flags byte) {
 	if s.full.Load() {
 		flags |= leadersFull
 	}
-	if s.overLimit {
-		flags |= leadersOver
-	}
-	return flags
+	return flags | s.memoryState
 }
 
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers are possible.

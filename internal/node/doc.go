@@ -104,6 +104,8 @@
 //
 //	sweeper       deletes expired entries in small steps, advances the log time if entries
 //	              wait for it, and closes backups that no client reads
+//	evictor       deletes keys at the memory limit, if the policy allows it
+//	maintainer    returns free memory to the system as fast as writes take new memory
 //	snapshotter   writes snapshots when the log has grown or on request, and truncates
 //	              the log                                       (with a disk)
 //	sideloader    writes large collections that have moved between partitions to
@@ -142,6 +144,7 @@
 //
 //	Partition.snapshotting → Partition.publishing → Partition.mu
 //	Partition.snapshotting → Partition.publishing → snapshotFiles.shortening
+//	evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
 //	Partition.mu → the log's locks
 //	Partition.mu → worker.mu
@@ -194,7 +197,9 @@
 //	partition, submit, solo, positions writes without a cluster
 //	sideloads                          large collections that move between partitions, with package sideload
 //	worker, shell, requests, propose,  writes and reads in Raft groups, with package raftloop
-//	reads, readstate, memory
+//	reads, readstate
+//	memory, memory_peers,              the memory limit, and eviction
+//	evict, evict_choose
 //	lastcopy                           a new cluster from one node's data, after an emergency
 //	bootstrap, claim                   which cluster a node with a new data directory belongs to
 //	cluster                            what the parts in the next six rows have in common

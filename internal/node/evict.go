@@ -1,66 +1,78 @@
 package node
 
 import (
-	"bytes"
-	"cmp"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// evictor deletes entries when memory is short and the setting eviction allows it. A deletion is a write like any other, so all replicas delete the
-// same entries. The leader of a partition chooses them.
+// evictor deletes entries when memory is short and the setting eviction allows it. A deletion is a write
+// like any other, so all replicas delete the same entries. The leader of a partition chooses them.
+//
+// It works in rounds: it computes the shortage in bytes, chooses entries of that size from a sample of all
+// partitions (evict_choose.go), and waits until they are deleted. Decision 0047 has the reasons.
 type evictor struct {
 	n       *Node
-	policy  atomic.Pointer[string]
+	policy  atomic.Pointer[evictionPolicy]
 	wake    chan struct{}
 	evicted atomic.Uint64
 
-	// exhausted says that the last search has found nothing to evict. Then writes are refused.
+	// exhausted says that eviction cannot make room. Then writes are refused.
 	exhausted atomic.Bool
 
-	mu      sync.Mutex
-	cursors []uint64 // where the choice goes on, by partition; guarded by mu
-	next    int      // the partition of the next choice; guarded by mu
+	mu      sync.Mutex                 // held during a round; guards the fields below
+	sample  sample                     // kept for its buffers
+	targets map[ring.NodeID]peerTarget // of the peers that are above their limit
+	idle    int                        // rounds in a row that have left the eviction to other leaders
+}
+
+// evictionPolicy is the setting eviction.
+type evictionPolicy struct {
+	volatile bool   // only keys that expire
+	order    string // lru, lfu, ttl or random
 }
 
 const (
-	evictAtOnce = 64
-	evictPause  = 10 * time.Millisecond // while there is nothing to evict, or the log is busy
-	// evictionSlack is the part of the memory limit by which writes may exceed it while the evictor works: 1/16. Above that, a write to a single node evicts
-	// first. In a cluster the deletions need time to be committed.
-	evictionSlack = 16
+	evictPause = 10 * time.Millisecond // after a round without a deletion
 	// evictRounds bounds how long one write may have to wait.
 	evictRounds = 64
+	// lfuNewAge puts a key that was never used again before those that were, by about the size of the cache.
+	lfuNewAge = 12
+	// giveUpAfter is the number of idle rounds after which writes are refused instead of delayed.
+	giveUpAfter = 300
 )
 
-// evictNothing is the policy under which writes fail instead.
-const evictNothing = "noeviction"
-
 func (e *evictor) init(n *Node) {
-	e.n, e.wake, e.cursors = n, make(chan struct{}, 1), make([]uint64, len(n.partitions))
+	e.n, e.wake, e.targets = n, make(chan struct{}, 1), map[ring.NodeID]peerTarget{}
 }
 
 // SetEviction sets which entries may be deleted when the memory limit is reached, by the name that Redis has for the policy, such as allkeys-lru.
-func (n *Node) SetEviction(policy string) {
-	n.evictor.policy.Store(&policy)
+func (n *Node) SetEviction(name string) {
+	var policy *evictionPolicy // noeviction
+	keys, order, ok := strings.Cut(name, "-")
+	if ok {
+		policy = &evictionPolicy{volatile: keys == "volatile", order: order}
+	}
+	n.evictor.policy.Store(policy)
 	n.evictor.exhausted.Store(false)
-	n.memory.CountUses(strings.HasSuffix(policy, "-lru") || strings.HasSuffix(policy, "-lfu"))
+	if order == "lfu" {
+		n.memory.CountUses(true, lfuNewAge)
+	} else {
+		n.memory.CountUses(order == "lru", 0)
+	}
 	n.evictor.kick() // the limit may be lower, too
 }
 
-func (e *evictor) on() bool {
-	policy := e.policy.Load()
-	return policy != nil && *policy != evictNothing
-}
+func (e *evictor) on() bool { return e.policy.Load() != nil }
+
+// working reports whether a write can expect that eviction makes room.
+func (e *evictor) working() bool { return e.on() && !e.exhausted.Load() }
 
 func (e *evictor) kick() {
 	select {
@@ -69,22 +81,41 @@ func (e *evictor) kick() {
 	}
 }
 
-// makesRoom reports whether a write may go on although the memory limit is reached, because entries are deleted for it.
+// makesRoom reports whether a write may go on although the memory limit is reached, because entries are
+// deleted for it. On a single node, the caller evicts by itself if the evictor lags behind.
 func (e *evictor) makesRoom() bool {
 	if !e.on() {
 		return false
 	}
 	e.kick()
-	m := e.n.limit.memory
 	for range evictRounds {
-		if e.n.Clustered() || m.Used() <= m.Limit()+m.Limit()/evictionSlack {
-			break
-		}
-		if !e.evict() {
+		if e.n.Clustered() || !e.n.limit.farOver() || !e.round() {
 			break
 		}
 	}
 	return !e.exhausted.Load()
+}
+
+// evictable estimates the bytes that the policy allows to evict.
+func (e *evictor) evictable() (bytes int64) {
+	policy := e.policy.Load()
+	if policy == nil {
+		return 0
+	}
+	for _, p := range e.n.present() {
+		if st := p.Table.Stats(); st.Entries > 0 {
+			bytes += st.Data / int64(st.Entries) * int64(policy.eligible(&st))
+		}
+	}
+	return bytes
+}
+
+// eligible returns the number of entries of a table that may be evicted.
+func (p *evictionPolicy) eligible(st *store.Stats) int {
+	if p.volatile {
+		return st.Expiring
+	}
+	return st.Entries
 }
 
 func (e *evictor) run() {
@@ -95,7 +126,7 @@ func (e *evictor) run() {
 		case <-e.wake:
 		}
 		for e.due() {
-			if e.evict() {
+			if e.round() {
 				continue
 			}
 			select {
@@ -104,128 +135,182 @@ func (e *evictor) run() {
 			case <-time.After(evictPause):
 			}
 		}
+		e.rest()
 	}
 }
 
-// due reports whether this node, or another one with copies of its partitions, has too little memory.
-func (e *evictor) due() bool {
-	return e.on() && (e.n.limit.memory.Over() || e.n.cluster != nil && e.n.cluster.peers.any(leadersOver))
-}
-
-// evict deletes some entries of the next partition that has any to delete. It returns false if there are none, or if the log is busy.
-func (e *evictor) evict() bool {
+// rest forgets a shortage that has ended.
+func (e *evictor) rest() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	n := e.n
-	all := n.present()
-	for range all {
-		p := all[e.next]
-		e.next = (e.next + 1) % len(all)
-		if !n.Leads(p) || p.Table.Len() == 0 || !e.helps(p) {
-			continue
-		}
-		victims := e.choose(p)
-		if len(victims) == 0 {
-			continue
-		}
-		e.exhausted.Store(false)
-		return e.delete(p, victims)
-	}
-	e.exhausted.Store(true)
-	return false
+	e.idle = 0
+	e.exhausted.Store(false)
+	clear(e.targets)
 }
 
-// delete deletes entries of a partition, and waits until that is committed in a cluster.
-func (e *evictor) delete(p *Partition, victims []victim) bool {
+// due reports whether this node, or another one, has too little memory.
+func (e *evictor) due() bool {
+	return e.on() && (e.ownShortage() > 0 || e.n.cluster != nil && e.n.cluster.peers.any(leadersOver))
+}
+
+// ownShortage returns the bytes to evict for this node. It includes a margin, so that one round serves
+// many writes.
+func (e *evictor) ownShortage() int64 {
+	m := e.n.memory
+	limit, data := m.Limit(), m.Data()
+	if limit == 0 || data <= limit {
+		return 0
+	}
+	return data - limit + min(limit/128, 1<<20)
+}
+
+// round evicts some entries. It returns false if it has evicted none.
+func (e *evictor) round() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	policy := e.policy.Load()
+	if policy == nil {
+		return false
+	}
+	from, need := e.n.present(), e.ownShortage()
+	own := need > 0
+	if !own {
+		from, need = e.peerShortage()
+	}
+	if need <= 0 {
+		return false
+	}
+	if !e.sample.take(e.n, policy, from, need) {
+		e.exhausted.Store(true)
+		return false
+	}
+	if own { // other deletions may have happened meanwhile
+		need = min(need, e.ownShortage())
+	}
+	victims := e.sample.choose(need, e.n.memory.Limit(), e.idle)
+	if len(victims) == 0 {
+		e.idle++
+		e.exhausted.Store(e.idle > giveUpAfter && e.n.limit.farOver())
+		return false
+	}
+	e.idle = 0
+	e.exhausted.Store(false)
+	return e.delete(victims)
+}
+
+// peerTarget is the data that the partitions of a peer above its limit may have.
+type peerTarget struct {
+	bytes int64
+	setAt int64 // steadyMs
+}
+
+// lowerTargetAfterMs is how long a peer has to apply evictions and to report that they were enough.
+const lowerTargetAfterMs = 200
+
+// peerShortage returns the bytes to evict for another node, and the partitions of which it has a replica.
+//
+// A peer's flag lags behind, so evicting until it clears could empty the cache. Instead, the leader keeps
+// these partitions one step below the size that they had when the flag appeared. It takes another step
+// only after a while, and only if it has heard from the peer since. A dead node needs no room.
+func (e *evictor) peerShortage() (from []*Partition, need int64) {
+	splits := func(p *Partition) bool { return p.splitting.Load() > 0 }
+	if e.n.cluster == nil || slices.ContainsFunc(e.n.present(), splits) { // sizes count some keys twice then
+		clear(e.targets)
+		return nil, 0
+	}
+	peers, view := &e.n.cluster.peers, e.n.meta.view.Load()
+	for i := 0; view != nil && i < len(view.Members); i++ {
+		id := view.Members[i].ID
+		if !peers.is(id, leadersOver) || peers.silent(id) {
+			delete(e.targets, id)
+			continue
+		}
+		shared, data := e.sharedWith(id)
+		now := peers.steadyMs()
+		t, known := e.targets[id]
+		if !known || data <= t.bytes && peers.lastHeard(id) > t.setAt+lowerTargetAfterMs {
+			t = peerTarget{data - peers.evictionStep(id), now}
+			e.targets[id] = t
+		}
+		if len(shared) > 0 && data-t.bytes > need {
+			from, need = shared, data-t.bytes
+		}
+	}
+	return from, need
+}
+
+// sharedWith returns the partitions that have a replica here and on a peer, and the size of their data.
+func (e *evictor) sharedWith(peer ring.NodeID) (shared []*Partition, data int64) {
+	for _, p := range e.n.present() {
+		p.mu.Lock()
+		has := p.group.Configuration().ReplicaOn(peer) != 0
+		p.mu.Unlock()
+		if has {
+			shared = append(shared, p)
+			data += p.Table.Stats().Data
+		}
+	}
+	return shared, data
+}
+
+// delete deletes entries, and waits until that is committed in a cluster. It reports whether any of
+// its writes was applied.
+func (e *evictor) delete(victims []candidate) (applied bool) {
 	n := e.n
-	entry := command.Begin(nil)
 	flags := command.IfVersion
 	if n.MayCall() { // older nodes do not know the option
 		flags |= command.Evicted
 	}
-	for _, v := range victims {
-		entry = command.AppendDelete(entry, v.key, command.DeleteOp{Flags: flags, IfVersion: v.version})
+	most := 256 << 10 // bytes of an entry, before its last key
+	if n.opts.MaxRecordBytes > 0 {
+		most = min(most, int(n.opts.MaxRecordBytes/4))
 	}
-	command.SetCount(entry, len(victims))
-	done := &evicted{done: make(chan struct{})}
-	parts := []Part{{Partition: p, Entry: entry, Sink: done, own: true}}
-	pos, err := n.SubmitAll(n.Now(), parts)
-	if err != nil || n.Settle(pos) != nil {
+	slices.SortStableFunc(victims, func(a, b candidate) int { return a.p.Number - b.p.Number })
+	var outcomes []*evictOutcome
+	var until uint64
+	for len(victims) > 0 {
+		p, entry, count := victims[0].p, command.Begin(nil), 0
+		for ; count < len(victims) && victims[count].p == p && len(entry) < most; count++ {
+			v := &victims[count]
+			entry = command.AppendDelete(entry, v.key, command.DeleteOp{Flags: flags, IfVersion: v.version})
+		}
+		victims = victims[count:]
+		command.SetCount(entry, count)
+		o := &evictOutcome{done: make(chan struct{})}
+		if pos, err := n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: o, own: true}}); err == nil {
+			outcomes, until = append(outcomes, o), max(until, pos)
+		}
+	}
+	if n.Settle(until) != nil {
 		return false
 	}
-	if pos == 0 && n.Clustered() {
-		<-done.done
+	for _, o := range outcomes {
+		if o.later.Load() {
+			<-o.done
+		}
+		e.evicted.Add(uint64(o.evicted.Load()))
+		applied = applied || o.applied.Load()
 	}
-	e.evicted.Add(uint64(done.count.Load()))
+	return applied
+}
+
+// evictOutcome collects the results of one entry. It implements Waiter.
+type evictOutcome struct {
+	done    chan struct{}
+	evicted atomic.Int64
+	applied atomic.Bool
+	later   atomic.Bool // the node has asked, so it will call Done or Failed
+}
+
+func (o *evictOutcome) Result(_ int, r *command.Result) {
+	o.evicted.Add(r.Int)
+	o.applied.Store(true)
+}
+
+func (o *evictOutcome) Later() bool {
+	o.later.Store(true)
 	return true
 }
 
-// helps reports whether deletions in p make room on a node that needs it. A dead node needs none: what it has said last would otherwise empty the
-// whole cluster.
-func (e *evictor) helps(p *Partition) bool {
-	if e.n.cluster == nil || e.n.limit.memory.Over() {
-		return true
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	peers := &e.n.cluster.peers
-	return slices.ContainsFunc(p.group.Configuration().Replicas(), func(r replica.Replica) bool {
-		return peers.is(r.Node, leadersOver) && !peers.silent(r.Node)
-	})
-}
-
-// victim is an entry that may be deleted if it still has this version.
-type victim struct {
-	key      []byte
-	version  uint64
-	expireAt int64
-	bytes    int64
-}
-
-// choose chooses entries of a partition by the policy.
-func (e *evictor) choose(p *Partition) (victims []victim) {
-	policy := *e.policy.Load()
-	found := evictAtOnce
-	cursor := &e.cursors[p.Number]
-	switch {
-	case strings.HasSuffix(policy, "-random"):
-		*cursor = rand.Uint64()
-	case strings.HasSuffix(policy, "-ttl"):
-		found *= 4
-	}
-	for rounds := 0; len(victims) == 0 && rounds < 2; { // the first round may only count uses down
-		before := *cursor
-		*cursor = p.Table.Unused(before, found, strings.HasPrefix(policy, "volatile-"), func(e *store.Entry) {
-			victims = append(victims, victim{bytes.Clone(e.Key), e.Version, e.ExpireAt, int64(len(e.Key) + len(e.Value))})
-		})
-		if *cursor <= before {
-			rounds++
-		}
-	}
-	if strings.HasSuffix(policy, "-ttl") { // of a sample, those that expire first
-		slices.SortFunc(victims, func(a, b victim) int { return cmp.Compare(a.expireAt, b.expireAt) })
-	}
-	// Large entries: no more than necessary.
-	m := e.n.limit.memory
-	excess := m.Used() - m.Limit() + m.Limit()/evictionSlack/2
-	if excess <= 0 { // it is another node that needs memory
-		excess = math.MaxInt64
-	}
-	for i := range victims {
-		if excess -= victims[i].bytes; excess <= 0 || i == evictAtOnce-1 {
-			return victims[:i+1]
-		}
-	}
-	return victims
-}
-
-// evicted counts the deletions of an entry. It implements Waiter.
-type evicted struct {
-	done  chan struct{}
-	count atomic.Int64
-}
-
-func (e *evicted) Result(_ int, r *command.Result) { e.count.Add(r.Int) }
-func (e *evicted) Later() bool                     { return true }
-func (e *evicted) Done()                           { close(e.done) }
-func (e *evicted) Failed(error)                    { close(e.done) }
+func (o *evictOutcome) Done()        { close(o.done) }
+func (o *evictOutcome) Failed(error) { close(o.done) }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -11,6 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// putPatiently writes a value, and waits like a session while the node is busy.
+func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
+	eventually(t, "the node takes a write", func() bool {
+		_, err = n.Submit(n.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil)
+		return !errors.Is(err, wal.ErrBusy)
+	})
+	return err
+}
+
 func TestEvictionMakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	n := open(t, Options{Partitions: 4, MemoryLimit: 2 << 20})
 	n.SetEviction("allkeys-lru")
@@ -20,8 +30,7 @@ func TestEvictionMakesRoomAndKeepsWhatIsRead(t *testing.T) {
 		if n.OverMemoryLimit() {
 			eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
 		}
-		p := n.Partition([]byte(key))
-		if _, err := n.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), value, command.PutOp{}), nil); err != nil {
+		if err := putPatiently(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -49,7 +58,7 @@ func TestEvictionMakesRoomAndKeepsWhatIsRead(t *testing.T) {
 			t.Fatal("writes are not refused at the limit")
 		}
 		key := fmt.Appendf(nil, "more:%d", i)
-		if _, err := n.Submit(n.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil); err != nil {
+		if err := putPatiently(t, n, key, value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,7 +75,7 @@ func TestEvictionIsAsFastAsWrites(t *testing.T) {
 				t.Fatalf("values of %d bytes: write %d is refused with %d bytes in use", size, i, n.memory.Used())
 			}
 			key := fmt.Appendf(nil, "k%d", i)
-			if _, err := n.Submit(n.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil); err != nil {
+			if err := putPatiently(t, n, key, value); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -121,7 +130,7 @@ func TestEvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	for i := range 500 {
 		eventually(t, "the evictor makes room", func() bool { return !n.OverMemoryLimit() })
 		key := []byte(fmt.Sprint(i))
-		if _, err := n.Submit(n.Partition(key), n.Now(), command.AppendPut(command.Begin(nil), key, value, command.PutOp{}), nil); err != nil {
+		if err := putPatiently(t, n, key, value); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,13 +7,13 @@ const growthWithoutLimit = 1 << 30
 // GrowthLimit returns command.Limits.Growth for a write that is submitted now, in bytes. The data
 // may exceed the memory limit by a quarter. With eviction, the result may also replace other keys.
 func (n *Node) GrowthLimit() int64 {
-	limit, used := n.limit.memory.Limit(), n.limit.memory.Used()
+	limit, used := n.limit.memory.Limit(), n.limit.memory.Data()
 	if limit < leastMemory { // no limit, or one that refuses all growth anyway
 		return used + growthWithoutLimit
 	}
-	least := limit / 32
-	if n.evictor.on() {
+	least := slack(limit)
+	if n.evictor.working() {
 		least = limit / 4 * 3
 	}
-	return max(limit+limit/4-used, least)
+	return max(ceiling(limit)-used, least)
 }

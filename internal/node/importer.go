@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -36,6 +38,7 @@ type importer struct {
 	logger     *slog.Logger
 	now        int64 // of all entries, unix ms
 	workers    int
+	maxValue   int64    // bytes
 	libraries  [][]byte // the sources of the functions in the file
 }
 
@@ -49,6 +52,7 @@ func (n *Node) importer() *importer {
 	return &importer{
 		disk: &n.disk, file: n.opts.Import, partitions: n.present(), slots: n.slots.Load(), newTable: n.newTable, memory: n.memory, files: n.files,
 		progress: &n.progress, logger: n.logger, now: n.Now(), workers: runtime.GOMAXPROCS(0),
+		maxValue: cmp.Or(n.opts.MaxValueBytes, command.MaxValueBytes),
 	}
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime/debug"
@@ -152,6 +153,9 @@ func (w *importWorker) store(b *importBatch) error {
 		for i, k := range some {
 			p := &w.places[i]
 			v, err := w.values.Value(b.bytes[k.value:k.end])
+			if err == nil { // a backup could not be restored otherwise
+				err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.maxValue))
+			}
 			if err != nil {
 				return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)
 			}

@@ -62,13 +62,15 @@ func (l *leaders) unknown(group uint32) bool {
 	return leader.IsZero()
 }
 
-// A frame of leaders: flags u8 (1: the sender wants no leadership; 2: its disk is full; 4: it has reached its memory limit), the sender's peer
+// A frame of leaders: flags u8 (1: the sender wants no leadership; 2: its disk is full; 4: it has reached its
+// memory limit; 8: writes should wait for its memory; the upper bits: see memoryFlags), the sender's peer
 // address (length u8, bytes), then for each group that it leads: group u32, term u64.
 const (
-	leadersResting = 1
-	leadersFull    = 2
-	leadersOver    = 4
-	leaderBytes    = 12
+	leadersResting  = 1
+	leadersFull     = 2
+	leadersOver     = 4
+	leadersStrained = 8
+	leaderBytes     = 12
 )
 
 // tellLeaders tells all other members which groups this node leads. On the worker.
@@ -102,6 +104,9 @@ func (c *cluster) hearLeaders(from ring.NodeID, b []byte) {
 	groups := 2 + int(b[1]) // start of the groups
 	c.peers.setAddr(from, string(b[2:groups]))
 	c.peers.setFlags(from, b[0])
+	if b[0]&leadersOver != 0 {
+		c.evictor.kick()
+	}
 	changed := false
 	for b = b[groups:]; len(b) > 0; b = b[leaderBytes:] {
 		group, term := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:])

@@ -4,12 +4,20 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Memory limits in a cluster. A follower must apply everything that its leader has logged, even above its
-// own memory limit. So nodes tell each other when they reach their limit (tellLeaders). A leader then
-// refuses writes that add data to a partition, if any node with a copy of it has reached its limit.
+// The memory limit applies to store.Memory.Data. A write that adds data meets these checks:
+//
+//	the data exceeds the limit, and no key can be evicted     refused: OverMemoryLimit
+//	the write alone would take the data far above the limit   refused: fits
+//	eviction, a snapshot or housekeeping lags behind          waits (wal.ErrBusy): strained
+//	proposed writes will use up the room when applied         waits: reservations
+//
+// A follower must apply everything that its leader has logged, even above its own limit. So nodes tell
+// each other their state (memoryFlags), and a leader refuses, delays or evicts for every replica.
 
 // ErrMemoryLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
 var ErrMemoryLimit = errors.New("a node with a copy of this partition has reached its memory limit; delete something or raise memory-limit there")
@@ -17,17 +25,33 @@ var ErrMemoryLimit = errors.New("a node with a copy of this partition has reache
 // memoryLimit decides whether this node has memory for more data.
 type memoryLimit struct {
 	memory  *store.Memory
+	evictor *evictor
 	full    atomic.Bool   // a table has used up its addresses; see store.Table.Full
 	refused atomic.Uint64 // writes refused at the memory limit
+
+	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
+	proposed, computed, scripts atomic.Int64
 }
 
 // leastMemory is the smallest memory limit that allows any data. Programs set less, such as maxmemory 1, to refuse all writes.
 const leastMemory = 1 << 20
 
+// slack returns by how much the data may exceed a limit before writes wait for the evictor.
+func slack(limit int64) int64 { return limit / 32 }
+
+// ceiling returns the most data that a single large write may lead to without eviction.
+func ceiling(limit int64) int64 { return limit + limit/4 }
+
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
 func (l *memoryLimit) over() bool {
 	limit := l.memory.Limit()
 	return l.memory.Over() || l.full.Load() || limit > 0 && limit < leastMemory
+}
+
+// farOver reports whether the data exceeds the limit by more than the slack.
+func (l *memoryLimit) farOver() bool {
+	limit := l.memory.Limit()
+	return limit > 0 && l.memory.Data() > limit+slack(limit)
 }
 
 // OverMemoryLimit reports whether this node refuses writes that add data, and counts the refusal.
@@ -42,11 +66,113 @@ func (n *Node) OverMemoryLimit() bool {
 	return true
 }
 
-// watchMemory tells the others when this node reaches its memory limit, and when it is below the limit
-// again. The worker calls it in each turn.
-func (c *cluster) watchMemory() {
-	if over := c.limit.over(); over != c.overLimit {
-		c.overLimit = over
-		c.tellLeaders()
+// fits reports whether writes may add so many bytes at once, and counts the refusal. With eviction, they
+// must leave a quarter of the limit to the other keys.
+func (l *memoryLimit) fits(bytes int64) bool {
+	limit := l.memory.Limit()
+	switch {
+	case bytes <= slack(limit), l.memory.Data()+bytes <= ceiling(limit):
+		return true
+	case l.evictor.on() && bytes <= limit/4*3 && l.evictor.evictable() >= l.memory.Data()+bytes-limit:
+		return true
+	}
+	l.refused.Add(1)
+	return false
+}
+
+// MemoryClaim is the memory that a script or transaction will need when it commits. The zero value
+// claims nothing.
+type MemoryClaim struct{ bytes int64 }
+
+// ClaimMemory sets a claim to a number of bytes; 0 ends it. It returns false if the claims of all
+// scripts together do not fit in the memory limit. A small claim always succeeds, so that the limit does
+// not stop an ordinary script halfway.
+func (n *Node) ClaimMemory(c *MemoryClaim, bytes int64) bool {
+	l := &n.limit
+	if limit := l.memory.Limit(); limit < leastMemory || bytes <= slack(limit) {
+		bytes = 0
+	}
+	more := bytes - c.bytes
+	if more == 0 {
+		return true
+	}
+	if all := l.scripts.Add(more); more > 0 && !l.fits(all) {
+		l.scripts.Add(-more)
+		return false
+	}
+	c.bytes = bytes
+	return true
+}
+
+// admitSolo returns an error if a write to partitions without peers must wait or is refused. The
+// partitions are locked.
+func (l *memoryLimit) admitSolo(parts ...Part) error {
+	limit := l.memory.Limit()
+	if limit < leastMemory {
+		return nil
+	}
+	// Sessions evict by themselves (makesRoom), but only for a bounded time.
+	strained := l.memory.Strained() || l.memory.Data() > ceiling(limit) && l.evictor.working()
+	if len(parts) == 1 && !strained && int64(len(parts[0].Entry)) <= slack(limit) && command.Plain(parts[0].Entry) {
+		return nil
+	}
+	var all command.Growth
+	for i := range parts {
+		p := parts[i].Partition
+		g := p.estimator.Estimate(p.Table, parts[i].Entry, 0)
+		all.Adds, all.Offered = all.Adds || g.Adds, all.Offered || g.Offered
+		all.Least += g.Least
+	}
+	switch {
+	case !all.Adds, all.Offered: // an offered value may be the strain, and only this write ends it
+		return nil
+	case strained:
+		return wal.ErrBusy
+	case !l.fits(all.Least):
+		return ErrMemoryLimit
+	}
+	return nil
+}
+
+// admitProposal is admitSolo for a Raft group. It returns what the entry must reserve. p.mu is held.
+func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, err error) {
+	limit := l.memory.Limit()
+	if limit < leastMemory {
+		return r, nil
+	}
+	g := p.estimator.Estimate(p.Table, entry, p.reserved.bytes)
+	if !g.Adds {
+		return reservation{active: true}, nil
+	}
+	// The bound of a computed result is often far too high, so it delays only other such commands.
+	pending := l.proposed.Load()
+	if g.Computed > 0 {
+		pending += l.computed.Load()
+	}
+	switch {
+	case l.memory.Strained(), l.farOver() && l.evictor.working():
+		return r, wal.ErrBusy
+	case pending > 0 && l.memory.Data()+pending > limit+slack(limit):
+		return r, wal.ErrBusy
+	case !l.fits(g.Least):
+		return r, ErrMemoryLimit
+	}
+	return reservation{active: true, proposed: int64(len(entry)), computed: g.Computed}, nil
+}
+
+// maintainMemory is the goroutine for store.Memory.Maintain. It ends with the node.
+func (n *Node) maintainMemory() {
+	var tables []*store.Table
+	for {
+		select {
+		case <-n.stop:
+			return
+		case <-n.memory.Due():
+		}
+		tables = tables[:0]
+		for _, p := range n.present() {
+			tables = append(tables, p.Table)
+		}
+		n.memory.Maintain(tables)
 	}
 }

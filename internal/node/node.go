@@ -56,6 +56,7 @@ type Options struct {
 	Durability wal.SyncPolicy
 
 	MemoryLimit      int64 // bytes of data; 0: no limit
+	MaxValueBytes    int64 // of a string or element in the file of Import; 0: command.MaxValueBytes
 	MaxRecordBytes   int64 // maximum size of a log record, and so of an atomic write
 	LogSegmentBytes  int64
 	LogQueueBytes    int64
@@ -178,7 +179,7 @@ func (n *Node) makeParts() {
 	n.meta = newMetaReplica()
 	n.meta.rand, n.meta.now = n.opts.Rand, n.Now
 	n.topology.number.Store(1)
-	n.limit.memory = n.memory
+	n.limit.memory, n.limit.evictor = n.memory, &n.evictor
 	n.solo = soloWriter{disk: &n.disk, policy: n.opts.Durability, clustered: &n.clustered, fatal: n.fatal}
 	n.sweeper.n = n
 	n.evictor.init(n)

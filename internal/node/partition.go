@@ -18,10 +18,12 @@ type Partition struct {
 	Table  *store.Table
 
 	mu        sync.Mutex
-	group     *replica.Group // guarded by mu
-	rec       wal.Record     // guarded by mu; reused, so that an append allocates no memory
-	hold      *Hold          // guarded by mu; nil: everybody may write
-	sweepable sweepable      // guarded by mu
+	group     *replica.Group    // guarded by mu
+	rec       wal.Record        // guarded by mu; reused, so that an append allocates no memory
+	hold      *Hold             // guarded by mu; nil: everybody may write
+	sweepable sweepable         // guarded by mu
+	reserved  reservations      // guarded by mu
+	estimator command.Estimator // guarded by mu
 	// replacing is set while a received snapshot is loaded into Table. The table is incomplete then.
 	// Guarded by mu.
 	replacing bool

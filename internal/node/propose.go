@@ -134,6 +134,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	p := m.p
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
+	p.reserved.applied(m.limit, entry)
 	stamp := p.group.Stamp()
 	p.mu.Unlock()
 	if f != nil {

@@ -70,6 +70,7 @@ func (n *Node) Load(ctx context.Context) error {
 func (n *Node) start() {
 	n.wg.Go(n.sweeper.run)
 	n.wg.Go(n.evictor.run)
+	n.wg.Go(n.maintainMemory)
 	if n.dir != nil {
 		n.wg.Go(func() { n.snapshots.run(n.stop) })
 		n.wg.Go(n.snapshots.writeSideloaded)

@@ -37,7 +37,11 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	if err := r.spaceFor(p); err != nil {
 		return err
 	}
-	if err := r.memoryFor(p, entry); err != nil {
+	if err := r.peersAdmit(p, entry); err != nil {
+		return err
+	}
+	reserve, err := r.limit.admitProposal(p, entry)
+	if err != nil {
 		return err
 	}
 	p.group.StampEntry(entry, now, p.group.Ahead(now) && r.meta.agreedVersion() >= versionStepBack)
@@ -47,6 +51,8 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	if command.HasSessions(entry) && r.meta.agreedVersion() >= versionReplies {
 		command.KeepReplies(entry)
 	}
+	reserve.stamp, reserve.at = command.Stamp(entry), now
+	p.reserved.add(r.limit, reserve)
 	var waiter replica.Waiter // a nil Waiter must stay one
 	if sink != nil {
 		waiter = sink
@@ -83,21 +89,6 @@ func (r *raftRequests) spaceFor(p *Partition) error {
 		r.noSpace.Add(1)
 	}
 	return err
-}
-
-// memoryFor returns an error if a node with a copy of p does not have enough memory for a write. p.mu is
-// held.
-func (r *raftRequests) memoryFor(p *Partition, entry []byte) error {
-	if !r.peers.any(leadersOver) || !command.Grows(entry) || r.evictor.makesRoom() {
-		return nil
-	}
-	for _, other := range p.group.Configuration().Replicas() {
-		if r.peers.is(other.Node, leadersOver) && !(r.evictor.on() && r.peers.silent(other.Node)) { // a dead one gets no room: see evictor.helps
-			r.limit.refused.Add(1)
-			return ErrMemoryLimit
-		}
-	}
-	return nil
 }
 
 func (r *raftRequests) beginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error) {

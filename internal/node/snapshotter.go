@@ -127,7 +127,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 			return
 		case <-s.request:
 		case <-tick.C:
-			if !s.keeper.Due(s.nowMs(), s.memory.Used(), s.disk()) {
+			if !s.keeper.Due(s.nowMs(), s.memory.Data(), s.disk()) {
 				continue
 			}
 		}

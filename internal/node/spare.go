@@ -37,7 +37,7 @@ func (s *snapshotter) spareBytes(appended int64) int64 {
 	const least = 64 << 10
 	// A snapshot is at most as large as the data in memory. It is also at most as large as the last
 	// snapshot and everything that was written since.
-	image := min(s.memory.Used(), s.files.sizes.newest.Load()+max(0, s.keeper.Grown(appended)))
+	image := min(s.memory.Data(), s.files.sizes.newest.Load()+max(0, s.keeper.Grown(appended)))
 	return max(0, int64(s.files.opts.SnapshotKeep)*image-s.files.sizes.all.Load()) + image/8 + least + s.files.sideloaded.Reserved()
 }
 

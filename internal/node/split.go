@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // splitter carries out the splits of partitions: see fork.go.
@@ -119,12 +120,14 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 	}
 	s.learn(f.Split)
 	s.wg.Go(func() {
-		if makes && !s.form(parent, q, f, id) {
+		twice := duplicates{memory: s.limit.memory}
+		defer twice.set(0)
+		if makes && !s.form(parent, q, f, id, &twice) {
 			f.Image.Close()
 			return
 		}
 		f.Image.Close()
-		if s.awaitMajority(q, f) && s.dropMoved(parent) == nil {
+		if s.awaitMajority(q, f) && s.dropMoved(parent, &twice) == nil {
 			parent.splitting.Add(-1)
 			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
 		}
@@ -138,8 +141,14 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 }
 
 // form makes this node's replica of a new partition. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *fork, id uint64) bool {
-	if err := f.fill(q.Table, s.ctx.Err); err != nil {
+func (s *splitter) form(parent, q *Partition, f *fork, id uint64, twice *duplicates) bool {
+	copied := func() error {
+		st := q.Table.Stats()
+		twice.set(st.Data)
+		twice.keys = st.Entries
+		return s.ctx.Err()
+	}
+	if err := f.fill(q.Table, copied); err != nil {
 		if s.ctx.Err() == nil {
 			s.fatal("copy the entries of a new partition", err)
 		}
@@ -202,10 +211,35 @@ func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
 }
 
 // dropMoved deletes the entries that no longer belong to p. An error means that the node closes.
-func (s *splitter) dropMoved(p *Partition) error {
+func (s *splitter) dropMoved(p *Partition, twice *duplicates) error {
 	p.mu.Lock()
 	moved := p.group.Moved()
 	p.mu.Unlock()
 	duty := snapshot.NewDuty(time.Now)
-	return dropKeys(p.Table, moved, func() error { return duty.Rest(s.ctx) })
+	dropped := 0
+	counted := func(key []byte) bool {
+		if !moved(key) {
+			return false
+		}
+		dropped++
+		return true
+	}
+	all := float64(twice.bytes)
+	return dropKeys(p.Table, counted, func() error {
+		twice.set(int64(all * max(1-float64(dropped)/float64(max(twice.keys, 1)), 0)))
+		return duty.Rest(s.ctx)
+	})
+}
+
+// duplicates are the entries that both tables have during a split. They count once for the memory limit:
+// otherwise a split of a full cache would evict as many keys as it moves.
+type duplicates struct {
+	memory *store.Memory
+	bytes  int64
+	keys   int // that the new partition began with
+}
+
+func (d *duplicates) set(bytes int64) {
+	d.memory.Discount(bytes - d.bytes)
+	d.bytes = bytes
 }

@@ -37,7 +37,7 @@ func (n *Node) Stats() Stats {
 	st := Stats{
 		NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Ready: n.Ready(),
 		Durability: n.DurabilityName(), Partitions: n.slots.Load().Len(),
-		UsedBytes: n.memory.Used(), LimitBytes: n.memory.Limit(),
+		UsedBytes: n.memory.Data(), LimitBytes: n.memory.Limit(),
 		Expired: n.sweeper.expired.Load(), ClockJumps: n.sweeper.clockJumps.Load(), Refused: n.limit.refused.Load(), Evicted: n.evictor.evicted.Load(),
 		Snapshot: n.SnapshotStatus(), Cluster: n.ClusterStats(),
 	}

@@ -25,8 +25,8 @@ const largeEntry = 1 << 20
 // Settle when its batch is complete, and sends no reply that depends on the write before it is Safe(pos). If the node
 // is Clustered, Submit copies entry. sink gets the results and Done, or Failed, later; pos is 0.
 //
-// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed) the write was not executed
-// and will not be. If the log or the node has failed, Submit returns that error: the process is about to
+// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed, ErrMemoryLimit) the write
+// was not executed and will not be. If the log or the node has failed, Submit returns that error: the process is about to
 // end.
 func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	var due tellings
@@ -46,7 +46,11 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if p.mode.Load() != modeSolo {
 		return 0, n.requests.propose(p, now, entry, large, sink)
 	}
-	return n.solo.write(&Part{Partition: p, Entry: entry, Sink: sink}, now, &due)
+	part := Part{Partition: p, Entry: entry, Sink: sink}
+	if err := n.limit.admitSolo(part); err != nil {
+		return 0, err
+	}
+	return n.solo.write(&part, now, &due)
 }
 
 // Part is the part of a write for one partition.
@@ -94,6 +98,9 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 			return 0, ErrClustered
 		}
 		return n.submitEach(now, parts, &due)
+	}
+	if err := n.limit.admitSolo(parts...); err != nil {
+		return 0, err
 	}
 	return n.solo.writeAll(parts, now, &due)
 }

@@ -40,6 +40,9 @@ func (s *sweeper) run() {
 			n.logger.Warn("the system clock has jumped: keys expire by the new time", "by", time.Duration(by)*time.Millisecond)
 		}
 		n.backups.open.Expire(began)
+		if n.evictor.due() { // no write may follow the one that has exceeded the limit
+			n.evictor.kick()
+		}
 		all := n.present()
 		for range all {
 			p := all[next]
@@ -67,6 +70,7 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
 	stale := p.group.Ahead(now) || p.group.NeedsPurge(now)
+	p.reserved.expire(&n.limit, n.Now(), p.leads())
 	p.mu.Unlock()
 	swept := p.Table.SweepUntil(limit, now, sweepBatch)
 	s.expired.Add(uint64(swept.Removed))

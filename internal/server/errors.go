@@ -26,7 +26,7 @@ func statusOf(err error) (wire.Status, string) {
 	case coded != nil:
 		return coded.Status, coded.Text
 	case errors.Is(err, wal.ErrBusy):
-		return wire.Busy, "the log's queue is full; try again in a moment"
+		return wire.Busy, "the log's queue is full, or memory is being freed; try again in a moment"
 	case errors.Is(err, wal.ErrNoSpace):
 		return wire.NoSpace, "no disk space for the log; reads work, and writes work again when there is space"
 	case errors.Is(err, node.ErrMemoryLimit):

@@ -249,6 +249,9 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		if n > 0 && (j.home != d.home || d.memory.bytes > batchBytes || time.Since(began) > batchTime || repeats(jobs[:n], j)) {
 			break // without declared keys, d.home is known after the first job
 		}
+		if d.claim != (node.MemoryClaim{}) {
+			break // the next job must not fail because of the memory that these need
+		}
 		n++
 		if j.failed {
 			continue
@@ -273,6 +276,9 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		}
 		if d.broken != nil && (err == nil || errors.Is(err, errRolledBack)) {
 			err = d.broken
+		}
+		if err == nil && d.writes != wrote {
+			err = d.claimMemory()
 		}
 		if d.wasSplit(j) {
 			err = errSplitMeanwhile

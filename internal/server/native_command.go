@@ -57,10 +57,8 @@ func (s *nativeSession) decodeCommand(req *wire.Request) (c redisCommand, err er
 	if c.spec, err = command.Resolve(c.args); err != nil {
 		return c, err
 	}
-	if c.spec.Check != nil {
-		if err := c.spec.Check(c.args); err != nil {
-			return c, err
-		}
+	if err := c.spec.Validate(c.args, s.srv.live.Current().MaxValueBytes); err != nil {
+		return c, err
 	}
 	return c, c.check(s, req)
 }

@@ -2,9 +2,11 @@ package server
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -112,6 +114,7 @@ func (s *nativeSession) encodeOp(dst []byte, op wire.Op, flags uint8, body []byt
 			key, grows = put.Key, true
 			at := s.expireAt(flags, put.Expiry)
 			if flags&wire.WriteDumped != 0 {
+				err = tooLarge(command.CheckPayload(put.Value, s.srv.live.Current().MaxValueBytes))
 				entry = command.AppendRestore(dst, put.Key, put.Value, at, flags&wire.WriteIfAbsent == 0)
 			} else {
 				entry = command.AppendPut(dst, put.Key, put.Value, command.PutOp{Flags: putFlags(flags), ExpireAt: at, IfVersion: put.IfVersion})
@@ -144,10 +147,21 @@ func (s *nativeSession) encodeOp(dst []byte, op wire.Op, flags uint8, body []byt
 	default:
 		err = wire.ErrNotAWrite
 	}
+	if err == nil && grows {
+		err = tooLarge(command.CheckKey(key))
+	}
 	if err == nil {
 		err = s.mayWrite(key, grows)
 	}
 	return entry, key, err
+}
+
+// tooLarge converts an error of package command about a length, or nil.
+func tooLarge(err error) error {
+	if reply, ok := errors.AsType[*resp.Error](err); ok {
+		return &wire.Error{Status: wire.TooLarge, Text: reply.Text}
+	}
+	return err
 }
 
 // restores reports whether a write is a PUT of a dumped value, which the command RESTORE executes.

@@ -30,6 +30,7 @@ type dataNode interface {
 	Persistent() bool
 	DurabilityName() string
 	OverMemoryLimit() bool
+	ClaimMemory(c *node.MemoryClaim, bytes int64) bool
 	SetEviction(policy string)
 	Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (pos uint64, err error)
 	SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (pos uint64, err error)

@@ -290,10 +290,8 @@ func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
 			return err
 		}
 	}
-	if spec.Check != nil {
-		if err := spec.Check(args); err != nil {
-			return err
-		}
+	if err := spec.Validate(args, s.srv.live.Current().MaxValueBytes); err != nil {
+		return err
 	}
 	if s.clustered {
 		if err := s.route(spec, args); err != nil {

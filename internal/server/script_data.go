@@ -46,6 +46,9 @@ type scriptData struct {
 	parts  []node.Part         // the writes so far, without headers, in no order
 	counts []int               // of operations in each part
 	until  uint64              // log position that the script's result depends on
+	// copied is the size of the used keys as they were. claim is for what the writes add to it.
+	copied int64
+	claim  node.MemoryClaim
 	// sideloads are the large collections that the writes take.
 	sideloads []*node.Sideload
 	// messages are published after commit.
@@ -137,6 +140,8 @@ func (d *scriptData) dropWrites() {
 // forget frees everything of the last run.
 func (d *scriptData) forget() {
 	d.dropWrites()
+	d.srv.node.ClaimMemory(&d.claim, 0)
+	d.copied = 0
 	clear(d.places)
 	clear(d.used)
 	clear(d.flushed[:])
@@ -158,6 +163,15 @@ var (
 	errScriptRefused  = &resp.Error{Code: "ERR", Text: "This Redis command is not allowed from script"}
 	errScriptReadOnly = &resp.Error{Code: "ERR", Text: "Write commands are not allowed from read-only scripts."}
 )
+
+// claimMemory returns an error if the data that the writes add does not fit in the memory limit. The
+// request does not show that size: one script can COPY a large collection a thousand times.
+func (d *scriptData) claimMemory() error {
+	if d.srv.memory.Limit() > 0 && !d.srv.node.ClaimMemory(&d.claim, d.copies.Stats().Data-d.copied) {
+		return errOOM
+	}
+	return nil
+}
 
 // call executes a command of the script and appends its reply to dst.
 func (d *scriptData) call(dst []byte, version int, args [][]byte) []byte {
@@ -228,10 +242,7 @@ func (d *scriptData) refuse(spec *command.Spec, args [][]byte) error {
 			return err
 		}
 	}
-	if spec.Check != nil {
-		return spec.Check(args)
-	}
-	return nil
+	return spec.Validate(args, d.srv.live.Current().MaxValueBytes)
 }
 
 // allowed answers redis.acl_check_cmd.
@@ -265,6 +276,7 @@ func (d *scriptData) copy(key []byte) error {
 		k.large = e.Large()
 		d.memory.noteValue(len(e.Value))
 		d.memory.copies += len(e.Value)
+		d.copied += int64(len(key)) + e.Bytes()
 		if err := d.reserve(len(e.Value)); err != nil {
 			stripe.Unlock()
 			return err

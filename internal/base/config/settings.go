@@ -117,13 +117,13 @@ func dataSettings() []*Setting {
 		{
 			Name: "memory-limit", Redis: "maxmemory", Group: groupData, Example: "2GiB", Runtime: true,
 			Help:   "memory limit for data; above it writes fail and reads still work; 0 for none",
-			Detail: "Counts keys, values and the overhead of the table. Less than 1 MiB refuses all writes that add data. `eviction` can make room instead. If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. In a cluster, writes fail when any node with a copy of the key is above its limit.",
+			Detail: "Counts keys, values and the overhead of the table, as a restart would need them ([details](operations.md#the-memory-limit-and-eviction)). Less than 1 MiB refuses all writes that add data. `eviction` can make room instead. If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. In a cluster, writes fail when any node with a copy of the key is above its limit.",
 			bind:   func(c *Server) value { return sizeValue{&c.MemoryLimit, 1, maxSize, true} },
 		},
 		{
 			Name: "eviction", Redis: "maxmemory-policy", Group: groupData, Example: "allkeys-lru", Runtime: true,
 			Help:   "keys to delete at the memory limit: allkeys-lru, volatile-ttl …",
-			Detail: "`noeviction`: none, so writes fail. `allkeys-…` chooses among all keys, `volatile-…` among those that expire. `lru` and `lfu`: keys that were not used lately ([how](decisions/0030-eviction.md)); `random`: any; `ttl`: those that expire first. In a cluster, the leader of a partition chooses, so set it on all nodes.",
+			Detail: "`noeviction`: none, so writes fail. `allkeys-…` chooses among all keys, `volatile-…` among those that expire. `lru`: keys that were not read or written for longest; `lfu`: first those that were used only once ([how](decisions/0047-eviction-by-generations.md)); `random`: any; `ttl`: those that expire first. In a cluster, the leader of a partition chooses, so set it on all nodes.",
 			bind:   func(c *Server) value { return enumValue{&c.Eviction, EvictionPolicies(), nil} },
 		},
 		{
@@ -135,7 +135,7 @@ func dataSettings() []*Setting {
 		{
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Group: groupData, Example: "1MiB",
 			Help:   "largest value of one key",
-			Detail: "Each node checks only the writes of its own clients, so nodes may have different values while you change the setting.",
+			Detail: "The limit of a string, and of each element or field of a collection; a key may have 512 KiB. Each node checks only the writes of its own clients, so nodes may have different values while you change the setting.",
 			bind:   func(c *Server) value { return sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false} },
 		},
 		{

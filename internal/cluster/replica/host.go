@@ -87,6 +87,9 @@ func (h *Host) hardKeepBytes() int64 {
 	return max(h.o.KeepBytes*2, h.o.TotalKeepBytes/int64(max(len(h.order), 1)))
 }
 
+// SetTotalKeepBytes changes Options.TotalKeepBytes.
+func (h *Host) SetTotalKeepBytes(bytes int64) { h.o.TotalKeepBytes = bytes }
+
 // Limits for the traffic of a group.
 const (
 	maxMessageBytes     = 1 << 20

@@ -119,6 +119,7 @@
 //	   AppendTake, which stay in the log of a single node
 //	   package command: entries that make the log time leap (MarkLeap)
 //	10 package command: entries with limits (AppendLimits);
+//	   package node: flags for memory in frames of leaders, which older nodes ignore;
 //	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
 //	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots
 //

@@ -17,6 +17,7 @@ type decoder struct {
 	parts  [][]byte             // of a listpack
 	spare  *Stream              // whose memory the next stream may use; nil: none
 	fields [][]byte             // of all entries of a stream
+	saved  int64                // bytes that compression has saved in the strings that skip has passed
 	err    error
 }
 

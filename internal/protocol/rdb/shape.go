@@ -102,7 +102,7 @@ func (d *decoder) skipText() {
 	switch {
 	case special && n == textLZF:
 		n = d.length()
-		d.length()
+		d.saved += max(int64(min(d.length(), maxText))-int64(min(n, maxText)), 0)
 	case special && n > textLZF:
 		d.fail(errBad)
 	case special:

@@ -25,11 +25,15 @@ type Limits struct {
 	MaxInFlight uint32 `json:"max_in_flight"` // requests sent and not yet answered on one connection
 }
 
+// MaxKeyBytes is the length of the longest key. A frame and a record of the log have room for it beside
+// the largest value.
+const MaxKeyBytes = 512 << 10
+
 // DefaultLimits returns the limits of a server with default settings.
 func DefaultLimits() Limits {
 	return Limits{
 		MaxFrame:    128 << 20,
-		MaxKey:      64 << 10,
+		MaxKey:      MaxKeyBytes + 4, // with the prefix of a database
 		MaxValue:    64 << 20,
 		MaxBatch:    100_000,
 		MaxScan:     10_000,

@@ -130,8 +130,15 @@ func (c *Collection) overwrite(value []byte, m *Meta) bool {
 		return false
 	}
 	old := b.shortValue()
-	if len(old) != len(value) || m.tree && readRoots(old) != (roots{}) {
+	if len(old) != len(value) {
 		return false
+	}
+	if m.tree {
+		was := readRoots(old)
+		if was != (roots{bytes: was.bytes}) { // take has not removed the roots
+			return false
+		}
+		c.stripe.shard.bookData(treeBytes(value, m) - was.bytes)
 	}
 	binary.LittleEndian.PutUint32(b.bytes(4, 4), uint32(m.Version))
 	copy(old, value)
@@ -161,11 +168,12 @@ func (c *Collection) view(e *Entry) {
 func (c *Collection) setNodes(h *nodeHeap) { c.main.nodes, c.members.nodes = h, h }
 
 func (c *Collection) roots() roots {
-	return roots{main: c.main.root, count: c.main.count, members: c.members.root}
+	return roots{bytes: c.main.bytes + c.members.bytes, main: c.main.root, count: c.main.count, members: c.members.root}
 }
 
 func (c *Collection) setRoots(r roots) {
 	c.main.root, c.main.count, c.members.root, c.members.count = r.main, r.count, r.members, r.count
+	c.main.bytes, c.members.bytes = r.bytes, 0 // only the sum matters
 	if c.kind == KindHash {
 		if c.members.count = 0; r.members != 0 {
 			c.members.count = uint32(c.members.nodes.node(r.members).total())
@@ -280,7 +288,7 @@ func (c *Collection) take() {
 		c.hold()
 		v = v[:len(v)-2] // the number of the heap stays
 	}
-	clear(v)
+	clear(v[rootsAt:]) // the size counts as data until the entry changes
 }
 
 // hold keeps the node heap until release, even if its table is cleared.
@@ -517,7 +525,7 @@ func (c *Collection) Replace(i int, value []byte) {
 	c.main.replace(&c.p, e, 0)
 }
 
-// Cut removes the elements at the places from … to-1. In a large list or stream, its time hardly depends on their number.
+// Cut removes the elements at the places from … to-1. In a large list or stream, it reads one cache line for each leaf of them.
 func (c *Collection) Cut(from, to int) {
 	first, _ := c.places()
 	c, from, to = c.owner(), first+from, first+to

@@ -1,9 +1,14 @@
 package store
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
 
 // PutCopy sets key to the value of an entry of any kind, which may be in another stripe or table. from is from Find, and its
-// stripe is locked, too. A large collection shares its nodes with the copy.
+// stripe is locked, too. A large collection shares its nodes with the copy, but Memory.Data
+// counts them again.
 func (s *Stripe) PutCopy(h uint64, key []byte, from *Entry, m Meta) {
 	m.Kind = from.Kind
 	s.noteExpiring(from)
@@ -17,9 +22,46 @@ func (s *Stripe) PutCopy(h uint64, key []byte, from *Entry, m Meta) {
 		r.each(from.nodes.retain)
 		r.far = s.shard.useFar(from.nodes)
 		m.tree = true
+		if mutant.On(mutant.UncountedCopy) { // bug: a copy needs no memory
+			r.bytes = 0
+		}
+		// The copy counts from Unlock on. RENAME has deleted the original by then, so other writes
+		// never see both and are refused at the limit.
+		s.copied += r.bytes
+		s.shard.extra -= r.bytes
+		s.shard.unbookedExtra -= r.bytes
 		var room [rootsSize]byte
 		s.Put(h, key, r.append(room[:0], from.Kind), m)
 	}
+}
+
+// bookCopies adds the trees that PutCopy has shared to Memory.Data.
+func (s *Stripe) bookCopies() {
+	s.shard.bookData(s.copied)
+	s.copied = 0
+}
+
+// Bytes returns the size of the value: of its trees, if it is a large collection.
+func (e *Entry) Bytes() int64 {
+	if e.Large() {
+		return readRoots(e.Value).bytes
+	}
+	return int64(len(e.Value))
+}
+
+// ValueBytes returns Entry.Bytes of a key, or 0 if it is absent. That is no use of the entry.
+func (t *Table) ValueBytes(key []byte) int64 {
+	h := t.Hash(key)
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	f, ok := s.shard.find(h, key)
+	if !ok {
+		return 0
+	}
+	var e Entry
+	s.shard.entry(s.shard.block(f.ref), &e)
+	return e.Bytes()
 }
 
 // has reports whether e is the entry of key in this stripe.

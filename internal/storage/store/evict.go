@@ -1,64 +1,182 @@
 package store
 
-// Choosing entries to evict. Each entry has a counter of its uses, from 0 to maxUses, in the upper bits of its kind. A hand walks over the table like a
-// clock's: an entry with the counter 0 can be evicted, the others lose one. This is the CLOCK algorithm (Corbató, 1968). It needs no list
-// and no memory, and keeps what was used lately. It does not matter that entries lie in the order of their hashes: the time between
-// two visits is the same for all. Decision 0030 has the hit ratios of other limits.
+// Each entry has the generation of its last use, in the 5 upper bits of its kind. All tables of a
+// Memory share the number of the present generation. It advances when an eighth of all entries has
+// it. So an entry's age, the number of generations since its last use, is comparable between tables,
+// and does not depend on how fast time passes. Decision 0047 has the alternatives.
+//
+// The numbers wrap around after 32 generations. So each new generation visits an eighth of the
+// entries, and sets back the ages above MaxAge.
 const (
-	kindMask  = 1<<usesShift - 1
-	usesShift = 4
-	maxUses   = 1
-	newUses   = 0 // of a new entry: what is written once and never read goes first
+	generationShift = 3
+	kindMask        = 1<<generationShift - 1
+	generationMask  = 1<<(8-generationShift) - 1
+	agingSteps      = 8
+
+	// MaxAge is the largest Candidate.Age.
+	MaxAge = generationMask - agingSteps
 )
 
-// use counts a use of the entry. The stripe is locked.
-func (b block) use() {
-	if w := b.bytes(1, 1); w[0]>>usesShift < maxUses {
-		w[0] += 1 << usesShift
+// CountUses says whether the tables record when their entries are used, by reads and by writes. It
+// costs one write to memory for each entry and generation. A new entry begins with newAge, from 0 to
+// MaxAge: with more than 0, an entry that is used a second time outlives newer ones that are not.
+func (m *Memory) CountUses(on bool, newAge int) {
+	m.newAge.Store(uint32(newAge))
+	if !m.counting.Swap(on) && on {
+		m.uses.Store(0) // the entries so far are older than the next ones
+		m.wake()
 	}
 }
 
-// Unused walks over entries from cursor on (0: the beginning) and calls fn for those that were not used lately, until it has found about n. It returns
-// the cursor for the next call. With expiring, it looks only at entries that have an expiry. It visits at most 16 n entries. fn runs under
-// the stripe's lock: it must not call the table, and e is valid until it returns. Uses are counted only after Memory.CountUses.
-func (t *Table) Unused(cursor uint64, n int, expiring bool, fn func(e *Entry)) (next uint64) {
-	var e Entry
-	for visits := 16 * n; n > 0 && visits > 0; {
-		s := t.Stripe(cursor << hashRest)
+// newGeneration returns the generation for a new entry.
+func (s *shard) newGeneration() uint8 {
+	if s.mem.counting.Load() {
+		s.countUses(1)
+	}
+	return uint8(s.mem.generation.Load()-s.mem.newAge.Load()) & generationMask
+}
+
+// use records a use of an entry.
+func (s *shard) use(b block) {
+	now := uint8(s.mem.generation.Load()) & generationMask
+	if b.generation() != now {
+		b.setGeneration(now)
+		s.countUses(1)
+	}
+}
+
+// forgetUse records that an entry is deleted. Short-lived keys then do not make the others old.
+func (s *shard) forgetUse(b block) {
+	if s.mem.counting.Load() && b.age(s.mem.generation.Load()) == 0 {
+		s.countUses(-1)
+	}
+}
+
+// countUses adds entries to the present generation.
+func (s *shard) countUses(n int64) {
+	s.uses += n
+	if lot := s.mem.useLot.Load(); s.uses <= lot && s.uses >= -lot {
+		return
+	}
+	if s.mem.uses.Add(-s.uses) <= 0 {
+		s.mem.wake()
+	}
+	s.uses = 0
+}
+
+func (b block) generation() uint8 { return b.u8(1) >> generationShift }
+
+func (b block) setGeneration(g uint8) {
+	b.bytes(1, 1)[0] = b.u8(1)&kindMask | g<<generationShift
+}
+
+func (b block) age(now uint32) int { return int((uint8(now) - b.generation()) & generationMask) }
+
+// nextGeneration begins a generation.
+func (m *Memory) nextGeneration(tables []*Table) {
+	entries, stripes := 0, 1
+	for _, t := range tables {
+		entries += t.Len()
+		stripes += len(t.stripes)
+	}
+	size := max(entries/8, 4)
+	m.useLot.Store(int64(size / stripes / 8))
+	m.uses.Store(int64(size))
+	now := m.generation.Add(1)
+	const step = cells / agingSteps
+	from := uint64(now%agingSteps) * step
+	for _, t := range tables {
+		t.eachSegment(from, from+step, func(d *shard, g segment, _ place) {
+			d.eachInBuckets(g, 0, d.homes+d.stash, func(b block, _ uint32) {
+				if b.age(now) > MaxAge {
+					b.setGeneration(uint8(now-MaxAge) & generationMask)
+				}
+			})
+		})
+	}
+}
+
+// cells is the size of a table's hash space.
+const cells = 1 << cellBits
+
+// eachSegment calls fn for the segments that have one of the cells from … to-1, each under its lock.
+func (t *Table) eachSegment(from, to uint64, fn func(d *shard, g segment, at place)) {
+	for cell := from; cell < to; {
+		s := t.Stripe(cell << hashRest)
 		s.Lock()
-		g, at, ok := s.shard.segmentAt(cursor)
-		if ok && (!expiring || g.header().expiring > 0) {
-			s.unusedIn(g, expiring, &n, &e, fn)
-			visits -= int(g.header().count)
+		g, at, ok := s.shard.segmentAt(cell)
+		if ok {
+			fn(s.shard, g, at)
 		}
-		visits--
 		s.Unlock()
-		if cursor = at.end(); cursor >= 1<<cellBits {
-			cursor = 0
-		}
+		cell = at.end()
 	}
-	return cursor
 }
 
-// unusedIn looks at the entries of one segment.
-func (s *Stripe) unusedIn(g segment, expiring bool, n *int, e *Entry, fn func(e *Entry)) {
-	for i := range s.shard.homes + s.shard.stash {
+// eachInBuckets calls fn for the entries in the buckets from … to-1 of a segment.
+func (s *shard) eachInBuckets(g segment, from, to int, fn func(b block, ref uint32)) {
+	for i := from; i < to; i++ {
+		if i+fetchAhead < to {
+			s.fetch(g, i+fetchAhead)
+		}
 		for _, ref := range g.bucket(i).refs {
-			if ref == 0 {
-				continue
+			if ref != 0 {
+				fn(s.block(ref), ref)
 			}
-			b := s.shard.block(ref)
-			if expiring && b.u8(0)&flagExpires == 0 {
-				continue
-			}
-			if w := b.bytes(1, 1); w[0]>>usesShift > 0 {
-				w[0] -= 1 << usesShift
-				continue
-			}
-			s.shard.entry(b, e)
-			s.shard.layout.show(e)
-			fn(e)
-			*n--
 		}
 	}
+}
+
+// Candidate is an entry that could be evicted.
+type Candidate struct {
+	Key      []byte // a view into the table
+	Version  uint64
+	ExpireAt int64 // unix ms; 0: never
+	Age      int   // generations since the last use, at most MaxAge; see Memory.CountUses
+	Bytes    int64 // by which Memory.Data falls when the entry is deleted
+}
+
+// Window is a part of the hash space. It has about the same share of the entries of each table, so the
+// same Window of all tables is a fair sample of a node's keys. The zero value is empty.
+type Window struct{ from, to uint64 }
+
+// Next returns the window after w that has this share of the entries, from 0 to 1.
+func (w Window) Next(share float64) Window {
+	from := w.to % cells
+	return Window{from, from + max(uint64(min(share, 1)*cells), 1)}
+}
+
+// Sample calls fn for the entries in a window; with expiring, only for those that have an expiry. That
+// is no use of the entries. fn runs under a stripe's lock: it must not call the table, and c is valid
+// until it returns.
+func (t *Table) Sample(w Window, expiring bool, fn func(c *Candidate)) {
+	t.sample(w.from, min(w.to, cells), expiring, fn)
+	if w.to > cells {
+		t.sample(0, w.to-cells, expiring, fn)
+	}
+}
+
+func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
+	var e Entry
+	var c Candidate
+	t.eachSegment(from, to, func(d *shard, g segment, at place) {
+		if expiring && g.header().expiring == 0 {
+			return
+		}
+		// A home belongs to the window that has its last cell. The stash goes with the last home.
+		first, end := homeOf(max(from, at.start), at.shift, d.homes), d.homes+d.stash
+		if to < at.end() {
+			end = homeOf(to, at.shift, d.homes)
+		}
+		now := t.mem.generation.Load()
+		d.eachInBuckets(g, first, end, func(b block, ref uint32) {
+			if expiring && b.u8(0)&flagExpires == 0 {
+				return
+			}
+			d.entry(b, &e)
+			d.layout.show(&e)
+			c = Candidate{e.Key, e.Version, e.ExpireAt, min(b.age(now), MaxAge), d.sizeOf(ref) + b.roots().bytes}
+			fn(&c)
+		})
+	})
 }

@@ -1,10 +1,14 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
 	"container/list"
 	"encoding/binary"
 	"math"
 	"math/rand/v2"
+	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -30,21 +34,22 @@ func traces() []trace {
 		}},
 		{"popular for a time", func() uint64 {
 			at++
-			return at/40 + uint64(math.Abs(r.NormFloat64())*20_000)
+			return at/40 + uint64(math.Abs(r.NormFloat64())*6_000)
 		}},
 	}
 }
 
-const cached = 50_000 // entries
+const cached = 15_000 // entries
 
 // hitRatio reads through a table that keeps the given number of entries.
 func hitRatio(next func() uint64, most uint64, reads int) float64 {
 	mem := NewMemory(0)
-	mem.CountUses(true)
+	mem.CountUses(true, 0)
 	t := New(Options{Memory: mem})
 	defer t.Close()
 	var e Entry
-	key, hits, cursor := make([]byte, 8), 0, uint64(0)
+	var window Window
+	key, hits, entries := make([]byte, 8), 0, uint64(0)
 	for i := range reads {
 		binary.LittleEndian.PutUint64(key, next())
 		h := t.Hash(key)
@@ -52,25 +57,52 @@ func hitRatio(next func() uint64, most uint64, reads int) float64 {
 		s.Lock()
 		found := s.Find(h, key, &e)
 		if !found {
-			s.Put(h, key, key, Meta{Version: 1})
+			s.Put(h, key, key, Meta{Version: uint64(i + 1)})
+			entries++
 		}
 		s.Unlock()
 		if found && i > reads/2 {
 			hits++
 		}
-		for t.Len() > int(most) {
-			var victims [][]byte
-			cursor = t.Unused(cursor, 16, false, func(e *Entry) { victims = append(victims, append([]byte(nil), e.Key...)) })
-			for _, key := range victims {
-				h := t.Hash(key)
-				s := t.Stripe(h)
-				s.Lock()
-				s.Delete(h, key)
-				s.Unlock()
-			}
+		maintain(t)
+		if entries > most {
+			window = window.Next(256 / float64(most))
+			entries -= evictOldest(t, window)
 		}
 	}
 	return float64(hits) / float64(reads/2)
+}
+
+// maintain calls Maintain if it is due.
+func maintain(t *Table) {
+	select {
+	case <-t.mem.Due():
+		t.mem.Maintain([]*Table{t})
+	default:
+	}
+}
+
+// evictOldest deletes the oldest eighth of a window, and returns the number of entries.
+func evictOldest(t *Table, w Window) uint64 {
+	var all []Candidate
+	t.Sample(w, false, func(c *Candidate) {
+		all = append(all, Candidate{Key: bytes.Clone(c.Key), Age: c.Age, Version: c.Version})
+	})
+	slices.SortFunc(all, func(a, b Candidate) int {
+		return cmp.Or(b.Age-a.Age, cmp.Compare(a.Version, b.Version))
+	})
+	for _, c := range all[:len(all)/8] {
+		withKey(t, string(c.Key), func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
+	}
+	return uint64(len(all) / 8)
+}
+
+func withKey(t *Table, key string, fn func(s *Stripe, h uint64, key []byte)) {
+	h := t.Hash([]byte(key))
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	fn(s, h, []byte(key))
 }
 
 // lruRatio is the hit ratio of an exact LRU list.
@@ -96,7 +128,7 @@ func lruRatio(next func() uint64, most, reads int) float64 {
 // Eviction keeps what is used, nearly as well as an exact LRU list or better.
 func TestEvictionKeepsWhatIsUsed(t *testing.T) {
 	t.Parallel()
-	const reads = 1_000_000
+	const reads = 300_000
 	mine := traces()
 	for i, exact := range traces() {
 		got, lru := hitRatio(mine[i].next, cached, reads), lruRatio(exact.next, cached, reads)
@@ -104,5 +136,52 @@ func TestEvictionKeepsWhatIsUsed(t *testing.T) {
 		if got < lru-0.02 {
 			t.Errorf("%s: hit ratio %.3f, exact LRU %.3f", exact.name, got, lru)
 		}
+	}
+}
+
+func TestSample_ConsecutiveWindowsHaveEachEntryOnce(t *testing.T) {
+	tab := New(Options{})
+	defer tab.Close()
+	const entries = 20_000
+	for i := range entries {
+		withKey(tab, strconv.Itoa(i), func(s *Stripe, h uint64, key []byte) { s.Put(h, key, nil, Meta{}) })
+	}
+	seen := map[string]int{}
+	w := Window{}.Next(0.3) // so that a window wraps around
+	for range 1024 {
+		w = w.Next(1.0 / 1024)
+		tab.Sample(w, false, func(c *Candidate) { seen[string(c.Key)]++ })
+	}
+	for i := range entries {
+		if n := seen[strconv.Itoa(i)]; n != 1 {
+			t.Fatalf("key %d was sampled %d times", i, n)
+		}
+	}
+}
+
+func TestAge_NeverFallsWithoutAUse(t *testing.T) {
+	mem := NewMemory(0)
+	mem.CountUses(true, 0)
+	tab := New(Options{Memory: mem})
+	defer tab.Close()
+	put := func(s *Stripe, h uint64, key []byte) { s.Put(h, key, []byte("v"), Meta{}) }
+	withKey(tab, "idle", put)
+	idle := 0
+	for round := range 20 { // more than 100 generations
+		for i := range 800 {
+			withKey(tab, strconv.Itoa(i), put)
+			maintain(tab)
+		}
+		tab.Sample(Window{}.Next(1), false, func(c *Candidate) {
+			switch key := string(c.Key); {
+			case key == "idle" && c.Age < idle, key == "799" && c.Age > 1:
+				t.Fatalf("round %d: %s has the age %d; idle had %d", round, key, c.Age, idle)
+			case key == "idle":
+				idle = c.Age
+			}
+		})
+	}
+	if idle != MaxAge {
+		t.Errorf("an entry without any use has the age %d", idle)
 	}
 }

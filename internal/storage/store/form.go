@@ -4,15 +4,20 @@ import "encoding/binary"
 
 // roots is the value of an entry whose collection has trees:
 //
-//	root u32 │ elements u32 │ root of members u32, if there can be any │ nodes in another heap: its number u16
+//	bytes u64 │ root u32 │ elements u32 │ root of members u32, if there can be any │ number of another heap u16
 type roots struct {
+	bytes                int64 // of the nodes of both trees
 	main, count, members uint32
 	far                  uint16 // see farHeap
 }
 
-const rootsSize = 14
+const (
+	rootsSize = 22
+	rootsAt   = 8 // after bytes
+)
 
 func readRoots(v []byte) (r roots) {
+	r.bytes, v = int64(binary.LittleEndian.Uint64(v)), v[rootsAt:]
 	r.main, r.count = binary.LittleEndian.Uint32(v), binary.LittleEndian.Uint32(v[4:])
 	if len(v) >= 12 {
 		r.members = binary.LittleEndian.Uint32(v[8:])
@@ -24,6 +29,7 @@ func readRoots(v []byte) (r roots) {
 }
 
 func (r *roots) append(dst []byte, kind uint8) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(r.bytes))
 	dst = binary.LittleEndian.AppendUint32(dst, r.main)
 	dst = binary.LittleEndian.AppendUint32(dst, r.count)
 	if kind == KindSorted || r.members != 0 {
@@ -33,6 +39,14 @@ func (r *roots) append(dst []byte, kind uint8) []byte {
 		dst = binary.LittleEndian.AppendUint16(dst, r.far)
 	}
 	return dst
+}
+
+// treeBytes returns the size of the trees of a value that is about to be stored.
+func treeBytes(value []byte, m *Meta) int64 {
+	if !m.tree {
+		return 0
+	}
+	return readRoots(value).bytes
 }
 
 // each calls fn for the roots.

@@ -1,7 +1,5 @@
 package store
 
-import "cmp"
-
 // Held is a large collection on its way into a table. It has no key, and does not change when its original does. Example:
 //
 //	v := store.Hold(&e)             // e's stripe is locked
@@ -67,13 +65,11 @@ func (v *Held) entry(e *Entry) bool {
 	return s.Find(v.table.Hash(nil), nil, e)
 }
 
-// MaxBytes returns an upper bound of the value's size: that of all collections in its node heap.
+// MaxBytes returns an upper bound of the value's size in a file: its size in memory.
 func (v *Held) MaxBytes() int64 {
 	var e Entry
-	var r Stats
 	v.entry(&e)
-	cmp.Or(e.nodes, v.table.nodes).addStats(&r)
-	return r.Bytes + int64(len(e.Value))
+	return e.Bytes()
 }
 
 // Close gives up the value. Call it once.

@@ -21,8 +21,7 @@ type nodeHeap struct {
 	lent  atomic.Int32               // the users that belong to other tables
 
 	mu       sync.Mutex
-	heap     // guarded by mu, like all below
-	mem      *Memory
+	heap              // guarded by mu, like all below
 	bytes    int64    // in use
 	unbooked int64    // part of bytes that is not yet added to mem
 	tidied   uint32   // the chunk that tidy has reached
@@ -30,8 +29,8 @@ type nodeHeap struct {
 }
 
 func newNodeHeap(t *Table, src source) *nodeHeap {
-	h := &nodeHeap{table: t, mem: t.mem}
-	h.src = src
+	h := &nodeHeap{table: t}
+	h.src, h.mem = src, t.mem
 	h.holds.Store(int32(len(t.stripes)))
 	return h
 }

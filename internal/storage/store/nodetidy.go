@@ -15,6 +15,19 @@ func (h *nodeHeap) tidy() (move bool) {
 	return move
 }
 
+// tidyAll is tidy for all chunks. It reports whether so much is free that a walk of all trees pays.
+func (h *nodeHeap) tidyAll() (move bool) {
+	h.mu.Lock()
+	chunks := len(h.chunks)
+	h.mu.Unlock()
+	for range chunks {
+		h.tidyChunk()
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.leaves > 0 && h.spanned-h.filled > max(sparseLeast, h.spanned/4)
+}
+
 // tidyChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk, so it takes the lock for only one.
 func (h *nodeHeap) tidyChunk() bool {
 	h.mu.Lock()

@@ -34,17 +34,21 @@ type shard struct {
 	nodesStay bool          // Clear has replaced the shard, but not the node heap
 
 	atDepth  [cellBits + 1]uint32 // segments by depth
-	mem      *Memory
 	count    int
 	expiring int
 	kinds    [kindMask + 1]int     // entries by kind
 	others   [database.Count]Count // entries of the databases above 0
 	bytes    int64                 // in use
 	unbooked int64                 // part of bytes that is not yet added to mem
-	holds    int                   // number of users: the stripe, and each image that reads the shard
-	shrunk   bool                  // entries were deleted: segments may be worth merging
-	moves    uint32                // changes when entries may have moved, while the stripe is locked; see Collection.touch
-	found    block                 // of the last collection that Find has returned; see Collection.inPlace
+	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only images keep.
+	extra         int64
+	unbookedExtra int64
+	cleared       bool   // the shard is no data any more
+	uses          int64  // not yet added to mem; see countUses
+	holds         int    // number of users: the stripe, and each image that reads the shard
+	shrunk        bool   // entries were deleted: segments may be worth merging
+	moves         uint32 // changes when entries may have moved, while the stripe is locked; see Collection.touch
+	found         block  // of the last collection that Find has returned; see Collection.inPlace
 }
 
 // shape is the size of segments. It is fixed in production, and tiny in tests that need many splits.
@@ -74,8 +78,31 @@ func (s *shard) book(n int64) {
 	s.unbooked += n
 	if s.unbooked >= accountLot || s.unbooked <= -accountLot {
 		s.mem.add(s.unbooked)
+		s.addData(s.unbooked)
 		s.unbooked = 0
 	}
+}
+
+// bookData records a change of Memory.Data without an allocation in this shard.
+func (s *shard) bookData(n int64) {
+	s.extra += n
+	s.unbookedExtra += n
+	if s.unbookedExtra >= accountLot || s.unbookedExtra <= -accountLot {
+		s.addData(s.unbookedExtra)
+		s.unbookedExtra = 0
+	}
+}
+
+func (s *shard) addData(n int64) {
+	if !s.cleared {
+		s.mem.data.Add(n)
+	}
+}
+
+// clearData removes the whole shard from Memory.Data.
+func (s *shard) clearData() {
+	s.addData(s.unbooked - s.bytes + s.unbookedExtra - s.extra)
+	s.cleared = true
 }
 
 // index returns the directory entry of a cell.

@@ -63,6 +63,7 @@ func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
 	n, used := uintptr(pageRound(capacity)), uintptr(pageRound(size))
 	c := h.addChunk(chunk{base: h.source().alloc(n), size: n, used: used, refs: 1})
 	h.inRuns += int64(used)
+	h.mem.grow(int64(used))
 	return c << offBits, int64(used)
 }
 
@@ -104,6 +105,15 @@ func (h *heap) newSpan(class uint8) spanRef {
 	r := spanRef(c<<8 | uint32(page))
 	h.link(r, h.span(r))
 	return r
+}
+
+// sizeOf returns the size of a block.
+func (h *heap) sizeOf(ref uint32) int64 {
+	if c := &h.chunks[ref>>offBits]; c.meta == nil {
+		return int64(c.used)
+	}
+	_, s := h.spanOf(ref)
+	return int64(classSize(s.class))
 }
 
 // release frees a block. It returns the number of bytes by which use has shrunk: 0 while an image still

@@ -12,7 +12,7 @@ func (s *Stripe) Find(h uint64, key []byte, e *Entry) bool {
 	}
 	b := s.shard.block(f.ref)
 	if s.table.mem.counting.Load() {
-		b.use()
+		s.shard.use(b)
 	}
 	if s.shard.entry(b, e); e.Kind != KindString {
 		s.shard.found = b
@@ -43,7 +43,9 @@ func (s *Stripe) replace(f *found, value []byte, m Meta) {
 	if s.shard.block(f.ref).overwrite(value, m) {
 		return
 	}
-	s.shard.dropTrees(f.ref)
+	if grown := treeBytes(value, &m) - s.shard.dropTrees(f.ref); grown != 0 {
+		s.shard.bookData(grown)
+	}
 	b, at := s.resize(f, 0, len(value), m, false)
 	copy(b.bytes(at, len(value)), value)
 }
@@ -110,6 +112,9 @@ func (s *Stripe) Delete(h uint64, key []byte) bool {
 // it yet.
 func (s *Stripe) touch(h uint64, key []byte) (f found, ok bool) {
 	f, ok = s.shard.find(h, key)
+	if ok && s.shard.mem.counting.Load() {
+		s.shard.use(s.shard.block(f.ref))
+	}
 	if s.newest != 0 && f.g.p != nil {
 		h, _ = s.shard.own(h, key)
 		f.at.start = f.at.startOf(cellOf(h))
@@ -124,10 +129,11 @@ func (s *Stripe) delete(f *found) {
 	expireAt := d.block(f.ref).expireAt()
 	d.kinds[d.block(f.ref).u8(1)&kindMask]--
 	d.tally(d.block(f.ref).key(), -1, -hasExpiry(expireAt))
-	d.dropTrees(f.ref)
+	d.forgetUse(d.block(f.ref))
+	d.bookData(-d.dropTrees(f.ref))
 	d.moves++
 	d.remove(f, expireAt)
-	d.book(-d.release(f.ref))
+	d.freeBlock(f.ref)
 	d.count--
 	if expireAt != 0 {
 		d.expiring--
@@ -135,17 +141,29 @@ func (s *Stripe) delete(f *found) {
 	d.shrunk = true
 }
 
-// dropTrees gives up the trees of an entry that is deleted or gets another value.
-func (s *shard) dropTrees(ref uint32) {
-	if b := s.block(ref); b.u8(0)&flagTree != 0 {
-		r := b.roots()
-		r.each(s.nodesOf(&r).drop)
-		if r.far != 0 && r.main != 0 {
-			// Usually a script's copy ends. Until the path that it has changed is freed, the original's nodes count as shared.
-			s.nodesOf(&r).sweep(2 * innerMost)
-		}
-		s.leaveFar(r.far)
+// freeBlock gives up the block of an entry. An image may keep it, but it is no data any more.
+func (s *shard) freeBlock(ref uint32) {
+	if freed := s.release(ref); freed > 0 {
+		s.book(-freed)
+	} else {
+		s.bookData(-s.sizeOf(ref))
 	}
+}
+
+// dropTrees gives up the trees of an entry that is deleted or gets another value, and returns their size.
+func (s *shard) dropTrees(ref uint32) (bytes int64) {
+	b := s.block(ref)
+	if b.u8(0)&flagTree == 0 {
+		return 0
+	}
+	r := b.roots()
+	r.each(s.nodesOf(&r).drop)
+	if r.far != 0 && r.main != 0 {
+		// Usually a script's copy ends. Until the path that it has changed is freed, the original's nodes count as shared.
+		s.nodesOf(&r).sweep(2 * innerMost)
+	}
+	s.leaveFar(r.far)
+	return r.bytes
 }
 
 // create adds a key that touch did not find.
@@ -154,7 +172,11 @@ func (s *Stripe) create(f *found, h uint64, key, value []byte, m Meta) {
 	h, key = d.own(h, key)
 	d.moves++
 	prefetch(f.g.p) // the header: needed when the block is written
-	n := header{Meta: m, flags: flagsFor(len(key), len(value), m), keyLen: len(key), valueLen: len(value), uses: newUses}
+	n := header{Meta: m, flags: flagsFor(len(key), len(value), m), keyLen: len(key), valueLen: len(value)}
+	n.generation = d.newGeneration()
+	if m.tree {
+		d.bookData(treeBytes(value, &m))
+	}
 	ref := d.newBlock(&n, false)
 	b := d.block(ref)
 	b.putHeader(&n)
@@ -176,7 +198,7 @@ func (s *Stripe) resize(f *found, keep, valueLen int, m Meta, roomy bool) (block
 	d := s.shard
 	b := d.block(f.ref)
 	was := b.header()
-	now := header{Meta: m, flags: flagsFor(was.keyLen, valueLen, m), keyLen: was.keyLen, valueLen: valueLen, uses: was.uses}
+	now := header{Meta: m, flags: flagsFor(was.keyLen, valueLen, m), keyLen: was.keyLen, valueLen: valueLen, generation: was.generation}
 	if m.tree {
 		f.g.header().trees = 1
 	}
@@ -201,7 +223,7 @@ func (s *Stripe) resize(f *found, keep, valueLen int, m Meta, roomy bool) (block
 	copy(to.bytes(now.keyAt(), now.keyLen+keep), b.bytes(was.keyAt(), now.keyLen+keep))
 	f.g.bucket(f.bucket).refs[f.slot] = ref
 	d.moves++
-	d.book(-d.release(f.ref))
+	d.freeBlock(f.ref)
 	return to, now.valueAt()
 }
 
@@ -257,6 +279,7 @@ func (s *shard) fits(ref uint32, was, now *header) bool {
 			return false
 		}
 		s.inRuns += int64(need - c.used)
+		s.mem.grow(int64(need - c.used))
 		s.book(int64(need - c.used))
 		c.used = need
 		return true

@@ -69,7 +69,8 @@ type Stripe struct {
 	table  *Table
 	views  []*view // images that still read shard, by ascending number
 	newest uint32  // number of the last view; 0: none
-	_      [128 - 8 - 8 - 8 - 24 - 8]byte
+	copied int64   // bytes of trees that PutCopy has shared, until Unlock
+	_      [128 - 8 - 8 - 8 - 24 - 8 - 8]byte
 }
 
 // New returns an empty table. Its memory grows as it is filled. Close frees all of it.
@@ -115,9 +116,9 @@ const maxHintDepth = 22
 func (t *Table) newShard(src source, depth uint) *shard {
 	s := &shard{
 		dir: make([]uintptr, 1<<depth), depth: depth, bits: 64 - t.shift,
-		shape: t.shape, seed: t.seed, hash: t.hash, mem: t.mem, holds: 1, nodes: t.nodes, borrowed: &t.borrowed,
+		shape: t.shape, seed: t.seed, hash: t.hash, holds: 1, nodes: t.nodes, borrowed: &t.borrowed,
 	}
-	s.src = src
+	s.src, s.mem = src, t.mem
 	s.bookDir(len(s.dir) - 1) // the first entry is not counted, so that an empty table counts as empty
 	return s
 }
@@ -159,14 +160,20 @@ func (s *Stripe) Lock() { s.mu.Lock() }
 func (s *Stripe) TryLock() bool { return s.mu.TryLock() }
 
 // Unlock releases the lock. The views that Find returned become invalid.
-func (s *Stripe) Unlock() { s.mu.Unlock() }
+func (s *Stripe) Unlock() {
+	if s.copied != 0 {
+		s.bookCopies()
+	}
+	s.mu.Unlock()
+}
 
 // Stats are the figures of one table.
 type Stats struct {
 	Entries  int
 	Expiring int               // entries that have an expiry
 	Kinds    [kindMask + 1]int // entries by kind: KindString, …
-	Bytes    int64             // in use, as counted by Memory
+	Bytes    int64             // in use, as counted by Memory.Used
+	Data     int64             // as counted by Memory.Data
 	Held     int64             // in use, or free within spans: memory that other tables cannot use
 	Mapped   int64             // address space
 	Segments int
@@ -185,6 +192,7 @@ func (t *Table) Stats() (r Stats) {
 			r.Kinds[kind] += n
 		}
 		r.Bytes += h.bytes
+		r.Data += h.bytes + h.extra + s.copied
 		r.Held += h.inRuns
 		r.Mapped += h.mapped
 		for _, n := range h.atDepth {
@@ -254,7 +262,9 @@ func (t *Table) replaceShards(src source) {
 	}
 	for i := range t.stripes {
 		s := &t.stripes[i]
+		s.bookCopies()
 		old := s.shard
+		old.clearData()
 		old.nodesStay = keep
 		s.shard = t.newShard(src, 0)
 		s.views, s.newest = nil, 0 // the images hold the old shard, which no longer changes

@@ -1,6 +1,10 @@
 package store
 
-import "github.com/prakashpandey/vegadb/internal/base/invariants"
+import (
+	"runtime"
+
+	"github.com/prakashpandey/vegadb/internal/base/invariants"
+)
 
 // spot is the position at which the housekeeping of a stripe stopped.
 type spot struct {
@@ -32,20 +36,65 @@ func (s *Stripe) tidy(n int, at *spot, budget int) {
 		}
 	}
 	s.Unlock()
-	for looks := 0; looks < chunkLooks; looks++ {
+	for range chunkLooks {
 		s.Lock()
-		d := s.shard
-		if at.chunk++; int(at.chunk) >= len(d.chunks) {
+		if at.chunk++; int(at.chunk) >= len(s.shard.chunks) {
 			at.chunk = 1
 		}
-		if int(at.chunk) < len(d.chunks) && d.chunks[at.chunk].meta != nil {
-			if d.spanned-d.filled > max(sparseLeast, d.spanned/8) {
-				budget -= d.evacuateChunk(at.chunk, min(budget, moveMost))
-			}
-			d.trim(at.chunk)
-		}
+		budget -= s.shard.tidyChunk(at.chunk, min(budget, moveMost))
 		s.Unlock()
 	}
+}
+
+// tidyChunk empties sparse spans of a chunk if much is free within spans, and returns its free pages to
+// the system. It moves about budget entries at most and returns their number.
+func (s *shard) tidyChunk(c uint32, budget int) (moved int) {
+	if int(c) >= len(s.chunks) || s.chunks[c].meta == nil {
+		return 0
+	}
+	if s.spanned-s.filled > max(sparseLeast, s.spanned/8) {
+		moved = s.evacuateChunk(c, budget)
+	}
+	s.trim(c)
+	return moved
+}
+
+// freeGarbage frees all deleted trees, and unmaps all memory that Clear has left.
+func (t *Table) freeGarbage() {
+	for more := true; more; {
+		t.sweepMu.Lock()
+		more = t.emptyRetired() || t.bury(buryChunks)
+		t.useNodes(func(h *nodeHeap) { more = h.sweep(sweepSlice) || more })
+		t.sweepMu.Unlock()
+		if more {
+			runtime.Gosched()
+		}
+	}
+}
+
+// tidyAll does at once for all chunks what Sweep does for a few.
+func (t *Table) tidyAll() {
+	for i := range t.stripes {
+		s := &t.stripes[i]
+		for c, more := uint32(1), true; more; {
+			s.Lock()
+			if s.shard.tidyChunk(c, moveMost) < moveMost {
+				c++
+			}
+			more = int(c) < len(s.shard.chunks)
+			s.Unlock()
+		}
+	}
+	t.useNodes(func(h *nodeHeap) {
+		if !h.tidyAll() {
+			return
+		}
+		var at treeSpot
+		for more := true; more; more = at != (treeSpot{}) {
+			t.Stripe(at.cell << hashRest).leaveSpans(&at)
+		}
+		h.tidyAll()
+	})
 }
 
 // evacuateChunk empties sparse spans of a chunk. It moves about budget entries at most and returns their
@@ -64,12 +113,12 @@ func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 	return moved
 }
 
-// sparse reports whether a span is at most half full and the other spans of its class have room for its
+// sparse reports whether a span is at most three quarters full and the other spans of its class have room for its
 // entries.
 func (h *heap) sparse(p *span) bool {
 	blocks := int(spanShapes[p.class].blocks)
 	live := int(p.live)
-	return live*2 <= blocks && int(h.free[p.class])-(blocks-live) >= live
+	return live*4 <= blocks*3 && int(h.free[p.class])-(blocks-live) >= live
 }
 
 // evacuate moves the entries of a span to other spans of the class and returns its pages to the chunk. The

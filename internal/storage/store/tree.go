@@ -17,6 +17,7 @@ type tree struct {
 	order order
 	root  uint32 // 0: the tree is empty
 	count uint32
+	bytes int64 // of its nodes; see tree_bytes.go
 }
 
 // The sizes of nodes. They are variables so that tests can have deep trees with few elements.

@@ -31,7 +31,7 @@ func (f *filler) add(e []byte, number uint64) {
 
 func (f *filler) endLeaf() {
 	l, o := len(f.starts), f.order
-	ref, n := f.tree.nodes.newNode(o.leafSize(l, len(f.data)))
+	ref, n := f.newNode(o.leafSize(l, len(f.data)))
 	n.setLen(l)
 	n.setUsed(len(f.data))
 	copy(n.at(leafHead, o.tags()*l), f.tags)

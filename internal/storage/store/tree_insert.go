@@ -10,9 +10,9 @@ func (t *tree) own(p *path) {
 	}
 	if t.nodes.shared(p.leaf) {
 		old := t.nodes.node(p.leaf)
-		ref, n := t.nodes.newNode(old.size(t.order))
+		ref, n := t.newNode(old.size(t.order))
 		old.copyTo(n, t.order, 0, old.len())
-		t.nodes.drop(p.leaf)
+		t.drop(p.leaf)
 		t.point(p, p.depth, ref)
 	}
 }
@@ -30,7 +30,7 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	for i := range l {
 		t.nodes.retain(n.child(i))
 	}
-	t.nodes.drop(ref)
+	t.drop(ref)
 	return to
 }
 
@@ -38,7 +38,7 @@ func (t *tree) copyInner(ref uint32) uint32 {
 // frees them, for example if each write meets a long read.
 func (t *tree) newInner(children, level int) (uint32, node) {
 	t.nodes.sweep(2 * children)
-	ref, n := t.nodes.newNode(innerSize(children))
+	ref, n := t.newNode(innerSize(children))
 	n.setLevel(level)
 	return ref, n
 }
@@ -70,7 +70,7 @@ func (t *tree) add(p *path, by int) {
 // must not be a view into the tree.
 func (t *tree) insert(p *path, e []byte, tag uint8) {
 	if t.root == 0 {
-		ref, n := t.nodes.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
+		ref, n := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
 		n.insertInto(n, t.order, 0, e, tag)
 		t.root, t.count = ref, 1
 		return
@@ -91,9 +91,9 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 		if p.depth > 1 && !t.order.hashed() && t.atEdge(p) { // little waste in a tree of this size
 			room = leafMost
 		}
-		ref, to := t.nodes.newNode(room)
+		ref, to := t.newNode(room)
 		n.insertInto(to, t.order, p.pos, e, tag)
-		t.nodes.free(p.leaf)
+		t.free(p.leaf)
 		t.point(p, p.depth, ref)
 	}
 }
@@ -124,7 +124,7 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	if to < l {
 		parts = append(parts, t.newLeaf(n, to, l, 0, 0, !alone))
 	}
-	t.nodes.free(p.leaf)
+	t.free(p.leaf)
 	t.spread(p, p.depth, parts)
 }
 
@@ -136,7 +136,7 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 	if grows {
 		size = roomy(size)
 	}
-	ref, o := t.nodes.newNode(size)
+	ref, o := t.newNode(size)
 	n.copyTo(o, t.order, from, to)
 	return ref
 }
@@ -232,7 +232,7 @@ func (t *tree) widen(p *path, depth, more int) node {
 	to, o := t.newInner(l+more+(l+more)/8+1, n.level())
 	o.take(0, n, 0, l)
 	o.setLen(l)
-	t.nodes.free(ref)
+	t.free(ref)
 	t.point(p, depth, to)
 	return o
 }
@@ -249,7 +249,7 @@ func (t *tree) splitInner(p *path, depth int) {
 		o.setLen(half[1] - half[0])
 		parts[i] = to
 	}
-	t.nodes.free(ref)
+	t.free(ref)
 	t.spread(p, depth, parts[:])
 }
 
@@ -272,9 +272,9 @@ func (t *tree) replace(p *path, e []byte, tag uint8) {
 		return
 	}
 	if n.len() == 1 {
-		ref, o := t.nodes.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
+		ref, o := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
 		o.insertInto(o, t.order, 0, e, tag)
-		t.nodes.free(p.leaf)
+		t.free(p.leaf)
 		t.point(p, p.depth, ref)
 		return
 	}

@@ -6,7 +6,7 @@ func (t *tree) remove(p *path) {
 	t.add(p, -1)
 	n := t.nodes.node(p.leaf)
 	if n.len() == 1 {
-		t.nodes.free(p.leaf)
+		t.free(p.leaf)
 		t.removeChild(p, p.depth)
 		return
 	}
@@ -25,9 +25,9 @@ func (t *tree) fit(p *path) {
 	if size >= n.room()*3/4 || classOf(uint64(roomy(size))) == n.class() {
 		return
 	}
-	ref, o := t.nodes.newNode(roomy(size))
+	ref, o := t.newNode(roomy(size))
 	n.copyTo(o, t.order, 0, n.len())
-	t.nodes.free(p.leaf)
+	t.free(p.leaf)
 	t.point(p, p.depth, ref)
 }
 
@@ -48,11 +48,11 @@ func (t *tree) merge(p *path) bool {
 		if size > leafMost*3/4 {
 			continue
 		}
-		ref, o := t.nodes.newNode(roomy(size))
+		ref, o := t.newNode(roomy(size))
 		a.copyTo(o, t.order, 0, a.len())
 		o.join(b, t.order)
-		t.nodes.drop(parent.child(i))
-		t.nodes.drop(parent.child(i + 1))
+		t.drop(parent.child(i))
+		t.drop(parent.child(i + 1))
 		t.replaceTwo(p, p.depth, i, ref)
 		return true
 	}
@@ -79,7 +79,7 @@ func (t *tree) removeChild(p *path, depth int) {
 	n := t.nodes.node(s.ref)
 	l := n.len() - 1
 	if l == 0 {
-		t.nodes.free(s.ref)
+		t.free(s.ref)
 		t.removeChild(p, depth-1)
 		return
 	}
@@ -121,14 +121,14 @@ func (t *tree) mergeInner(p *path, depth int) {
 // leave removes a reference to an inner node after another node has taken over its children.
 func (t *tree) leave(ref uint32) {
 	if !t.nodes.shared(ref) {
-		t.nodes.free(ref)
+		t.free(ref)
 		return
 	}
 	n := t.nodes.node(ref)
 	for i := range n.len() {
 		t.nodes.retain(n.child(i))
 	}
-	t.nodes.drop(ref)
+	t.drop(ref)
 }
 
 // shorten removes roots with one child.
@@ -144,8 +144,8 @@ func (t *tree) shorten() {
 	}
 }
 
-// cut removes the elements at the places from … to-1. It gives up whole subtrees, so its time depends only on the height of
-// the tree.
+// cut removes the elements at the places from … to-1. It gives up whole subtrees, and only reads the size of
+// their nodes.
 func (t *tree) cut(from, to int) {
 	var p path
 	if t.seek(from, &p); from >= to || t.cutLeaf(&p, from, to) {
@@ -182,14 +182,14 @@ func (t *tree) cutLeaf(p *path, from, to int) bool {
 func (t *tree) prune(ref uint32, from, to int) uint32 {
 	n := t.nodes.node(ref)
 	if from == 0 && to == n.total() {
-		t.nodes.drop(ref)
+		t.dropSubtree(ref)
 		return 0
 	}
 	if n.level() == 0 {
-		r, o := t.nodes.newNode(n.size(t.order))
+		r, o := t.newNode(n.size(t.order))
 		n.copyTo(o, t.order, 0, n.len())
 		o.remove(t.order, from, to)
-		t.nodes.drop(ref)
+		t.drop(ref)
 		return r
 	}
 	if t.nodes.shared(ref) {

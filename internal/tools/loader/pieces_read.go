@@ -100,7 +100,7 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 	const absent = -2
 	kept, next := fields[:0], 0
-	inPieces(fields, func(args [][]byte, e *rdb.Element) [][]byte { return append(args, e.Key) }, func(names [][]byte) {
+	inPieces(fields, 0, func(args [][]byte, e *rdb.Element) [][]byte { return append(args, e.Key) }, func(names [][]byte) {
 		for _, at := range k.read("HPEXPIRETIME", append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...).Elements {
 			if at.N != absent {
 				fields[next].ExpireAt = max(at.N, 0)

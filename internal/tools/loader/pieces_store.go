@@ -50,15 +50,26 @@ func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent b
 }
 
 // inPieces calls send with the arguments of some elements at a time. add appends those of one element.
-func inPieces[E any](all []E, add func(args [][]byte, e *E) [][]byte, send func(args [][]byte)) {
+// Each element takes extra bytes beside them. A large element is a piece of its own: with others, it could
+// exceed a record of the log.
+func inPieces[E any](all []E, extra int, add func(args [][]byte, e *E) [][]byte, send func(args [][]byte)) {
 	var args [][]byte
 	elements, size := 0, 0
 	for i := range all {
 		before := len(args)
 		args = add(args, &all[i])
+		own := 0
 		for _, arg := range args[before:] {
-			size += len(arg)
+			own += len(arg)
 		}
+		if len(args) > before {
+			own += extra
+		}
+		if own >= pieceBytes && before > 0 {
+			send(args[:before])
+			args, elements, size = args[before:], 0, 0
+		}
+		size += own
 		if elements++; len(args) > 0 && (elements >= pieceElements || size >= pieceBytes || i == len(all)-1) {
 			send(args)
 			args, elements, size = args[:0], 0, 0
@@ -68,7 +79,7 @@ func inPieces[E any](all []E, add func(args [][]byte, e *E) [][]byte, send func(
 
 func (k *remoteKey) addElements(t rdb.Type, all []rdb.Element) {
 	command := map[rdb.Type]string{rdb.List: "RPUSH", rdb.Set: "SADD", rdb.Sorted: "ZADD", rdb.Hash: "HSET"}[t]
-	inPieces(all, func(args [][]byte, e *rdb.Element) [][]byte {
+	inPieces(all, 0, func(args [][]byte, e *rdb.Element) [][]byte {
 		switch t {
 		case rdb.List:
 			return append(args, e.Value)
@@ -80,7 +91,7 @@ func (k *remoteKey) addElements(t rdb.Type, all []rdb.Element) {
 		return append(args, e.Key, e.Value)
 	}, func(args [][]byte) { k.write(command, args...) })
 
-	inPieces(all, func(args [][]byte, e *rdb.Element) [][]byte {
+	inPieces(all, len(k.key), func(args [][]byte, e *rdb.Element) [][]byte {
 		if e.ExpireAt == 0 {
 			return args
 		}
@@ -91,7 +102,7 @@ func (k *remoteKey) addElements(t rdb.Type, all []rdb.Element) {
 // addEntries adds all entries but the first, and then sets the counters of the stream.
 func (k *remoteKey) addEntries(s *rdb.Stream) {
 	id := func(id rdb.StreamID) []byte { return appendStreamID(nil, id) }
-	inPieces(s.Entries[min(1, len(s.Entries)):], func(args [][]byte, e *rdb.StreamEntry) [][]byte {
+	inPieces(s.Entries[min(1, len(s.Entries)):], len(k.key), func(args [][]byte, e *rdb.StreamEntry) [][]byte {
 		return append(append(args, decimal(1+len(e.Fields)), id(e.ID)), e.Fields...)
 	}, func(args [][]byte) { k.writeEach("XADD", args) })
 	k.write("XSETID", id(s.Last), []byte("ENTRIESADDED"), decimal(int64(s.Added)), []byte("MAXDELETEDID"), id(s.MaxDeleted))

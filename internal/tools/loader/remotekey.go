@@ -34,6 +34,10 @@ func (k *remoteKey) write(command string, args ...[]byte) {
 
 // writeEach executes a command many times in one request. args has for each time the number of arguments, and then these.
 func (k *remoteKey) writeEach(command string, args [][]byte) {
+	if string(args[0]) == strconv.Itoa(len(args)-1) { // only once; it may be too large for a script
+		k.write(command, args[1:]...)
+		return
+	}
 	const script = `local i = 2 while i <= #ARGV do local n = tonumber(ARGV[i]) redis.call(ARGV[1], KEYS[1], unpack(ARGV, i + 1, i + n)) i = i + n + 1 end`
 	k.do(false, append([][]byte{[]byte("EVAL"), []byte(script), []byte("1"), k.key, []byte(command)}, args...))
 }

@@ -90,4 +90,8 @@ var catalogue = []entry{
 		"node", "TestADamagedPartitionIsFilledByItsPeers", false},
 	{mutant.EarlyVersion, "new messages are used before all nodes know them", "node `cluster.raiseVersion`",
 		"node", "TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne", false},
+	{mutant.UncountedCopy, "a copy of a large collection counts no memory, although a restart needs it", "store `Stripe.PutCopy`",
+		"server", "TestCopy_CountsTheMemoryThatARestartNeeds", false},
+	{mutant.EvictsNewest, "eviction takes the newest keys first", "node `evictionPolicy.rank`",
+		"node", "TestEviction_TakesTheKeysThatWereNotUsedForLongest", false},
 }

@@ -74,6 +74,8 @@
 //	batches       the writes to one partition become visible together, and once
 //	scans         a scan returns each entry that exists all the time, and none that was deleted before
 //	watches       a watcher sees each change once and in order, also when it continues from a position
+//	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key
+//	              that the policy protects. Copies count, so the keys that are left fit after a restart
 //	backups       a backup is complete or marked as incomplete, also after a power cut. It has all writes that were acknowledged
 //	              before it began. A second cluster of another size holds the same entries after a restore with faults
 //

@@ -15,6 +15,7 @@ const (
 	featureScans        = "scans"
 	featureWatches      = "watches"
 	featureBackups      = "backups" // and a restore into a second cluster
+	featureCache        = "cache"   // and a small memory limit with eviction
 )
 
 // workloadFeatures are things that the clients do besides reading and writing single keys. A run has 1.5 of them on average.
@@ -30,6 +31,7 @@ var workloadFeatures = []feature{
 	{featureScans, 7, ""},
 	{featureWatches, 6, "versions"},
 	{featureBackups, 8, ""},
+	{featureCache, 8, "versions,settings,large,expiry,backups"},
 }
 
 // small is a cluster with little to do besides its workloads.
@@ -48,5 +50,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.SkippingScan:     small + "-faults none -features scans",
 	mutant.LocalExpiry:      small + "-faults clocks -features expiry",
 	mutant.StaleBackup:      small + "-faults none -features backups",
+	mutant.UncountedCopy:    small + "-faults none -features cache",
+	mutant.EvictsNewest:     small + "-faults none -features cache",
 	mutant.UnsyncedBackup:   small + "-faults none -features backups",
 }

@@ -34,6 +34,9 @@ func (m *machine) config(l *life) vegadb.Config {
 			c.Fsync = policy
 		}
 	}
+	if run.uses(featureCache) {
+		c.MemoryLimit, c.Eviction = cacheLimit, "volatile-lru"
+	}
 	if run.uses(featureZones) {
 		c.Zone, c.Capacity = fmt.Sprint("zone-", m.number%3), 1+m.number%2
 	}

@@ -55,6 +55,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(&messages{w: w})
 		case featureExpiry:
 			start(&expiry{user: w.newUser(name, 1)})
+		case featureCache:
+			start(&cache{user: w.newUser(name, 2)})
 		case featureBatches:
 			book()
 		case featureScans:

@@ -1,0 +1,269 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+const cacheLimit = 4 << 20
+
+// cacheNodes is a single node or a cluster, to which a test writes as a session would.
+type cacheNodes struct {
+	t      *testing.T
+	all    []*Node
+	leader func(key string) *Node
+}
+
+func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
+	n := open(t, Options{Partitions: partitions, MemoryLimit: cacheLimit})
+	t.Cleanup(func() { n.Close() })
+	n.SetEviction(policy)
+	return &cacheNodes{t, []*Node{n}, func(string) *Node { return n }}
+}
+
+func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *peers) {
+	c := startPeers(t, len(limits), wal.Never)
+	c.settled(3)
+	for i, n := range c.nodes {
+		n.memory.SetLimit(limits[i])
+		n.SetEviction(policy)
+	}
+	return &cacheNodes{t, c.nodes, func(key string) *Node { return c.leader(c.partitionOf(key)) }}, c
+}
+
+// callEntry returns an entry with commands, whose arguments are separated by spaces.
+func callEntry(t *testing.T, commands ...string) []byte {
+	entry := command.Begin(nil)
+	for _, text := range commands {
+		var args [][]byte
+		for arg := range strings.FieldsSeq(text) {
+			args = append(args, []byte(arg))
+		}
+		spec, err := command.Resolve(args)
+		if err == nil {
+			entry, err = spec.Encode(entry, args, 0)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	command.SetCount(entry, len(commands))
+	return entry
+}
+
+// try submits an entry once, and waits for its result.
+func (c *cacheNodes) try(key string, entry []byte) error {
+	n, o := c.leader(key), newOutcome()
+	if n.OverMemoryLimit() {
+		return ErrMemoryLimit
+	}
+	if _, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
+		return err
+	}
+	return <-o.done
+}
+
+// write executes commands on one key. They may have to wait, but must not be refused.
+func (c *cacheNodes) write(key string, commands ...string) {
+	c.t.Helper()
+	entry := callEntry(c.t, commands...)
+	eventually(c.t, "a write succeeds", func() bool {
+		err := c.try(key, entry)
+		if errors.Is(err, ErrMemoryLimit) {
+			c.t.Fatalf("the write of %s is refused", key)
+		}
+		return err == nil
+	})
+}
+
+// fill writes a value of 6 KB that expires in the year 2200. Collections of this size are trees.
+func (c *cacheNodes) fill(kind, key string) {
+	c.t.Helper()
+	var text strings.Builder
+	fmt.Fprint(&text, kind, " ", key, map[string]string{"xadd": " *", "set": " "}[kind])
+	for i := range 6 {
+		before := map[string]string{"hset": " f%d ", "xadd": " f%d ", "zadd": " %d ", "set": "%d"}[kind]
+		if before == "" {
+			before = " %d"
+		}
+		fmt.Fprintf(&text, before+"%01000d", i, i)
+	}
+	c.write(key, text.String(), "pexpireat "+key+" 7258118400000")
+}
+
+func (c *cacheNodes) has(key string) bool {
+	return c.leader(key).Partition([]byte(key)).Table.ValueBytes([]byte(key)) > 0
+}
+
+// churn writes keys, and fails if a node that has been full falls below 90 % or far exceeds its limit.
+func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
+	c.t.Helper()
+	for i := range keys {
+		c.fill(kind, fmt.Sprint(prefix, i))
+		evicted := uint64(0)
+		for _, other := range c.all {
+			evicted += other.evictor.evicted.Load()
+		}
+		if data := n.memory.Data(); evicted > 0 && data < cacheLimit/10*9 || data > ceiling(cacheLimit) {
+			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
+		}
+	}
+}
+
+func TestEviction_KeepsTheCacheFullWithEveryTypeAndPolicy(t *testing.T) {
+	kinds := []string{"set", "hset", "rpush", "sadd", "zadd", "xadd"}
+	for _, policy := range []string{
+		"allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
+	} {
+		t.Run(policy, func(t *testing.T) {
+			c := singleCache(t, policy, 4)
+			for _, kind := range kinds {
+				c.churn(c.all[0], kind, kind, 400)
+			}
+			if evicted := c.all[0].Stats().Evicted; evicted < 1000 {
+				t.Errorf("%d keys were evicted", evicted)
+			}
+		})
+	}
+}
+
+func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
+	c := singleCache(t, "allkeys-lru", 1)
+	n := c.all[0]
+	c.churn(n, "hset", "old", 800)
+	image := n.partitions[0].Table.Image()
+	defer image.Close()
+	c.churn(n, "hset", "new", 100)
+	if keys := n.Keys(); keys < cacheLimit/7000 {
+		t.Errorf("%d keys are left", keys)
+	}
+	// The image keeps what is evicted. Before that is too much, writes wait until it is read.
+	var err error
+	for i := 0; !errors.Is(err, wal.ErrBusy) || n.memory.Used() < 2*cacheLimit; i++ {
+		key := fmt.Sprint("more", i)
+		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, ErrMemoryLimit) {
+			t.Fatal("a write is refused")
+		}
+		if used := n.memory.Used(); used > cacheLimit+7<<20 {
+			t.Fatalf("%d bytes are in use", used)
+		}
+	}
+	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
+	}
+	c.churn(n, "hset", "last", 10)
+}
+
+func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
+	c, cluster := clusterCache(t, "allkeys-lru", cacheLimit, cacheLimit, cacheLimit)
+	c.churn(c.all[0], "hset", "old", 800)
+	cluster.split(0, 4)
+	cluster.divided(0, 4)
+	eventually(t, "a split evicts nothing", func() bool { return c.all[0].memory.Data() > cacheLimit/100*95 })
+	c.churn(c.all[0], "hset", "new", 100)
+	for i := range 100 {
+		if !c.has(fmt.Sprint("new", i)) {
+			t.Errorf("new key %d was evicted", i)
+		}
+	}
+}
+
+func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
+	c, _ := clusterCache(t, "allkeys-lru", 0, cacheLimit, 0)
+	c.churn(c.all[1], "hset", "key", 1000)
+}
+
+// The old keys are in all partitions, the new ones in only one.
+func TestEviction_TakesTheKeysThatWereNotUsedForLongest(t *testing.T) {
+	c := singleCache(t, "allkeys-lru", 4)
+	n := c.all[0]
+	var tables []*store.Table
+	for _, p := range n.present() {
+		tables = append(tables, p.Table)
+	}
+	write := func(key string) {
+		c.fill("hset", key)
+		n.memory.Maintain(tables) // on a busy machine, the maintainer could miss this short test
+	}
+	for i := range 450 {
+		write(fmt.Sprint("old", i))
+	}
+	for i := range 20 {
+		key := []byte(fmt.Sprint("old", i))
+		if i%2 == 0 {
+			c.write(string(key), fmt.Sprintf("hset %s f0 %01000d", key, 7))
+			continue
+		}
+		table := n.Partition(key).Table
+		s := table.Stripe(table.Hash(key))
+		s.Lock()
+		s.Find(table.Hash(key), key, new(store.Entry))
+		s.Unlock()
+	}
+	for i := range 300 {
+		write(fmt.Sprint("{tag}new", i))
+	}
+	for _, want := range []struct {
+		prefix   string
+		from, to int
+		exist    bool
+	}{{"{tag}new", 0, 300, true}, {"old", 0, 20, true}, {"old", 400, 450, true}, {"old", 20, 70, false}} {
+		for i := want.from; i < want.to; i++ {
+			if key := fmt.Sprint(want.prefix, i); c.has(key) != want.exist {
+				t.Errorf("%s exists: %v", key, !want.exist)
+			}
+		}
+	}
+}
+
+func TestEviction_RefusesAValueThatWouldEmptyTheCache(t *testing.T) {
+	c := singleCache(t, "allkeys-lru", 4)
+	c.churn(c.all[0], "set", "key", 700)
+	huge := command.AppendPut(command.Begin(nil), []byte("huge"), make([]byte, cacheLimit), command.PutOp{})
+	var err error
+	eventually(t, "the write does not wait", func() bool {
+		err = c.try("huge", huge)
+		return !errors.Is(err, wal.ErrBusy)
+	})
+	if !errors.Is(err, ErrMemoryLimit) {
+		t.Errorf("a value of the size of the limit: %v", err)
+	}
+}
+
+// None of the writes is applied yet when the last one is submitted.
+func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
+	c, _ := clusterCache(t, "noeviction", cacheLimit, cacheLimit, cacheLimit)
+	for range 100 {
+		c.write("{a}", fmt.Sprintf("rpush {a} %05000d", 0))
+	}
+	for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
+		n := c.leader("{a}")
+		var outcomes []*outcome
+		for i := 0; i < 100 && !n.OverMemoryLimit(); i++ {
+			o := newOutcome()
+			if _, err := n.Submit(n.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
+				outcomes = append(outcomes, o)
+			}
+		}
+		for _, o := range outcomes {
+			<-o.done
+		}
+		if data := n.memory.Data(); data > ceiling(cacheLimit) {
+			t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
+		}
+		for i := range 100 {
+			eventually(t, "a copy is deleted", func() bool {
+				o := newOutcome()
+				entry := command.AppendDelete(command.Begin(nil), fmt.Appendf(nil, "{a}%d", i), command.DeleteOp{})
+				_, err := c.leader("a").Submit(c.leader("a").Partition([]byte("a")), n.Now(), entry, o)
+				return err == nil && <-o.done == nil
+			})
+		}
+		eventually(t, "the reservations end", func() bool { return n.limit.proposed.Load()+n.limit.computed.Load() == 0 })
+	}
+}

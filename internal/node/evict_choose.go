@@ -1,0 +1,132 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// sample is a fair sample of the keys on this node, from which the evictor chooses. It has the same
+// window of the hash space in each partition. So a partition with old keys loses many, and one with only
+// new keys none. Each sample continues where the last one has ended.
+type sample struct {
+	window     store.Window
+	candidates []candidate // in the order of eviction
+	keys       []byte      // memory of their keys
+	led        float64     // the share of the data that this node leads
+}
+
+// candidate is an entry that may be deleted if it still has this version.
+type candidate struct {
+	rank    float64    // the lowest is evicted first
+	p       *Partition // nil: another node leads it
+	key     []byte
+	version uint64
+	bytes   int64
+}
+
+const (
+	leastSample  = 256
+	mostVictims  = 1024    // of one round
+	perVictim    = 8       // candidates in a sample
+	mostKeyBytes = 4 << 20 // of the candidates
+	// A leader leaves the eviction to the others for some rounds if they have better victims: see choose.
+	yieldLargeRounds = 3
+	yieldNewRounds   = 30
+)
+
+// take replaces the sample by one from which need bytes can be evicted. It returns false if the policy
+// allows no key of these partitions.
+func (s *sample) take(n *Node, policy *evictionPolicy, from []*Partition, need int64) bool {
+	var entries, eligible int
+	var data, led int64
+	for _, p := range from {
+		st := p.Table.Stats()
+		entries += st.Entries
+		eligible += policy.eligible(&st)
+		data += st.Data
+		if n.Leads(p) {
+			led += st.Data
+		}
+	}
+	if eligible == 0 {
+		return false
+	}
+	s.led = float64(led) / float64(max(data, 1))
+	victims := min(need/max(data/int64(entries), 1), mostVictims)
+	s.window = s.window.Next(float64(leastSample+perVictim*victims) / float64(eligible))
+	clear(s.candidates)
+	s.candidates, s.keys = s.candidates[:0], s.keys[:0]
+	now, best := n.Now(), math.Inf(1)
+	for _, p := range from {
+		index, leads := p.State().Index, n.Leads(p)
+		p.Table.Sample(s.window, policy.volatile, func(c *store.Candidate) {
+			add := candidate{rank: policy.rank(c, index, now), version: c.Version, bytes: c.Bytes}
+			switch {
+			case !leads:
+			case p.splitting.Load() > 0 && n.Partition(c.Key) != p: // the new partition has it, too
+				return
+			case len(s.keys)+len(c.Key) <= mostKeyBytes:
+				s.keys = append(s.keys, c.Key...)
+				add.p, add.key = p, s.keys[len(s.keys)-len(c.Key):]
+			case add.rank < best: // of many long keys, only the best ones so far
+				add.p, add.key = p, bytes.Clone(c.Key)
+			}
+			if add.p != nil {
+				best = min(best, add.rank)
+			}
+			s.candidates = append(s.candidates, add)
+		})
+	}
+	slices.SortFunc(s.candidates, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
+	return true
+}
+
+// rank orders the candidates. index is the newest version in the candidate's partition.
+func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float64 {
+	switch {
+	case command.Expired(c.ExpireAt, now):
+		return math.Inf(-1)
+	case p.order == "random":
+		return rand.Float64()
+	case p.order == "ttl":
+		return float64(c.ExpireAt)
+	}
+	// Within a generation, the earliest write goes first. After a restart, only this order is known.
+	written := float64(c.Version) / float64(max(index, c.Version)+1)
+	if mutant.On(mutant.EvictsNewest) {
+		return float64(c.Age) - written
+	}
+	return written - float64(c.Age)
+}
+
+// choose returns the first candidates that this node leads, up to its share of need bytes: the other
+// leaders see the same shortage. idle is the number of rounds for which they have not ended it.
+func (s *sample) choose(need, limit int64, idle int) (victims []candidate) {
+	// A leader with only new keys does not evict them while the others have old ones.
+	reach := (len(s.candidates) + 1) / 2
+	if idle >= yieldNewRounds {
+		reach = len(s.candidates)
+	}
+	most := min(max(len(s.candidates)/4, 1), mostVictims)
+	need = int64(math.Ceil(float64(need) * s.led))
+	for i := 0; i < reach && need > 0 && len(victims) < most; i++ {
+		c := &s.candidates[i]
+		if c.p == nil {
+			continue
+		}
+		// One large key is enough for all leaders, so the leader of the first candidate goes first.
+		if c.bytes > limit/64 && limit > 0 && s.candidates[0].p == nil && idle < yieldLargeRounds {
+			break
+		}
+		victims = append(victims, *c)
+		need -= c.bytes
+	}
+	return victims
+}

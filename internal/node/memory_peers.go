@@ -1,0 +1,146 @@
+package node
+
+import (
+	"math/bits"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// A node above its limit asks the leaders to evict a step: leastStep << n bytes, with n in the upper four
+// bits of the flags. Older nodes send 0 there, and ignore the bits.
+const (
+	leastStep = 4 << 10
+	stepShift = 4
+	mostSteps = 1<<(8-stepShift) - 1
+)
+
+// memoryFlags returns the state of this node's memory, for a frame of leaders.
+func (l *memoryLimit) memoryFlags() (flags byte) {
+	if l.memory.Strained() || l.farOver() {
+		flags = leadersStrained
+	}
+	if !l.over() {
+		return flags
+	}
+	limit := l.memory.Limit()
+	step := max(limit/128, (l.memory.Data()-limit)/4, leastStep)
+	n := min(bits.Len64(uint64(step/leastStep))-1, mostSteps)
+	return flags | leadersOver | byte(n)<<stepShift
+}
+
+// evictionStep returns the bytes that a peer above its limit wants to have evicted.
+func (s *peerStates) evictionStep(node ring.NodeID) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return leastStep << (s.flags[node] >> stepShift)
+}
+
+// logBytes returns how much of their logs all groups may keep in memory for slow followers: most, but no
+// more than an eighth of the limit. A follower that lags further gets a snapshot.
+func (l *memoryLimit) logBytes(most int64) int64 {
+	const least = 4 << 20
+	if limit := l.memory.Limit(); limit > 0 {
+		return min(most, max(limit/8, least))
+	}
+	return most
+}
+
+// watchMemory tells the others when the state of this node's memory changes. The worker calls it in each
+// turn.
+func (c *cluster) watchMemory() {
+	c.worker.host.SetTotalKeepBytes(c.limit.logBytes(c.worker.n.opts.keepTotal()))
+	flags := c.limit.memoryFlags()
+	if flags == c.memoryState {
+		return
+	}
+	c.memoryState = flags
+	c.tellLeaders()
+	c.evictor.kick()
+}
+
+// peersAdmit returns an error if another node with a copy of p has no memory for a write. p.mu is held.
+func (r *raftRequests) peersAdmit(p *Partition, entry []byte) (err error) {
+	if !r.peers.any(leadersOver|leadersStrained) || !command.Grows(entry) {
+		return nil
+	}
+	evicts := r.evictor.makesRoom()
+	for _, other := range p.group.Configuration().Replicas() {
+		silent := r.peers.silent(other.Node)
+		switch {
+		case silent && r.evictor.on(): // a dead node gets no room: see evictor.peerShortage
+		case r.peers.is(other.Node, leadersOver) && !evicts:
+			r.limit.refused.Add(1)
+			return ErrMemoryLimit
+		case r.peers.is(other.Node, leadersStrained) && !silent:
+			err = wal.ErrBusy
+		}
+	}
+	return err
+}
+
+// reservation is the memory that a proposed entry will need. Without reservations, a pipeline could
+// propose any number of writes before the first one is applied and counts.
+type reservation struct {
+	active             bool  // false: there is no memory limit
+	proposed, computed int64 // bytes; see memoryLimit
+	stamp              int64 // of the entry
+	at                 int64 // Node.Now of the proposal
+}
+
+// reservations are those of one partition, in the order of the proposals. Guarded by Partition.mu.
+type reservations struct {
+	queue []reservation
+	first int   // in queue
+	bytes int64 // of all
+}
+
+// reservedForMs is when a reservation ends although no entry was applied: its proposal is probably lost.
+const reservedForMs = 10_000
+
+func (q *reservations) add(l *memoryLimit, r reservation) {
+	if !r.active {
+		return
+	}
+	if q.first > len(q.queue)/2 {
+		q.queue, q.first = q.queue[:copy(q.queue, q.queue[q.first:])], 0
+	}
+	q.queue = append(q.queue, r)
+	q.book(l, &r, 1)
+}
+
+func (q *reservations) book(l *memoryLimit, r *reservation, sign int64) {
+	q.bytes += sign * (r.proposed + r.computed)
+	l.proposed.Add(sign * r.proposed)
+	if r.computed != 0 {
+		l.computed.Add(sign * r.computed)
+	}
+}
+
+// endWhile ends the first reservations, as long as ended returns true.
+func (q *reservations) endWhile(l *memoryLimit, ended func(r *reservation) bool) {
+	for ; q.first < len(q.queue) && ended(&q.queue[q.first]); q.first++ {
+		q.book(l, &q.queue[q.first], -1)
+	}
+}
+
+// applied ends the reservation of an entry, and those of earlier proposals that were lost.
+func (q *reservations) applied(l *memoryLimit, entry []byte) {
+	if q.first == len(q.queue) || len(entry) < command.HeaderBytes {
+		return
+	}
+	stamp, found := command.Stamp(entry), false
+	q.endWhile(l, func(r *reservation) bool {
+		if found || r.stamp > stamp {
+			return false
+		}
+		found = r.stamp == stamp
+		return true
+	})
+}
+
+// expire ends the reservations whose entries will probably not be applied.
+func (q *reservations) expire(l *memoryLimit, now int64, leads bool) {
+	q.endWhile(l, func(r *reservation) bool { return !leads || r.at < now-reservedForMs || r.at > now })
+}

@@ -1,0 +1,37 @@
+package rdb
+
+// ExpandedSize returns the length that a payload of DUMP would have without compression. It allocates
+// nothing, and does not verify the payload: the result for a damaged one covers the readable part.
+func ExpandedSize(payload []byte) int64 {
+	if len(payload) < 1+trailerBytes {
+		return int64(len(payload))
+	}
+	d := decoder{b: payload[1 : len(payload)-trailerBytes]}
+	d.skip(shapeOf(payload[0]))
+	return int64(len(payload)) + d.saved
+}
+
+// Longest returns the length of the longest string in a value: the text, a field, an element, or the
+// name of a group or consumer.
+func (v *Value) Longest() int {
+	n := len(v.Text)
+	for i := range v.Elements {
+		n = max(n, len(v.Elements[i].Key), len(v.Elements[i].Value))
+	}
+	if v.Stream == nil {
+		return n
+	}
+	for i := range v.Stream.Entries {
+		for _, part := range v.Stream.Entries[i].Fields {
+			n = max(n, len(part))
+		}
+	}
+	for i := range v.Stream.Groups {
+		g := &v.Stream.Groups[i]
+		n = max(n, len(g.Name))
+		for _, c := range g.Consumers {
+			n = max(n, len(c.Name))
+		}
+	}
+	return n
+}

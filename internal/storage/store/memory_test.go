@@ -1,0 +1,98 @@
+package store
+
+import (
+	"strconv"
+	"testing"
+)
+
+// putList stores a list of elements of 1000 bytes.
+func putList(t *Table, name string, elements int) {
+	withKey(t, name, func(s *Stripe, h uint64, key []byte) {
+		var c Collection
+		c.Open(s, h, key, KindList, false)
+		for i := range elements {
+			c.Insert(i, make([]byte, 1000))
+		}
+		c.Close(Meta{})
+	})
+}
+
+func deleteKey(t *Table, name string) {
+	withKey(t, name, func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
+}
+
+func TestData_IsWhatARestartNeeds(t *testing.T) {
+	mem := NewMemory(0)
+	tab := New(Options{Memory: mem, Stripes: 1})
+	defer tab.Close()
+	want := func(after string, megabytes int64) {
+		t.Helper()
+		if got := (mem.Data() + 500_000) / 1_000_000; got != megabytes {
+			t.Errorf("after %s: %d bytes of data, want about %d MB", after, mem.Data(), megabytes)
+		}
+	}
+	putList(tab, "a", 2000)
+	withKey(tab, "b", func(s *Stripe, h uint64, key []byte) {
+		var e Entry
+		s.Find(tab.Hash([]byte("a")), []byte("a"), &e)
+		s.PutCopy(h, key, &e, Meta{})
+	})
+	want("a copy", 4)
+	withKey(tab, "s", func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, 1_000_000), Meta{}) })
+	image := tab.Image()
+	deleteKey(tab, "a")
+	want("deleting the original beside an image", 3)
+	deleteKey(tab, "s")
+	want("deleting a string that the image keeps", 2)
+	tab.Clear()
+	want("Clear", 0)
+	image.Close()
+	if mem.Data() != 0 {
+		t.Errorf("%d bytes of data after the end of the image", mem.Data())
+	}
+}
+
+func TestStrained_WhileImagesOrDeletedTreesTakeTooMuch(t *testing.T) {
+	mem := NewMemory(12 << 20)
+	tab := New(Options{Memory: mem})
+	defer tab.Close()
+	putList(tab, "old", 10_000)
+	image := tab.Image()
+	deleteKey(tab, "old")
+	putList(tab, "new", 10_000)
+	maintain(tab)
+	if mem.Over() || !mem.Strained() {
+		t.Errorf("beside an image: %d bytes of data, %d in use, strained: %v", mem.Data(), mem.Used(), mem.Strained())
+	}
+	image.Close()
+	maintain(tab)
+	if mem.Strained() {
+		t.Errorf("%d bytes are still in use", mem.Used())
+	}
+}
+
+// Each round leaves a tenth of its values behind, scattered over spans of a size class that no later
+// value has.
+func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
+	const limit = 16 << 20
+	mem := NewMemory(limit)
+	tab := New(Options{Memory: mem, Stripes: 1})
+	defer tab.Close()
+	for _, size := range []int{300, 500, 800, 1300, 2100} {
+		name := func(i int) string { return strconv.Itoa(size) + ":" + strconv.Itoa(i) }
+		value, n := make([]byte, size), 0
+		for ; !mem.Over(); n++ {
+			withKey(tab, name(n), func(s *Stripe, h uint64, key []byte) { s.Put(h, key, value, Meta{}) })
+			maintain(tab)
+		}
+		if mapped := tab.Stats().Mapped; mapped > limit*3/2 {
+			t.Fatalf("values of %d bytes: %d bytes are mapped for a limit of %d", size, mapped, limit)
+		}
+		for i := range n {
+			if i%10 != 0 {
+				deleteKey(tab, name(i))
+			}
+		}
+	}
+	mustCheck(t, tab)
+}

@@ -1,0 +1,56 @@
+package store
+
+// A tree counts the bytes of all nodes that it reaches, also of those that it shares with a copy or
+// an image. The tree would need them if it were loaded from a snapshot: see Memory.Data.
+
+// newNode returns a new node of the tree; see nodeHeap.newNode.
+func (t *tree) newNode(size int) (uint32, node) {
+	ref, n := t.nodes.newNode(size)
+	t.bytes += t.nodes.nodeBytes(ref)
+	return ref, n
+}
+
+// free frees a node of the tree that has no other references. Its children stay in the tree.
+func (t *tree) free(ref uint32) {
+	t.bytes -= t.nodes.nodeBytes(ref)
+	t.nodes.free(ref)
+}
+
+// drop removes the tree's reference to a node. Its children stay in the tree, below a copy.
+func (t *tree) drop(ref uint32) {
+	t.bytes -= t.nodes.nodeBytes(ref)
+	t.nodes.drop(ref)
+}
+
+// dropSubtree removes a node and all nodes below it from the tree.
+func (t *tree) dropSubtree(ref uint32) {
+	t.bytes -= t.nodes.subtreeBytes(ref)
+	t.nodes.drop(ref)
+}
+
+// nodeBytes returns the size of a node's block.
+func (h *nodeHeap) nodeBytes(ref uint32) int64 {
+	if room := h.node(ref).room(); room > 0 {
+		return int64(room)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return int64(h.chunks[ref>>offBits].used)
+}
+
+// subtreeBytes returns the size of a node and of all nodes below it. It reads one cache line of each
+// leaf.
+func (h *nodeHeap) subtreeBytes(ref uint32) int64 {
+	bytes := h.nodeBytes(ref)
+	n := h.node(ref)
+	if n.level() == 0 {
+		return bytes
+	}
+	for i := range n.len() { // so that the cache misses overlap
+		prefetch(h.node(n.child(i)).p)
+	}
+	for i := range n.len() {
+		bytes += h.subtreeBytes(n.child(i))
+	}
+	return bytes
+}

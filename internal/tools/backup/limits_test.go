@@ -1,0 +1,74 @@
+package backup_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+// Each value is as large as a node accepts, or the collection is larger than a record of the log.
+func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
+	const maxValue = 256 << 10
+	small := func(c *vegadb.Config) { c.MaxValueBytes, c.LogSegmentBytes = maxValue, 4<<20 }
+	from, to := serve(t, 1, small), serve(t, 2, small)
+	do := func(db *client.Client, args ...string) []byte {
+		t.Helper()
+		var words [][]byte
+		for _, arg := range args {
+			words = append(words, []byte(arg))
+		}
+		reply, err := db.DoKey(t.Context(), words[1], words, args[0] == "DUMP", 2)
+		if err != nil || reply[0] == '-' {
+			t.Fatalf("%.30q: %.100s %v", args, reply, err)
+		}
+		return reply
+	}
+	key := func(kind string) string { return kind + strings.Repeat("k", wire.MaxKeyBytes-len(kind)) }
+	value := func(i int) string { return fmt.Sprint(i) + strings.Repeat("v", maxValue-1) }
+	do(from, "SET", key("string"), value(0))
+	for i := range 6 {
+		do(from, "HSET", key("hash"), value(i), value(i))
+		do(from, "SADD", key("set"), value(i))
+		do(from, "ZADD", key("sorted"), "-inf", value(i))
+		do(from, "RPUSH", key("list"), value(i))
+		do(from, "XADD", key("stream"), "*", value(i), value(i))
+	}
+	for i := range 20 {
+		do(from, "HSETEX", key("hash"), "EX", "100000", "FIELDS", "1", fmt.Sprint(i), "v")
+		do(from, "XADD", key("stream"), "*", "f", "v")
+	}
+	if _, err := from.Put(t.Context(), key("string")+"k", nil); !errors.Is(err, client.ErrTooLarge) {
+		t.Errorf("a longer key: %v", err)
+	}
+
+	fs := vfs.NewMem()
+	if _, err := backup.Take(t.Context(), from, fs, "/b", backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	store, restored := loader.StoreIn(to, false), 0
+	for e, err := range open(t, fs, "/b").All(t.Context()) {
+		if err == nil {
+			record := loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed}
+			err = store(t.Context(), []loader.Record{record}, func(_ int, err error) { t.Errorf("%.6s: %.200v", e.Key, err) })
+		}
+		if err != nil {
+			t.Fatalf("%.6s: %.200v", e.Key, err)
+		}
+		if !bytes.Equal(do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key))) {
+			t.Errorf("%.6s differs after the restore", e.Key)
+		}
+		restored++
+	}
+	if restored != 6 {
+		t.Errorf("%d keys were restored", restored)
+	}
+}

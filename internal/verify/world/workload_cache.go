@@ -1,0 +1,105 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"fmt"
+	"strings"
+)
+
+// cache is a workload that writes more than the nodes have memory for. Its keys are hashes with an expiry
+// in ten years, and the policy is volatile-lru, so the keys of the other workloads must all survive.
+// Three keys in four are copies, which share their memory with the original until a restart.
+type cache struct {
+	*user
+	written int // keys so far
+}
+
+const (
+	cacheLimit = 2 << 20 // memory-limit
+	cacheField = 1000    // bytes
+	cacheValue = 6 * cacheField
+	cacheTags  = 16
+	newestKeys = 32 // must all survive
+)
+
+// cacheScript creates a hash, if the original of a copy is gone or ARGV[2] is 0.
+const cacheScript = `if ARGV[2] ~= '0' and redis.call('COPY', KEYS[2], KEYS[1], 'REPLACE') == 1 then return 1 end
+for i = 1, 6 do redis.call('HSET', KEYS[1], i, ARGV[1]) end
+return redis.call('EXPIRE', KEYS[1], 315360000)`
+
+func (l *cache) key(i int) string { return fmt.Sprintf("cache{%d}%d", i%cacheTags, i) }
+
+// write writes the next key. Its original is the last key with the same tag.
+func (l *cache) write(ctx context.Context) error {
+	i := l.written
+	key, original := l.key(i), l.key(max(i-cacheTags, i%cacheTags))
+	copies := fmt.Sprint(i / cacheTags % 4)
+	reply := l.send(ctx, key, false, "eval", cacheScript, "2", key, original, strings.Repeat("c", cacheField), copies)
+	if err := errorOf(reply); err != nil {
+		return err
+	}
+	l.written++
+	return nil
+}
+
+func (l *cache) run(ctx context.Context) {
+	l.repeat(ctx, func(ctx context.Context) {
+		for range 16 {
+			if l.write(ctx) != nil {
+				return
+			}
+		}
+	})
+}
+
+// check fills the cache beyond its limit, and looks at the keys that are left.
+func (l *cache) check(ctx context.Context) {
+	room := cacheLimit * max(len(l.w.present()), 3) / 3 // each key has three replicas
+	for last := max(l.written+2*newestKeys, room/cacheValue*5/4); l.written < last; {
+		if !l.w.eventually(ctx, "writing to a full cache", func() error { return l.write(ctx) }) {
+			return
+		}
+	}
+	var fullest int64
+	for _, m := range l.w.present() {
+		if m.ready() {
+			fullest = max(fullest, m.life.node.Facts().Memory.UsedBytes)
+		}
+	}
+	left, ok := l.count(ctx, 0, l.written)
+	newest, _ := l.count(ctx, l.written-newestKeys, l.written)
+	switch {
+	case !ok:
+	case left*cacheValue > room+room/16:
+		l.w.fail("the cache has %d bytes of values, and a restart has room for %d", left*cacheValue, room)
+	case newest < newestKeys:
+		l.w.fail("%d of the %d newest keys were evicted, and %d older ones are left", newestKeys-newest, newestKeys, left-newest)
+	case fullest < cacheLimit/10*9:
+		l.w.fail("eviction has left %d bytes on the fullest node, and the limit is %d", fullest, cacheLimit)
+	}
+}
+
+// count returns how many of the keys from … to-1 exist.
+func (l *cache) count(ctx context.Context, from, to int) (n int, ok bool) {
+	for first := from; first < min(from+cacheTags, to); first++ {
+		args := []string{"exists"}
+		for i := first; i < to; i += cacheTags {
+			args = append(args, l.key(i))
+		}
+		ok = l.w.eventually(ctx, "counting the keys of the cache", func() error {
+			reply, some := l.send(ctx, args[1], true, args...), 0
+			if err := errorOf(reply); err != nil {
+				return err
+			}
+			_, err := fmt.Sscan(reply.Got, &some)
+			n += some
+			return err
+		})
+		if !ok {
+			return 0, false
+		}
+	}
+	return n, true
+}
