@@ -117,6 +117,9 @@ func Launch(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil && cfg.Machine == nil {
 		return nil, err
 	}
+	if err := vfs.CheckLocal(cfg.Import); err != nil {
+		return nil, fmt.Errorf("import: %w", err)
+	}
 	if cfg.Import != "" && cfg.Join != "" {
 		return nil, errors.New("import and join: a node that joins a cluster gets the cluster's data; import into the cluster's first node")
 	}

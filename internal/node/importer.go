@@ -142,6 +142,12 @@ func (i *importer) read(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}
 	keys, err := i.storeAll(ctx, r, size)
+	if err == nil {
+		err = r.CheckEnd()
+	}
+	if errors.Is(err, rdb.ErrCommandsFollow) {
+		err = fmt.Errorf("%w; nothing was imported: start without --import, and use vega-client load", err)
+	}
 	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
 		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)
 	}
@@ -155,6 +161,9 @@ func (i *importer) read(ctx context.Context) error {
 	i.libraries = r.Libraries
 	for _, what := range r.LeftOut {
 		i.logger.Warn("not imported", "file", i.file, "what", what)
+	}
+	if r.IsBase() {
+		i.logger.Warn("this file is only the base of an append-only directory: vega-client load DIR also loads the later writes", "file", i.file)
 	}
 	i.logger.Info("imported", "file", i.file, "keys", keys, "took", time.Since(began).Round(time.Millisecond))
 	return nil

@@ -25,7 +25,7 @@ func (a *app) clusterBackupCommand() *cobra.Command {
 		Long: `Back up all partitions into DIR. DIR must be empty or must not exist. The cluster continues
 to serve clients. The backup of a partition is its state at one moment, and it includes every
 write that was acknowledged before the command started. Different partitions have different
-moments. This also works for a single server.
+moments. Function libraries are included. This also works for a single server.
 
 DIR/BACKUP.json is written last. Without it, a backup is incomplete, and --resume continues
 it.
@@ -60,6 +60,16 @@ them are left. The systemd timer vega-backup.timer uses this.`,
 	return cmd
 }
 
+// localPaths refuses URLs and "-" where a command needs files or directories.
+func localPaths(paths ...string) error {
+	for _, path := range paths {
+		if err := vfs.CheckLocal(path); err != nil {
+			return &usageError{err: err}
+		}
+	}
+	return nil
+}
+
 // backupJob is one run of cluster backup.
 type backupJob struct {
 	dir     string
@@ -78,6 +88,9 @@ func (j *backupJob) take(ctx context.Context, db backup.Cluster) (dir string, m 
 }
 
 func (a *app) backup(ctx context.Context, job backupJob) error {
+	if err := localPaths(job.dir, job.metrics); err != nil {
+		return err
+	}
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
@@ -187,6 +200,9 @@ If files are damaged or missing, they are listed, and the exit code is 9.`,
 
 // openBackup opens a backup and returns clear errors if there is none.
 func openBackup(dir string) (*backup.Backup, error) {
+	if err := localPaths(dir); err != nil {
+		return nil, err
+	}
 	b, err := backup.Open(vfs.OS(), dir)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):

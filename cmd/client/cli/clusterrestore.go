@@ -27,7 +27,7 @@ func (a *app) clusterRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Write a backup's entries into a cluster of any size",
-		Long: `Write the entries of a backup into a cluster, with any number of nodes and partitions.
+		Long: `Write the entries and function libraries of a backup into a cluster of any size.
 All files are verified first; if one is damaged, nothing is written. Entries keep their
 expiry and get new versions. Expired entries are skipped. If a restore was interrupted,
 repeat it with --overwrite.
@@ -74,6 +74,11 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if err := b.Readable(); err != nil {
 		return &refusedError{err.Error(), "nothing was written"}
 	}
+	if err := b.RestoreFunctions(ctx, db, r.overwrite); errors.Is(err, backup.ErrLibraryExists) {
+		return &refusedError{err.Error(), "with --overwrite, the backup replaces libraries with the same name"}
+	} else if err != nil {
+		return err
+	}
 	in, stop := newBackupReader(ctx, b)
 	defer stop()
 	var p loader.Progress
@@ -103,7 +108,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 			hint: "RENAME these keys in the original cluster, and take a new backup",
 		}
 	}
-	return a.restoreSummary(dir, &p, a.env.Now().Sub(begin))
+	return a.restoreSummary(dir, b.Libraries(), &p, a.env.Now().Sub(begin))
 }
 
 // storeEntries is like loader.StoreIn, but its errors name the key.
@@ -128,7 +133,7 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 	if r.overwrite {
 		return nil
 	}
-	for _, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithPageSize(1)) {
+	for _, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes(), client.WithPageSize(1)) {
 		if err != nil {
 			return err
 		}
@@ -142,11 +147,14 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 	return nil
 }
 
-func (a *app) restoreSummary(dir string, p *loader.Progress, took time.Duration) error {
+func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took time.Duration) error {
 	n, expired := p.Loaded.Load(), p.Expired.Load()
-	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "bytes": p.Bytes.Load()}
+	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries, "bytes": p.Bytes.Load()}
 	return a.summary(fields, n, took, func(rate string) string {
 		text := fmt.Sprintf("%s: restored %s (%s)%s", dir, countOf(int(n), "entry"), byteSize(float64(p.Bytes.Load())), rate)
+		if libraries > 0 {
+			text += "; " + countOf(libraries, "function library")
+		}
 		if expired > 0 {
 			text += fmt.Sprintf("; %s left out: expired", thousands(expired))
 		}

@@ -120,6 +120,12 @@ func TestUsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 	}{
 		{`unknown command "gte"; did you mean get`, []string{"gte", "k"}},
 		{`unknown command "GET"; did you mean get`, []string{"GET", "k"}},
+		{"URLs (s3://…) are not supported", []string{"cluster", "backup", "s3://bucket/x"}},
+		{"URLs (gs://…) are not supported", []string{"cluster", "backup", "verify", "gs://bucket/x"}},
+		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
+		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},
+		{"is not supported here", []string{"cluster", "backup", "-"}},
+		{"is not supported here", []string{"cluster", "restore", "-"}},
 		{`unknown command "set"; did you mean put?`, []string{"set", "k", "v"}},
 		{`unknown command "hgetall" (send Redis commands with redis-cli`, []string{"hgetall", "k"}},
 		{`unknown command "lrange"`, []string{"lrange", "k", "0", "-1"}},

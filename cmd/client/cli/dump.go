@@ -37,6 +37,9 @@ may not be in it. For the state of one moment, use cluster backup: each partitio
 			if err != nil {
 				return err
 			}
+			if err := localPaths(args[0]); err != nil && args[0] != "-" {
+				return err
+			}
 			return a.dump(cmd.Context(), args[0], f, prefix, limit)
 		},
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -30,4 +31,33 @@ func TestFunctionsMoveWithSnapshotFiles(t *testing.T) {
 			t.Errorf("%s: %d, %v", name, n, err)
 		}
 	}
+}
+
+func TestBackup_CarriesFunctionLibraries(t *testing.T) {
+	call := func(w world, args ...any) (any, error) {
+		c := redis.NewClient(&redis.Options{Addr: strings.Split(w.env["VEGA_ADDR"], ",")[0]})
+		defer c.Close()
+		return c.Do(t.Context(), args...).Result()
+	}
+	library := func(answer string) string {
+		return "#!lua name=one\nredis.register_function('answer', function() return " + answer + " end)"
+	}
+	_, from := serveCluster(t, 3)
+	to, dir := serve(t), filepath.Join(t.TempDir(), "backup")
+	for w, answer := range map[*world]string{&from: "42", &to: "1"} {
+		if _, err := call(*w, "FUNCTION", "LOAD", library(answer)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~backed up", "")
+	restore := []string{"cluster", "restore", dir, "--into-other-cluster"}
+	to.run(t, restore...).want(t, exitCondition, "", "~already has a function library")
+	to.run(t, append(restore, "--overwrite")...).want(t, exitOK, "", "~1 function library")
+	if n, err := call(to, "FCALL", "answer", 0); n != int64(42) || err != nil {
+		t.Errorf("FCALL: %v, %v", n, err)
+	}
+	if _, err := call(to, "HSET", "h", "f", "v"); err != nil {
+		t.Fatal(err)
+	}
+	to.run(t, restore...).want(t, exitCondition, "", "~the cluster is not empty")
 }

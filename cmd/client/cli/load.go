@@ -61,7 +61,10 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 			}
 			a.session.conn.connections = loadConnections
 			for _, name := range args {
-				if isAppendOnly(name) {
+				if err := localPaths(name); err != nil && name != "-" {
+					return err
+				}
+				if isAppendOnly(name, l.reader.Format) {
 					if err := a.loadAppendOnly(cmd.Context(), name, &l); err != nil {
 						return err
 					}
@@ -75,7 +78,7 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&l.format, "format", "auto", "`FORMAT`: jsonl, rdb, tsv, csv or lines; auto: by the file's name, then by its first byte")
+	f.StringVar(&l.format, "format", "auto", "`FORMAT`: jsonl, rdb, tsv, csv or lines; auto: by the file's first bytes and its name")
 	f.StringVar(&l.reader.KeyColumn, "key-column", "", "`COLUMN` of the key: its name in the header, or its number from 1")
 	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`COLUMN` of the value; . is the whole line of JSONL")
 	f.StringVar(&l.header, "header", "auto", "whether the first row of TSV and CSV names the columns: `auto|yes|no`")
@@ -164,11 +167,18 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		if errors.Is(err, loader.ErrCutOff) {
 			advice = "VegaDB has only a part of the data: load a complete copy of the file"
 		}
+		if errors.Is(err, loader.ErrCommandsFollow) {
+			advice = "VegaDB has only the snapshot: write the file to a disk without compression, " +
+				"as NAME.aof, and load that into an empty VegaDB"
+		}
 		return &loader.PartialError{Err: err, Advice: advice}
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
 		for _, what := range snapshot.LeftOut() {
 			fmt.Fprintln(a.env.Err, "left out:", what)
+		}
+		if snapshot.IsBase() {
+			fmt.Fprintln(a.env.Err, name, "is only the base of an append-only directory: load the directory to get the later writes")
 		}
 		err = a.loadFunctions(ctx, snapshot.Libraries(), !l.ifAbsent)
 	}

@@ -12,10 +12,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// isAppendOnly reports whether name is an append-only file of Redis, or a directory with some.
-func isAppendOnly(name string) bool {
+// isAppendOnly reports whether name is an append-only file of Redis, or a directory with some. A
+// format of text that the user has chosen counts more than the content.
+func isAppendOnly(name string, chosen loader.Format) bool {
 	info, err := os.Stat(name)
-	return err == nil && (info.IsDir() || strings.HasSuffix(name, ".aof"))
+	switch {
+	case err != nil || name == "-":
+		return false
+	case !info.Mode().IsRegular(): // a pipe can be read only once
+		return info.IsDir()
+	case chosen != loader.Auto && chosen != loader.RDB && chosen != loader.Valkey:
+		return false
+	case strings.HasSuffix(name, ".aof"): // a damaged one must not be read as lines
+		return true
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return false // loadFile reports it
+	}
+	defer file.Close()
+	return loader.IsAppendOnly(file, info.Size())
 }
 
 // loadAppendOnly executes the commands of append-only files. They build on each other, so VegaDB must be empty, or have a part of the same files.
@@ -60,9 +76,12 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 		return err
 	}
 	n, bad := r.Progress.Loaded.Load(), r.Progress.Bad.Load()
-	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
+	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad, "cut_off_bytes": r.CutOff, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
 		if bad > 0 {
 			rate += fmt.Sprintf("; %s bad", thousands(bad))
+		}
+		if r.CutOff > 0 {
+			rate += fmt.Sprintf("; %s left out: cut off", countOf(int(r.CutOff), "byte"))
 		}
 		return fmt.Sprintf("%s: loaded %s and %s%s", name, countOf(int(n), "record"), countOf(int(r.Commands), "command"), rate)
 	})

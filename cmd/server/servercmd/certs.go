@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/tools/authority"
 )
 
@@ -31,6 +32,9 @@ all data. A node or client reads renewed files by itself.`,
   vega-server certs certs --renew 60          renew what expires within 60 days`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := vfs.CheckLocal(args[0]); err != nil {
+				return err
+			}
 			a, err := authority.Open(args[0], time.Now())
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
@@ -71,7 +72,7 @@ func oneDir(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("%s takes one argument, the data directory: vega-server %s DIR", cmd.Name(), cmd.Name())
 	}
-	return nil
+	return vfs.CheckLocal(args[0])
 }
 
 func printReport(env *Env, r *datadir.Report, asJSON bool) error {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
@@ -26,6 +27,9 @@ reports, and take the one with the most data.`,
 		Example: "  vega-server recover /var/lib/vegadb\n  vega-server recover /var/lib/vegadb --to /var/lib/vegadb-new",
 		Args:    oneDir,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := vfs.CheckLocal(to); err != nil {
+				return fmt.Errorf("--to: %w", err)
+			}
 			found, err := node.RecoverLastCopy(context.Background(), node.Options{Machine: node.Machine{FS: env.FS}, Dir: args[0]}, to)
 			if err != nil {
 				return err

@@ -41,15 +41,13 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	sort.Strings(keys)
 
 	rows := map[string]*SettingOf[T]{}
-	var names []string
 	for _, s := range t.Rows {
 		rows[s.Name] = s
-		names = append(names, s.Name)
 	}
 	for _, k := range keys {
 		s := rows[k]
 		if s == nil {
-			return nil, fmt.Errorf("%s: unknown setting %q%s", path, excerpt(k), Suggestion(k, names))
+			return nil, fmt.Errorf("%s: unknown setting %q%s", path, excerpt(k), t.suggestion(k, asWritten))
 		}
 		text, err := scalarText(raw[k])
 		if err != nil {

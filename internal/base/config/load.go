@@ -131,12 +131,10 @@ func (t *Table[T]) FilePath(flags *pflag.FlagSet, env []string) string {
 // programs are skipped.
 func (t *Table[T]) readEnv(env []string) (vars map[string]string, file string, err error) {
 	known := map[string]bool{}
-	var names []string
 	for _, s := range t.Rows {
 		known[t.Env(s)] = true
-		names = append(names, t.Env(s))
 	}
-	names = append(names, t.fileEnv())
+	variable := func(name string) string { return t.Env(&SettingOf[T]{Name: name}) }
 	vars = map[string]string{}
 	for _, e := range env {
 		name, text, ok := strings.Cut(e, "=")
@@ -147,7 +145,7 @@ func (t *Table[T]) readEnv(env []string) (vars map[string]string, file string, e
 		case known[name]:
 			vars[name] = text
 		case !t.foreignEnv(name):
-			return nil, "", fmt.Errorf("unknown environment variable %s%s", name, Suggestion(name, names))
+			return nil, "", fmt.Errorf("unknown environment variable %s%s", name, t.suggestion(name, variable, t.fileEnv()))
 		}
 	}
 	return vars, file, nil
@@ -176,11 +174,7 @@ func (t *Table[T]) FlagError(err error) error {
 		if short := unknown.GetSpecifiedShortnames(); short != "" {
 			return fmt.Errorf("unknown flag -%s in -%s (see --help)", name, short)
 		}
-		names := []string{FileFlag}
-		for _, s := range t.Rows {
-			names = append(names, s.Name)
-		}
-		return fmt.Errorf("unknown flag --%s%s", name, Suggestion(name, names))
+		return fmt.Errorf("unknown flag --%s%s", name, t.suggestion(name, asWritten, FileFlag))
 	}
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) {

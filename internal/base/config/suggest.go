@@ -1,31 +1,92 @@
 package config
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
+
+// riskySettings turn durability or protection off. They are suggested only for a single wrong
+// letter, because people follow a hint without reading more.
+var riskySettings = []string{"in-memory", "allow-no-auth", "debug-endpoints"}
+
+// redisSettings are settings of Redis that are no second name of a row, with the setting that has
+// their job here. Empty: there is none.
+var redisSettings = map[string]string{
+	"appendonly": "fsync", "save": "snapshot-log-bytes", "bind": "addr", "port": "addr",
+	"requirepass": "users-file", "aclfile": "users-file", "replicaof": "join", "slaveof": "join",
+	"tls-cert-file": "tls-cert", "tls-key-file": "tls-key", "tls-ca-cert-file": "tls-client-ca",
+	"client-output-buffer-limit": "output-limit", "memory": "memory-limit",
+	"masterauth": "", "protected-mode": "", "no-appendfsync-on-rewrite": "", "logfile": "",
+}
 
 // Suggestion returns ` (did you mean "x"?)` with the most similar name, or an empty string if no name is
 // similar.
 func Suggestion(written string, names []string) string {
-	const maxLen = 64 // longer input is not a typing error, and distance takes time proportional to len²
-	if len(written) > maxLen {
+	return didYouMean(closest(written, names))
+}
+
+func didYouMean(name string) string {
+	if name == "" {
 		return ""
 	}
-	fold := func(s string) string {
-		return strings.ReplaceAll(strings.ToLower(s), "_", "-")
+	return ` (did you mean "` + name + `"?)`
+}
+
+// suggestion is Suggestion for the settings of the table. It also knows their names in Redis:
+// maxmemory means memory-limit. spell returns a name as the user must write it, and other are
+// further names in that form.
+func (t *Table[T]) suggestion(written string, spell func(name string) string, other ...string) string {
+	var names []string
+	meant := map[string]string{}
+	add := func(name, setting string) {
+		names = append(names, name)
+		meant[name] = setting
 	}
-	if strings.HasSuffix(fold(written), "output-limit-total") {
-		return ` (this setting is now "buffer-limit", and also counts requests and scripts)`
+	for _, name := range other {
+		add(name, name)
 	}
-	best, bestDistance := "", len(written)/3+2
-	for _, n := range names {
-		if d := distance(fold(written), fold(n)); d < bestDistance {
-			best, bestDistance = n, d
+	for _, s := range t.Rows {
+		own := spell(s.Name)
+		if !slices.Contains(riskySettings, s.Name) || len(written) <= maxTyped && typos(written, own) <= 1 {
+			add(own, own)
 		}
 	}
-	if best == "" {
+	for _, s := range t.Rows {
+		if s.Redis != "" {
+			add(spell(s.Redis), spell(s.Name))
+		}
+	}
+	for name, setting := range redisSettings {
+		if fold(written) == fold(spell(name)) {
+			return didYouMean(meant[spell(setting)])
+		}
+	}
+	return didYouMean(meant[closest(written, names)])
+}
+
+func asWritten(name string) string { return name }
+
+// maxTyped is the length in bytes above which input is not a typing error. distance takes time
+// proportional to the square of the length.
+const maxTyped = 64
+
+// closest returns the most similar name, or "".
+func closest(written string, names []string) string {
+	if len(written) > maxTyped {
 		return ""
 	}
-	return ` (did you mean "` + best + `"?)`
+	best, bestDistance := "", len(written)/3+2
+	for _, name := range names {
+		if d := typos(written, name); d < bestDistance {
+			best, bestDistance = name, d
+		}
+	}
+	return best
 }
+
+func typos(written, name string) int { return distance(fold(written), fold(name)) }
+
+func fold(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }
 
 // distance is the Damerau–Levenshtein distance: the number of bytes to insert, remove, change, or swap
 // with the next byte.

@@ -158,7 +158,7 @@ func (m *Mem) Remove(name string) error {
 	if _, ok := dir.entries[base]; !ok {
 		return pathError("remove", name, os.ErrNotExist)
 	}
-	if d, ok := dir.entries[base].(*memDir); ok && len(d.entries) > 0 {
+	if d, ok := dir.entries[base].(*memDir); ok && len(listed(sortedKeys(d.entries))) > 0 {
 		return pathError("remove", name, syscall.ENOTEMPTY)
 	}
 	m.change(link{dir, base, nil})

@@ -1,9 +1,11 @@
 package vfs
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -28,7 +30,20 @@ func (osFS) OpenReadWrite(name string) (File, error) {
 	return open(name, os.O_RDWR)
 }
 
-func (osFS) Remove(name string) error { return os.Remove(name) }
+func (osFS) Remove(name string) error {
+	err := os.Remove(name)
+	if !errors.Is(err, os.ErrExist) { // a directory that is not empty
+		return err
+	}
+	entries, _ := os.ReadDir(name) // err has the cause
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !incidental(e.Name()) }) {
+		return err
+	}
+	for _, e := range entries {
+		_ = os.Remove(filepath.Join(name, e.Name())) // the next call fails, too
+	}
+	return os.Remove(name)
+}
 
 func (osFS) Rename(oldname, newname string) error { return os.Rename(oldname, newname) }
 
@@ -45,13 +60,6 @@ func (osFS) List(dir string) ([]string, error) {
 		return nil, err
 	}
 	return listed(names), nil
-}
-
-// listed is what List returns of a directory's entries, in any order.
-func listed(names []string) []string {
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" })
-	slices.Sort(names)
-	return names
 }
 
 func (osFS) Stat(name string) (Info, error) {

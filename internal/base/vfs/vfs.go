@@ -17,14 +17,15 @@ type FS interface {
 	Open(name string) (File, error)
 	// OpenReadWrite opens an existing file for reading and writing.
 	OpenReadWrite(name string) (File, error)
-	// Remove removes a file.
+	// Remove removes a file, or a directory in which List finds nothing.
 	Remove(name string) error
 	// Rename atomically renames a file and replaces an existing file of the new name.
 	Rename(oldname, newname string) error
 	// MkdirAll creates a directory and its parents. It is not an error if the directory exists.
 	MkdirAll(dir string) error
-	// List returns the names in a directory, sorted, without the path. It leaves out lost+found, which mkfs puts into the
-	// root of a new file system: a directory that holds nothing else is empty.
+	// List returns the names in a directory, sorted, without the path. It leaves out the files of
+	// file systems and file managers, such as lost+found and .DS_Store: a directory that holds
+	// nothing else is empty.
 	List(dir string) ([]string, error)
 	// Stat describes a file or directory.
 	Stat(name string) (Info, error)

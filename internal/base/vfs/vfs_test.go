@@ -194,8 +194,15 @@ func askList(t *testing.T, fs FS, dir string) {
 	must(t, fs.MkdirAll(sub))
 	must(t, fs.MkdirAll(sub))
 	must(t, fs.MkdirAll(filepath.Join(sub, "lost+found"))) // the file system's own
-	for _, base := range []string{"c", "a", "b"} {
+	visited := filepath.Join(dir, "visited")
+	must(t, fs.MkdirAll(visited))
+	write(t, fs, filepath.Join(visited, ".DS_Store"), "x")
+	must(t, fs.Remove(visited))
+	for _, base := range []string{"c", "a", "b", ".DS_Store", "._a", "Thumbs.db"} {
 		write(t, fs, filepath.Join(sub, base), base)
+	}
+	if fs.Remove(sub) == nil {
+		t.Error("a directory with files was removed")
 	}
 	names, err := fs.List(sub)
 	if err != nil || !slices.Equal(names, []string{"a", "b", "c"}) {

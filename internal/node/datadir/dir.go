@@ -162,6 +162,9 @@ func logUsed(fs vfs.FS, path string) (bool, error) {
 // holdsData reports whether a directory has a manifest. A directory without a manifest must be empty;
 // otherwise holdsData returns an error.
 func holdsData(fs vfs.FS, path string) (exists bool, err error) {
+	if err := vfs.CheckLocal(path); err != nil {
+		return false, fmt.Errorf("data directory: %w", err)
+	}
 	names, err := fs.List(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil

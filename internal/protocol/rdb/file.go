@@ -135,6 +135,38 @@ func (r *Reader) at() int64 { return r.before + int64(len(r.buf)-len(r.d.b)) }
 // Rest returns what was read behind the end of the snapshot.
 func (r *Reader) Rest() []byte { return r.d.b }
 
+// ErrCommandsFollow is the error for a snapshot that is only the beginning of an append-only file.
+var ErrCommandsFollow = errors.New("commands follow the snapshot: this is an append-only file")
+
+// CheckEnd returns an error if the input continues behind the snapshot, for example
+// ErrCommandsFollow. Call it after Next has returned false without an error.
+func (r *Reader) CheckEnd() error {
+	end := r.at()
+	rest, err := io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(r.Rest()), r.in), markBytes+1))
+	switch {
+	case err != nil:
+	case len(rest) == 0, isMark(rest):
+		return nil
+	case rest[0] == '*' || rest[0] == '#':
+		err = ErrCommandsFollow
+	default:
+		err = fmt.Errorf("unknown data follows the end of the snapshot: %.16q", rest)
+	}
+	return fmt.Errorf("at byte %d: %w", end, err)
+}
+
+// markBytes is the length of the hexadecimal mark with which a server ends a snapshot for a
+// replica. "redis-cli --rdb -" passes it on.
+const markBytes = 40
+
+func isMark(b []byte) bool {
+	return len(b) == markBytes && len(bytes.Trim(b, "0123456789abcdef")) == 0
+}
+
+// IsBase reports whether the snapshot is the first file of an append-only directory, whose other
+// files have the later writes.
+func (r *Reader) IsBase() bool { return r.Facts["aof-base"] == "1" }
+
 // Err returns the error that has ended the reading, with its place in the file, or nil.
 func (r *Reader) Err() error { return r.err }
 

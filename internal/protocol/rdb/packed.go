@@ -12,6 +12,9 @@ import (
 //	           entry: encoding and data | their length, so that it can be read backwards
 //	ziplist    bytes u32 | offset of the last u32 | number u16 | entries | 0xFF     before Redis 7
 //	           entry: length of the entry before | encoding and data
+//	zipmap     number u8 | entries | 0xFF                   hashes before Redis 2.6
+//	           entry: length | field | length | unused u8 | value | so many unused bytes
+//	           length: u8 below 254, or 254 and u32
 
 // integers decodes a set of integers. The result is valid until the next call of integers or packed.
 func (d *decoder) integers(b []byte) (members [][]byte) {
@@ -130,6 +133,33 @@ func packedEntry(b []byte) (text []byte, n int64, size int) {
 		return nil, 0, 0
 	}
 	return b[head : head+length : head+length], 0, head + length
+}
+
+// zipmap decodes a zipmap to fields and values in turn.
+func (d *decoder) zipmap(b []byte) (parts [][]byte) {
+	z := decoder{b: b}
+	length := func() uint64 {
+		n := z.u8()
+		if n < 254 {
+			return uint64(n)
+		}
+		if n > 254 {
+			z.fail(errBad)
+		}
+		return uint64(uint32(signed(z.take(4))))
+	}
+	z.u8() // the number is not exact above 253
+	for len(z.b) > 0 && z.b[0] != 0xff {
+		field := z.take(length())
+		size, unused := length(), z.u8()
+		parts = append(parts, field, z.take(size))
+		z.take(uint64(unused))
+	}
+	if z.err != nil || len(z.b) != 1 {
+		d.fail(errBad)
+		return nil
+	}
+	return parts
 }
 
 // zipped decodes a ziplist.

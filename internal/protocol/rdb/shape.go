@@ -7,6 +7,7 @@ import "strings"
 //	t   a string          l   a length      i   16 bytes, the ID of a stream's entry
 //	8   8 bytes           s   a score as text, with its length in one byte
 //	4   4 bytes           m   data of a module: items, each after a length that names its kind, up to the kind 0
+//	a   an array of Redis 8.8: see skipArray
 //	()  a length, and then so many times what is in the parentheses
 var shapes = [...]string{
 	codeString: "t", codeListZip: "t", codeSetInts: "t", codeSetPack: "t", codeSortedZip: "t", codeSortedPack: "t", codeHashZip: "t", codeHashPack: "t",
@@ -14,12 +15,14 @@ var shapes = [...]string{
 	codeSet:        "(t)",
 	codeSortedText: "(ts)", codeSorted: "(t8)",
 	codeHash: "(tt)", codeHashValkey: "(tt8)", codeHashTimes: "8(ltt)", codeHashPackTime: "8t",
-	codeModule:  "lm",
-	codeStream:  "(tt)lll(tll(i8l)(t8(i)))",
-	codeStream2: "(tt)llllllll(tlll(i8l)(t8(i)))",
-	codeStream3: "(tt)llllllll(tlll(i8l)(t88(i)))",
-	codeStream4: "(tt)llllllll(tlll(i8l)(t88(i)))ll(t(tll))ll",
-	codeStream5: "(tt)llllllll(tlll(i8l)(t88(i))(i))ll(t(tll))ll",
+	codeHashZipmap: "t",
+	codeArray:      "a",
+	codeModule:     "lm",
+	codeStream:     "(tt)lll(tll(i8l)(t8(i)))",
+	codeStream2:    "(tt)llllllll(tlll(i8l)(t8(i)))",
+	codeStream3:    "(tt)llllllll(tlll(i8l)(t88(i)))",
+	codeStream4:    "(tt)llllllll(tlll(i8l)(t88(i)))ll(t(tll))ll",
+	codeStream5:    "(tt)llllllll(tlll(i8l)(t88(i))(i))ll(t(tll))ll",
 }
 
 // shapeOf returns the shape of a type, or "" if the type is unknown.
@@ -46,6 +49,8 @@ func (d *decoder) skip(shape string) {
 			d.take(4)
 		case 'm':
 			d.skipModuleData()
+		case 'a':
+			d.skipArray()
 		case 's':
 			if n := d.u8(); n < 253 { // the others are special values
 				d.take(uint64(n))
@@ -57,6 +62,27 @@ func (d *decoder) skip(shape string) {
 			}
 			i = end
 		}
+	}
+}
+
+// arrayElements has the shape of each kind of element in an array: string, integer, double, short string.
+const arrayElements = "t88t"
+
+// skipArray passes over the number of elements, the optional cursor of ARINSERT, and the index,
+// kind and value of each element.
+func (d *decoder) skipArray() {
+	n := d.length()
+	if hasCursor := d.length() != 0; hasCursor {
+		d.length()
+	}
+	for ; n > 0 && d.err == nil; n-- {
+		d.length()
+		kind := d.length()
+		if kind >= uint64(len(arrayElements)) {
+			d.fail(errBad)
+			return
+		}
+		d.skip(arrayElements[kind : kind+1])
 	}
 }
 

@@ -60,6 +60,7 @@ const (
 	codeSorted       = 5
 	codeOldModule    = 6 // before the release of Redis 4
 	codeModule       = 7
+	codeHashZipmap   = 9 // before Redis 2.6
 	codeListZip      = 10
 	codeSetInts      = 11
 	codeSortedZip    = 12
@@ -99,7 +100,7 @@ func (e UnsupportedError) Error() string {
 }
 
 // Skippable reports whether a Reader finds the keys behind such a value.
-func (e UnsupportedError) Skippable() bool { return e.Code == codeModule }
+func (e UnsupportedError) Skippable() bool { return e.Code == codeModule || e.Code == codeArray }
 
 // value reads a value of a type.
 func (d *decoder) value(code uint8) (*Value, error) {
@@ -121,7 +122,7 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 	case codeSorted, codeSortedText, codeSortedZip, codeSortedPack:
 		v.Type = Sorted
 		d.sorted(v, code)
-	case codeHash, codeHashZip, codeHashPack, codeHashValkey, codeHashTimes, codeHashPackTime:
+	case codeHash, codeHashZipmap, codeHashZip, codeHashPack, codeHashValkey, codeHashTimes, codeHashPackTime:
 		v.Type = Hash
 		d.hash(v, code)
 	case codeStream, codeStream2, codeStream3, codeStream4, codeStream5:
@@ -238,6 +239,11 @@ func (d *decoder) hash(v *Value, code uint8) {
 		first = int64(d.u64())
 	}
 	switch code {
+	case codeHashZipmap:
+		for parts := d.zipmap(d.text()); len(parts) > 0; parts = parts[2:] {
+			add(parts[0], parts[1], 0)
+		}
+		return
 	case codeHashZip, codeHashPack:
 		for parts := d.tuples(code == codeHashPack, 2); len(parts) > 0; parts = parts[2:] {
 			add(parts[0], parts[1], 0)

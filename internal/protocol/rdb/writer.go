@@ -60,6 +60,26 @@ func ForValkey(payload []byte) ([]byte, error) {
 	return Seal(v.appendForValkey(nil), dumpVersion), nil
 }
 
+// latestFieldExpiry is the latest expiry of a hash's field that Redis can load, in unix ms: the
+// year 10889. Valkey accepts later ones.
+const latestFieldExpiry = 1<<48 - 1
+
+// ForRedis converts a payload of DUMP to one that Redis 7.4 can read. Fields that expire after
+// the year 10889 get that year.
+func ForRedis(payload []byte) ([]byte, error) {
+	if !FieldsExpire(payload) {
+		return payload, nil
+	}
+	v, err := Restore(payload)
+	if err != nil {
+		return nil, err
+	}
+	for i := range v.Elements {
+		v.Elements[i].ExpireAt = min(v.Elements[i].ExpireAt, latestFieldExpiry)
+	}
+	return Dump(v), nil
+}
+
 // Add writes a key with the payload that DUMP has returned. A key that it has already written is left out.
 func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (err error) {
 	if len(payload) < trailerBytes+1 {
@@ -70,10 +90,12 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 		return w.err
 	}
 	w.seen[hash] = struct{}{}
+	convert := ForRedis
 	if w.valkey {
-		if payload, err = ForValkey(payload); err != nil {
-			return err
-		}
+		convert = ForValkey
+	}
+	if payload, err = convert(payload); err != nil {
+		return err
 	}
 	b := w.buf[:0]
 	if database != w.database {

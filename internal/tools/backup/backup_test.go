@@ -456,7 +456,7 @@ func TestManifestsThatCannotBeAreRefused(t *testing.T) {
 		want     error
 	}{
 		"another format":      {backup.FormatName, "tar", backup.ErrDamaged},
-		"a newer version":     {`"version": 1`, `"version": 2`, backup.ErrNewer},
+		"a newer version":     {`"version": 1`, `"version": 3`, backup.ErrNewer},
 		"no version":          {`"version": 1`, `"version": 0`, backup.ErrDamaged},
 		"no partitions":       {`"partitions": 2`, `"partitions": 0`, backup.ErrDamaged},
 		"too many partitions": {`"partitions": 2`, `"partitions": 3`, backup.ErrDamaged},

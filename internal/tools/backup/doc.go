@@ -17,7 +17,7 @@
 // The manifest is JSON:
 //
 //	format       "vegadb-backup"
-//	version      1; a reader refuses a higher one
+//	version      1, or 2 with functions; a reader refuses a higher one
 //	cluster_id   id of the cluster, 32 hexadecimal digits
 //	epoch        epoch of the topology at the start
 //	partitions   number of partitions; each has a file
@@ -26,6 +26,7 @@
 //	entries, bytes     sums over the files
 //	files        a list: partition, name, index (of the partition's log), entries,
 //	             bytes, sha256, taken (a time)
+//	functions    the function libraries, if there are any: the payload of FUNCTION DUMP in base64
 //
 // # Invariants
 //

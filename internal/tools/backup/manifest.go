@@ -13,11 +13,15 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
 const (
 	formatName    = "vegadb-backup"
 	formatVersion = 1
+	// versionFunctions is the version of a backup with function libraries. An older program refuses
+	// it, and would otherwise restore the entries alone.
+	versionFunctions = 2
 
 	manifestName = "BACKUP.json"
 	partialName  = "BACKUP.partial.json"
@@ -55,6 +59,8 @@ type Manifest struct {
 	Entries    uint64    `json:"entries"`
 	Bytes      int64     `json:"bytes"`
 	Files      []File    `json:"files"` // in the order of partitions
+	// Functions are the function libraries as FUNCTION DUMP returns them; nil: there are none.
+	Functions []byte `json:"functions,omitempty"`
 }
 
 var (
@@ -113,13 +119,16 @@ func parseManifest(text []byte) (*Manifest, error) {
 		return nil, damaged("there is data after the manifest")
 	case m.Format != formatName:
 		return nil, damaged("its format is %.40q, not %q", m.Format, formatName)
-	case m.Version > formatVersion:
-		return nil, fmt.Errorf("%w: version %d, this program knows up to %d", ErrNewer, m.Version, formatVersion)
+	case m.Version > versionFunctions:
+		return nil, fmt.Errorf("%w: version %d, this program knows up to %d", ErrNewer, m.Version, versionFunctions)
 	case m.Version < 1, m.Partitions < 1, m.Partitions > maxPartitions:
 		return nil, damaged("invalid version %d or number of partitions %d", m.Version, m.Partitions)
 	}
 	if id, err := hex.DecodeString(m.ClusterID); err != nil || len(id) != 16 {
 		return nil, damaged("%.40q is not a cluster id", m.ClusterID)
+	}
+	if _, err := rdb.RestoreLibraries(m.Functions); err != nil && (m.Functions != nil || m.Version == versionFunctions) {
+		return nil, damaged("its function libraries are invalid: %v", err)
 	}
 	last := -1
 	for i := range m.Files {

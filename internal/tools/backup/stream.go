@@ -39,6 +39,9 @@ func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifes
 	if err := t.checkSplits(ctx); err != nil {
 		return nil, err
 	}
+	if err := t.addFunctions(ctx); err != nil {
+		return nil, err
+	}
 	t.m.Completed = t.o.Now().UTC().Truncate(time.Second)
 	t.m.sum()
 	text, err := json.MarshalIndent(t.m, "", "  ")

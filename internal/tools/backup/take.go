@@ -19,6 +19,7 @@ import (
 type Cluster interface {
 	Topology(ctx context.Context) (client.Topology, error)
 	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
+	Do(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...client.Option) ([]byte, error)
 }
 
 // Progress is the progress of a backup or a verification.
@@ -59,6 +60,9 @@ func Take(ctx context.Context, db Cluster, fs vfs.FS, dir string, o Options) (*M
 	}
 	if err := t.checkSplits(ctx); err != nil {
 		return nil, err
+	}
+	if err := t.addFunctions(ctx); err != nil {
+		return nil, errors.Join(err, t.m.write(t.fs, t.dir, partialName))
 	}
 	return t.finish()
 }

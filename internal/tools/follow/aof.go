@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 // AppendOnlyFiles returns the files of an append-only directory in the order in which they must be loaded. Its manifest has a line for each:
@@ -14,9 +16,15 @@ import (
 //	file appendonly.aof.1.base.rdb seq 1 type b        b: a snapshot; i: the commands since; h: no longer needed
 //	file appendonly.aof.1.incr.aof seq 1 type i startoffset 0        Redis 8 has more fields
 func AppendOnlyFiles(dir string) (files []string, err error) {
-	manifests, err := filepath.Glob(filepath.Join(dir, "*.manifest"))
+	names, err := vfs.OS().List(dir)
 	if err != nil {
 		return nil, err
+	}
+	var manifests []string
+	for _, name := range names {
+		if strings.HasSuffix(name, ".manifest") {
+			manifests = append(manifests, filepath.Join(dir, name))
+		}
 	}
 	if len(manifests) != 1 {
 		return nil, fmt.Errorf("%s is no append-only directory: it has %d files with the ending .manifest, not one", dir, len(manifests))
@@ -50,6 +58,9 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 		default:
 			return nil, fmt.Errorf("%s: the type of file in the line %.100q is unknown to this version", manifests[0], line)
 		}
+	}
+	if len(base)+len(later) == 0 {
+		return nil, fmt.Errorf("%s names no files", manifests[0])
 	}
 	return slices.Concat(base, later), nil
 }

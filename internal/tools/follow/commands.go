@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -75,6 +76,7 @@ type commands struct {
 	open     []request // since MULTI
 	offset   int64     // after the last command
 	database int
+	strict   bool // only arrays and comments are accepted, as in an append-only file
 }
 
 // input is where commands come from: a spool, or a file.
@@ -116,6 +118,9 @@ func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 
 func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 	for {
+		if c.strict && len(c.block) > 0 && c.block[0] != '*' && c.block[0] != '#' {
+			return r, false, fmt.Errorf("%w: %.16q at offset %d of the commands", errNoCommand, c.block, c.offset)
+		}
 		before := len(c.slab)
 		args, n, err := c.parser.Next(c.block, c.slab)
 		switch {
@@ -146,6 +151,8 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 		return r, true, nil
 	}
 }
+
+var errNoCommand = errors.New("the file is damaged, or compressed, or no append-only file")
 
 // errDatabase ends following: VegaDB has no place for the keys.
 type errDatabase struct{ name string }

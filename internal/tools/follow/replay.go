@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// Replay loads append-only files, which may begin with a snapshot. A command that is incomplete at the end, as after a crash, is reported and left out.
+// Replay loads append-only files, which may begin with a snapshot. A command that is incomplete at
+// the end of the last file, as after a crash, is reported and left out.
 // Nothing expires while the files are loaded (postpone.go).
 type Replay struct {
 	Target redis.Server
@@ -25,10 +26,12 @@ type Replay struct {
 
 	Progress loader.Progress
 	Commands int64        // executed by this Replay
+	CutOff   int64        // bytes of the incomplete command or transaction at the end
 	Read     atomic.Int64 // bytes of the files
 
 	state *replayState
 	name  string // of the present file
+	last  bool   // the present file is the last one
 	steps int64  // of the present file that were read: see position
 	batch batch
 }
@@ -85,7 +88,7 @@ const beginAnew = "delete all data with FLUSHALL, and load the files again"
 // interrupted adds to an error how to continue.
 func (r *Replay) interrupted(err error) error {
 	advice := "run the same command again to continue there"
-	if errors.Is(err, errGaps) || r.state.settle() != nil || errors.Is(err, loader.ErrCutOff) {
+	if errors.Is(err, errGaps) || r.state.settle() != nil || errors.Is(err, loader.ErrCutOff) || errors.Is(err, errNoCommand) {
 		advice = beginAnew
 	}
 	return &loader.PartialError{Err: err, Advice: "VegaDB has a part of the data now: " + advice}
@@ -93,6 +96,7 @@ func (r *Replay) interrupted(err error) error {
 
 func (r *Replay) loadAll(ctx context.Context, files []string) error {
 	for i, name := range files {
+		r.last = i == len(files)-1
 		if err := r.loadFile(ctx, i, name); err != nil {
 			return err
 		}
@@ -181,13 +185,11 @@ func (s *savingReader) Read(out *loader.Record) error {
 
 func (r *Replay) loadCommands(ctx context.Context, in io.Reader) error {
 	c := newCommands(fileInput{in}, nil, 0, 0)
-	for ctx.Err() == nil {
+	c.strict = true
+	for done := int64(0); ctx.Err() == nil; done = c.offset {
 		u, _, err := c.next(0)
 		if errors.Is(err, io.EOF) {
-			if len(c.block) > 0 || len(c.open) > 0 {
-				r.Tell("%s ends in the middle of a command or transaction, which is left out", r.name)
-			}
-			return r.executeBatch()
+			return r.endFile(c.offset + int64(len(c.block)) - done)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
@@ -199,6 +201,18 @@ func (r *Replay) loadCommands(ctx context.Context, in io.Reader) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// endFile handles the end of a file, of which so many bytes belong to no complete unit.
+func (r *Replay) endFile(left int64) error {
+	if left > 0 && !r.last {
+		return fmt.Errorf("%s: %w, and the commands of the next file build on it", r.name, loader.ErrCutOff)
+	}
+	if left > 0 {
+		r.CutOff = left
+		r.Tell("%s ends in the middle of a command or transaction: its last %d bytes are left out", r.name, left)
+	}
+	return r.executeBatch()
 }
 
 // position returns the position after everything that was read.

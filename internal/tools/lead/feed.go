@@ -203,8 +203,12 @@ func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	if err == nil {
 		err = v.Err()
 	}
-	if err == nil && r.valkey && !v.Null {
-		v.Bulk, err = rdb.ForValkey(v.Bulk)
+	convert := rdb.ForRedis
+	if r.valkey {
+		convert = rdb.ForValkey
+	}
+	if err == nil && !v.Null {
+		v.Bulk, err = convert(v.Bulk)
 	}
 	return string(v.Bulk), err
 }

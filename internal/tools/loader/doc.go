@@ -27,6 +27,7 @@
 // # Invariants
 //
 //   - Reading a dump gives exactly the original keys, values and expiry times.
+//   - Every byte of a file is read. A snapshot that is followed by other data ends with an error.
 //   - The memory use is limited for any input: a line or record above Options.MaxRecordBytes is refused,
 //     and Load keeps at most Concurrency+2 batches in memory.
 //   - An invalid line is always reported with its number and counted. Depending on LoadOptions.SkipBad, the

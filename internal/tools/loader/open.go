@@ -35,9 +35,8 @@ func (in *Input) Close() error {
 	return errors.Join(errs...)
 }
 
-// NewInput returns an Input for the records in src. It detects compression by the first bytes. With Format
-// Auto it chooses the format by the extension of Options.Name. If that is unknown, a first byte '{' means
-// jsonl, the signature of Redis or Valkey rdb, and anything else lines.
+// NewInput returns an Input for the records in src. It detects compression by the first bytes. With
+// Format Auto it chooses the format by content and name: see detect.
 func NewInput(src io.Reader, o Options) (*Input, error) {
 	in := &Input{counter: &countingReader{r: src}}
 	plain, err := in.decompress(bufio.NewReaderSize(in.counter, 64<<10))
@@ -49,15 +48,9 @@ func NewInput(src io.Reader, o Options) (*Input, error) {
 	}
 	in.Format = o.Format
 	if in.Format == "" || in.Format == Auto {
-		in.Format = DetectFormat(o.Name)
-	}
-	if in.Format == Auto {
-		in.Format = Lines
-		switch head, _ := plain.Peek(5); {
-		case bytes.HasPrefix(head, []byte("{")):
-			in.Format = JSONL
-		case string(head) == "REDIS", string(head) == "VALKE":
-			in.Format = RDB
+		head, _ := plain.Peek(headBytes)
+		if in.Format, err = detect(o.Name, head); err != nil {
+			return nil, errors.Join(fmt.Errorf("%s: %w", o.Name, err), in.Close())
 		}
 	}
 	in.Reader, err = newReader(plain, in.Format, o)
@@ -73,7 +66,7 @@ func newReader(plain io.Reader, f Format, o Options) (Reader, error) {
 	case CSV:
 		return &csvReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), o: o}, nil
 	case RDB, Valkey:
-		return NewRDBReader(plain), nil
+		return &RDBReader{in: plain, whole: true}, nil
 	case Lines:
 		return &plainReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), empty: o.EmptyValues}, nil
 	}

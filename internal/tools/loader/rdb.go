@@ -2,6 +2,7 @@ package loader
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,12 +14,16 @@ import (
 // ErrCutOff is the error for a snapshot file without its end.
 var ErrCutOff = rdb.ErrCutOff
 
+// ErrCommandsFollow is the error of an Input whose snapshot begins an append-only file.
+var ErrCommandsFollow = rdb.ErrCommandsFollow
+
 // RDBReader reads a snapshot file of Redis or Valkey.
 type RDBReader struct {
 	in    io.Reader
 	file  *rdb.Reader // nil: the signature was not read yet
 	key   []byte
 	value []byte
+	whole bool // nothing may follow the snapshot
 }
 
 // NewRDBReader returns a reader of the snapshot in in.
@@ -29,6 +34,9 @@ func (r *RDBReader) Libraries() [][]byte { return r.file.Libraries }
 
 // LeftOut describes the data of modules that was skipped so far.
 func (r *RDBReader) LeftOut() []string { return r.file.LeftOut }
+
+// IsBase reports whether the snapshot is the first file of an append-only directory.
+func (r *RDBReader) IsBase() bool { return r.file.IsBase() }
 
 // Rest returns everything that follows the snapshot, after Read has returned io.EOF.
 func (r *RDBReader) Rest() io.Reader { return io.MultiReader(bytes.NewReader(r.file.Rest()), r.in) }
@@ -50,6 +58,9 @@ func (r *RDBReader) Read(out *Record) (err error) {
 	if !f.Next() {
 		if f.Err() != nil {
 			return f.Err()
+		}
+		if r.whole {
+			return cmp.Or(f.CheckEnd(), io.EOF)
 		}
 		return io.EOF
 	}

@@ -39,12 +39,12 @@ var aside = map[string][]string{
 	"cmd/client/cli": {"client", "internal/cluster/status", "internal/tools/checker", "internal/tools/history", "internal/tools/loader", "internal/tools/follow", "internal/tools/lead", "internal/tools/survey", "internal/tools/redis", "internal/tools/workload", "internal/tools/backup", "internal/protocol/wire", "internal/protocol/resp", "internal/base/vfs",
 		"internal/base/version", "internal/base/licenses"},
 	"internal/tools/authority": {},
-	"internal/tools/backup":    {"client", "internal/command", "internal/protocol/wire", "internal/storage/snapshot", "internal/storage/store", "internal/base/vfs", "internal/base/mutant"},
+	"internal/tools/backup":    {"client", "internal/protocol/rdb", "internal/protocol/resp", "internal/command", "internal/protocol/wire", "internal/storage/snapshot", "internal/storage/store", "internal/base/vfs", "internal/base/mutant"},
 	"internal/tools/loader":    {"client", "internal/protocol/resp", "internal/protocol/rdb", "internal/base/database"},
 	// A Redis or Valkey as the source of data.
 	"internal/tools/redis":    {"internal/protocol/resp"},
-	"internal/tools/follow":   {"client", "internal/tools/redis", "internal/tools/loader", "internal/command", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database", "internal/cluster/ring"},
-	"internal/tools/survey":   {"internal/tools/redis", "internal/command", "internal/protocol/resp", "internal/storage/store", "internal/base/database"},
+	"internal/tools/follow":   {"client", "internal/base/vfs", "internal/tools/redis", "internal/tools/loader", "internal/command", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database", "internal/cluster/ring"},
+	"internal/tools/survey":   {"internal/tools/redis", "internal/protocol/rdb", "internal/command", "internal/protocol/resp", "internal/storage/store", "internal/base/database"},
 	"internal/tools/lead":     {"client", "internal/tools/loader", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database"},
 	"internal/tools/workload": {"client", "internal/protocol/resp", "internal/cluster/status"},
 	// The status of a cluster for people.

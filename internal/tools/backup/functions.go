@@ -1,0 +1,95 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// Libraries returns the number of function libraries in the backup.
+func (m *Manifest) Libraries() int {
+	sources, _ := rdb.RestoreLibraries(m.Functions) // checked when the manifest was read or written
+	return len(sources)
+}
+
+// addFunctions puts the cluster's function libraries into the manifest. It runs after the
+// partitions, so the backup has every function that has written its entries, unless that
+// function was deleted.
+func (t *taker) addFunctions(ctx context.Context) error {
+	payload, err := t.dumpFunctions(ctx)
+	if lacksFunctions(err) {
+		return nil
+	}
+	var sources [][]byte
+	if err == nil {
+		sources, err = rdb.RestoreLibraries(payload)
+	}
+	if err != nil {
+		return fmt.Errorf("function libraries: %w", err)
+	}
+	if len(sources) > 0 {
+		t.m.Version = versionFunctions
+		t.m.Functions = payload
+	}
+	return nil
+}
+
+// lacksFunctions reports whether an error comes from a release without functions.
+func lacksFunctions(err error) bool {
+	return err != nil && (errors.Is(err, client.ErrUnsupported) || strings.Contains(err.Error(), "unknown command"))
+}
+
+// dumpFunctions tries for Options.Patience, because the meta group may be electing a leader.
+func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
+	begun := t.o.Now()
+	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
+		payload, err := function(ctx, t.db, []byte("DUMP"))
+		final := err == nil || lacksFunctions(err) || errors.Is(err, client.ErrPermission)
+		if final || t.o.Now().Sub(begun) > t.o.Patience || !sleep(ctx, pause) {
+			return payload, err
+		}
+	}
+}
+
+// ErrLibraryExists means that the cluster has a function library with a name that the backup has.
+var ErrLibraryExists = errors.New("the cluster already has a function library of the backup")
+
+// RestoreFunctions loads the function libraries of the backup, all or none. Without replace, it
+// returns ErrLibraryExists if a name is in use.
+func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool) error {
+	if b.Functions == nil {
+		return nil
+	}
+	policy := "APPEND"
+	if replace {
+		policy = "REPLACE"
+	}
+	_, err := function(ctx, db, []byte("RESTORE"), b.Functions, []byte(policy))
+	switch {
+	case err == nil:
+		return nil
+	case !replace && strings.HasSuffix(err.Error(), "already exists"):
+		return fmt.Errorf("%w: %w", ErrLibraryExists, err)
+	}
+	return fmt.Errorf("restore the function libraries: %w", err)
+}
+
+// function executes a subcommand of FUNCTION and returns its reply. The protocol treats all of
+// them as writes.
+func function(ctx context.Context, db Cluster, args ...[]byte) ([]byte, error) {
+	reply, err := db.Do(ctx, append([][]byte{[]byte("FUNCTION")}, args...), false, 2)
+	if err != nil {
+		return nil, err
+	}
+	v, err := resp.NewReplyReader(bytes.NewReader(reply)).ReadValue()
+	if err != nil {
+		return nil, err
+	}
+	return v.Bulk, v.Err()
+}
