@@ -1,6 +1,7 @@
 package node
 
 import (
+	"time"
 	"context"
 	"fmt"
 	"runtime"
@@ -58,12 +59,21 @@ func (n *Node) Load(ctx context.Context) error {
 			return err
 		}
 	}
-	return n.life.endLoad(func() {
+	var mended <-chan struct{}
+	err = n.life.endLoad(func() {
 		n.progress.begin("ready")
 		n.ready.Store(true)
 		n.joining.Store(false)
 		n.start()
+		mended = n.mendOldKeys()
 	})
+	if mended != nil {
+		select {
+		case <-mended:
+		case <-time.After(oldKeysEvery):
+		}
+	}
+	return err
 }
 
 // start starts the node's goroutines.
