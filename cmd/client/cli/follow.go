@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,7 +78,7 @@ func (a *app) redisTarget(ctx context.Context) (redis.Server, error) {
 func (a *app) followCommand() *cobra.Command {
 	var source sourceFlags
 	var replace, change, verify bool
-	var pause time.Duration
+	var switching follow.SwitchOptions
 	var sample int
 	cmd := &cobra.Command{
 		Use:   "follow URL",
@@ -94,14 +93,19 @@ if the old server still has the writes since then; otherwise everything is copie
 
 The switch-over, with the same URL while another vega-client follows:
 
-  1. pauses the writes of the old server's clients,
-  2. waits until VegaDB has everything, and ends following,
-  3. lets the old server refuse writes, so that none can get lost.`,
+  1. pauses the writes at the old server, or at its primary if it is a replica,
+  2. waits until VegaDB has everything,
+  3. lets the old server refuse writes, so that none can get lost, and ends following.
+
+If keys or commands were left out, it names them and changes nothing, unless --force is given.`,
 		Example: `  vega-client follow redis://old:6379
   vega-client follow redis://old:6379 --verify
   vega-client follow redis://old:6379 --switch`,
 		Args: exactly("URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if switching.Force && !change {
+				return usagef("--force needs --switch")
+			}
 			server, err := a.source(args[0], &source)
 			if err != nil {
 				return err
@@ -116,65 +120,39 @@ The switch-over, with the same URL while another vega-client follows:
 			}
 			switch {
 			case change:
-				return a.switchOver(cmd.Context(), shards, target, pause)
+				return a.switchOver(cmd.Context(), shards, target, switching)
 			case verify:
 				return a.compare(cmd.Context(), shards, target, sample)
 			}
-			return a.follow(cmd.Context(), shards, target, replace)
+			return a.follow(cmd.Context(), server, shards, target, replace)
 		},
 	}
 	source.bind(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&replace, "replace", false, "delete what VegaDB has before the first copy")
 	f.BoolVar(&change, "switch", false, "end following when VegaDB has every write, and let the old server refuse further ones")
-	f.DurationVar(&pause, "pause", 10*time.Second, "longest `TIME` for which --switch stops the writes of the old server's clients")
+	f.BoolVar(&switching.Force, "force", false, "switch although data is missing, or the old server cannot be told to refuse writes")
+	f.DurationVar(&switching.Pause, "pause", 10*time.Second, "longest `TIME` for which --switch stops the writes of the old server's clients")
 	f.BoolVar(&verify, "verify", false, "compare keys on both sides instead of following")
 	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0: all, and find keys that only VegaDB has")
 	exclusive(cmd, "switch", "verify", "replace")
 	return cmd
 }
 
-// follow follows all shards until one of them ends.
-func (a *app) follow(ctx context.Context, shards []follow.Shard, target redis.Server, replace bool) error {
+// follow follows the shards of a server until the switch-over.
+func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.Shard, target redis.Server, replace bool) error {
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	line := a.statusLine()
-	var all []*follow.Follower
-	var work, watches sync.WaitGroup
-	if replace && len(shards) > 1 {
-		started, err := follow.Started(ctx, shards, target)
-		if err == nil && !started {
-			err = db.Flush(ctx)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, shard := range shards {
-		f := follow.New(follow.Options{
-			Source: shard.Server, Target: target, Client: db, Replace: replace, Slots: shard.Slots,
-			Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry, Concurrency: 8},
-			Tell: func(format string, args ...any) {
-				line.println(shard.Server.Address + ": " + fmt.Sprintf(format, args...))
-			},
-		})
-		all = append(all, f)
-		watches.Go(func() { f.Watch(ctx) })
-		work.Go(func() {
-			if err := f.Run(ctx); !errors.Is(err, follow.ErrSwitched) { // a switch-over ends each of them
-				cancel(err)
-			}
-		})
-	}
-	stop := every(200*time.Millisecond, func() { line.show(followText(all)) })
-	work.Wait()
-	err = context.Cause(ctx)
-	cancel(nil)
-	watches.Wait()
+	m := follow.Migration{Options: follow.Options{
+		Source: source, Target: target, Client: db, Replace: replace,
+		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry, Concurrency: 8},
+		Tell: func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) },
+	}}
+	stop := every(200*time.Millisecond, func() { line.show(followText(m.Followers())) })
+	err = m.Run(ctx, shards)
 	stop()
 	line.wipe()
 	if err == nil {
@@ -186,7 +164,9 @@ func (a *app) follow(ctx context.Context, shards []follow.Shard, target redis.Se
 // followText describes how far the followers are together.
 func followText(all []*follow.Follower) string {
 	var sum follow.Status
-	sum.Phase = follow.Following
+	if len(all) > 0 {
+		sum.Phase = follow.Following
+	}
 	records := int64(0)
 	for _, f := range all {
 		s := f.Status()
@@ -207,25 +187,56 @@ func followText(all []*follow.Follower) string {
 }
 
 // switchOver ends the following of another vega-client.
-func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redis.Server, pause time.Duration) error {
-	r, err := follow.Switch(ctx, shards, target, pause)
-	if err != nil {
+func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redis.Server, o follow.SwitchOptions) error {
+	r, err := follow.Switch(ctx, shards, target, o)
+	a.printMissing(r.Missing)
+	switch {
+	case errors.Is(err, follow.ErrMissing):
+		return &refusedError{err.Error() + ", so nothing was changed",
+			"delete such keys, or raise VegaDB's limits and restart follow; --force switches without the data"}
+	case errors.Is(err, follow.ErrNoFence):
+		return &refusedError{err.Error(), "stop the programs that write, and use --force"}
+	case err != nil:
 		return err
 	}
-	old := shards[0].Server.Address
-	fmt.Fprintf(a.env.Out, `VegaDB has every write of %s. Its clients could not write for %v.
+	old, out := r.Fences[0].Address, a.env.Out
+	verdict := "VegaDB has every write of " + old
+	if len(r.Missing) > 0 {
+		verdict = "VegaDB has replaced " + old + " WITHOUT the data above"
+	}
+	fmt.Fprintf(out, `%s. Its clients could not write for %v.
 
 Now change the address in your applications:
   %s  →  %s
 
-`, old, r.Paused.Round(time.Millisecond), old, target.Address)
-	if len(r.Open) == 0 {
-		fmt.Fprintf(a.env.Out, "%s refuses writes from now on, with the error NOREPLICAS. To take them again:\n  redis-cli -u redis://%s config set min-replicas-to-write 0\n", old, old)
-	}
-	for address, err := range r.Open {
-		fmt.Fprintf(a.env.Out, "%s still accepts writes, which VegaDB does not get (%v): stop the applications that use it.\n", address, err)
+`, verdict, r.Paused.Round(time.Millisecond), old, target.Address)
+	for _, fence := range r.Fences {
+		a.printFence(fence)
 	}
 	return nil
+}
+
+func (a *app) printMissing(missing []follow.Omission) {
+	for _, omission := range missing {
+		fmt.Fprintln(a.env.Out, "missing:", omission)
+	}
+}
+
+// printFence says whether an old primary refuses writes, and what would end that.
+func (a *app) printFence(f *follow.Fence) {
+	out := a.env.Out
+	if f.Err != nil {
+		fmt.Fprintf(out, "%s still accepts writes, which VegaDB does not get (%v): stop the applications that use it.\n", f.Address, f.Err)
+		return
+	}
+	fmt.Fprintf(out, "%s refuses writes from now on, with the error NOREPLICAS. To take them again:\n", f.Address)
+	for _, setting := range f.Undo {
+		fmt.Fprintf(out, "  redis-cli -u redis://%s config set %s %s\n", f.Address, setting[0], setting[1])
+	}
+	fmt.Fprintln(out, "A restart of that server also lifts the fence, unless you send it CONFIG REWRITE.")
+	if f.Replicas {
+		fmt.Fprintln(out, "So does a failover to one of its replicas: stop them, or set min-replicas-to-write there, too.")
+	}
 }
 
 // compare compares keys on both sides.
@@ -237,8 +248,15 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 	for _, d := range r.Differences[:min(most, len(r.Differences))] {
 		fmt.Fprintf(a.env.Out, "database %d, %q: %s\n", d.Database, d.Key, d.What)
 	}
+	a.printMissing(r.Missing)
 	if err != nil {
 		return err
+	}
+	if r.Busy > 0 {
+		fmt.Fprintf(a.env.Out, "%s not compared: the old server writes them all the time\n", countOf(int(r.Busy), "key"))
+	}
+	if len(r.Missing) > 0 {
+		return &checkError{text: "follow has left data out", hint: "delete such keys, or raise VegaDB's limits and restart follow"}
 	}
 	if n := len(r.Differences); n > 0 {
 		return &checkError{text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}

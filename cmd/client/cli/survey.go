@@ -14,7 +14,7 @@ import (
 
 func (a *app) surveyCommand() *cobra.Command {
 	var source sourceFlags
-	var sample int
+	var o survey.Options
 	cmd := &cobra.Command{
 		Use:   "survey URL",
 		Short: "Tell what moving from a Redis or Valkey will be like",
@@ -32,19 +32,20 @@ needed. Of a cluster, the address of one node is enough: each primary gets a rep
 			if err != nil {
 				return err
 			}
-			return a.survey(cmd.Context(), shards, sample)
+			return a.survey(cmd.Context(), shards, o)
 		},
 	}
 	source.bind(cmd)
-	cmd.Flags().IntVar(&sample, "sample", 10000, "look at `N` random keys")
+	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "look at `N` random keys")
+	cmd.Flags().Int64Var(&o.MaxValueBytes, "max-value-bytes", 64<<20, "check all keys against this setting of VegaDB, in `BYTES`; 0: check none, which is faster")
 	return cmd
 }
 
 // survey reports on each server, and on a cluster as a whole.
-func (a *app) survey(ctx context.Context, shards []follow.Shard, sample int) error {
+func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Options) error {
 	var all survey.Report
 	for _, shard := range shards {
-		r, err := survey.Take(ctx, shard.Server, sample)
+		r, err := survey.Take(ctx, shard.Server, o)
 		if err != nil {
 			return fmt.Errorf("%s: %w", shard.Server.Address, err)
 		}

@@ -14,6 +14,9 @@ type Stream struct {
 	First, Last, MaxDeleted StreamID
 	Added                   uint64 // entries that were ever added
 	Groups                  []Group
+	// Uncounted says that the value comes from Redis 5 or 6, which do not store MaxDeleted, Added and
+	// Group.Read. They are estimates then.
+	Uncounted bool
 }
 
 // StreamID is the ID of an entry.
@@ -59,7 +62,7 @@ func (d *decoder) stream(code uint8) *Stream {
 	if s == nil {
 		s = &Stream{}
 	}
-	*s = Stream{Entries: s.Entries[:0]}
+	*s = Stream{Entries: s.Entries[:0], Uncounted: code == codeStream}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		first := d.rawID(d.text())
 		d.streamBlock(s, first, d.text())

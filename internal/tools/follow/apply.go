@@ -1,117 +1,216 @@
 package follow
 
 import (
-	"errors"
+	"bytes"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// apply sends a unit to VegaDB.
+// apply sends a unit to VegaDB. A transaction with a command that VegaDB does not execute in one is
+// sent command by command.
 func (f *Follower) apply(u *unit) error {
-	u.requests = apart(u.requests)
-	s := sent{unit: *u}
-	var all []place
-	send, known, flushed := false, true, false
-	for i := range u.requests {
-		r := &u.requests[i]
-		switch {
-		case r.is("ping"), r.is("replconf"), r.is("select") && len(u.requests) == 1, r.is("cluster"):
-			continue // for replicas
-		case r.flushes():
-			if f.o.Slots != nil {
-				return f.clearSlots(s)
-			}
-			flushed = true
-			f.expiries.times = map[uint64]int64{}
-			clear(f.repairs.hopeless)
-		}
-		send = true
-		keys, ok := f.keysOf(r)
-		known = known && ok
-		if before := f.expiries.note(r, keys); before != 0 && (s.before == 0 || before < s.before) {
-			s.before = before
-		}
-		for _, key := range keys {
-			p := place{r.db, string(key)}
-			all = append(all, p)
-			if len(f.repairs.hopeless) > 0 && (r.is("del") || r.is("unlink") || r.is("set")) {
-				delete(f.repairs.hopeless, p)
-			}
-		}
+	if len(u.requests) == 1 || !slices.ContainsFunc(u.requests, func(r request) bool { return r.standsAlone() }) {
+		return f.applyWhole(u)
 	}
-	f.repairs.spread(u, all)
-	if !send || !known || u.end <= f.gap && len(all) > 0 {
-		for _, p := range all {
-			f.repairs.add(p, u.end)
+	inner := u.requests[1 : len(u.requests)-1]
+	for i := range inner {
+		part := unit{requests: inner[i : i+1], end: u.end, after: inner[i].db, partial: i < len(inner)-1}
+		if err := f.applyWhole(&part); err != nil {
+			return err
 		}
-		f.target.skip(u.end)
-		return nil
-	}
-	s.replies = len(u.requests)
-	f.target.send(s, u.requests[0].db, func(c *redis.Conn) {
-		for i := range u.requests {
-			c.SendRaw(u.requests[i].raw)
-		}
-	})
-	f.target.database = u.after
-	if flushed {
-		f.createState()
 	}
 	return nil
 }
 
-// apart removes MULTI and EXEC around commands that VegaDB does not execute in a transaction.
-func apart(requests []request) []request {
-	for i := range requests {
-		if len(requests) > 1 && requests[i].standsAlone() {
-			return requests[1 : len(requests)-1]
+func (f *Follower) applyWhole(u *unit) error {
+	first := &u.requests[0]
+	switch {
+	case first.is("ping"), first.is("replconf"), first.is("select"):
+		f.target.skip(u)
+		return nil
+	case first.flushes():
+		return f.flush(u)
+	case first.is("swapdb"):
+		if err := f.prepareSwap(u); err != nil {
+			return err
 		}
 	}
-	return requests
+	s := sent{unit: *u, replies: len(u.requests)}
+	var all []place
+	repeat := true
+	for i := range u.requests {
+		r := &u.requests[i]
+		if f.o.Slots != nil && r.movesSlots() {
+			return errMoved
+		}
+		places, repeatable, err := f.examine(r)
+		if err != nil {
+			return err
+		}
+		all = append(all, places...)
+		repeat = repeat && repeatable
+		s.before = sooner(s.before, f.expiries.note(r, places))
+	}
+	f.repairs.spread(u, all)
+	s.places = all
+	if !repeat || u.end <= f.gap && len(all) > 0 {
+		f.fetchLater(all, u.end)
+		f.target.skip(u)
+		return nil
+	}
+	f.send(s)
+	return nil
 }
 
-// keysOf returns the keys of a command. known is false if VegaDB does not have the command; then the old server says which keys it has.
-func (f *Follower) keysOf(r *request) (keys [][]byte, known bool) {
-	spec, err := command.Resolve(r.args)
-	if err == nil {
-		list := spec.KeysOf(r.args)
-		for i := range list.Len() {
-			keys = append(keys, list.At(i))
+func (f *Follower) send(s sent) {
+	f.target.send(s, s.requests[0].db, func(c *redis.Conn) {
+		for i := range s.requests {
+			c.SendRaw(s.requests[i].raw)
 		}
-		return keys, true
+	})
+	f.target.database = s.after
+}
+
+// fetchLater marks keys as wrong after the command that ends at an offset. Omitted keys stay so.
+func (f *Follower) fetchLater(places []place, end int64) {
+	for _, p := range places {
+		if !f.omitted.has(p) {
+			f.repairs.add(p, end)
+		}
 	}
-	f.tellOnce(r, "VegaDB does not know %s: its keys are copied instead")
-	return f.askKeys(r.args), false
+}
+
+// examine returns the keys of a command that this Follower is responsible for. repeatable is false
+// if the command would have another result in VegaDB.
+func (f *Follower) examine(r *request) (places []place, repeatable bool, err error) {
+	places, known := placesOf(r)
+	if !known {
+		if places, err = f.askPlaces(r); err != nil {
+			return nil, false, err
+		}
+	}
+	if r.changesNoData() {
+		return nil, known, nil
+	}
+	// SORT with BY or GET reads keys that it does not name, which may be wrong or expired.
+	repeatable = known && !r.inexact && !r.is("sort")
+	if f.o.Slots != nil && slices.ContainsFunc(places, f.foreign) {
+		f.tellOnce(r, "%s has written keys of another node's slots, which no client can read: they are ignored")
+		places = slices.DeleteFunc(places, f.foreign)
+		repeatable = false
+	}
+	for _, p := range places {
+		if !f.omitted.has(p) {
+			continue
+		}
+		repeatable = false
+		if _, replaces := expiryOf(r); replaces || r.is("set") || r.is("rename") || r.is("renamenx") || r.is("move") {
+			f.omitted.remove(p) // it is gone or has a new value, so it is worth another attempt
+		}
+	}
+	return places, repeatable, nil
+}
+
+// placesOf returns the keys of a command. known is false if VegaDB does not have the command.
+func placesOf(r *request) (places []place, known bool) {
+	spec, err := command.Resolve(r.args)
+	if err != nil {
+		return nil, false
+	}
+	list := spec.KeysOf(r.args)
+	for i := range list.Len() {
+		places = append(places, place{r.db, string(list.At(i))})
+	}
+	if db := r.otherDatabase(); db >= 0 && len(places) > 0 {
+		places = append(places[:1], place{db, places[len(places)-1].key})
+	}
+	return places, true
+}
+
+// askPlaces asks the old server for the keys of a command that VegaDB does not have. Without keys,
+// the effect of the command is unknown: it may be FLUSHALL under another name.
+func (f *Follower) askPlaces(r *request) (places []place, err error) {
+	c, err := f.repairs.connect(f.dialSource)
+	if err != nil {
+		return nil, err
+	}
+	c.SendBytes(append([][]byte{[]byte("COMMAND"), []byte("GETKEYS")}, r.args...)...)
+	answer, err := c.Answer()
+	if err != nil && !isRefusal(err) {
+		f.repairs.disconnect()
+		return nil, err
+	}
+	for _, key := range answer.Elements {
+		places = append(places, place{r.db, string(key.Bulk)})
+	}
+	switch {
+	case len(places) > 0:
+		f.tellOnce(r, "VegaDB does not know %s: its keys are copied instead")
+	case !r.changesNoData():
+		f.omitOther("the command %s: VegaDB does not know it, and the old server names no keys for it", r.name())
+	}
+	return places, nil
+}
+
+// name returns the name of the command, for messages.
+func (r *request) name() string {
+	return strings.ToUpper(string(r.args[0][:min(len(r.args[0]), 40)]))
 }
 
 func (f *Follower) tellOnce(r *request, format string) {
-	name := strings.ToUpper(string(r.args[0][:min(len(r.args[0]), 40)]))
-	if !f.told[name] {
-		f.told[name] = true
-		f.o.Tell(format, name)
+	if text := fmt.Sprintf(format, r.name()); !f.told[text] {
+		f.told[text] = true
+		f.o.Tell("%s", text)
 	}
 }
 
-// askKeys asks the old server for the keys of a command.
-func (f *Follower) askKeys(args [][]byte) (keys [][]byte) {
-	c, err := f.dialSource()
-	if err != nil {
+// flush repeats FLUSHALL or FLUSHDB. In a cluster they delete only the keys of one primary.
+func (f *Follower) flush(u *unit) error {
+	db := database.All
+	if u.requests[0].is("flushdb") {
+		db = u.requests[0].db
+	}
+	f.expiries.flush(db)
+	f.omitted.flush(db)
+	if f.o.Slots != nil {
+		f.target.drain()
+		if err := f.deleteSlots(db); err != nil {
+			return err
+		}
+		f.target.skip(u)
 		return nil
 	}
-	defer c.Close()
-	c.SendBytes(append([][]byte{[]byte("COMMAND"), []byte("GETKEYS")}, args...)...)
-	answer, err := c.Answer()
-	if err != nil {
-		return nil // the command has no keys
+	f.send(sent{unit: *u, replies: 1})
+	f.createState()
+	return nil
+}
+
+// prepareSwap moves the knowledge about keys along with a SWAPDB. It returns errAnew if keys are
+// being repaired, or if an earlier Follower may have executed the command.
+func (f *Follower) prepareSwap(u *unit) error {
+	f.target.drain()
+	if err := f.handleFailures(); err != nil {
+		return err
 	}
-	for _, key := range answer.Elements {
-		keys = append(keys, key.Bulk)
+	args := u.requests[0].args
+	if len(args) != 3 || u.end <= f.gap || !f.repairs.idle() {
+		return errAnew
 	}
-	return keys
+	a, b := databaseNumber(args[1]), databaseNumber(args[2])
+	if a < 0 || b < 0 {
+		return errAnew
+	}
+	f.expiries.swap(a, b)
+	f.omitted.swap(a, b)
+	return nil
 }
 
 // restoreDue sends the fetched values that belong to the present offset.
@@ -121,64 +220,91 @@ func (f *Follower) restoreDue() {
 		if !ok {
 			return
 		}
-		f.expiries.set(f.expiries.place(v.db, []byte(v.key)), v.soonest())
+		f.expiries.store(v.place, v.soonest(), rdb.FieldsExpire(v.payload))
 		f.status.repair.Add(1)
-		f.target.send(sent{restored: &v, replies: 1}, v.db, v.write)
+		if f.repairs.refused[v.place] && v.payload != nil {
+			f.loadValue(&v)
+			continue
+		}
+		delete(f.repairs.refused, v.place)
+		f.target.send(sent{restored: &v, places: []place{v.place}, replies: 1}, v.db, v.write)
 		f.target.repaired = f.target.pushed
 	}
 }
 
+// loadValue stores a value whose RESTORE has failed in the way of the first copy, which sends large
+// collections in pieces and tells a refused value from a passing error.
+func (f *Follower) loadValue(v *restored) {
+	f.target.drain()
+	record := loader.Record{Key: database.AppendKey(nil, v.db, []byte(v.key)), ExpireAt: v.expireAt}
+	value, refusal := rdb.Restore(v.payload)
+	var err error
+	if refusal == nil {
+		record.Value = value.Text
+		if value.Type != rdb.String {
+			record.Value, record.Typed = v.payload, true
+		}
+		err = f.o.Load.Store(f.ctx, []loader.Record{record}, func(_ int, err error) { refusal = err })
+	}
+	if err != nil {
+		f.o.Tell("key %.100q is not stored yet: %v", v.key, err)
+		f.restoreAgain(v.place)
+		return
+	}
+	delete(f.repairs.refused, v.place)
+	if refusal != nil {
+		f.omitKey(v.place, refusal)
+		outdated := &restored{place: v.place} // an old value would look like the right one
+		f.target.send(sent{restored: outdated, replies: 1}, v.db, outdated.write)
+		f.target.repaired = f.target.pushed
+	}
+}
+
+// restoreAgain fetches a key once more, after a pause.
+func (f *Follower) restoreAgain(p place) {
+	f.repairs.refused[p] = true
+	f.repairs.add(p, unfetched-1)
+	f.pause = time.Now().Add(100 * time.Millisecond)
+}
+
 // handleFailures marks the keys of what has failed as wrong.
 func (f *Follower) handleFailures() error {
+	if !f.target.hasFailed() {
+		return nil
+	}
+	f.target.drain() // commands on their way may use the wrong keys: see target.suspects
 	for _, x := range f.target.takeFailed() {
-		if x.state {
+		switch {
+		case x.state:
 			f.saved = -1
-			continue
-		}
-		if x.restored != nil {
-			f.restoreFailed(&x)
-			continue
-		}
-		n := 0
-		for i := range x.requests {
-			r := &x.requests[i]
-			if r.flushes() && errors.Is(x.err, errLost) {
-				// Again, and at once: the commands after it have failed, too, so their keys are fetched.
-				f.target.send(sent{unit: unit{requests: []request{*r}}, replies: 1}, r.db, func(c *redis.Conn) { c.SendRaw(r.raw) })
-				f.target.repaired = f.target.pushed
-				f.createState()
-				n++
-				continue
+		case x.restored == nil:
+			if err := f.unitFailed(&x); err != nil {
+				return err
 			}
-			keys, _ := f.keysOf(r)
-			for _, key := range keys {
-				f.repairs.add(place{r.db, string(key)}, x.end)
-				n++
-			}
-		}
-		if n > 0 || len(x.requests) == 0 {
-			continue
-		}
-		switch r := &x.requests[0]; {
-		case r.is("swapdb"), r.flushes():
-			f.o.Tell("%s failed: %v", r.args[0], x.err)
-			return errAnew
-		default:
-			f.tellOnce(r, "%s is not repeated in VegaDB: "+strings.ReplaceAll(x.err.Error(), "%", "%%"))
+		case !f.omitted.has(x.restored.place):
+			f.restoreAgain(x.restored.place)
 		}
 	}
 	return nil
 }
 
-// restoreFailed handles a fetched value that VegaDB has not stored.
-func (f *Follower) restoreFailed(x *failure) {
-	p := x.restored.place
-	var refused resp.ServerError
-	if errors.As(x.err, &refused) && refused.Class() == "ERR" {
-		f.repairs.hopeless[p] = refused
-		f.o.Tell("key %.100q is not copied: %v", p.key, refused)
-		return
+func (f *Follower) unitFailed(x *failure) error {
+	for i := range x.requests {
+		r := &x.requests[i]
+		places, _ := placesOf(r)
+		switch {
+		case r.changesNoData():
+		case r.is("swapdb"), r.flushes():
+			f.o.Tell("%s failed: %v", r.name(), x.err)
+			return errAnew
+		case len(places) > 0:
+			f.fetchLater(places, x.end)
+		case !r.is("function"):
+			f.omitOther("the command %s: %v", r.name(), x.err)
+		case !isRepetition(x.err):
+			last, _, _ := bytes.Cut(r.args[len(r.args)-1], []byte("\n")) // a library begins with its name
+			f.omitOther("FUNCTION with %.60q: %v", last, x.err)
+		}
 	}
-	f.repairs.add(p, unfetched-1)
-	f.pause = time.Now().Add(100 * time.Millisecond)
+	return nil
 }

@@ -3,9 +3,9 @@ package follow
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -17,6 +17,9 @@ type request struct {
 	args [][]byte
 	raw  []byte
 	db   int // the database in which it was executed
+	// inexact says that the old server may have done something else: Redis 8.8 logs a wrong ID
+	// for "MINID ~" with ACKED or DELREF.
+	inexact bool
 }
 
 func (r *request) is(name string) bool { return resp.EqualFold(r.args[0], name) }
@@ -31,32 +34,32 @@ func (r *request) standsAlone() bool {
 // start returns the first words, for messages.
 func (r *request) start() [][]byte { return r.args[:min(len(r.args), 10)] }
 
-// dropLimit removes the option LIMIT from XADD and XTRIM. Servers log "MAXLEN ~ 5 LIMIT 10" as "MAXLEN = 7 LIMIT 10". Replicas ignore this limit,
-// but a client may not send it.
-func (r *request) dropLimit() {
-	if !r.is("xadd") && !r.is("xtrim") {
-		return
+// changesNoData reports whether VegaDB has the same data with and without the command.
+func (r *request) changesNoData() bool {
+	names := [...]string{"ping", "replconf", "select", "multi", "exec", "publish", "spublish", "script"}
+	return slices.ContainsFunc(names[:], r.is)
+}
+
+// otherDatabase returns the database to which MOVE or COPY writes, or -1.
+func (r *request) otherDatabase() int {
+	if !r.is("move") && !r.is("copy") {
+		return -1
 	}
-	for i := 2; i+1 < len(r.args); i++ {
-		switch strings.ToLower(string(r.args[i])) {
-		case "nomkstream", "keepref", "delref", "acked":
-		case "maxlen", "minid":
-			if i++; string(r.args[i]) == "=" {
-				i++
-			}
-		case "limit":
-			r.args = slices.Concat(r.args[:i], r.args[i+2:])
-			var w resp.Writer
-			w.Array(len(r.args))
-			for _, arg := range r.args {
-				w.Bulk(arg)
-			}
-			r.raw = w.Buf
-			i--
-		default: // the ID; fields follow
-			return
+	for i, arg := range r.args {
+		if r.is("move") && i == 2 || i > 3 && resp.EqualFold(r.args[i-1], "db") {
+			return databaseNumber(arg)
 		}
 	}
+	return -1
+}
+
+// databaseNumber returns -1 unless VegaDB has this database.
+func databaseNumber(text []byte) int {
+	db, err := strconv.Atoi(string(text))
+	if err != nil || db < 0 || db >= database.Count {
+		return -1
+	}
+	return db
 }
 
 // unit is what VegaDB has to execute as a whole: a command, or a transaction with MULTI and EXEC.
@@ -64,6 +67,7 @@ type unit struct {
 	requests []request
 	end      int64 // offset after it
 	after    int   // the database that is chosen after it
+	partial  bool  // more parts of the same transaction follow, so end is not reached yet
 }
 
 // commands reads units from the old server's stream. They are views into blocks of memory that are never written again, because a unit may be
@@ -90,6 +94,7 @@ const blockBytes = 256 << 10
 func newCommands(in input, first []byte, offset int64, db int) *commands {
 	c := &commands{in: in, offset: offset, database: db}
 	c.parser.Limits = resp.DefaultLimits()
+	c.parser.Limits.MaxArgs = math.MaxInt32 // as in Redis; MaxQuery limits the memory
 	c.block = append(make([]byte, 0, max(blockBytes, 2*len(first))), first...)
 	return c
 }
@@ -104,14 +109,14 @@ func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 		switch {
 		case len(c.open) > 0:
 			if c.open = append(c.open, r); r.is("exec") {
-				u = unit{c.open, c.offset, c.database}
+				u = unit{requests: c.open, end: c.offset, after: c.database}
 				c.open = nil
 				return u, true, nil
 			}
 		case r.is("multi"):
 			c.open = append(c.open, r)
 		default:
-			return unit{[]request{r}, c.offset, c.database}, true, nil
+			return unit{requests: []request{r}, end: c.offset, after: c.database}, true, nil
 		}
 	}
 }
@@ -141,13 +146,13 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 			continue // an empty line
 		}
 		if r.is("select") && len(r.args) == 2 {
-			db, err := strconv.Atoi(string(r.args[1]))
-			if err != nil || db < 0 || db >= database.Count {
+			db := databaseNumber(r.args[1])
+			if db < 0 {
 				return r, false, errDatabase{string(r.args[1])}
 			}
 			c.database = db
 		}
-		r.dropLimit()
+		r.simplify()
 		return r, true, nil
 	}
 }

@@ -1,14 +1,16 @@
 package follow
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -19,12 +21,18 @@ type Difference struct {
 	Database int
 	Key      string
 	What     string
+
+	old uint32 // checksum of the old server's value; 0: VegaDB lacks the key
 }
 
 // Compared is the result of Compare.
 type Compared struct {
 	Keys        int64 // that were compared
 	Differences []Difference
+	// Busy counts other keys, which the old server changed so often that they could not be compared.
+	Busy int64
+	// Missing is what the Followers have left out, whether it is in the sample or not.
+	Missing []Omission
 }
 
 const (
@@ -44,6 +52,7 @@ type comparison struct {
 	result Compared
 	tell   func(keys int64)
 
+	database          int  // that all connections have selected
 	withoutReadCounts bool // see omitsReadCounts
 }
 
@@ -67,7 +76,13 @@ func Compare(ctx context.Context, shards []Shard, target redis.Server, sample in
 		if err != nil {
 			return c.result, err
 		}
-		c.withoutReadCounts = c.withoutReadCounts || omitsReadCounts(string(info.Bulk))
+		c.withoutReadCounts = c.withoutReadCounts || omitsReadCounts(info.Bulk)
+		state, err := c.vega.Do("GET", StateKey(&shards[i].Server))
+		if err != nil {
+			return c.result, err
+		}
+		s, _ := parseState(string(state.Bulk)) // there is none after a load or a switch-over
+		c.result.Missing = append(c.result.Missing, s.omitted...)
 	}
 	for i := range shards {
 		if err := c.side(c.old[i], sample, func(string) int { return i }, c.keys); err != nil {
@@ -81,22 +96,40 @@ func Compare(ctx context.Context, shards []Shard, target redis.Server, sample in
 }
 
 // omitsReadCounts reports whether a server does not send the counter entries-read of consumer groups to its replicas. Redis 7.0 and 7.2 send XREADGROUP
-// as XCLAIM, which does not change the counter. Valkey calls itself 7.2, too.
-func omitsReadCounts(info string) bool {
-	return (strings.Contains(info, "redis_version:7.0.") || strings.Contains(info, "redis_version:7.2.")) && !strings.Contains(info, "valkey_version:")
+// as XCLAIM, which does not change the counter. Later versions of Valkey call themselves Redis 7.2, too.
+func omitsReadCounts(info []byte) bool {
+	version := cmp.Or(infoField(info, "valkey_version"), infoField(info, "redis_version"))
+	return strings.HasPrefix(version, "7.0.") || strings.HasPrefix(version, "7.2.")
 }
 
-// forgetReadCounts removes these counters from a value.
-func forgetReadCounts(v *rdb.Value) {
-	for i := 0; v.Stream != nil && i < len(v.Stream.Groups); i++ {
-		v.Stream.Groups[i].Read = -1
+// forgetUnreplicated removes those differences from two streams that a replica of the old server has, too.
+func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
+	if old.Uncounted {
+		old.Added, old.MaxDeleted = vega.Added, vega.MaxDeleted
+	}
+	for i := range old.Groups {
+		g := &old.Groups[i]
+		at := slices.IndexFunc(vega.Groups, func(h rdb.Group) bool { return bytes.Equal(g.Name, h.Name) })
+		if at < 0 {
+			continue
+		}
+		h := &vega.Groups[at]
+		if old.Uncounted || c.withoutReadCounts {
+			g.Read = h.Read
+		}
+		// A consumer that reads its pending entries again changes them only on the primary.
+		for j := range min(len(g.Pending), len(h.Pending)) {
+			if p, q := &g.Pending[j], &h.Pending[j]; p.Count > q.Count && p.Delivered >= q.Delivered {
+				p.Count, p.Delivered = q.Count, q.Delivered
+			}
+		}
 	}
 }
 
 // shardOf returns the old server that has a key.
 func (c *comparison) shardOf(key string) int {
 	for i := range c.shards {
-		if c.shards[i].Slots == nil || covers(c.shards[i].Slots, ring.Slot([]byte(key))) {
+		if c.shards[i].Slots == nil || covers(c.shards[i].Slots, place{key: key}.slot()) {
 			return i
 		}
 	}
@@ -117,13 +150,8 @@ func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) i
 		if size == 0 {
 			continue
 		}
-		for _, conn := range append([]*redis.Conn{c.vega}, c.old...) {
-			if len(c.shards) > 1 && conn != c.vega {
-				continue // a cluster has only one database
-			}
-			if _, err := conn.Do("SELECT", strconv.Itoa(db)); err != nil {
-				return err
-			}
+		if err := c.choose(db); err != nil {
+			return err
 		}
 		if sample == 0 || total <= int64(sample) {
 			err = c.all(from, db, shard, these)
@@ -134,6 +162,20 @@ func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) i
 			return err
 		}
 	}
+	return nil
+}
+
+// choose selects a database on both sides. Of all clusters, only those of Valkey 9 have several.
+func (c *comparison) choose(db int) error {
+	if db == c.database {
+		return nil
+	}
+	for _, conn := range append([]*redis.Conn{c.vega}, c.old...) {
+		if _, err := conn.Do("SELECT", strconv.Itoa(db)); err != nil {
+			return fmt.Errorf("database %d has keys on one side: %w", db, err)
+		}
+	}
+	c.database = db
 	return nil
 }
 
@@ -213,32 +255,51 @@ func (c *comparison) additional(db int, keys []string, shard func(string) int) e
 
 // keys compares keys until they are equal, or have been different for too long.
 func (c *comparison) keys(db int, keys []string, shard func(string) int) error {
+	// No client can read a key that a primary has in the slot of another one.
+	keys = slices.DeleteFunc(keys, func(key string) bool { return shard(key) != c.shardOf(key) })
 	c.result.Keys += int64(len(keys))
 	c.tell(c.result.Keys)
-	for len(keys) > 0 {
-		batch := keys[:min(len(keys), compareBatch)]
-		keys = keys[len(batch):]
-		for attempt := 1; len(batch) > 0; attempt++ {
-			different, err := c.batch(db, batch, shard)
-			if err != nil {
-				return err
-			}
-			if attempt == compareAttempts {
-				if c.result.Differences = append(c.result.Differences, different...); len(c.result.Differences) >= maxDifferences {
-					return fmt.Errorf("more than %d keys are different", maxDifferences)
-				}
-				break
-			}
-			batch = batch[:0:0]
-			for _, d := range different {
-				batch = append(batch, d.Key)
-			}
-			if len(batch) > 0 {
-				time.Sleep(comparePause)
-			}
+	for batch := range slices.Chunk(keys, compareBatch) {
+		if err := c.settle(db, batch, shard); err != nil {
+			return err
+		}
+		if len(c.result.Differences) >= maxDifferences {
+			return fmt.Errorf("more than %d keys are different", maxDifferences)
 		}
 	}
 	return nil
+}
+
+// settle compares a batch of keys again and again, and adds those that are never equal to the result.
+func (c *comparison) settle(db int, keys []string, shard func(string) int) error {
+	last, changes := map[string]uint32{}, map[string]int{}
+	for attempt := 1; ; attempt++ {
+		different, err := c.batch(db, keys, shard)
+		if err != nil || len(different) == 0 {
+			return err
+		}
+		keys = nil
+		for _, d := range different {
+			keys = append(keys, d.Key)
+			if last[d.Key] != d.old {
+				changes[d.Key]++
+			}
+			last[d.Key] = d.old
+		}
+		if attempt < compareAttempts {
+			time.Sleep(comparePause)
+			continue
+		}
+		for _, d := range different {
+			if changes[d.Key] > compareAttempts*3/4 {
+				c.result.Keys--
+				c.result.Busy++
+			} else {
+				c.result.Differences = append(c.result.Differences, d)
+			}
+		}
+		return nil
+	}
 }
 
 // batch compares keys once.
@@ -260,7 +321,11 @@ func (c *comparison) batch(db int, keys []string, shard func(string) int) (diffe
 			}
 		}
 		if what := c.differs(&got[0], &got[1], time.Since(now)); what != "" {
-			different = append(different, Difference{db, key, what})
+			d := Difference{Database: db, Key: key, What: what}
+			if !got[1][0].Null {
+				d.old = crc32.ChecksumIEEE(got[0][0].Bulk)
+			}
+			different = append(different, d)
 		}
 	}
 	return different, nil
@@ -288,9 +353,8 @@ func (c *comparison) differs(old, vega *[2]resp.Value, within time.Duration) str
 		return err.Error()
 	}
 	b, err := rdb.Restore(vega[0].Bulk)
-	if err == nil && c.withoutReadCounts {
-		forgetReadCounts(a)
-		forgetReadCounts(b)
+	if err == nil && a.Stream != nil && b.Stream != nil {
+		c.forgetUnreplicated(a.Stream, b.Stream)
 	}
 	switch {
 	case err != nil:

@@ -1,7 +1,8 @@
 // Package follow keeps a VegaDB equal to a running Redis or Valkey: it copies everything, and then repeats each write in the same order.
 //
-//	f := follow.New(follow.Options{Source: old, Target: vega, Client: db, Load: …, Tell: log})
-//	err := f.Run(ctx)
+//	shards, err := follow.Shards(ctx, old)
+//	m := follow.Migration{Options: follow.Options{Source: old, Target: vega, Client: db, Load: …, Tell: log}}
+//	err = m.Run(ctx, shards)
 //
 // # How it works
 //
@@ -18,11 +19,13 @@
 //
 // # Invariants
 //
-//   - When everything up to an offset is applied and no repair is left, VegaDB has the same data as the old server had at that offset.
+//   - When everything up to an offset is applied and no repair is left, VegaDB has the same data as the old server had at that offset,
+//     except for the omissions.
 //   - The state in VegaDB never has an offset behind which something is missing (state.go). A new Follower fetches the keys of all commands after it,
 //     because an earlier one may have executed them already.
 //   - A transaction is atomic in VegaDB if all its keys are in one partition, or on a single node.
-//   - A key that VegaDB cannot store is reported, and never left out silently.
+//   - A key that VegaDB cannot store, and a command without keys that it cannot repeat, is an [Omission]. The state names or counts all omissions up to
+//     its offset, and [Switch] refuses because of them.
 //
 // # Append-only files
 //
@@ -36,5 +39,5 @@
 //
 // # Left out
 //
-// Moving slots between the primaries of an old cluster while it is followed.
+// Following a move of slots key by key. A [Migration] copies the primaries concerned anew.
 package follow

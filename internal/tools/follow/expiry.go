@@ -4,9 +4,10 @@ import (
 	"errors"
 	"hash/maphash"
 	"math"
-	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -22,74 +23,82 @@ var errExpired = errors.New("the key may have expired before the command arrived
 //
 // A time in the map may be too early, which costs a fetch that was not needed, but never too late.
 type expiries struct {
-	seed  maphash.Seed
-	times map[uint64]int64 // by hash of database and key: unix ms
+	seed maphash.Seed
+	// times has unix ms by database and hash of the key. A negative time belongs to a hash whose
+	// fields expire, so a new expiry of the key cannot make it later.
+	times [database.Count]map[uint64]int64
 }
 
-func newExpiries() expiries { return expiries{maphash.MakeSeed(), map[uint64]int64{}} }
-
-func (e *expiries) place(db int, key []byte) uint64 {
-	return maphash.Bytes(e.seed, key) + uint64(db)*0x9e3779b97f4a7c15
+func newExpiries() expiries {
+	e := expiries{seed: maphash.MakeSeed()}
+	e.flush(database.All)
+	return e
 }
 
-func (e *expiries) set(place uint64, at int64) {
-	if at == 0 {
-		delete(e.times, place)
-	} else {
-		e.times[place] = at
+// flush forgets the times of a database, or of all (database.All).
+func (e *expiries) flush(db int) {
+	for i := range e.times {
+		if db == database.All || db == i {
+			e.times[i] = map[uint64]int64{}
+		}
 	}
+}
+
+func (e *expiries) swap(a, b int) { e.times[a], e.times[b] = e.times[b], e.times[a] }
+
+func (e *expiries) get(p place) int64 { return e.times[p.db][maphash.String(e.seed, p.key)] }
+
+func (e *expiries) set(p place, at int64) {
+	if hash := maphash.String(e.seed, p.key); at == 0 {
+		delete(e.times[p.db], hash)
+	} else {
+		e.times[p.db][hash] = at
+	}
+}
+
+// store sets when a whole value, or the first of its fields, expires.
+func (e *expiries) store(p place, at int64, fieldsExpire bool) {
+	if fieldsExpire {
+		at = -at
+	}
+	e.set(p, at)
+}
+
+// sooner returns the earlier of two times, without its sign. 0 means never.
+func sooner(a, b int64) int64 {
+	a, b = max(a, -a), max(b, -b)
+	if a == 0 || b == 0 {
+		return a + b
+	}
+	return min(a, b)
 }
 
 // note updates the times for a command. It returns until when VegaDB must execute it; 0: at any time.
-func (e *expiries) note(r *request, keys [][]byte) (before int64) {
-	if len(keys) == 0 {
+func (e *expiries) note(r *request, places []place) (before int64) {
+	if len(places) == 0 {
 		return 0
-	}
-	places := make([]uint64, 0, 4)
-	for _, key := range keys {
-		places = append(places, e.place(r.db, key))
 	}
 	first := places[0]
 	at, replaces := expiryOf(r)
 	if !replaces {
 		for _, p := range places {
-			if t := e.times[p]; t != 0 && (before == 0 || t < before) {
-				before = t
-			}
+			before = sooner(before, e.get(p))
 		}
 	}
 	switch {
-	case r.is("del"), r.is("unlink"), r.is("mset"):
-		for _, p := range places {
-			delete(e.times, p)
-		}
 	case r.is("rename"), r.is("renamenx"), r.is("copy"), r.is("move"):
-		for _, p := range places[1:] {
-			e.set(p, e.times[first])
-		}
-		if r.is("move") || r.is("copy") {
-			e.elsewhere(r, keys[len(keys)-1], e.times[first])
-		}
+		e.set(places[len(places)-1], e.get(first))
 	case at == keepExpiry:
-	case at < 0: // of a field, so the key's own time stays
-		if t := e.times[first]; t == 0 || -at < t {
-			e.set(first, -at)
+	case replaces, r.is("set"), r.is("msetex"):
+		for _, p := range places {
+			e.set(p, at)
 		}
+	case at < 0 || e.get(first) < 0:
+		e.set(first, -sooner(at, e.get(first)))
 	default:
 		e.set(first, at)
 	}
 	return before
-}
-
-// elsewhere notes the time of a key that a command has written to another database.
-func (e *expiries) elsewhere(r *request, key []byte, at int64) {
-	for i, arg := range r.args {
-		if r.is("move") && i == 2 || i > 3 && resp.EqualFold(r.args[i-1], "db") {
-			if db, err := strconv.Atoi(string(arg)); err == nil {
-				e.set(e.place(db, key), at)
-			}
-		}
-	}
 }
 
 // keepExpiry is returned by expiryOf for commands that do not change when a key expires.
@@ -108,7 +117,9 @@ func expiryOf(r *request) (at int64, replaces bool) {
 	now := time.Now().UnixMilli()
 	switch {
 	case r.is("set"):
-		return setExpiry(r.args, number)
+		return setExpiry(r.args, 3, number)
+	case r.is("msetex"):
+		return setExpiry(r.args, 2+2*int(min(max(number(1), 0), int64(len(r.args)))), number)
 	case r.is("pexpireat"):
 		return number(2), false
 	case r.is("persist"):
@@ -123,7 +134,9 @@ func expiryOf(r *request) (at int64, replaces bool) {
 		return now + number(2), true
 	case r.is("setex"):
 		return now + number(2)*1000, true
-	case r.is("restore"):
+	case r.is("restore") && len(r.args) > 3 && rdb.FieldsExpire(r.args[3]):
+		return -1, true // rare: the key is fetched again when it is next written
+	case r.is("restore") && len(r.args) > 3:
 		at := number(2)
 		for _, option := range r.args[4:] {
 			if resp.EqualFold(option, "absttl") {
@@ -138,15 +151,21 @@ func expiryOf(r *request) (at int64, replaces bool) {
 		return 0, true
 	case r.is("hpexpireat"):
 		return -number(2), false
-	case r.is("hexpireat"), r.is("hpexpire"), r.is("hexpire"), r.is("hsetex"), r.is("hgetex"):
-		return -now, false // rare: the key is fetched again when it is next written
+	case r.is("hsetex"):
+		if i := expiryArgument(r); i > 0 {
+			return -number(i), false
+		}
+		return -1, false
+	case r.is("hexpireat"), r.is("hpexpire"), r.is("hexpire"), r.is("hgetex"):
+		return -1, false // as for RESTORE
 	}
 	return keepExpiry, false
 }
 
-func setExpiry(args [][]byte, number func(int) int64) (at int64, replaces bool) {
+// setExpiry is expiryOf for the options of SET and MSETEX, which begin at the index from.
+func setExpiry(args [][]byte, from int, number func(int) int64) (at int64, replaces bool) {
 	replaces = true
-	for i := 3; i < len(args); i++ {
+	for i := from; i < len(args); i++ {
 		switch option := args[i]; {
 		case resp.EqualFold(option, "keepttl"):
 			return keepExpiry, false

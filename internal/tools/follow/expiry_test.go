@@ -3,8 +3,6 @@ package follow
 import (
 	"strings"
 	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // TestUntilWhenCommandsMustArrive gives commands one after the other. The number is the time before which VegaDB must execute the command.
@@ -31,6 +29,11 @@ func TestUntilWhenCommandsMustArrive(t *testing.T) {
 		{"INCR l", 0},
 		{"HPEXPIREAT h 6000 FIELDS 1 f", 0},
 		{"HSET h g 1", 6000},
+		{"PEXPIREAT h 9000", 6000},
+		{"PERSIST h", 6000},
+		{"HSET h g 2", 6000},
+		{"MSETEX 2 m 1 n 1 PXAT 7000", 0},
+		{"PEXPIREAT n 8000", 7000},
 		{"DEL h", 0},
 		{"HSET h g 1", 0},
 	} {
@@ -38,20 +41,14 @@ func TestUntilWhenCommandsMustArrive(t *testing.T) {
 		for word := range strings.FieldsSeq(step.command) {
 			r.args = append(r.args, []byte(word))
 		}
-		spec, err := command.Resolve(r.args)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var keys [][]byte
-		list := spec.KeysOf(r.args)
-		for i := range list.Len() {
-			keys = append(keys, list.At(i))
-		}
-		if got := e.note(r, keys); got != step.before {
+		places, _ := placesOf(r)
+		if got := e.note(r, places); got != step.before {
 			t.Errorf("%s: %d, not %d", step.command, got, step.before)
 		}
 	}
-	if at := e.times[e.place(3, []byte("c"))]; at != 2000 {
-		t.Errorf("the copy in database 3 expires at %d", at)
+	e.flush(0)
+	e.swap(3, 4)
+	if at := e.get(place{4, "c"}); at != 2000 {
+		t.Errorf("the copy in another database expires at %d", at)
 	}
 }

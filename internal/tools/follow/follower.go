@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -47,11 +48,12 @@ type Follower struct {
 	target   *target
 	expiries expiries
 	repairs  repairs
+	omitted  omissions
 	pause    time.Time // no fetches before this time
 	state    string    // the last one that was written: see state.go
 	saved    int64     // offset in it
 	lastSave time.Time
-	told     map[string]bool // commands about which the user was told
+	told     map[string]bool // messages that are not repeated
 
 	Progress loader.Progress // of the snapshot
 	status   status
@@ -68,12 +70,14 @@ type status struct {
 
 // New returns a Follower that does nothing yet.
 func New(o Options) *Follower {
-	return &Follower{o: o, expiries: newExpiries(), told: map[string]bool{}, selects: []selected{{}},
-		repairs: repairs{wrong: map[place]int64{}, hopeless: map[place]error{}}}
+	return &Follower{
+		o: o, expiries: newExpiries(), omitted: newOmissions(), told: map[string]bool{}, selects: []selected{{}},
+		repairs: repairs{wrong: map[place]int64{}, refused: map[place]bool{}, cluster: o.Slots != nil},
+	}
 }
 
 // Run follows until the context ends, after a switch-over (ErrSwitched), or until an error that does not go away by itself. It connects
-// again to both servers whenever that is necessary.
+// again to both servers whenever that is necessary. It also ends when slots move: see Migration.
 func (f *Follower) Run(ctx context.Context) error {
 	f.ctx = ctx
 	if err := f.open(); err != nil {
@@ -89,6 +93,8 @@ func (f *Follower) Run(ctx context.Context) error {
 		var database errDatabase
 		var fatal fatalError
 		switch {
+		case errors.Is(err, errMoved):
+			return cmp.Or(f.invalidateState(), err)
 		case ctx.Err() != nil:
 			f.finish()
 			return ctx.Err()
@@ -122,9 +128,7 @@ func (f *Follower) open() (err error) {
 
 func (f *Follower) close() {
 	f.target.close()
-	if f.repairs.conn != nil {
-		_ = f.repairs.conn.Close() // only reads
-	}
+	f.repairs.disconnect()
 }
 
 // follow uses one connection to the old server.
@@ -145,13 +149,13 @@ func (f *Follower) follow() error {
 		if f.id != "" {
 			f.o.Tell("the old server no longer has all writes since the interruption: copying everything anew")
 		}
+		f.id = "" // an interrupted copy must not be continued at this offset
 		f.offset, f.database, f.selects = link.Offset, 0, []selected{{}}
 		f.target.applied.Store(link.Offset)
 		go f.acknowledge(link, stop)
 		if rest, err = f.copySnapshot(link, in); err != nil {
 			return err
 		}
-		f.owned = true
 	} else {
 		f.id = link.ID
 		go f.acknowledge(link, stop)
@@ -231,7 +235,11 @@ func (f *Follower) maintain() error {
 		return err
 	}
 	for began := time.Now(); len(f.repairs.wanted) > 0 && began.After(f.pause) && time.Since(began) < fetchBudget; {
-		if err := f.repairs.fetch(f.dialSource); err != nil {
+		err := f.repairs.fetch(f.dialSource)
+		if errors.Is(err, errMoved) {
+			return err
+		}
+		if err != nil {
 			f.o.Tell("reading keys of the old server: %v", err)
 			f.pause = time.Now().Add(time.Second)
 		}

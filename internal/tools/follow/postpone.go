@@ -47,9 +47,6 @@ func expiryArgument(q *request) int {
 			if resp.EqualFold(q.args[i], name) {
 				return i + 1
 			}
-			if resp.EqualFold(q.args[i], "ifeq") {
-				i++ // any text follows
-			}
 		}
 		return 0
 	}

@@ -1,12 +1,15 @@
 package follow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -17,6 +20,14 @@ type place struct {
 	db  int
 	key string
 }
+
+// placeOf returns the place of a key as VegaDB's native protocol has it.
+func placeOf(stored []byte) place {
+	db, key := database.Split(stored)
+	return place{db, string(key)}
+}
+
+func (p place) slot() uint16 { return ring.Slot(database.AppendKey(nil, 0, []byte(p.key))) }
 
 // restored is the value of a key at an offset of the old server's stream.
 type restored struct {
@@ -44,8 +55,8 @@ type repairs struct {
 	wrong   map[place]int64 // keys that are not right yet → the offset of the value that is on its way, or unfetched
 	wanted  []place         // those with unfetched
 	fetched []restored      // by ascending offset
-	// hopeless keys cannot be stored in VegaDB, with the reason.
-	hopeless map[place]error
+	refused map[place]bool  // keys whose RESTORE has failed: see Follower.loadValue
+	cluster bool            // a transaction may only have the keys of one slot
 }
 
 const (
@@ -55,7 +66,7 @@ const (
 
 // add marks a key as wrong after the command that ends at an offset.
 func (r *repairs) add(p place, end int64) {
-	if at, known := r.wrong[p]; known && at >= end || r.hopeless[p] != nil {
+	if at, known := r.wrong[p]; known && at >= end {
 		return
 	}
 	r.wrong[p] = unfetched
@@ -80,7 +91,7 @@ func (r *repairs) spread(u *unit, keys []place) {
 // reset forgets everything, before all keys are copied.
 func (r *repairs) reset() {
 	clear(r.wrong)
-	clear(r.hopeless)
+	clear(r.refused)
 	r.wanted, r.fetched = nil, nil
 }
 
@@ -98,29 +109,52 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 	return v, true
 }
 
-// fetch asks the old server for some of the wanted keys.
-func (r *repairs) fetch(connect func() (*redis.Conn, error)) (err error) {
-	if len(r.wanted) == 0 {
-		return nil
-	}
+// connect returns the connection to the old server for requests.
+func (r *repairs) connect(dial func() (*redis.Conn, error)) (_ *redis.Conn, err error) {
 	if r.conn == nil {
-		if r.conn, err = connect(); err != nil {
-			return err
+		r.conn, err = dial()
+	}
+	return r.conn, err
+}
+
+func (r *repairs) disconnect() {
+	if r.conn != nil {
+		_ = r.conn.Close() // only reads
+		r.conn = nil
+	}
+}
+
+// nextBatch returns the first wanted keys that one transaction can read.
+func (r *repairs) nextBatch() []place {
+	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
+	for i, p := range batch {
+		if r.cluster && p.slot() != batch[0].slot() {
+			return batch[:i]
 		}
 	}
-	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
-	values, offset, err := r.ask(batch)
-	if refused := resp.ServerError(""); err != nil && !errors.As(err, &refused) {
-		_ = r.conn.Close() // err has the cause
-		r.conn = nil
+	return batch
+}
+
+// fetch asks the old server for some of the wanted keys. It returns errMoved if another node has them.
+func (r *repairs) fetch(dial func() (*redis.Conn, error)) error {
+	if _, err := r.connect(dial); err != nil {
 		return err
 	}
-	if err != nil && !r.relative && strings.Contains(err.Error(), "EXECABORT") {
+	batch := r.nextBatch()
+	values, offset, err := r.ask(batch)
+	refusal, refused := errors.AsType[resp.ServerError](err)
+	switch {
+	case err == nil:
+	case !refused:
+		r.disconnect()
+		return err
+	case refusal.Class() == "MOVED", refusal.Class() == "ASK":
+		return errMoved
+	case !r.relative && strings.Contains(err.Error(), "unknown command"):
 		r.relative = true // before Redis 7
 		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("the old server does not let this user read keys with DUMP: %w", err)
+	default:
+		return fmt.Errorf("the old server refuses to read key %.100q: %w", batch[0].key, err)
 	}
 	for i, v := range values {
 		v.place, v.offset = batch[i], offset
@@ -158,13 +192,15 @@ func (r *repairs) ask(keys []place) (values []restored, offset int64, err error)
 	c.Send("INFO", "replication")
 	c.Send("EXEC")
 	var answer resp.Value
+	var refusal error // the first one has the reason, and the last is only EXECABORT
 	for range n + 3 {
 		if answer, err = c.Answer(); err != nil && answer.Kind != '-' {
 			return nil, 0, err
 		}
+		refusal = cmp.Or(refusal, err)
 	}
-	if err != nil {
-		return nil, 0, err
+	if refusal != nil {
+		return nil, 0, refusal
 	}
 	if len(answer.Elements) != n+1 {
 		return nil, 0, fmt.Errorf("the old server answered EXEC with %s", answer.Describe())
@@ -191,12 +227,18 @@ func (r *repairs) ask(keys []place) (values []restored, offset int64, err error)
 
 // offsetIn finds the offset of the stream in the reply of INFO.
 func offsetIn(info []byte) (int64, error) {
-	_, rest, found := strings.Cut(string(info), "master_repl_offset:")
-	if !found {
+	digits := infoField(info, "master_repl_offset")
+	if digits == "" {
 		return 0, errors.New("INFO replication of the old server has no master_repl_offset")
 	}
-	digits, _, _ := strings.Cut(rest, "\r\n")
 	return strconv.ParseInt(digits, 10, 64)
+}
+
+// infoField returns a value in the reply of INFO, or "".
+func infoField(info []byte, name string) string {
+	_, rest, _ := strings.Cut("\n"+string(info), "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\r\n")
+	return value
 }
 
 // soonest returns when the value or a part of it expires; 0: never.

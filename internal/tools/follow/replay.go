@@ -29,11 +29,12 @@ type Replay struct {
 	CutOff   int64        // bytes of the incomplete command or transaction at the end
 	Read     atomic.Int64 // bytes of the files
 
-	state *replayState
-	name  string // of the present file
-	last  bool   // the present file is the last one
-	steps int64  // of the present file that were read: see position
-	batch batch
+	state  *replayState
+	name   string // of the present file
+	last   bool   // the present file is the last one
+	steps  int64  // of the present file that were read: see position
+	batch  batch
+	warned bool // about request.inexact
 }
 
 // Run loads the files in this order. VegaDB must be empty, or have the state of an interrupted Run with the same files. Then Run continues there.

@@ -14,6 +14,7 @@ import (
 // step is a command of an append-only file, as VegaDB should execute it.
 type step struct {
 	args   [][]byte
+	logged [][]byte // the first words in the file, for messages
 	db     int
 	number int64 // among the steps of the file, from 1
 	end    int64 // offset after the command or its transaction
@@ -44,7 +45,12 @@ func (r *Replay) add(q *request, end int64) error {
 	if err != nil {
 		return fmt.Errorf("%s before byte %d: %w", r.name, end, err)
 	}
-	s := step{args: args, db: q.db, number: r.steps, end: end}
+	if q.inexact && !r.warned {
+		r.warned = true
+		r.Tell("%s before byte %d: Redis 8.8 logs \"MINID ~\" with ACKED or DELREF wrongly, so streams such as %.100q "+
+			"may keep trimmed entries; a snapshot is exact", r.name, end, q.args[1])
+	}
+	s := step{args: emulate(args), logged: q.start(), db: q.db, number: r.steps, end: end}
 	if q.standsAlone() {
 		if err := r.executeBatch(); err != nil {
 			return err
@@ -166,7 +172,7 @@ type failedStep struct {
 }
 
 func (r *Replay) describe(f failedStep) error {
-	return fmt.Errorf("%s before byte %d: %.40q: %w", r.name, f.end, (&request{args: f.args}).start(), f.err)
+	return fmt.Errorf("%s before byte %d: %.40q: %w", r.name, f.end, f.logged, f.err)
 }
 
 // report returns an error about the failed commands, unless the load may skip them.

@@ -1,13 +1,18 @@
 package follow
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"hash/fnv"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
@@ -44,6 +49,8 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 	}
 	host, _, _ := net.SplitHostPort(s.Address)
 	var shards []Shard
+	answer.Elements = slices.DeleteFunc(answer.Elements, func(e resp.Value) bool { return len(e.Elements) == 0 })
+	slices.SortFunc(answer.Elements, func(a, b resp.Value) int { return cmp.Compare(a.Elements[0].N, b.Elements[0].N) })
 	for _, e := range answer.Elements {
 		if len(e.Elements) < 3 || len(e.Elements[2].Elements) < 2 {
 			return nil, fmt.Errorf("CLUSTER SLOTS of %s has an entry without a node", s.Address)
@@ -70,12 +77,90 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 
 func isState(key string) bool { return strings.HasPrefix(key, statePrefix) }
 
-// clearSlots repeats a FLUSHALL, which deletes only the keys of one primary.
-func (f *Follower) clearSlots(s sent) error {
-	f.target.drain()
-	if err := f.deleteSlots(); err != nil {
+// foreign reports whether a key belongs to another primary. Valkey 9.1 stores such keys for MSETEX.
+func (f *Follower) foreign(p place) bool { return !covers(f.o.Slots, p.slot()) }
+
+// slotsSum returns a checksum of the slots, or "" without a cluster.
+func slotsSum(slots []SlotRange) string {
+	if slots == nil {
+		return ""
+	}
+	sum := fnv.New64a()
+	fmt.Fprint(sum, slots)
+	return fmt.Sprintf("%x", sum.Sum64())
+}
+
+// errMoved ends the Followers of a cluster: see Migration.
+var errMoved = errors.New("the slots of the old cluster have changed")
+
+// movesSlots reports whether the command belongs to a move of slots: CLUSTER SYNCSLOTS and
+// TRIMSLOTS to an atomic one, RESTORE-ASKING to one with MIGRATE.
+func (r *request) movesSlots() bool {
+	return r.is("cluster") || r.is("trimslots") || r.is("restore-asking")
+}
+
+func sameShards(a, b []Shard) bool {
+	return slices.EqualFunc(a, b, func(x, y Shard) bool {
+		return x.Server.Address == y.Server.Address && slices.Equal(x.Slots, y.Slots)
+	})
+}
+
+// checkSettled returns an error unless all primaries have their slots, and none is moving a slot.
+func checkSettled(ctx context.Context, shards []Shard) error {
+	for i := range shards {
+		if shards[i].Slots == nil {
+			continue
+		}
+		if err := checkPrimary(ctx, &shards[i]); err != nil {
+			return fmt.Errorf("%s: %w", shards[i].Server.Address, err)
+		}
+	}
+	return nil
+}
+
+func checkPrimary(ctx context.Context, shard *Shard) error {
+	view, err := Shards(ctx, shard.Server)
+	if err != nil {
 		return err
 	}
-	f.target.skip(s.end)
+	if !slices.ContainsFunc(view, func(s Shard) bool { return slices.Equal(s.Slots, shard.Slots) }) {
+		return errMoved
+	}
+	c, err := shard.Server.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	nodes, err := c.Do("CLUSTER", "NODES")
+	if err != nil {
+		return err
+	}
+	if open := openSlot.FindSubmatch(nodes.Bulk); open != nil {
+		return fmt.Errorf("slot %s is being moved", open[1])
+	}
+	if movesAtomically(c) {
+		return errors.New("slots are being moved")
+	}
 	return nil
+}
+
+// openSlot finds a slot that moves key by key in the reply of CLUSTER NODES.
+var openSlot = regexp.MustCompile(`\[(\d+)-[<>]-`)
+
+// movesAtomically asks in the ways of Redis 8.4 and Valkey 9. Other servers answer with errors.
+func movesAtomically(c *redis.Conn) bool {
+	info, _ := c.Do("CLUSTER", "INFO")
+	if tasks := infoField(info.Bulk, "cluster_slot_migration_active_tasks"); tasks != "" {
+		return tasks != "0"
+	}
+	jobs, _ := c.Do("CLUSTER", "GETSLOTMIGRATIONS")
+	for _, job := range jobs.Elements {
+		for pair := range slices.Chunk(job.Elements, 2) {
+			state := string(pair[len(pair)-1].Bulk)
+			if string(pair[0].Bulk) == "state" && state != "success" && state != "failed" && state != "cancelled" {
+				return true
+			}
+		}
+	}
+	return false
 }

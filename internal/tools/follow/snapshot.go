@@ -8,7 +8,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -24,6 +23,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 	f.status.read.Store(0)
 	f.gap, f.resumed, f.expiries = 0, false, newExpiries()
 	f.repairs.reset()
+	f.omitted = newOmissions()
+	f.target.takeFailed() // the snapshot replaces their keys
 	body := io.Reader(&countingReader{in, &f.status})
 	if link.Mark == "" {
 		body = io.LimitReader(body, link.Size)
@@ -31,8 +32,14 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 	snapshot := loader.NewRDBReader(body)
 	o := f.o.Load
 	o.Name, o.SkipBad = "the snapshot of "+f.o.Source.Address, true
-	o.OnBad = func(err error) { f.o.Tell("not copied: %v", err) }
-	if err := loader.Load(f.ctx, &noting{snapshot, &f.expiries}, o, &f.Progress); err != nil {
+	o.OnBad = func(err error) {
+		if bad, ok := errors.AsType[*loader.LineError](err); ok {
+			f.omitKey(placeOf(bad.Key), bad.Err)
+		} else {
+			f.omitOther("%v", err)
+		}
+	}
+	if err := loader.Load(f.ctx, &noting{snapshot, f}, o, &f.Progress); err != nil {
 		return nil, err
 	}
 	rest = snapshot.Ahead()
@@ -44,45 +51,63 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 		}
 		rest = rest[n:]
 	}
-	finishSnapshot(snapshot, f.target, f.o.Tell)
+	if err := f.finishSnapshot(snapshot); err != nil {
+		return nil, err
+	}
 	f.id, f.saved = link.ID, link.Offset
-	f.state = stateText(f.id, link.Offset, 0)
+	f.state = f.stateText(link.Offset, 0)
 	f.createState()
 	f.o.Tell("the snapshot is copied; now each write is repeated")
 	return rest, nil
 }
 
 // finishSnapshot handles the parts of a snapshot that are not keys: it sends the functions, and reports the data of modules.
-func finishSnapshot(snapshot *loader.RDBReader, t *target, tell func(format string, args ...any)) {
+func (f *Follower) finishSnapshot(snapshot *loader.RDBReader) error {
 	for _, library := range snapshot.Libraries() {
-		t.send(sent{unit: unit{requests: []request{{args: [][]byte{[]byte("FUNCTION")}}}}, replies: 1}, 0, func(c *redis.Conn) {
-			c.SendBytes([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library)
-		})
+		var load request
+		load.replace([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library)
+		f.send(sent{unit: unit{requests: []request{load}}, replies: 1})
 	}
 	for _, what := range snapshot.LeftOut() {
-		tell("left out: %s", what)
+		f.omitOther("%s", what)
 	}
+	f.target.drain() // the first state must name the libraries that VegaDB refuses
+	return f.handleFailures()
 }
 
 // makeRoom deletes what VegaDB has, if that is allowed.
 func (f *Follower) makeRoom() error {
-	f.target.drain() // what is on its way must not arrive later
+	if err := f.invalidateState(); err != nil {
+		return err
+	}
+	if f.target.ended() {
+		if err := f.reopen(); err != nil {
+			return err
+		}
+	}
 	n, err := f.o.Client.Count(f.ctx)
 	switch {
 	case err != nil:
 		return err
 	case n == 0:
-		return nil
-	case !f.owned && !f.o.Replace && f.o.Slots == nil:
-		return fatalError{fmt.Errorf("VegaDB already has %d keys, and following needs an empty one: --replace deletes them", n)}
-	case f.o.Slots != nil:
-		return f.deleteSlots()
+	case f.o.Slots != nil: // Migration has checked the whole cluster
+		err = f.deleteSlots(database.All)
+	case !f.owned && !f.o.Replace:
+		return errHasKeys(n)
+	default:
+		err = f.o.Client.Flush(f.ctx)
 	}
-	return f.o.Client.Flush(f.ctx)
+	f.owned = true
+	return err
 }
 
-// deleteSlots deletes the keys of the old server's part of a cluster.
-func (f *Follower) deleteSlots() error {
+func errHasKeys(n int64) error {
+	return fatalError{fmt.Errorf("VegaDB already has %d keys, and following needs an empty one: --replace deletes them", n)}
+}
+
+// deleteSlots deletes the keys of the old server's part of a cluster, in one database or in all
+// (database.All).
+func (f *Follower) deleteSlots(db int) error {
 	var b client.Batch
 	flush := func() error {
 		_, err := f.o.Client.Batch(f.ctx, &b)
@@ -93,7 +118,7 @@ func (f *Follower) deleteSlots() error {
 		if err != nil {
 			return err
 		}
-		if !covers(f.o.Slots, ring.Slot([]byte(e.Key))) || isState(e.Key) {
+		if p := placeOf([]byte(e.Key)); f.foreign(p) || isState(e.Key) || db != database.All && db != p.db {
 			continue
 		}
 		if b.Delete(e.Key); b.Len() >= 512 {
@@ -115,32 +140,35 @@ func (f *Follower) scanExpiries() error {
 			return err
 		}
 		at := max(e.ExpiresAt.UnixMilli(), 0) // the zero time is before 1970
-		if e.Typed && rdb.FieldsExpire(e.Value) {
+		fields := e.Typed && rdb.FieldsExpire(e.Value)
+		if fields {
 			v, err := rdb.Restore(e.Value)
 			if err != nil {
 				return err
 			}
 			at = v.Soonest(at)
 		}
-		f.expiries.set(f.expiries.place(database.Split([]byte(e.Key))), at)
+		f.expiries.store(placeOf([]byte(e.Key)), at, fields)
 	}
 	return nil
 }
 
-// noting passes records on and notes when they expire.
+// noting passes records on and notes when they expire. It leaves out the keys of other nodes' slots.
 type noting struct {
 	*loader.RDBReader
-	expiries *expiries
+	f *Follower
 }
 
 func (n *noting) Read(r *loader.Record) error {
 	err := n.RDBReader.Read(r)
+	for err == nil && n.f.o.Slots != nil && n.f.foreign(placeOf(r.Key)) {
+		err = n.RDBReader.Read(r)
+	}
 	if err != nil {
 		return err
 	}
 	if at := n.Soonest(); at != 0 {
-		db, key := database.Split(r.Key)
-		n.expiries.set(n.expiries.place(db, key), at)
+		n.f.expiries.store(placeOf(r.Key), at, r.Typed && rdb.FieldsExpire(r.Value))
 	}
 	return nil
 }

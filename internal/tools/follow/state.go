@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -12,9 +13,11 @@ import (
 // The state of a Follower is a key of VegaDB, so it is always as old as the data there:
 //
 //	vegadb:follow:old:6379      8371b4fb1155b71f4a04d3e1bc3e18c4a990aeeb 1234567 0
+//	                            0 "visitors" "the value is too large"
 //
-// A new Follower continues after that offset, in database 0: the old server only names the database when it changes. A switch-over replaces the state,
-// which ends the Follower.
+// A new Follower continues after that offset, in database 0: the old server only names the database
+// when it changes. For a primary of a cluster, a checksum of its slots follows. Each further line is
+// an Omission. A switch-over replaces the state, which ends the Follower.
 
 // stateEvery is the shortest time between two writes of the state.
 const stateEvery = 100 * time.Millisecond
@@ -27,15 +30,71 @@ func StateKey(source *redis.Server) string { return statePrefix + source.Address
 
 const statePrefix = "vegadb:follow:"
 
-func stateText(id string, offset int64, db int) string {
-	return fmt.Sprintf("%s %d %d", id, offset, db)
+// savedState is the decoded value of the state.
+type savedState struct {
+	id      string
+	offset  int64
+	db      int
+	slots   string // see slotsSum
+	omitted []Omission
 }
 
-func parseState(text string) (id string, offset int64, db int, err error) {
-	if n, _ := fmt.Sscanf(text, "%s %d %d", &id, &offset, &db); n != 3 {
-		return "", 0, 0, fmt.Errorf("the state is %.80q", text)
+// The state has at most maxStateBytes, of which stateHeadBytes are kept for its first and last line.
+const (
+	maxStateBytes  = 16 << 10
+	stateHeadBytes = 200
+)
+
+func (f *Follower) stateText(offset int64, db int) string {
+	head := strings.TrimSpace(fmt.Sprintf("%s %d %d %s", f.id, offset, db, slotsSum(f.o.Slots)))
+	return head + f.omitted.lines(min(f.target.maxValue, maxStateBytes)-stateHeadBytes)
+}
+
+func parseState(text string) (s savedState, err error) {
+	lines := strings.Split(text, "\n")
+	if n, _ := fmt.Sscanf(lines[0], "%s %d %d %s", &s.id, &s.offset, &s.db, &s.slots); n < 3 {
+		return s, fmt.Errorf("the state is %.80q", text)
 	}
-	return id, offset, db, nil
+	for _, line := range lines[1:] {
+		o, err := parseOmission(line)
+		if err != nil {
+			return s, fmt.Errorf("the state has the line %.80q: %w", line, err)
+		}
+		s.omitted = append(s.omitted, o)
+	}
+	return s, nil
+}
+
+// continues reports whether the state belongs to a complete copy of these slots.
+func (s *savedState) continues(slots []SlotRange) bool {
+	return s.id != noHistory && s.slots == slotsSum(slots)
+}
+
+// noHistory is the id in a state whose data must be copied anew.
+const noHistory = "none"
+
+// invalidateState prevents that a Follower continues, or a switch-over begins, before the next
+// copy is complete. It returns ErrSwitched if it is too late for that.
+func (f *Follower) invalidateState() error {
+	f.target.drain() // an earlier state must not arrive later
+	c, err := f.o.Target.Dial(f.ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for {
+		v, err := c.Do("GET", StateKey(&f.o.Source))
+		if err != nil || v.Null {
+			return err
+		}
+		if string(v.Bulk) == switched {
+			return ErrSwitched
+		}
+		v, err = c.Do("SET", StateKey(&f.o.Source), noHistory+" 0 0", "IFEQ", string(v.Bulk))
+		if err != nil || !v.Null {
+			return err
+		}
+	}
 }
 
 // selected is a change of the database in the old server's stream.
@@ -64,30 +123,54 @@ func (f *Follower) readState() error {
 		return err
 	}
 	if string(v.Bulk) == switched {
-		return fatalError{fmt.Errorf("VegaDB has replaced %s in a switch-over: to copy the old server once more, delete the key %s", f.o.Source.Address, StateKey(&f.o.Source))}
+		return errReplaced(&f.o.Source)
 	}
-	if f.id, f.offset, f.database, err = parseState(string(v.Bulk)); err != nil {
+	s, err := parseState(string(v.Bulk))
+	if err != nil {
 		return err
 	}
+	f.owned = true
+	if !s.continues(f.o.Slots) {
+		return nil
+	}
+	f.id, f.offset, f.database = s.id, s.offset, s.db
 	f.selects = []selected{{f.offset, f.database}}
 	f.target.applied.Store(f.offset)
-	f.state, f.owned, f.resumed, f.saved = string(v.Bulk), true, true, f.offset
+	f.state, f.resumed, f.saved = string(v.Bulk), true, f.offset
+	for _, o := range s.omitted {
+		if o.Database == noKey {
+			f.omitOther("%s", o.Reason)
+		} else { // a limit of VegaDB may have been raised
+			f.repairs.add(place{o.Database, o.Key}, f.offset)
+		}
+	}
 	return nil
 }
 
-// Started reports whether VegaDB has the state of a Follower of one of the shards, also after a switch-over.
-func Started(ctx context.Context, shards []Shard, target redis.Server) (bool, error) {
+func errReplaced(source *redis.Server) error {
+	return fatalError{fmt.Errorf("VegaDB has replaced %s in a switch-over: to copy the old server once more, delete the key %s",
+		source.Address, StateKey(source))}
+}
+
+// Started reports whether VegaDB has the state of a Follower of one of the shards. It returns an
+// error after a switch-over.
+func Started(ctx context.Context, shards []Shard, target redis.Server) (started bool, err error) {
 	c, err := target.Dial(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer c.Close()
 	for i := range shards {
-		if v, err := c.Do("GET", StateKey(&shards[i].Server)); err != nil || !v.Null {
-			return true, err
+		v, err := c.Do("GET", StateKey(&shards[i].Server))
+		if err != nil {
+			return false, err
 		}
+		if string(v.Bulk) == switched {
+			return true, errReplaced(&shards[i].Server)
+		}
+		started = started || !v.Null
 	}
-	return false, nil
+	return started, nil
 }
 
 // saveState writes the state if everything up to its offset is right.
@@ -103,7 +186,7 @@ func (f *Follower) saveState() error {
 		return nil
 	}
 	old := f.state
-	f.state = stateText(f.id, applied, f.databaseAt(applied))
+	f.state = f.stateText(applied, f.databaseAt(applied))
 	f.lastSave, f.saved = time.Now(), applied
 	f.target.send(sent{state: true, replies: 1}, 0, func(c *redis.Conn) {
 		c.Send("SET", StateKey(&f.o.Source), f.state, "IFEQ", old)

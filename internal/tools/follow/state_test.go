@@ -25,7 +25,7 @@ func TestAFollowerLeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
 	if _, err := db.Put(t.Context(), follow.StateKey(&source), []byte("switched")); err != nil {
 		t.Fatal(err)
 	}
-	if started, err := follow.Started(t.Context(), shards, target); !started || err != nil {
+	if started, err := follow.Started(t.Context(), shards, target); !started || err == nil {
 		t.Errorf("after the switch-over: %v, %v", started, err)
 	}
 	f := follow.New(follow.Options{Source: source, Target: target, Client: db, Replace: true, Tell: t.Logf})

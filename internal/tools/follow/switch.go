@@ -5,115 +5,182 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// SwitchOptions configure Switch.
+type SwitchOptions struct {
+	// Pause is the longest time for which the clients of the old servers wait.
+	Pause time.Duration
+	// Force switches although data is missing, or an old server cannot be fenced.
+	Force bool
+}
+
 // Switched is the result of Switch.
 type Switched struct {
-	Paused time.Duration // how long clients could not write
-	// Open has the servers that could not be told to refuse writes, with the reason.
-	Open map[string]error
+	Paused  time.Duration // how long clients could not write
+	Missing []Omission    // also with ErrMissing
+	Fences  []*Fence      // one for each shard
 }
 
-// refuseWrites is a number of replicas that no server has. With it as min-replicas-to-write, a server answers NOREPLICAS to each write.
-const refuseWrites = "1000000"
+var (
+	// ErrMissing refuses a switch-over because VegaDB lacks data: see Switched.Missing.
+	ErrMissing = errors.New("VegaDB does not have all data")
+	// ErrNoFence refuses a switch-over because an old server would go on accepting writes.
+	ErrNoFence = errors.New("the old server cannot be told to refuse writes")
+)
 
-// Switch ends the Followers of all shards when VegaDB has every write. Clients of the old servers wait meanwhile, for at most pause. Then the old servers
-// refuse writes.
-func Switch(ctx context.Context, shards []Shard, target redis.Server, pause time.Duration) (r Switched, err error) {
-	vega, err := target.Dial(ctx)
-	if err != nil {
-		return r, err
+// switchOver is the state of one call of Switch.
+type switchOver struct {
+	SwitchOptions
+	Switched
+	shards   []Shard
+	vega     *redis.Conn
+	deadline time.Time // for VegaDB to catch up, shortly before the pause ends
+}
+
+// Switch ends the Followers of all shards when VegaDB has every write. Clients of the old primaries
+// wait meanwhile. Then these refuse writes. After an error they accept writes as before, unless
+// the error says otherwise.
+func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOptions) (Switched, error) {
+	s := &switchOver{SwitchOptions: o, shards: shards}
+	var err error
+	if s.vega, err = target.Dial(ctx); err != nil {
+		return s.Switched, err
 	}
-	defer vega.Close()
+	defer s.vega.Close()
 	for i := range shards {
-		if err := followed(vega, &shards[i].Server); err != nil {
-			return r, err
+		if _, err := s.state(i); err != nil {
+			return s.Switched, err
 		}
+		// Ctrl-C must not leave a server paused or fenced.
+		fence, err := findPrimary(context.WithoutCancel(ctx), shards[i].Server)
+		if err != nil {
+			return s.Switched, err
+		}
+		defer fence.conn.Close()
+		s.Fences = append(s.Fences, fence)
 	}
 	began := time.Now()
-	var old []*redis.Conn
-	defer func() {
-		for _, c := range old {
-			if _, e := c.Do("CLIENT", "UNPAUSE"); e != nil {
-				err = errors.Join(err, e)
-			}
-			_ = c.Close() // nothing is left to send
-		}
-	}()
-	for i := range shards {
-		c, err := shards[i].Server.Dial(ctx)
-		if err != nil {
-			return r, err
-		}
-		old = append(old, c)
-		if _, err := c.Do("CLIENT", "PAUSE", strconv.FormatInt(pause.Milliseconds(), 10), "WRITE"); err != nil {
-			return r, fmt.Errorf("pause the writes of %s: %w", shards[i].Server.Address, err)
-		}
+	s.deadline = began.Add(o.Pause * 9 / 10)
+	err = s.run(ctx)
+	for _, fence := range s.Fences {
+		_, _ = fence.conn.Do("CLIENT", "UNPAUSE") // the pause also ends by itself
 	}
-	for i, c := range old {
-		if err := caughtUp(vega, c, &shards[i].Server, began.Add(pause*9/10)); err != nil {
-			return r, err
-		}
-	}
-	for i := range shards {
-		if _, err := vega.Do("SET", StateKey(&shards[i].Server), switched, "XX"); err != nil {
-			return r, err
-		}
-	}
-	r.Open = map[string]error{}
-	for i, c := range old {
-		if _, err := c.Do("CONFIG", "SET", "min-replicas-to-write", refuseWrites); err != nil {
-			r.Open[shards[i].Server.Address] = err
-		}
-	}
-	r.Paused = time.Since(began)
-	return r, nil
+	s.Paused = time.Since(began)
+	return s.Switched, err
 }
 
-// followed checks that a Follower of a server is running.
-func followed(vega *redis.Conn, s *redis.Server) error {
-	v, err := vega.Do("GET", StateKey(s))
-	if err != nil {
+func (s *switchOver) run(ctx context.Context) error {
+	if err := s.prepare(ctx); err != nil {
+		for _, fence := range s.Fences {
+			err = errors.Join(err, fence.lift())
+		}
 		return err
 	}
-	if v.Null {
-		return fmt.Errorf("VegaDB does not follow %s: start vega-client follow with the same address, and wait until it has copied everything", s.Address)
-	}
-	if string(v.Bulk) == switched {
-		return fmt.Errorf("VegaDB has already replaced %s", s.Address)
+	for i := range s.shards {
+		if _, err := s.vega.Do("SET", StateKey(&s.shards[i].Server), switched); err != nil {
+			return fmt.Errorf("the old server refuses writes now, but follow may still run: end it before you use VegaDB: %w", err)
+		}
 	}
 	return nil
 }
 
-// caughtUp waits until VegaDB has everything that the old server has.
-func caughtUp(vega, old *redis.Conn, s *redis.Server, until time.Time) error {
-	info, err := old.Do("INFO", "replication")
-	if err != nil {
+// prepare does everything that can be undone.
+func (s *switchOver) prepare(ctx context.Context) error {
+	for _, fence := range s.Fences {
+		if _, err := fence.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(s.Pause.Milliseconds(), 10), "WRITE"); err != nil {
+			return fmt.Errorf("pause the writes of %s: %w", fence.Address, err)
+		}
+	}
+	if err := s.check(ctx); err != nil {
 		return err
 	}
-	offset, err := offsetIn(info.Bulk)
-	if err != nil {
-		return err
+	for _, fence := range s.Fences {
+		fence.Err = fence.raise()
+		if fence.Err != nil && !s.Force {
+			return fmt.Errorf("%w: %s: %w", ErrNoFence, fence.Address, fence.Err)
+		}
 	}
-	_, id, _ := strings.Cut(string(info.Bulk), "master_replid:")
-	id, _, _ = strings.Cut(id, "\r\n")
-	for {
-		v, err := vega.Do("GET", StateKey(s))
+	if time.Now().After(s.deadline) { // the pause may have ended before the fence was there
+		s.deadline = time.Now().Add(s.Pause)
+		return s.check(ctx)
+	}
+	return nil
+}
+
+// check waits until VegaDB has handled all writes, and sets Missing.
+func (s *switchOver) check(ctx context.Context) error {
+	s.Missing = nil
+	for i, fence := range s.Fences {
+		omitted, err := s.caughtUp(i)
 		if err != nil {
 			return err
 		}
-		now, at, _, err := parseState(string(v.Bulk))
+		s.Missing = append(s.Missing, omitted...)
+		if fence.writable != "" {
+			s.Missing = append(s.Missing, omissionf("the replica %s accepts writes of its own, which it does not pass on", fence.writable))
+		}
+	}
+	if err := checkSettled(ctx, s.shards); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if len(s.Missing) == 0 {
+		if err := s.countKeys(); err != nil {
+			return fmt.Errorf("count the keys: %w", err)
+		}
+	}
+	if len(s.Missing) > 0 && !s.Force {
+		return ErrMissing
+	}
+	return nil
+}
+
+// state returns the state of a shard's Follower, if its copy is complete.
+func (s *switchOver) state(shard int) (state savedState, err error) {
+	server := &s.shards[shard].Server
+	v, err := s.vega.Do("GET", StateKey(server))
+	switch {
+	case err != nil:
+		return state, err
+	case v.Null:
+		return state, fmt.Errorf("VegaDB does not follow %s: start vega-client follow with the same address, and wait until it has copied everything", server.Address)
+	case string(v.Bulk) == switched:
+		return state, fmt.Errorf("VegaDB has already replaced %s", server.Address)
+	}
+	state, err = parseState(string(v.Bulk))
+	if err == nil && !state.continues(s.shards[shard].Slots) {
+		err = fmt.Errorf("%s must be copied anew, so nothing was changed: wait until vega-client follow has done that", server.Address)
+	}
+	return state, err
+}
+
+// caughtUp waits until VegaDB has handled everything that a shard's primary has, and returns the omissions.
+func (s *switchOver) caughtUp(shard int) ([]Omission, error) {
+	primary := s.Fences[shard]
+	info, err := primary.conn.Do("INFO", "replication")
+	if err != nil {
+		return nil, err
+	}
+	if infoField(info.Bulk, "role") != "master" {
+		return nil, fmt.Errorf("%s is no longer a primary, so nothing was changed: try again", primary.Address)
+	}
+	offset, err := offsetIn(info.Bulk)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		state, err := s.state(shard)
 		switch {
 		case err != nil:
-			return err
-		case now == id && at >= offset:
-			return nil
-		case time.Now().After(until):
-			return fmt.Errorf("VegaDB is still %d bytes behind %s, so nothing was changed: does vega-client follow run? Try again, with a longer --pause if necessary", offset-at, s.Address)
+			return nil, err
+		case state.id == infoField(info.Bulk, "master_replid") && state.offset >= offset:
+			return state.omitted, nil
+		case time.Now().After(s.deadline):
+			return nil, fmt.Errorf("VegaDB is still %d bytes behind %s, so nothing was changed: does vega-client follow run, "+
+				"and what does it print? Try again, with a longer --pause if necessary", offset-state.offset, primary.Address)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 // sent is something that VegaDB was asked to execute, until its reply is there.
 type sent struct {
 	unit               // of the old server's stream; without requests: something else
+	places   []place   // the keys that it uses
 	restored *restored // the value that was written; nil: none
 	state    bool      // the state of this follower
 	replies  int       // that belong to it
@@ -32,6 +34,7 @@ type target struct {
 	conn     *redis.Conn
 	database int
 	ahead    int64 // VegaDB's clock minus this machine's, in ms
+	maxValue int   // the longest value that VegaDB surely accepts, in bytes
 
 	flight   chan sent
 	pushed   int64 // into flight
@@ -42,8 +45,11 @@ type target struct {
 
 	mu     sync.Mutex
 	failed []failure // guarded by mu
-	err    error     // guarded by mu; why the connection has ended
-	done   chan struct{}
+	// suspects are the keys of failed. Commands that were sent before a failure was known pass the
+	// fault on: after a lost list, LMOVE leaves its destination without an element. Guarded by mu.
+	suspects map[place]bool
+	err      error // guarded by mu; why the connection has ended
+	done     chan struct{}
 }
 
 const (
@@ -59,7 +65,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := &target{conn: conn, applied: applied, flight: make(chan sent, maxFlight), done: make(chan struct{})}
+	t := &target{conn: conn, applied: applied, suspects: map[place]bool{}, flight: make(chan sent, maxFlight), done: make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
 		_ = conn.Close() // the first error has the cause
@@ -68,6 +74,11 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	seconds, _ := strconv.ParseInt(string(now.Elements[0].Bulk), 10, 64)
 	micros, _ := strconv.ParseInt(string(now.Elements[1].Bulk), 10, 64)
 	t.ahead = seconds*1000 + micros/1000 - time.Now().UnixMilli()
+	t.maxValue = 1 << 10 // the lowest setting
+	if limit, err := configValue(conn, "proto-max-bulk-len"); err == nil {
+		n, _ := strconv.Atoi(limit)
+		t.maxValue = max(t.maxValue, n)
+	}
 	go t.receive()
 	return t, nil
 }
@@ -83,8 +94,8 @@ func (t *target) send(s sent, db int, write func(c *redis.Conn)) {
 	t.push(s)
 }
 
-// skip notes that everything up to an offset was handled.
-func (t *target) skip(end int64) { t.push(sent{unit: unit{end: end}}) }
+// skip notes that a unit was handled without a command.
+func (t *target) skip(u *unit) { t.push(sent{unit: unit{end: u.end, partial: u.partial}}) }
 
 func (t *target) push(s sent) {
 	if t.conn.Buffered() > flushBytes || len(t.flight) == cap(t.flight) {
@@ -120,15 +131,29 @@ func (t *target) receive() {
 		if s.before != 0 && s.before <= time.Now().UnixMilli()+t.ahead+clockMarginMs {
 			err = errors.Join(err, errExpired)
 		}
-		if err != nil {
-			t.mu.Lock()
-			t.failed = append(t.failed, failure{s, err})
-			t.mu.Unlock()
-		}
-		if s.end != 0 {
+		t.record(&s, err)
+		if s.end != 0 && !s.partial {
 			t.applied.Store(s.end)
 		}
 		t.answered.Add(1)
+	}
+}
+
+var errSuspect = errors.New("an earlier command on one of its keys has failed")
+
+// record adds a request to failed if it has an error, or may have passed one on.
+func (t *target) record(s *sent, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil && len(s.places) > 1 && slices.ContainsFunc(s.places, func(p place) bool { return t.suspects[p] }) {
+		err = errSuspect
+	}
+	if err == nil {
+		return
+	}
+	t.failed = append(t.failed, failure{*s, err})
+	for _, p := range s.places {
+		t.suspects[p] = true
 	}
 }
 
@@ -181,6 +206,7 @@ func (t *target) takeFailed() (list []failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list, t.failed = t.failed, nil
+	clear(t.suspects)
 	return list
 }
 

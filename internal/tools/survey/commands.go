@@ -21,6 +21,51 @@ var different = map[string]string{
 	"cluster|countkeysinslot": "counts the keys of one node",
 }
 
+// newOption is an option that VegaDB lacks, of a command that it has. A server's statistics do not
+// show whether applications use it.
+type newOption struct {
+	versionField string // of INFO
+	major, minor int    // of the first version that may have it
+	commands     []string
+	name         string
+}
+
+var newOptions = []newOption{
+	{"redis_version", 8, 4, []string{"set"}, "IFNE, IFDEQ or IFDNE"},
+	{"redis_version", 8, 4, []string{"xreadgroup"}, "CLAIM"},
+	{"redis_version", 8, 6, []string{"xadd"}, "IDMP or IDMPAUTO"},
+	{"redis_version", 8, 8, []string{"zunion", "zunionstore", "zinter", "zinterstore"}, "AGGREGATE COUNT"},
+	{"valkey_version", 9, 0, []string{"geosearch", "geosearchstore"}, "BYPOLYGON"},
+	{"valkey_version", 9, 0, []string{"hexpire", "hpexpire", "hexpireat", "hpexpireat"}, "two conditions, such as XX GT"},
+}
+
+// difference returns what to know about a command that VegaDB has, or "".
+func (s *survey) difference(name string) string {
+	for _, o := range newOptions {
+		var major, minor int
+		_, _ = fmt.Sscanf(s.info[o.versionField], "%d.%d", &major, &minor) // 0.0 for the other program
+		if slices.Contains(o.commands, name) && (major > o.major || major == o.major && minor >= o.minor) {
+			return "is refused with " + o.name + ": check whether your applications use that"
+		}
+	}
+	return different[name]
+}
+
+// renamed looks for commands that rename-command has changed or removed.
+func (s *survey) renamed() error {
+	const skipped, needed = "follow cannot repeat it under another name, and the switch-over is refused after it", "follow or the switch-over needs it"
+	for _, c := range [][2]string{{"flushall", skipped}, {"flushdb", skipped}, {"swapdb", skipped}, {"config", needed}, {"client", needed}, {"dump", needed}} {
+		answer, err := s.c.Do("COMMAND", "INFO", c[0])
+		if err != nil {
+			return fmt.Errorf("renamed commands (%w)", err)
+		}
+		if len(answer.Elements) == 1 && answer.Elements[0].Null {
+			s.missing("%s is renamed or disabled in the old server: %s", strings.ToUpper(c[0]), c[1])
+		}
+	}
+	return nil
+}
+
 // forServers are commands of administrators and replicas that applications do not use.
 var forServers = []string{"psync", "sync", "replconf", "replicaof", "slaveof", "bgrewriteaof", "debug", "failover", "module", "lolwut", "pfselftest", "pfdebug", "restore-asking", "migrate"}
 
@@ -40,7 +85,7 @@ func (s *survey) commands() {
 		main, sub, _ := strings.Cut(name, "|")
 		spec := command.Lookup([]byte(main))
 		has := spec != nil && (sub == "" || spec.Sub([]byte(sub)) != nil)
-		switch text := different[name]; {
+		switch text := s.difference(name); {
 		case !has && slices.Contains(forServers, main):
 		case !has:
 			unknown = append(unknown, fmt.Sprintf("%s, which was called %s times", strings.ToUpper(strings.ReplaceAll(name, "|", " ")), calls))

@@ -20,10 +20,8 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	if r.Keys == 0 {
 		return nil
 	}
-	if s.main != 0 {
-		if _, err := s.c.Do("SELECT", strconv.Itoa(s.main)); err != nil {
-			return err
-		}
+	if _, err := s.c.Do("SELECT", strconv.Itoa(s.main)); err != nil {
+		return err
 	}
 	m := &measurement{table: store.New(store.Options{}), seen: map[string]bool{}, types: map[string]*Type{}}
 	defer m.table.Close()

@@ -45,8 +45,16 @@ type survey struct {
 	report Report
 }
 
-// Take surveys a server. sample is the number of keys to look at.
-func Take(ctx context.Context, server redis.Server, sample int) (*Report, error) {
+// Options configure Take.
+type Options struct {
+	Sample int // number of random keys from which memory and time are estimated
+	// MaxValueBytes is the setting max-value-bytes of VegaDB. All keys are checked against it and for
+	// their type; 0: none are.
+	MaxValueBytes int64
+}
+
+// Take surveys a server.
+func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) {
 	c, err := server.Dial(ctx)
 	if err != nil {
 		return nil, err
@@ -72,12 +80,14 @@ func Take(ctx context.Context, server redis.Server, sample int) (*Report, error)
 	r.Memory = s.number("used_memory_dataset")
 	s.databases()
 	s.commands()
-	for _, look := range []func() error{s.modules, s.functions, s.users, s.settings} {
+	s.role()
+	keys := func() error { return s.allKeys(o.MaxValueBytes) }
+	for _, look := range []func() error{keys, s.renamed, s.modules, s.functions, s.users, s.settings} {
 		if err := look(); err != nil {
 			r.Differs = append(r.Differs, "not checked: "+err.Error())
 		}
 	}
-	return r, s.sample(ctx, sample)
+	return r, s.sample(ctx, o.Sample)
 }
 
 func (s *survey) number(name string) int64 {
@@ -117,6 +127,13 @@ func (s *survey) databases() {
 	}
 	if used > 1 {
 		s.works("%d databases; in a cluster at the proxy port, not at the data port", used)
+	}
+}
+
+// role describes what a switch-over does at a replica.
+func (s *survey) role() {
+	if s.info["role"] == "slave" {
+		s.differs("this is a replica: the switch-over must reach its primary %s:%s with the same user", s.info["master_host"], s.info["master_port"])
 	}
 }
 

@@ -26,7 +26,7 @@ func TestASurveyOfVegaDB(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r, err := survey.Take(t.Context(), server, 200)
+	r, err := survey.Take(t.Context(), server, survey.Options{Sample: 200, MaxValueBytes: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,5 +40,27 @@ func TestASurveyOfVegaDB(t *testing.T) {
 		if kind.Name == "string" && kind.LargestKey != "large" {
 			t.Errorf("%+v", kind)
 		}
+	}
+}
+
+func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
+	server := redis.Server{Address: vegadbtest.Start(t).Addr()}
+	c, err := server.Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	large, small := strings.Repeat("x", 2000), strings.Repeat("x", 900)
+	for _, args := range [][]string{{"RPUSH", "fine", small, small, small}, {"SET", "bitmap", large}, {"SELECT", "3"}, {"RPUSH", "jobs", "a", large}} {
+		if _, err := c.Do(args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r, err := survey.Take(t.Context(), server, survey.Options{MaxValueBytes: 1024})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(r.Missing) != 2 || !strings.HasPrefix(r.Missing[0], `database 0, key "bitmap"`) || !strings.HasPrefix(r.Missing[1], `database 3, key "jobs"`) {
+		t.Errorf("%q, %q", r.Missing, r.Differs)
 	}
 }

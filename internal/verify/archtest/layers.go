@@ -44,7 +44,7 @@ var aside = map[string][]string{
 	// A Redis or Valkey as the source of data.
 	"internal/tools/redis":    {"internal/protocol/resp"},
 	"internal/tools/follow":   {"client", "internal/base/vfs", "internal/tools/redis", "internal/tools/loader", "internal/command", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database", "internal/cluster/ring"},
-	"internal/tools/survey":   {"internal/tools/redis", "internal/protocol/rdb", "internal/command", "internal/protocol/resp", "internal/storage/store", "internal/base/database"},
+	"internal/tools/survey":   {"internal/tools/redis", "internal/protocol/wire", "internal/protocol/rdb", "internal/command", "internal/protocol/resp", "internal/storage/store", "internal/base/database"},
 	"internal/tools/lead":     {"client", "internal/tools/loader", "internal/protocol/rdb", "internal/protocol/resp", "internal/base/database"},
 	"internal/tools/workload": {"client", "internal/protocol/resp", "internal/cluster/status"},
 	// The status of a cluster for people.

@@ -1,0 +1,157 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Migration runs a Follower for a server, or one for each primary of its cluster.
+//
+// When a slot moves, the giver logs deletions and the receiver logs writes, and the two streams have
+// no common order. So all Followers end. New ones begin when the cluster is at rest, and those with
+// other slots than before copy their data anew. A failover is handled in the same way.
+type Migration struct {
+	Options // without Slots
+
+	followers atomic.Pointer[[]*Follower]
+}
+
+const (
+	// slotsEvery is how often the slots of a cluster are read. A node that gets its first slot has no
+	// Follower that would notice it.
+	slotsEvery = time.Second
+	// restTime is how long no slot may move before new Followers begin.
+	restTime = 300 * time.Millisecond
+)
+
+// Followers returns the present Followers. It may be called from any goroutine.
+func (m *Migration) Followers() []*Follower {
+	if all := m.followers.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// Run follows the shards of Source until the context ends, or until an error that does not go away
+// by itself. It returns nil after a switch-over.
+func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
+	if shards[0].Slots == nil {
+		return m.follow(ctx, shards)
+	}
+	if err := m.makeRoom(ctx, shards); err != nil {
+		return err
+	}
+	for {
+		if shards, err = m.awaitRest(ctx, shards); err != nil {
+			return err
+		}
+		if err := m.follow(ctx, shards); !errors.Is(err, errMoved) {
+			return err
+		}
+		m.Tell("%v: the primaries concerned are copied anew", errMoved)
+		if _, err := Started(ctx, shards, m.Target); errors.As(err, new(fatalError)) {
+			return nil // the switch-over came first
+		}
+	}
+}
+
+// makeRoom checks that the Followers of a cluster may delete the keys of their slots.
+func (m *Migration) makeRoom(ctx context.Context, shards []Shard) error {
+	if started, err := Started(ctx, shards, m.Target); started || err != nil {
+		return err
+	}
+	if m.Replace {
+		return m.Client.Flush(ctx)
+	}
+	n, err := m.Client.Count(ctx)
+	if err == nil && n > 0 {
+		return errHasKeys(n)
+	}
+	return err
+}
+
+// follow runs the Followers until one of them fails, or until a switch-over has ended all.
+func (m *Migration) follow(ctx context.Context, shards []Shard) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var work, watches sync.WaitGroup
+	defer watches.Wait()
+	defer cancel(nil)
+	var all []*Follower
+	for _, shard := range shards {
+		o := m.Options
+		o.Source, o.Slots = shard.Server, shard.Slots
+		o.Tell = func(format string, args ...any) {
+			m.Tell("%s: "+format, append([]any{shard.Server.Address}, args...)...)
+		}
+		f := New(o)
+		all = append(all, f)
+		watches.Go(func() { f.Watch(ctx) })
+		work.Go(func() {
+			if err := f.Run(ctx); !errors.Is(err, ErrSwitched) {
+				cancel(err)
+			}
+		})
+	}
+	m.followers.Store(&all)
+	if shards[0].Slots != nil {
+		watches.Go(func() {
+			for sleep(ctx, slotsEvery) {
+				if now, err := m.shards(ctx, shards); err == nil && !sameShards(now, shards) {
+					cancel(errMoved)
+				}
+			}
+		})
+	}
+	work.Wait()
+	return context.Cause(ctx)
+}
+
+// shards reads the present shards from Source, or else from one of the known primaries.
+func (m *Migration) shards(ctx context.Context, known []Shard) ([]Shard, error) {
+	shards, err := Shards(ctx, m.Source)
+	for i := 0; err != nil && i < len(known); i++ {
+		shards, err = Shards(ctx, known[i].Server)
+	}
+	return shards, err
+}
+
+// awaitRest returns the shards when no slot has moved for restTime.
+func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, error) {
+	m.followers.Store(nil)
+	var before []Shard
+	var told time.Time
+	for {
+		now, err := m.shards(ctx, known)
+		if err == nil {
+			err = checkSettled(ctx, now)
+		}
+		switch {
+		case err == nil && sameShards(now, before):
+			return now, nil
+		case err == nil:
+			before = now
+		case time.Since(told) > 10*time.Second && ctx.Err() == nil:
+			m.Tell("waiting for the old cluster: %v", err)
+			told = time.Now()
+			fallthrough
+		default:
+			before = nil
+		}
+		if !sleep(ctx, restTime) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// sleep waits for d. It returns false if ctx has ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,272 @@
+package follow_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// oldServer imitates a Redis with one replica. A VegaDB holds its data, and the test decides what
+// its stream contains.
+type oldServer struct {
+	redis.Server
+	data *replayRig
+
+	mu       sync.Mutex // guards the following
+	stream   []byte
+	replica  net.Conn
+	settings map[string]string
+	replies  map[string]string // by command with its first argument; they replace the usual ones
+}
+
+func startOld(t *testing.T) *oldServer {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	o := &oldServer{
+		Server: redis.Server{Address: l.Addr().String(), Timeout: time.Minute}, data: startVega(t),
+		settings: map[string]string{"min-replicas-to-write": "0", "min-replicas-max-lag": "10"}, replies: map[string]string{},
+	}
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go o.serve(conn)
+		}
+	}()
+	return o
+}
+
+func startVega(t *testing.T, options ...func(*vegadb.Config)) *replayRig {
+	small := func(c *vegadb.Config) { c.Partitions, c.InMemory = 2, true }
+	return newReplayRig(t, vegadbtest.Start(t, append(options, small)...).Addr())
+}
+
+// write executes commands and sends them to the replica.
+func (o *oldServer) write(lines ...string) { o.writeAs(lines, lines...) }
+
+// writeAs executes some commands and sends others to the replica.
+func (o *oldServer) writeAs(executed []string, logged ...string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, line := range executed {
+		_, err := o.data.conn.Do(strings.Fields(line)...)
+		o.data.must(err)
+	}
+	o.stream = append(o.stream, encode(logged)...)
+	if o.replica != nil {
+		_, _ = io.WriteString(o.replica, encode(logged)) // a replica that is gone gets them later
+	}
+}
+
+func (o *oldServer) answerWith(command, reply string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.replies[command] = reply
+}
+
+func (o *oldServer) setting(name string) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.settings[name]
+}
+
+func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
+
+func (o *oldServer) serve(conn net.Conn) {
+	defer conn.Close()
+	data, err := (&redis.Server{Address: o.data.address, Timeout: time.Minute}).Dial(o.data.Context())
+	if err != nil {
+		return
+	}
+	defer data.Close()
+	var queued [][]string // not nil in a transaction
+	for in := resp.NewReplyReader(conn); ; {
+		request, err := in.ReadValue()
+		if err != nil {
+			return
+		}
+		var args []string
+		for _, arg := range request.Elements {
+			args = append(args, string(arg.Bulk))
+		}
+		o.mu.Lock()
+		reply := "+OK\r\n"
+		switch {
+		case args[0] == "MULTI":
+			queued = [][]string{}
+		case args[0] == "EXEC":
+			reply = fmt.Sprintf("*%d\r\n", len(queued))
+			for _, args := range queued {
+				reply += o.execute(data, args)
+			}
+			queued = nil
+		case queued != nil:
+			queued = append(queued, args)
+		case args[0] == "PSYNC":
+			reply = o.sync(args)
+			o.replica = conn
+		default:
+			reply = o.execute(data, args)
+		}
+		_, _ = io.WriteString(conn, reply) // the next read fails, too
+		o.mu.Unlock()
+	}
+}
+
+func (o *oldServer) sync(args []string) string {
+	if next, _ := strconv.Atoi(args[2]); args[1] == "history" {
+		return "+CONTINUE\r\n" + string(o.stream[next-1:])
+	}
+	var file bytes.Buffer
+	w, _ := loader.NewWriter(&file, loader.RDB)
+	for e := range loader.Entries(o.data.Context(), o.data.db) {
+		_ = w.Write(&loader.Record{Key: []byte(e.Key), Value: e.Value, Typed: e.Typed, ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)})
+	}
+	_ = w.Flush() // the replica notices errors
+	return fmt.Sprintf("+FULLRESYNC history %d\r\n$%d\r\n%s", len(o.stream), file.Len(), &file)
+}
+
+func (o *oldServer) execute(data *redis.Conn, args []string) string {
+	command := strings.Join(args[:min(2, len(args))], " ")
+	if reply, ok := o.replies[command]; ok {
+		return reply
+	}
+	switch command {
+	case "REPLCONF ACK":
+		return ""
+	case "REPLCONF capa", "CLIENT PAUSE", "CLIENT UNPAUSE":
+		return "+OK\r\n"
+	case "INFO replication":
+		return bulk(fmt.Sprintf("role:master\r\nmaster_replid:history\r\nmaster_repl_offset:%d\r\n", len(o.stream)))
+	case "CONFIG GET":
+		return "*2\r\n" + bulk(args[2]) + bulk(o.settings[args[2]])
+	case "CONFIG SET":
+		o.settings[args[2]] = args[3]
+		return "+OK\r\n"
+	}
+	v, err := data.Do(args...)
+	if err != nil {
+		return "-" + err.Error() + "\r\n"
+	}
+	return encodeReply(&v)
+}
+
+func encodeReply(v *resp.Value) string {
+	switch {
+	case v.Null:
+		return "$-1\r\n"
+	case v.Kind == ':':
+		return fmt.Sprintf(":%d\r\n", v.N)
+	case v.Kind != '*':
+		return bulk(string(v.Bulk))
+	}
+	reply := fmt.Sprintf("*%d\r\n", len(v.Elements))
+	for i := range v.Elements {
+		reply += encodeReply(&v.Elements[i])
+	}
+	return reply
+}
+
+// move is a VegaDB that follows an oldServer.
+type move struct {
+	*replayRig
+	source redis.Server
+	stop   func()
+}
+
+func startMove(t *testing.T, source redis.Server, options ...func(*vegadb.Config)) *move {
+	m := &move{replayRig: startVega(t, options...), source: source}
+	m.follow()
+	return m
+}
+
+func (m *move) target() redis.Server { return redis.Server{Address: m.address, Timeout: time.Minute} }
+
+func (m *move) shards() []follow.Shard {
+	shards, err := follow.Shards(m.Context(), m.source)
+	m.must(err)
+	return shards
+}
+
+// follow starts a Migration, and waits until it has copied everything.
+func (m *move) follow() {
+	ctx, cancel := context.WithCancel(m.Context())
+	migration := follow.Migration{Options: follow.Options{
+		Source: m.source, Target: m.target(), Client: m.db, Tell: m.Logf,
+		Load: loader.LoadOptions{Store: loader.StoreIn(m.db, false)},
+	}}
+	var running sync.WaitGroup
+	shards := m.shards()
+	running.Go(func() {
+		if err := migration.Run(ctx, shards); err != nil && ctx.Err() == nil {
+			m.Errorf("following has ended: %v", err)
+		}
+	})
+	m.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	m.Cleanup(m.stop)
+	for _, shard := range shards {
+		m.await(func() bool {
+			_, err := m.db.Get(ctx, follow.StateKey(&shard.Server))
+			return !errors.Is(err, client.ErrNotFound)
+		})
+	}
+}
+
+func (m *move) await(condition func() bool) {
+	m.Helper()
+	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			m.Fatal("the condition is not met after a minute")
+		}
+	}
+}
+
+func (m *move) switchOver(force bool) (follow.Switched, error) {
+	return follow.Switch(m.Context(), m.shards(), m.target(), follow.SwitchOptions{Pause: time.Minute, Force: force})
+}
+
+// expectMissing expects that the switch-over is refused with one omission for each text.
+func (m *move) expectMissing(texts ...string) {
+	m.Helper()
+	r, err := m.switchOver(false)
+	if !errors.Is(err, follow.ErrMissing) || len(r.Missing) != len(texts) {
+		m.Fatalf("missing: %q, %v", r.Missing, err)
+	}
+	for _, text := range texts {
+		if !strings.Contains(fmt.Sprint(r.Missing), text) {
+			m.Errorf("%s is not among %q", text, r.Missing)
+		}
+	}
+}
+
+// expectEqual switches over, and then compares all keys.
+func (m *move) expectEqual() {
+	m.Helper()
+	if r, err := m.switchOver(false); err != nil {
+		m.Fatalf("%v: %q", err, r.Missing)
+	}
+	r, err := follow.Compare(m.Context(), m.shards(), m.target(), 0, func(int64) {})
+	if err != nil || len(r.Differences) > 0 || r.Keys == 0 {
+		m.Errorf("%+v, %v", r, err)
+	}
+}

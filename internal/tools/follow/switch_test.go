@@ -1,0 +1,232 @@
+package follow_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+)
+
+var large = strings.Repeat("x", 2000)
+
+func smallValues(c *vegadb.Config) { c.MaxValueBytes = 1 << 10 }
+
+func TestSwitch_NamesMissingKeysUntilTheyAreGone(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	old.write("SET early "+large, "SET late small")
+	m := startMove(t, old.Server, smallValues)
+	old.write("SET late "+large, "COPY early copied", "RPUSH long a")
+	old.write(slices.Repeat([]string{"RPUSH long " + large[:900]}, 3)...)
+	m.expectMissing(`"early"`, `"late"`, `"copied"`)
+	m.expect("EXISTS late", ":0")
+	if demanded := old.setting("min-replicas-to-write"); demanded != "0" {
+		t.Errorf("after a refusal, the old server demands %s replicas", demanded)
+	}
+
+	m.stop()
+	old.write("RENAME copied renamed")
+	m.follow()
+	m.expectMissing(`"early"`, `"late"`, `"renamed"`)
+
+	old.write("DEL early renamed", "SET late small XX")
+	m.expectEqual()
+}
+
+func TestSwitch_CountsOmissionsThatTheStateCannotName(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	for i := range 50 {
+		old.write(fmt.Sprint("SET key", i, " ", large))
+	}
+	r, err := startMove(t, old.Server, smallValues).switchOver(false)
+	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1), " more, which follow has printed") {
+		t.Errorf("%q, %v", r.Missing, err)
+	}
+}
+
+func TestSwitch_NeedsForceAfterACommandThatWasNotRepeated(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	m := startMove(t, old.Server)
+	old.writeAs(nil, "WIPE", "FUNCTION LOAD #!js·name=l")
+	m.expectMissing("WIPE", "name=l")
+	m.stop()
+	m.follow()
+	r, err := m.switchOver(true)
+	if err != nil || len(r.Missing) != 2 || old.setting("min-replicas-to-write") == "0" {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestSwitch_NoticesAKeyThatWasDeletedInVegaDB(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	old.write("MSET a 1 b 2")
+	m := startMove(t, old.Server)
+	m.expect("DEL a", ":1")
+	m.expectMissing("database 0 has 1 keys in VegaDB")
+}
+
+func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
+	t.Parallel()
+	primary, replica := startOld(t), startOld(t)
+	primary.settings["min-replicas-to-write"], primary.settings["min-replicas-max-lag"] = "1", "0"
+	host, port, _ := net.SplitHostPort(primary.Address)
+	role := "role:slave\r\nmaster_host:" + host + "\r\nmaster_port:" + port + "\r\nmaster_replid:"
+	m := startMove(t, replica.Server)
+
+	replica.answerWith("INFO replication", bulk(role+"another\r\n"))
+	if _, err := m.switchOver(true); err == nil || !strings.Contains(err.Error(), "has other data") {
+		t.Errorf("with a stranger at the primary's address: %v", err)
+	}
+	replica.answerWith("INFO replication", bulk(role+"history\r\n"))
+	r, err := m.switchOver(false)
+	m.must(err)
+	const undo = "[[min-replicas-max-lag 0] [min-replicas-to-write 1]]"
+	if f := r.Fences[0]; f.Address != primary.Address || fmt.Sprint(f.Undo) != undo || !f.Replicas {
+		t.Errorf("%+v", f)
+	}
+	if primary.setting("min-replicas-to-write") != "1000000" || primary.setting("min-replicas-max-lag") == "0" {
+		t.Error("the primary accepts writes")
+	}
+}
+
+func TestSwitch_IsRefusedWithoutAFence(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	m := startMove(t, old.Server)
+	for _, reply := range []string{"-ERR unknown command\r\n", "+OK\r\n"} { // the second one has no effect
+		old.answerWith("CONFIG SET", reply)
+		if _, err := m.switchOver(false); !errors.Is(err, follow.ErrNoFence) {
+			t.Errorf("after %q: %v", reply, err)
+		}
+	}
+	if r, err := m.switchOver(true); err != nil || r.Fences[0].Err == nil {
+		t.Errorf("with force: %+v, %v", r, err)
+	}
+}
+
+// The logged expiries are over when VegaDB gets the commands, as after a long lag.
+func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
+	t.Parallel()
+	renew := fmt.Sprint("PEXPIREAT k ", time.Now().Add(time.Hour).UnixMilli())
+	for name, logged := range map[string][]string{
+		"FLUSHDB": {"SELECT 2", "SET k v PXAT 1", "SELECT 1", "FLUSHDB", "SELECT 2", renew},
+		"COPY":    {"SELECT 2", "SET j v PXAT 1", "PERSIST j", "COPY j k", "DEL j"},
+		"MSETEX":  {"SELECT 2", "MSETEX 1 k v PXAT 1", renew},
+		"MOVE":    {"SET k v PXAT 1", "MOVE k 2", "SELECT 2", renew},
+		"SWAPDB":  {"SELECT 1", "SET k v PXAT 1", "SWAPDB 1 2", "SELECT 2", renew},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			old := startOld(t)
+			m := startMove(t, old.Server)
+			old.writeAs([]string{"SELECT 2", "SET k v", renew}, logged...)
+			m.expectEqual()
+		})
+	}
+}
+
+func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	m := startMove(t, old.Server)
+	old.write("XADD s 1-1 f v", "XADD s 2-1 f v")
+	old.writeAs([]string{"XTRIM s MINID 2"}, "XTRIM s MINID = 1-1 ACKED")
+	m.expectEqual()
+}
+
+// divide makes a cluster of two servers: the first has the slots below a border.
+func divide(a, b *oldServer, border int) {
+	entry := func(first, last int, o *oldServer) string {
+		host, port, _ := net.SplitHostPort(o.Address)
+		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n*2\r\n%s:%s\r\n", first, last, bulk(host), port)
+	}
+	for _, o := range []*oldServer{a, b} {
+		o.answerWith("INFO cluster", bulk("cluster_enabled:1"))
+		o.answerWith("CLUSTER NODES", bulk(""))
+		o.answerWith("CLUSTER SLOTS", "*2\r\n"+entry(0, border-1, a)+entry(border, 16383, b))
+	}
+}
+
+// The slot of b is 3300, and that of a is 15495.
+func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
+	t.Parallel()
+	giver, receiver := startOld(t), startOld(t)
+	divide(giver, receiver, 8192)
+	giver.write("RPUSH b x")
+	m := startMove(t, giver.Server)
+	receiver.writeAs([]string{"RPUSH b x"}, "CLUSTER SYNCSLOTS ESTABLISH", "RPUSH b x")
+	divide(giver, receiver, 3300)
+	giver.write("UNLINK b")
+	m.await(func() bool {
+		_, err := m.switchOver(false)
+		return err == nil
+	})
+	m.expect("LLEN b", ":1")
+}
+
+func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
+	t.Parallel()
+	first, owner := startOld(t), startOld(t)
+	divide(first, owner, 8192)
+	first.answerWith("CLUSTER COUNTKEYSINSLOT", ":1\r\n")
+	owner.write("SET a owner")
+	m := startMove(t, first.Server)
+	first.write("MULTI", "FLUSHALL", "EXEC")
+	first.writeAs([]string{"MSET a foreign b own"}, "MULTI", "FLUSHALL", "MSETEX 2 a foreign b own", "EXEC")
+	m.expectEqual()
+	m.expect("GET a", `$"owner"`, "GET b", `$"own"`)
+}
+
+func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
+	t.Parallel()
+	old, vega := startOld(t), startVega(t)
+	for _, side := range []*replayRig{old.data, vega} {
+		side.expect("XADD s 1-1 f v", `$"1-1"`, "XGROUP CREATE s g 0", `+"OK"`)
+		_, err := side.conn.Do(strings.Fields("XCLAIM s g a 0 1-1 TIME 5 RETRYCOUNT 1 FORCE LASTID 1-1")...)
+		side.must(err)
+	}
+	_, err := old.data.conn.Do(strings.Fields("XREADGROUP GROUP g a STREAMS s 0")...)
+	vega.must(err)
+	// Redis 6 has no counters: an empty stream after 1-1, whose group has read it.
+	vega.expect("XADD six 1-1 f v", `$"1-1"`, "XGROUP CREATE six g 1-1 ENTRIESREAD 1", `+"OK"`, "XDEL six 1-1", ":1")
+	old.write("SET six placeholder")
+	old.answerWith("DUMP six", bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
+	m := move{replayRig: vega, source: old.Server}
+	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
+	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestReplay_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
+	t.Parallel()
+	future := time.Now().Add(time.Hour).UnixMilli()
+	r := newReplayRig(t, startVega(t).address, encode([]string{
+		"SET k old", "SET k new IFNE x", "SET k newer IFDNE 0000000000000000",
+		"XADD s IDMP p i 1-1 f v", "XADD s IDMP p i * f v", "XADD s IDMPAUTO p MAXLEN = 9 LIMIT 5 2-1 f v", "XCFGSET s IDMP-DURATION 5",
+		"XGROUP CREATE s g 0", "XCLAIM s g a 0 1-1 RETRYCOUNT 3 FORCE JUSTID", "XNACK s g SILENT IDS 2 1-1 2-1",
+		"ZADD a 1 x 2 y", "SADD b x", "ZUNIONSTORE u 2 a b WEIGHTS 2 3 AGGREGATE COUNT", "ZINTERSTORE i 2 a b AGGREGATE COUNT",
+		"HSET h lasting 1 expiring 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 expiring", future+1),
+		fmt.Sprintf("HPEXPIREAT h %d XX LT FIELDS 2 lasting expiring", future),
+	}))
+	r.must(r.run())
+	r.expect("GET k", `$"newer"`, "XLEN s", ":2", "ZSCORE u x", `$"5"`, "ZSCORE u y", `$"2"`, "ZSCORE i x", `$"2"`, "ZCARD i", ":1")
+	times, err := r.conn.Do(strings.Fields("HPEXPIRETIME h FIELDS 2 lasting expiring")...)
+	if err != nil || times.Elements[0].N != -1 || times.Elements[1].N != future {
+		t.Errorf("the fields expire at %s, %v", times.Describe(), err)
+	}
+	pending, err := r.conn.Do(strings.Fields("XPENDING s g - + 9")...)
+	if err != nil || len(pending.Elements) != 1 || len(pending.Elements[0].Elements[1].Bulk) != 0 || pending.Elements[0].Elements[3].N != 2 {
+		t.Errorf("pending: %s, %v", pending.Describe(), err)
+	}
+}

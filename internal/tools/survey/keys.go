@@ -1,0 +1,163 @@
+package survey
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// namedKeys is how many keys of one kind of problem a report names. It counts the others.
+const namedKeys = 10
+
+// keyCheck looks for keys that cannot be copied. A sample would miss them: they are few.
+type keyCheck struct {
+	*survey
+	maxValue int64
+	db       int
+	found    map[string]int // keys by problem
+}
+
+// allKeys checks the type and size of every key.
+func (s *survey) allKeys(maxValue int64) error {
+	if maxValue == 0 {
+		s.differs("not checked: the types and sizes of all keys")
+		return nil
+	}
+	k := &keyCheck{survey: s, maxValue: maxValue, found: map[string]int{}}
+	for db := range database.Count {
+		if s.info["db"+strconv.Itoa(db)] == "" {
+			continue
+		}
+		if err := k.database(db); err != nil {
+			return fmt.Errorf("the types and sizes of all keys (%w)", err)
+		}
+	}
+	for problem, n := range k.found {
+		if n > namedKeys {
+			s.missing("%d more keys: %s", n-namedKeys, problem)
+		}
+	}
+	if len(k.found) == 0 {
+		s.works("the types and sizes of all keys")
+	}
+	return nil
+}
+
+func (k *keyCheck) database(db int) error {
+	k.db = db
+	if _, err := k.c.Do("SELECT", strconv.Itoa(db)); err != nil {
+		return err
+	}
+	for cursor := "0"; ; {
+		page, err := k.c.Do("SCAN", cursor, "COUNT", "1000")
+		if err != nil {
+			return err
+		}
+		if len(page.Elements) != 2 {
+			return fmt.Errorf("SCAN was answered with %s", page.Describe())
+		}
+		if err := k.page(page.Elements[1].Elements); err != nil {
+			return err
+		}
+		if cursor = string(page.Elements[0].Bulk); cursor == "0" {
+			return nil
+		}
+	}
+}
+
+func (k *keyCheck) page(keys []resp.Value) error {
+	for _, key := range keys {
+		k.c.Send("TYPE", string(key.Bulk))
+	}
+	types, err := k.replies(len(keys))
+	if err != nil {
+		return err
+	}
+	for i, key := range keys {
+		if string(types[i].Bulk) == "string" {
+			k.c.Send("STRLEN", string(key.Bulk))
+		} else { // exact up to so many elements; for more, the server would stand still too long
+			k.c.Send("MEMORY", "USAGE", string(key.Bulk), "SAMPLES", "10000")
+		}
+	}
+	sizes, err := k.replies(len(keys))
+	for i := 0; i < len(keys) && err == nil; i++ {
+		if types[i].Err() == nil { // else MOVED: no client can read the key
+			err = k.check(string(keys[i].Bulk), string(types[i].Bulk), sizes[i].N)
+		}
+	}
+	return err
+}
+
+// replies reads n replies. Of the refusals, it returns only missing rights and commands as errors:
+// others mean that a key has changed meanwhile.
+func (k *keyCheck) replies(n int) (all []resp.Value, refusal error) {
+	for range n {
+		v, err := k.c.Answer()
+		if err != nil && v.Kind != '-' {
+			return nil, err
+		}
+		if refused, ok := err.(resp.ServerError); ok && (refused.Class() == "NOPERM" || refused.Class() == "ERR") {
+			refusal = err
+		}
+		all = append(all, v)
+	}
+	return all, refusal
+}
+
+func (k *keyCheck) check(key, kind string, size int64) error {
+	const refused = ", so it is not copied, and the switch-over needs --force"
+	switch {
+	case kind == "none":
+		return nil
+	case len(key) > int(wire.DefaultLimits().MaxKey):
+		k.report(key, "its name is too long"+refused)
+	case !slices.Contains([]string{"string", "list", "set", "zset", "hash", "stream"}, kind):
+		k.report(key, "VegaDB has no type "+kind+refused)
+	case size > k.maxValue && kind == "string":
+		k.report(key, "it is larger than max-value-bytes"+refused)
+	case size > k.maxValue:
+		dump, err := k.c.Do("DUMP", key)
+		if err != nil {
+			return err
+		}
+		if v, err := rdb.Restore(dump.Bulk); err == nil && int64(largestElement(v)) > k.maxValue {
+			k.report(key, "an element is larger than max-value-bytes"+refused)
+		}
+	}
+	if kind != "stream" {
+		return nil
+	}
+	info, _ := k.c.Do("XINFO", "STREAM", key) // the key may be gone
+	for pair := range slices.Chunk(info.Elements, 2) {
+		if string(pair[0].Bulk) == "iids-added" && pair[len(pair)-1].N > 0 {
+			k.report(key, "its producers use XADD with IDMP, which VegaDB refuses")
+		}
+	}
+	return nil
+}
+
+func (k *keyCheck) report(key, problem string) {
+	k.found[problem]++
+	if k.found[problem] <= namedKeys {
+		k.missing("database %d, key %.100q: %s", k.db, key, problem)
+	}
+}
+
+// largestElement returns the length of the longest string in a collection.
+func largestElement(v *rdb.Value) (n int) {
+	for _, e := range v.Elements {
+		n = max(n, len(e.Key), len(e.Value))
+	}
+	for i := 0; v.Stream != nil && i < len(v.Stream.Entries); i++ {
+		for _, field := range v.Stream.Entries[i].Fields {
+			n = max(n, len(field))
+		}
+	}
+	return n
+}

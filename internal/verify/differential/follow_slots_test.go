@@ -1,0 +1,109 @@
+//go:build redis
+
+package differential
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// slotMove moves a slot with one key. It returns an error if the server cannot do it this way.
+type slotMove func(ctx context.Context, from, to *goredis.Client, slot int64, key string) error
+
+func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key string) error {
+	giver, receiver := from.ClusterMyID(ctx).Val(), to.ClusterMyID(ctx).Val()
+	host, port, _ := net.SplitHostPort(to.Options().Addr)
+	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING", giver)
+	from.Do(ctx, "CLUSTER", "SETSLOT", slot, "MIGRATING", receiver)
+	from.Do(ctx, "MIGRATE", host, port, key, 0, 60_000)
+	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", receiver)
+	return from.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", receiver).Err()
+}
+
+func moveAtomically(ctx context.Context, from, to *goredis.Client, slot int64, _ string) error {
+	if to.Do(ctx, "CLUSTER", "MIGRATION", "IMPORT", slot, slot).Err() == nil {
+		return nil
+	}
+	return from.Do(ctx, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", to.ClusterMyID(ctx).Val()).Err()
+}
+
+func TestFollow_KeepsEveryKeyWhileSlotsMove(t *testing.T) { eachServer(t, followMovingSlots) }
+
+func followMovingSlots(t *testing.T, program string) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	world := oldWorlds["cluster"](t, program)
+	old := world.client(t)
+	defer old.Close()
+	source, err := redis.ParseURL(world.URL)
+	must(err)
+	shards, err := follow.Shards(ctx, source)
+	must(err)
+	var nodes []*goredis.Client
+	for _, shard := range shards {
+		node := goredis.NewClient(&goredis.Options{Addr: shard.Server.Address})
+		defer node.Close()
+		must(node.ConfigSet(ctx, "repl-diskless-sync-delay", "0").Err())
+		nodes = append(nodes, node)
+	}
+	target := redis.Server{Address: vegadbtest.Start(t).Addr()}
+	db, err := client.Open(ctx, client.Options{Addresses: []string{target.Address}})
+	must(err)
+	defer db.Close()
+	m := follow.Migration{Options: follow.Options{
+		Source: source, Target: target, Client: db, Tell: t.Logf, Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
+	}}
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { t.Log("following has ended:", m.Run(ctx, shards)) })
+	write := func() {
+		for key := range strings.FieldsSeq("a b c d e f") { // the first node has b and f
+			must(old.RPush(ctx, key, fmt.Sprint(time.Now())).Err())
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	for key, move := range map[string]slotMove{"b": moveKeyByKey, "f": moveAtomically} {
+		for all := m.Followers(); len(all) == 0 || all[0].Status().Commands == 0; all = m.Followers() {
+			write()
+		}
+		if err := move(ctx, nodes[0], nodes[1], nodes[0].ClusterKeySlot(ctx, key).Val(), key); err != nil {
+			t.Logf("%s is not moved: %v", key, err) // an older server
+			continue
+		}
+		for nodes[1].Exists(ctx, key).Val() == 0 {
+			write()
+		}
+	}
+	for {
+		write()
+		now, err := follow.Shards(ctx, source)
+		must(err)
+		if _, err := follow.Switch(ctx, now, target, follow.SwitchOptions{Pause: time.Second}); err != nil {
+			continue
+		}
+		r, err := follow.Compare(ctx, now, target, 0, func(int64) {})
+		if err != nil || len(r.Differences) > 0 || r.Keys != 6 {
+			t.Errorf("%+v, %v", r, err)
+		}
+		return
+	}
+}
