@@ -268,7 +268,7 @@ func (a *app) report(err error) int {
 	switch {
 	case errors.As(err, &silent):
 		return silent.code
-	case errors.Is(err, syscall.EPIPE):
+	case errors.Is(err, syscall.EPIPE) && !errors.As(err, new(*net.OpError)): // a lost server is a failure
 		return exitOK // the reader of the output has closed it, as in: scan | head
 	}
 	e := explain(err, a.session.conn.address)

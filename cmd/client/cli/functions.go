@@ -54,5 +54,9 @@ func (a *app) dumpFunctions(ctx context.Context, out *loader.Output) error {
 		fmt.Fprintf(a.env.Err, "functions are left out: %v\n", err)
 		return nil
 	}
-	return out.AddFunctions(all)
+	leftOut, err := out.AddFunctions(all)
+	if leftOut > 0 {
+		fmt.Fprintf(a.env.Err, "left out: %s; the format rdb and cluster backup include them\n", countOf(leftOut, "function library"))
+	}
+	return err
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -22,6 +21,7 @@ func TestFunctionsMoveWithSnapshotFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	from.run(t, "dump", file).want(t, exitOK, "", "~dumped 1 entry")
+	from.run(t, "dump", "-").want(t, exitOK, `~"k"`, "~left out: 1 function library")
 	loaded, imported := serve(t), serve(t, func(c *vegadb.Config) { c.Import = file })
 	loaded.run(t, "load", file).want(t, exitOK, "", "~loaded 1 function library\n")
 	loaded.run(t, "load", "--if-absent", file).want(t, exitOK, "", "~left out: Library 'one' already exists\n")
@@ -35,15 +35,16 @@ func TestFunctionsMoveWithSnapshotFiles(t *testing.T) {
 
 func TestBackup_CarriesFunctionLibraries(t *testing.T) {
 	call := func(w world, args ...any) (any, error) {
-		c := redis.NewClient(&redis.Options{Addr: strings.Split(w.env["VEGA_ADDR"], ",")[0]})
+		c := redis.NewClient(&redis.Options{Addr: w.env["VEGA_ADDR"]})
 		defer c.Close()
 		return c.Do(t.Context(), args...).Result()
 	}
 	library := func(answer string) string {
 		return "#!lua name=one\nredis.register_function('answer', function() return " + answer + " end)"
 	}
-	_, from := serveCluster(t, 3)
-	to, dir := serve(t), filepath.Join(t.TempDir(), "backup")
+	cluster, _ := serveCluster(t, 3)
+	from, to := serve(t), world{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].ProxyAddr()}}
+	dir := filepath.Join(t.TempDir(), "backup")
 	for w, answer := range map[*world]string{&from: "42", &to: "1"} {
 		if _, err := call(*w, "FUNCTION", "LOAD", library(answer)); err != nil {
 			t.Fatal(err)

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -99,6 +102,18 @@ func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
+
+func TestReport_TakesOnlyAClosedOutputForSuccess(t *testing.T) {
+	for want, err := range map[int]error{
+		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},
+		exitUnreachable: &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
+	} {
+		a := &app{env: world{}.build(io.Discard, io.Discard, nil), session: &session{}}
+		if code := a.report(err); code != want {
+			t.Errorf("%v: exit code %d, not %d", err, code, want)
 		}
 	}
 }

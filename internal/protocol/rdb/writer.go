@@ -13,6 +13,9 @@ import (
 // Servers refuse a file that has a key twice, and a scan of VegaDB can return a key twice. So the writer remembers the keys, by 128 bits of hash: about
 // 30 bytes for each.
 type Writer struct {
+	// NeedsNewRedis says that a file for Redis has a hash whose fields expire.
+	NeedsNewRedis bool
+
 	valkey   bool
 	w        *bufio.Writer
 	sum      uint64
@@ -97,6 +100,7 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	if payload, err = convert(payload); err != nil {
 		return err
 	}
+	w.NeedsNewRedis = w.NeedsNewRedis || payload[0] == codeHashTimes
 	b := w.buf[:0]
 	if database != w.database {
 		b, w.database = appendLength(append(b, opDatabase), uint64(database)), database

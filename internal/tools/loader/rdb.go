@@ -90,12 +90,20 @@ func (w rdbWriter) Write(r *Record) error {
 	return w.w.Add(db, key, r.ExpireAt, payload)
 }
 
-// AddFunctions writes what FUNCTION DUMP has returned. Only rdb and valkey have room for it; other formats leave it out.
-func (o *Output) AddFunctions(payload []byte) error {
+// AddFunctions writes what FUNCTION DUMP has returned. Only rdb and valkey have room for it. Other
+// formats leave it out, and return the number of libraries.
+func (o *Output) AddFunctions(payload []byte) (leftOut int, err error) {
 	if w, ok := o.Writer.(rdbWriter); ok {
-		return w.w.AddLibraries(payload)
+		return 0, w.w.AddLibraries(payload)
 	}
-	return nil
+	libraries, err := rdb.RestoreLibraries(payload)
+	return len(libraries), err
+}
+
+// NeedsNewRedis reports whether the output is a snapshot that Valkey and Redis before 7.4 refuse.
+func (o *Output) NeedsNewRedis() bool {
+	w, ok := o.Writer.(rdbWriter)
+	return ok && w.w.NeedsNewRedis
 }
 
 func (w rdbWriter) Flush() error { return w.w.Close() }

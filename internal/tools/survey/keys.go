@@ -115,7 +115,7 @@ func (k *keyCheck) check(key, kind string, size int64) error {
 	switch {
 	case kind == "none":
 		return nil
-	case len(key) > int(wire.DefaultLimits().MaxKey):
+	case len(key) > wire.MaxKeyBytes:
 		k.report(key, "its name is too long"+refused)
 	case !slices.Contains([]string{"string", "list", "set", "zset", "hash", "stream"}, kind):
 		k.report(key, "VegaDB has no type "+kind+refused)
