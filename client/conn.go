@@ -52,6 +52,7 @@ type conn struct {
 
 	writerIdle bool          // the writer waits on wake
 	wake       chan struct{} // capacity 1
+	room       chan struct{} // unbuffered; wakes one write that waits for room, see awaitRoom
 
 	silent   atomic.Bool   // replies are missing, and nothing has arrived for silentAfter
 	reads    atomic.Uint32 // number of reads; grows as long as the peer sends something
@@ -82,7 +83,7 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *conn {
 		pushes:   hello.Features&wire.FeaturePush != 0,
 		sessions: hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
 		clock:    retry.Clock{Ms: hello.TimeMs, At: time.Now()},
-		rest:     rest, window: window, wake: make(chan struct{}, 1)}
+		rest:     rest, window: window, wake: make(chan struct{}, 1), room: make(chan struct{})}
 	cn.probe.done = make(chan struct{}, 1)
 	cn.probe.partition = AnyPartition
 	return cn

@@ -183,6 +183,9 @@ func (r *reader) claim(frame []byte) (*call, error) {
 	if s := cl.session; s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
 		s.Settle(cl.req.Sequence)
 		cl.session = nil
+		if len(frame) > smallReplyBytes {
+			cn.offerRoom()
+		}
 	}
 	return cl, nil
 }

@@ -24,12 +24,17 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout-c.sweeper.spent(cl))
 		defer cancel()
 	}
+	began := time.Now()
 	for {
 		wait, again := c.between(cl)
 		if !again {
 			return c.failure(cl, nil)
 		}
-		if wait > 0 && !sleep(ctx, wait) {
+		if cl.lacksRoom() {
+			if err := cl.via.awaitRoom(ctx, wait, began); err != nil {
+				return c.failure(cl, err)
+			}
+		} else if wait > 0 && !sleep(ctx, wait) {
 			return c.failure(cl, ctx.Err())
 		}
 		cn, err := c.connection(ctx, cl)
@@ -64,7 +69,7 @@ func (c *Client) between(cl *call) (wait time.Duration, again bool) {
 	if decision.Refresh && (cl.try.Outcome == retry.Replied || c.routes.Load() != nil) {
 		c.refreshSoon()
 	}
-	if cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && !cl.try.Doubt && cl.session != nil {
+	if cl.lacksRoom() && !cl.try.Doubt && cl.session != nil {
 		cl.unlist() // its number would keep later replies from being acknowledged, and the server may wait for that
 	}
 	if decision.Renew != retry.Keep {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -171,22 +170,26 @@ func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 }
 
 // The server may be waiting for the acknowledgement of large replies.
-func TestSession_ARetryAfterBusyAcknowledgesAllEarlierWrites(t *testing.T) {
+func TestSession_ARetryWithoutRoomAcknowledgesAllEarlierWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-		var seen [][2]uint64
+		const timeout = 5 * time.Second
+		began, attempts := time.Now(), uint64(0)
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpIncrement {
 				return false
 			}
-			seen = append(seen, [2]uint64{r.Sequence, r.Acknowledged})
-			if len(seen) == 1 {
-				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
+			attempts++
+			if r.Sequence != attempts || r.Acknowledged != attempts-1 || time.Since(began) > timeout*19/20 {
+				t.Errorf("attempt %d after %v: number %d, acknowledged %d", attempts, time.Since(began), r.Sequence, r.Acknowledged)
 			}
-			return len(seen) == 1
+			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 0, "no room")
+			return true
 		}, nil)
-		_, err := c.Increment(context.Background(), "k", 1)
-		if want := [][2]uint64{{1, 0}, {2, 1}}; err != nil || !slices.Equal(seen, want) {
-			t.Errorf("%v: numbers and acknowledgements are %v, want %v", err, seen, want)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		_, err := c.Increment(ctx, "k", 1)
+		if wantErr(t, err, ErrBusy); attempts < 10 {
+			t.Errorf("%d attempts", attempts)
 		}
 	})
 }

@@ -71,11 +71,17 @@ func (s *nativeSession) isPlainWrite(exec *redisCommand, spec *command.Spec, arg
 	return !s.login.required || Permit(s.login.user, spec, args) == nil
 }
 
+var errRepliesTooLarge = &resp.Error{
+	Code: "ERR",
+	Text: "the replies of the transaction would exceed max-value-bytes, and nothing was executed",
+}
+
 // execReplies collects the replies of the commands in execWrites.
 type execReplies struct {
 	commands []commandReply
 	results  int
 	buf      []byte
+	tooLarge bool // nothing was executed
 }
 
 // add appends the reply of the next command.
@@ -93,10 +99,14 @@ func (e *execReplies) add(r *command.Result) {
 
 // complete reports whether each command has got one result. That is not so if a job has executed
 // the first attempt of the request.
-func (e *execReplies) complete() bool { return e.results == len(e.commands) }
+func (e *execReplies) complete() bool { return e.results == len(e.commands) || e.tooLarge }
 
 // write writes the reply of EXEC.
 func (e *execReplies) write(w *resp.Writer) {
+	if e.tooLarge {
+		w.Error(errRepliesTooLarge)
+		return
+	}
 	w.Array(len(e.commands))
 	w.Buf = append(w.Buf, e.buf...)
 }

@@ -66,6 +66,18 @@ func TestSessions(t *testing.T) {
 		})
 	}
 
+	t.Run("writes whose replies are too large together are not executed", func(t *testing.T) {
+		c, request := connect(t), []string{"VEGA", "EXEC", "1", key, "*"}
+		for range 7 {
+			plain.RPush(t.Context(), key, strings.Repeat("j", 900<<10))
+			request = append(request, "2", "LPOP", key)
+		}
+		got, left := c.do(1, request...), plain.LLen(t.Context(), key).Val()
+		if !strings.HasPrefix(got, "-ERR the replies") || left != 7 {
+			t.Errorf("%.80q, and %d jobs are left", got, left)
+		}
+	})
+
 	const set = "return redis.call('SET', KEYS[1], 1)"
 	library := func(name string) func() error {
 		code := fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function(KEYS) %s end)", name, set)

@@ -148,7 +148,9 @@ func appendFailure(dst []byte, req *wire.Request, err error) []byte {
 		errors.As(err, &elsewhere)
 		return wire.AppendNotLeader(dst, req.ID, elsewhere.Addr, newerEpoch(req), text)
 	case wire.Busy:
-		retry = busyRetryMs
+		if !errors.Is(err, errNoReplyRoom) { // by this, a client knows that it waits for room
+			retry = busyRetryMs
+		}
 	}
 	return wire.AppendErrorReply(dst, req.ID, status, retry, text)
 }
@@ -349,6 +351,8 @@ func (c *commandReply) merges() bool {
 // add adds one of several results.
 func (c *commandReply) add(r *command.Result) {
 	switch status := c.status(r); {
+	case c.exec != nil && status == wire.TooLarge: // the session has stored it, so it is the command's reply
+		c.exec.tooLarge = true
 	case status != wire.OK:
 		c.unexecuted = status
 	case c.exec != nil:

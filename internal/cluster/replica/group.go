@@ -201,7 +201,7 @@ func (g *Group) beginWrite(
 	s.taking.at = stamp
 	status := s.refusal(id, count, func() int64 { return g.applier.ReturnedBytes(t, index, entry) })
 	if status != wire.OK {
-		s.cancel(id, count, status)
+		s.refuseTaken(id, count, status)
 	}
 	return record, status == wire.OK
 }

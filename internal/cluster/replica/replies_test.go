@@ -219,6 +219,9 @@ func TestSessions_RefuseABatchWhoseRepliesExceedTheLimit(t *testing.T) {
 	id := writeOf(1, 1, 0)
 	status, _ := r.do(&id, append(slices.Repeat([]string{"GETEX k PERSIST"}, 6), "GETDEL k")...)
 	r.want("7 MiB", status, wire.TooLarge)
+	status, _ = r.do(&id, "GETEX k PERSIST", "GETDEL k")
+	r.want("a late attempt that would fit", status, wire.TooLarge)
+	id.Seq++
 	status, values := r.do(&id, "GETEX k PERSIST", "GETDEL k")
 	if status != wire.OK || len(values) != 2*mebibyte {
 		t.Errorf("2 MiB: %v, %d bytes", status, len(values))

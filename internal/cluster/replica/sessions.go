@@ -197,11 +197,16 @@ func (s *Sessions) end() {
 	s.taking, s.taken, s.sink = nil, 0, nil
 }
 
-// cancel takes back the write id that begin has started, and refuses its count operations.
-func (s *Sessions) cancel(id command.Session, count int, status wire.Status) {
-	at, _ := s.last.search(id.Seq)
-	s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
-	s.outcomes--
+// refuseTaken refuses the count operations of the write id that begin has started. After Busy the
+// client repeats the write. Any other refusal is final and is stored, so that no late attempt writes.
+func (s *Sessions) refuseTaken(id command.Session, count int, status wire.Status) {
+	if status == wire.Busy {
+		at, _ := s.last.search(id.Seq)
+		s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
+		s.outcomes--
+	} else {
+		s.taking.one, s.taking.n, s.taking.extra = result{status: status, kind: command.ResultRefused}, 1, nil
+	}
 	answerAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRefused})
 	s.taking, s.sink = nil, nil
 }
@@ -351,6 +356,10 @@ func (o *outcome) bytes() (n int64) {
 // replay passes the stored results to sink, for a write with count operations.
 func (o *outcome) replay(sink command.Sink, count int) {
 	if sink == nil {
+		return
+	}
+	if o.one.kind == command.ResultRefused {
+		answerAll(sink, count, command.Result{Status: o.one.status, Kind: o.one.kind})
 		return
 	}
 	if o.n != count { // see forget; or the first attempt had another form

@@ -1,0 +1,48 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
+)
+
+// A partition stores the replies of writes until the client acknowledges them. It refuses a write
+// if there is no room for the reply: see docs/decisions/0048.
+
+// smallReplyBytes is the size up to which replies rarely use up their room.
+const smallReplyBytes = 4 << 10
+
+// lacksRoom reports whether the last attempt was refused for that reason. A full queue is BUSY too,
+// but its reply has a time to wait.
+func (cl *call) lacksRoom() bool {
+	return cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && cl.retryAfter() == 0
+}
+
+// offerRoom wakes the write that has waited longest, after a large reply has arrived. Otherwise the
+// receiver of that reply would take the room again with its next write.
+func (cn *conn) offerRoom() {
+	select {
+	case cn.room <- struct{}{}:
+	default:
+	}
+}
+
+// awaitRoom waits before the next attempt of a write that has been retried since began. It returns
+// an error if there must be none. That is so shortly before the deadline, because an attempt that
+// times out may pop a job that nobody gets.
+func (cn *conn) awaitRoom(ctx context.Context, most time.Duration, began time.Time) error {
+	timer := time.NewTimer(most)
+	defer timer.Stop()
+	select {
+	case <-cn.room:
+	case <-timer.C:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < time.Since(began)/16 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
