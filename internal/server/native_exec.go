@@ -61,7 +61,7 @@ func (s *nativeSession) isPlainWrite(exec *redisCommand, spec *command.Spec, arg
 	switch {
 	case spec.Kind != command.KindWrite, keys.Len() != 1, len(spec.PatternsOf(args)) > 0:
 		return false
-	case spec.Check != nil && spec.Check(args) != nil:
+	case spec.Validate(args, s.srv.live.Current().MaxValueBytes) != nil:
 		return false
 	case s.srv.partition(keys.At(0)) != exec.p, wire.CheckKey(keys.At(0), &s.srv.limits) != nil:
 		return false
