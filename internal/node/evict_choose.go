@@ -115,6 +115,9 @@ func (s *sample) choose(need, limit int64, idle int) (victims []candidate) {
 		reach = len(s.candidates)
 	}
 	most := min(max(len(s.candidates)/4, 1), mostVictims)
+	if s.led < 1 && limit > 0 { // the others' deletions arrive a round late, so large rounds overshoot
+		need = min(need, max(limit/48, need/4))
+	}
 	need = int64(math.Ceil(float64(need) * s.led))
 	for i := 0; i < reach && need > 0 && len(victims) < most; i++ {
 		c := &s.candidates[i]
