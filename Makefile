@@ -101,6 +101,10 @@ test-race: ## the packages with most concurrency under the race detector (needs 
 	$(GO) test -race -short $(RACE)
 	$(GO) test -race -short -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
 
+.PHONY: test-memory
+test-memory: ## resident memory of a built server against its formula, for every command and script function; Linux
+	$(GO) test -count=1 -timeout 0 -v ./test -run '^TestMemory_' -lasting 1s
+
 .PHONY: test-cluster
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (TIME=30s SEED=1); Linux, root, iproute2
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done

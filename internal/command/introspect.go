@@ -29,6 +29,9 @@ func WriteCommand(w *resp.Writer, args [][]byte) {
 		}
 		w.Array(len(names))
 		for _, name := range names {
+			if w.Exceeded() {
+				return
+			}
 			WriteInfo(w, lookupFull(name))
 		}
 	case "list":
@@ -57,6 +60,9 @@ func writeDocsOf(w *resp.Writer, names [][]byte) {
 	}
 	w.Map(len(specs))
 	for _, s := range specs {
+		if w.Exceeded() {
+			return
+		}
 		WriteDocs(w, s)
 	}
 }

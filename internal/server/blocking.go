@@ -54,6 +54,7 @@ func (s *respSession) block(spec *command.Spec, args [][]byte) bool {
 	b := &blocked{limit: limit, since: time.Now()}
 	b.prepare(s, spec, args, b.happened)
 	b.w = s.newWait()
+	b.w.keep(s.memory.request) // once more, for its place in the queue of each key
 	b.w.resp.spec, b.w.resp.slot = spec, s.routed.slot
 	b.w.asyncFn = func() { s.barrier = false }
 	s.queue.push(b.w)

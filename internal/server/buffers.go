@@ -38,15 +38,42 @@ func (s *Server) takeBuffers(account *budget.Account, n int) error {
 		return nil
 	}
 	wanted := account.Held() + int64(n)
-	if s.evictAbove(2*wanted, s.buffers.Lack(n)) {
-		account.Add(n) // the evicted memory is free in a moment
+	freed := s.evictAbove(2*wanted, s.buffers.Lack(n))
+	switch {
+	case freed && account.TakeReserve(n): // until the evicted memory is free
 		return nil
-	}
-	if wanted > s.buffers.Limit()/2 {
+	case !freed && wanted > s.buffers.Limit()/2:
 		return errBuffersTooSmall // another attempt would hardly help
 	}
 	return errBuffersFull
 }
+
+// payer is the resp.Account of a connection's replies.
+type payer struct{ s *Session }
+
+func (p payer) Take(n int) bool { return p.s.srv.takeBuffers(&p.s.account, n) == nil }
+func (p payer) Give(n int)      { p.s.account.Give(n) }
+
+// listCharge pays for a list of keys while another goroutine collects it for a connection.
+type listCharge struct {
+	s     *Session
+	taken int
+}
+
+// cover charges a list that has grown to n bytes, and its copy in the reply.
+func (c *listCharge) cover(n int) error {
+	missing := 2*n/chargeStep*chargeStep - c.taken
+	if missing <= 0 {
+		return nil
+	}
+	if err := c.s.srv.takeBuffers(&c.s.account, missing); err != nil {
+		return err
+	}
+	c.taken += missing
+	return nil
+}
+
+func (c *listCharge) end() { c.s.account.Give(c.taken) }
 
 // evictAbove reports whether lack bytes will be free in a moment. Unless earlier evictions free that
 // much, it ends the connection or script that holds the most memory, if that is more than least

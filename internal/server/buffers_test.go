@@ -92,7 +92,7 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 
 func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 	key := strings.Repeat("k", 30<<10)
-	blocked := append(append([]string{"BLPOP"}, strings.Fields(strings.Repeat("{a} ", 48_000))...), "0")
+	blocked := append(append([]string{"BLPOP"}, strings.Fields(strings.Repeat("{a} ", 24_000))...), "0")
 	for name, request := range map[string]string{
 		"transaction":     "MULTI\r\n" + strings.Repeat(asRequest("GET", key), 60) + "PING\r\n",
 		"blocked command": asRequest(blocked...),

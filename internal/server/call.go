@@ -85,7 +85,7 @@ func (d *callData) release() {
 func (s *respSession) reader() *callData {
 	if s.call == nil {
 		s.call = &callData{s: s.Session, keys: &s.multi}
-		s.call.call.Account = &s.account
+		s.call.call.Account = payer{s.Session}
 	}
 	return s.call
 }

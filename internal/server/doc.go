@@ -170,6 +170,9 @@
 // an unread reply, and idle connections. If a connection exceeds a limit, it is closed, and a log line
 // names the limit.
 //
+// All memory of connections and scripts counts against one budget, the setting buffer-limit (buffers.go). A session charges each request
+// before it executes it (session_memory.go), and a job each copy and write (script_memory.go). script_stop.go ends scripts that are in the way.
+//
 // # Invariants
 //
 //   - No reply is sent before Node.Safe or Done has confirmed that all writes are safe that the reply depends on.

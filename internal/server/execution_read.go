@@ -82,7 +82,7 @@ func (x *execution) readTables() error {
 		s.multi.locks = append(s.multi.locks, tableLock{part.Partition, stripes})
 	}
 	applier.SetLocked(true)
-	applier.ChargeReads(&s.account)
+	applier.ChargeReads(payer{s.Session})
 	defer applier.ChargeReads(nil)
 	for _, part := range x.parts {
 		s.depend(part.Partition.Latest())

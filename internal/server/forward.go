@@ -60,6 +60,7 @@ type forwardPart struct {
 	req       wire.Request // with its own copy of the body
 	reply     wire.Response
 	err       error  // why there is no reply
+	held      int    // bytes of reply that are charged, see bound
 	source    []byte // of an EVALSHA: sent if the node does not know the script
 	// undeclared is set for a script without declared keys. The first node tells where the keys are that it uses.
 	undeclared bool
@@ -83,7 +84,21 @@ func (p *forwardPart) Run() {
 	case p.refusedTogether():
 		p.sendApart()
 	}
+	p.bound()
 	p.f.w.Done()
+}
+
+// bound charges a large reply until the session takes it, or drops it if buffer-limit is exceeded.
+func (p *forwardPart) bound() {
+	if len(p.reply.Body) <= keepWaitBytes {
+		return
+	}
+	s := p.f.r.Session
+	s.holdOutput(&p.held, len(p.reply.Body))
+	if s.exceedsBuffers() {
+		s.holdOutput(&p.held, 0)
+		p.reply, p.err = wire.Response{}, errReplyDropped
+	}
 }
 
 // adapt changes the request of a script that was not executed, so that it can be sent again. It returns false if there is no reason to.
@@ -195,6 +210,7 @@ func (s *forwarding) answered(f *forward) {
 	r := f.r
 	r.untrack(f)
 	for i := range f.parts {
+		s.holdOutput(&f.parts[i].held, 0)
 		if f.session {
 			r.noteForwarded(&f.parts[i])
 		}

@@ -142,7 +142,12 @@ func (s *forwarding) keys(spec *command.Spec, args [][]byte, pattern []byte, fro
 	walk, most := s.walk(pattern), s.srv.live.Current().OutputLimit
 	s.async(spec, args, func(ctx context.Context, w *resp.Writer) error {
 		keys, n := resp.Writer{Proto: w.Proto}, 0
+		charge := listCharge{s: s.Session}
+		defer charge.end()
 		for cursor := from; n < limit; {
+			if err := charge.cover(len(keys.Buf) + scanPageBytes); err != nil { // with the next page
+				return err
+			}
 			next, err := walk.page(ctx, cursor, walkPage, func(key []byte) {
 				if n < limit && belongs(key) {
 					keys.Bulk(key)

@@ -283,6 +283,8 @@ func (s *respSession) inSlot(spec *command.Spec, args [][]byte, slot uint16, lim
 	}
 	now, own, user, most := s.now, s.database, s.login.user, s.srv.live.Current().OutputLimit
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+		charge := listCharge{s: s.Session}
+		defer charge.end()
 		keys := resp.Writer{Proto: w.Proto}
 		n := 0
 		p := s.srv.partitions[s.srv.slots.Load().OfSlot(slot)]
@@ -299,6 +301,10 @@ func (s *respSession) inSlot(spec *command.Spec, args [][]byte, slot uint16, lim
 			runtime.Gosched() // let other connections run first
 			if int64(len(keys.Buf)) > most {
 				writeError(w, command.ErrReplyLimit)
+				return
+			}
+			if err := charge.cover(len(keys.Buf)); err != nil {
+				writeError(w, err)
 				return
 			}
 			if cursor == 0 {

@@ -98,12 +98,18 @@ func handleKeys(s *respSession, spec *command.Spec, args [][]byte) {
 	limit, l := s.srv.live.Current().OutputLimit, s.listing()
 	keys := keyList{now: s.now, db: s.database, user: s.login.user, pattern: pattern}
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+		charge := listCharge{s: s.Session}
+		defer charge.end()
 		for cursor := uint64(0); ; {
 			cursor = s.srv.scan(cursor, keyStep, l.has, keys.visit)
 			keys.compare()
 			runtime.Gosched() // let other connections run first
 			if limit > 0 && int64(len(keys.found.Buf)) > limit {
 				w.Error(errTooManyKeys(limit))
+				return
+			}
+			if err := charge.cover(len(keys.found.Buf)); err != nil {
+				writeError(w, err)
 				return
 			}
 			if l.gap {

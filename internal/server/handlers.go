@@ -63,7 +63,7 @@ func newHandlers(hasNode bool) handlers {
 		case spec.Parent != nil && spec.Name == "help":
 			h[id] = func(s *respSession, spec *command.Spec, _ [][]byte) { command.WriteHelp(&s.w, spec.Parent) }
 		case spec.Parent != nil && spec.Parent.Name == "command", len(spec.Subs) > 0:
-			h[id] = func(s *respSession, _ *command.Spec, args [][]byte) { command.WriteCommand(&s.w, args) }
+			h[id] = handleCommand
 		default:
 			panic(fmt.Sprintf("server: no handler for %s", name))
 		}
@@ -72,4 +72,11 @@ func newHandlers(hasNode bool) handlers {
 		panic(fmt.Sprintf("server: handler for %s, which is not in the command table", name))
 	}
 	return h
+}
+
+// handleCommand executes COMMAND. Its reply grows by kilobytes with each name in the request.
+func handleCommand(s *respSession, _ *command.Spec, args [][]byte) {
+	beginReply(&s.w, &s.multi.limit, s.srv.live.Current().OutputLimit, payer{s.Session})
+	command.WriteCommand(&s.w, args)
+	endReply(&s.w, &s.multi.limit)
 }

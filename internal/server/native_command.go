@@ -290,7 +290,7 @@ func (s *nativeSession) readCommandKey(req *wire.Request, c *redisCommand) (vers
 	}
 	s.w.Buf = s.begin(s.w.Buf, req, wire.OK, version)
 	s.w.Proto = c.proto
-	c.spec.Read(&s.w, c.args, entry, s.now)
+	s.resp.readEntry(c.spec, c.args, entry)
 	stripe.Unlock()
 	wire.FinishFrame(s.w.Buf, start)
 	return version

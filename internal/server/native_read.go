@@ -51,6 +51,12 @@ func (s *nativeSession) get(req *wire.Request, w *wait) error {
 		stripe.Unlock()
 		return s.wrongType(w)
 	}
+	if ok && req.OpFlags&wire.GetNoValue == 0 {
+		if err := s.makeRoomForReply(len(s.entry.Value)); err != nil {
+			stripe.Unlock()
+			return err
+		}
+	}
 	status, version := wire.NotFound, uint64(0)
 	if ok {
 		status, version = wire.OK, s.entry.Version
@@ -127,8 +133,14 @@ func (s *nativeSession) getBatch(req *wire.Request, w *wait) error {
 				}
 				refusal = w.read.parts[part].err
 			}
+			size := cap(buf)
 			if buf = s.appendItem(buf, at, key, refusal, mark+int(s.srv.limits.MaxFrame)); buf == nil {
 				return errReplyFrame
+			}
+			if cap(buf) != size {
+				if err := s.makeRoomForReply(cap(buf)); err != nil {
+					return err
+				}
 			}
 			if n == 0 {
 				only = at.p

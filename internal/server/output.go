@@ -139,8 +139,13 @@ func (s *Session) holdOutput(held *int, now int) {
 // exceedsBuffers reports whether buffer-limit is exceeded, and this connection has to give way: it
 // holds much, and evicting a larger one does not help. It is safe for concurrent use.
 func (s *Session) exceedsBuffers() bool {
-	excess, held := s.srv.buffers.Used()-s.srv.buffers.Limit(), s.account.Held()
-	return excess > 0 && held > budget.Small && !s.srv.evictAbove(held, excess)
+	limit, held := s.srv.buffers.Limit(), s.account.Held()
+	excess := s.srv.buffers.Used() - limit
+	if excess <= 0 || held <= budget.Small {
+		return false
+	}
+	// Evicted memory is freed later, so the excess needs a limit of its own.
+	return !s.srv.evictAbove(held, excess) || excess > limit/8
 }
 
 // checkOutput closes a connection if its client leaves too much output unread. held is the size of unsent
@@ -162,7 +167,7 @@ func (s *Session) limitOutput(held int) {
 	switch {
 	case s.exceedsBuffers():
 		s.abrupt = true
-		s.fail(ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, held))
+		s.fail(ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, s.account.Held()))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
 		s.refuseOutput(&outputError{ClosedOutputLimit, fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit)})
 	}

@@ -205,6 +205,7 @@ func (s *respSession) async(spec *command.Spec, work func(ctx context.Context, w
 	go func() {
 		defer s.srv.background.Done()
 		work(s.srv.ctx, &w.reply)
+		w.bound()
 		w.Done()
 	}()
 	return w

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -33,13 +35,24 @@ func (s *respSession) readKey(spec *command.Spec, args [][]byte) {
 	stripe := p.Table.Stripe(h)
 	stripe.Lock()
 	if s.lookUp(place{p, h}, key) {
-		spec.Read(&s.w, args, &s.entry, s.now)
+		s.readEntry(spec, args, &s.entry)
 		stripe.Unlock()
 		return
 	}
 	stripe.Unlock()
 	s.srv.notifyMiss(key)
 	spec.Read(&s.w, args, nil, s.now)
+}
+
+// readEntry writes the reply of a read of one entry, which may be nil. Only a large value needs a limit.
+func (s *respSession) readEntry(spec *command.Spec, args [][]byte, e *store.Entry) {
+	if e == nil || len(e.Value) <= budget.Small {
+		spec.Read(&s.w, args, e, s.now)
+		return
+	}
+	beginReply(&s.w, &s.multi.limit, s.srv.live.Current().OutputLimit, payer{s.Session})
+	spec.Read(&s.w, args, e, s.now)
+	endReply(&s.w, &s.multi.limit)
 }
 
 // writeKey executes a write of one key.
@@ -245,7 +258,7 @@ func (s *respSession) readKeys(spec *command.Spec, args [][]byte) {
 		m.lock(args)
 		defer m.unlock()
 	}
-	beginReply(&s.w, &m.limit, s.srv.live.Current().OutputLimit, &s.account)
+	beginReply(&s.w, &m.limit, s.srv.live.Current().OutputLimit, payer{s.Session})
 	defer endReply(&s.w, &m.limit)
 	if spec.Merge == command.MergeArray {
 		s.w.Array(len(m.keys))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -351,14 +352,19 @@ func (k *usedKey) live(s *store.Stripe, e *store.Entry, now int64) uint64 {
 // replyRoom returns the size that the reply of the next command may have. In a transaction, the
 // replies of the earlier commands are in the same buffer.
 func (d *scriptData) replyRoom() int64 {
-	return max(d.srv.live.Current().OutputLimit-int64(len(d.w.Buf)), 1)
+	c := d.srv.live.Current()
+	room := c.OutputLimit - int64(len(d.w.Buf))
+	if d.inScript {
+		room = min(room, scriptMemory+c.MaxValueBytes)
+	}
+	return max(room, 1)
 }
 
 // writeLimits returns what the present job has left of the limits of a write. The job's entry has
 // no limits: the replicas execute only the commands that have stayed within them here.
 func (d *scriptData) writeLimits() command.Limits {
 	l := d.srv.writeLimits()
-	l.Reply = d.replyRoom()
+	l.Reply = min(d.replyRoom(), max(d.srv.buffers.Room()/2, budget.Small))
 	l.Growth = max(l.Growth-d.spent.Growth, 1)
 	l.Work = max(l.Work-d.spent.Work, 1)
 	return l
@@ -376,13 +382,13 @@ func (d *scriptData) read(spec *command.Spec, args [][]byte) error {
 			return err
 		}
 		finder := finder{scriptData: d}
-		d.reader.InScript = d.inScript
+		d.reader.InScript, d.reader.Account = d.inScript, jobPayer{&d.memory}
 		d.reader.Limits = d.srv.readLimits()
 		d.reader.Limits.Reply = d.replyRoom()
 		d.reader.Read(spec, args, &d.w, &finder, d.now, rand.Uint64()|1)
 		return finder.err
 	}
-	beginReply(&d.w, &d.limit, d.replyRoom(), nil)
+	beginReply(&d.w, &d.limit, d.replyRoom(), jobPayer{&d.memory})
 	defer endReply(&d.w, &d.limit)
 	if spec.Merge == command.MergeNone {
 		_, err := d.readOne(spec, args[spec.FirstKey], args)

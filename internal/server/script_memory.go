@@ -54,6 +54,11 @@ func (m *jobMemory) TakeSpare(n int) bool {
 // Give implements script.Budget.
 func (m *jobMemory) Give(n int) { m.account.Give(n) }
 
+// jobPayer is the resp.Account of the replies to a job's reads.
+type jobPayer struct{ *jobMemory }
+
+func (p jobPayer) Take(n int) bool { return p.jobMemory.Take(n) == nil }
+
 // reset returns the memory of all jobs.
 func (m *jobMemory) reset() {
 	if m.charged > 0 {

@@ -227,6 +227,7 @@ func (s *Session) finishInput(progress bool) {
 		s.memory.request = 0
 	}
 	s.recount()
+	s.limitNewOutput()
 	unread := len(s.input.buf) - s.input.off
 	limit := s.srv.live.Current()
 	if max := limit.MaxQueryBytes + limit.MaxPipelineBytes; int64(unread) > max {

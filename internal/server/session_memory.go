@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -49,6 +50,9 @@ func (s *nativeSession) nativeCost(req *wire.Request) int {
 		var args wire.CommandArgs
 		if args.Decode(req.Body) == nil {
 			cost += args.Len() * argBytes
+		}
+		if req.OpFlags&wire.CommandAwait != 0 { // see block
+			cost *= 2
 		}
 	case wire.OpGetBatch:
 		var keys wire.Keys
@@ -125,8 +129,11 @@ func (s *respSession) makeRoomForCommand(spec *command.Spec, args [][]byte) bool
 		return true
 	}
 	more := 0
-	if queued || spec.Name == "watch" { // its part of transaction.cost is larger than requestCost
+	switch {
+	case queued || spec.Name == "watch": // its part of transaction.cost is larger than requestCost
 		more = s.memory.request / 2
+	case spec.Wait != nil: // see block
+		more = s.memory.request
 	}
 	err := s.charge(more)
 	switch {
@@ -194,6 +201,26 @@ func (s *Session) dropInput(err error) {
 		s.drain()
 	}
 	s.recount()
+}
+
+// makeRoomForReply charges a reply that will have n bytes.
+func (s *Session) makeRoomForReply(n int) error {
+	if n <= budget.Small {
+		return nil
+	}
+	return s.charge(n + n/4) // the output buffer grows in steps
+}
+
+// limitNewOutput ends the connection if its latest replies have exceeded buffer-limit. The reply to
+// a write cannot be refused, and an event loop serves many connections before it sends anything.
+func (s *Session) limitNewOutput() {
+	if len(s.w.Buf) > budget.Small && s.srv.buffers.Used() > s.srv.buffers.Limit() {
+		s.limitOutput(0)
+	}
+	if s.abrupt {
+		s.w.Buf, s.gate.free = nil, nil
+		s.recount()
+	}
 }
 
 // keep charges n bytes until the reply of the wait is in the output.

@@ -72,11 +72,16 @@ func (a *Account) Held() int64 { return a.held.Load() }
 
 // Take charges n bytes if they fit, and reports whether they did. An account that then holds at most
 // Small bytes may use the reserve. A closed account gets nothing.
-func (a *Account) Take(n int) bool {
+func (a *Account) Take(n int) bool { return a.take(n, false) }
+
+// TakeReserve is Take that may use the reserve for an account of any size.
+func (a *Account) TakeReserve(n int) bool { return a.take(n, true) }
+
+func (a *Account) take(n int, reserve bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	limit := a.budget.unreserved()
-	if int64(n) <= Small-a.held.Load() {
+	if reserve || int64(n) <= Small-a.held.Load() {
 		limit = a.budget.Limit()
 	}
 	if a.closed || !a.budget.takeUpTo(int64(n), limit) {

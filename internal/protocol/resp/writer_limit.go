@@ -59,6 +59,9 @@ func (w *Writer) EndLimit() (size int, complete bool) {
 	}
 	if l.taken > 0 {
 		l.Account.Give(l.taken)
+		if !complete {
+			w.Buf = append([]byte(nil), w.Buf...) // nobody pays for the large buffer any more
+		}
 	}
 	w.limit = nil
 	return size, complete
