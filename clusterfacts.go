@@ -26,6 +26,7 @@ func clusterFacts(s *node.ClusterStats, self string, partitions int) *admin.Clus
 			ReadsPending: w.Reads, ReadRounds: w.ReadRounds, ReadRoundsOK: w.ReadRoundsOK, ReadsFailed: w.ReadsFailed,
 			LogMemoryBytes: s.HeldBytes, QueueBytes: w.QueueBytes, ApplyLag: w.ApplyLag, Laggards: w.Laggards, MostLag: w.MostLag,
 			WorkerTurns: w.Turns, WorkerBusySeconds: w.Busy.Seconds(), WorkerSkippedTicks: w.SkippedTicks,
+			WorkerLongApplies: w.LongApplies,
 		},
 		Reads: admin.Reads{ByLevel: map[string]uint64{}, LeaseHits: s.Reads.LeaseHits, Waited: s.Reads.Waited, Withdrawn: s.Reads.Withdrawn},
 		Snapshots: admin.Transfers{

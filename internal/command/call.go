@@ -67,8 +67,9 @@ type Data interface {
 	Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool)
 }
 
-// unlocker is a Data that can unlock the stripes of a read before the read ends.
-type unlocker interface{ Unlock() }
+// unlocker is a Data that can unlock the stripes of a read before the read ends. n is the number
+// of elements that the read will visit.
+type unlocker interface{ Unlock(n int) }
 
 // unlockAt is the number of elements from which on Unlock has an effect. Fewer are read in less than 100 µs.
 const unlockAt = 1000
@@ -89,7 +90,7 @@ func (c *Call) detach(n int) {
 	for _, k := range c.open[:c.opens] {
 		k.Detach()
 	}
-	data.Unlock()
+	data.Unlock(n)
 }
 
 // openKey is a collection that the command has opened.

@@ -26,7 +26,7 @@ func (d *overwritten) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint6
 	return s, h, s.Find(h, key, e)
 }
 
-func (d *overwritten) Unlock() {
+func (d *overwritten) Unlock(int) {
 	d.unlocked = true
 	d.table.UnlockMask(d.table.AllStripes())
 	d.table.Clear()

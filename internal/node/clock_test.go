@@ -195,7 +195,7 @@ func TestAWrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			clock.pass(2 * time.Minute)
 			is("eleven minutes later", "after", false)
 			for _, p := range n.present() {
-				if p.group.Ahead(n.Now()) {
+				if p.group.LogTime().Ahead(n.Now()) {
 					t.Errorf("%v: log time of partition %d is still ahead", policy, p.Number)
 				}
 			}

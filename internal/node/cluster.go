@@ -379,7 +379,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	n.meta.changed = n.cluster.metaChanged
 	n.cluster.passUsers() // before the node is ready; the next change of the meta state needs a majority
 	n.worker.begin()
-	n.wg.Go(n.worker.run)
+	n.worker.start()
 	if n.meta.view.Load() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can
 		n.progress.begin("joining the cluster")

@@ -102,7 +102,7 @@ func (e *evictor) evictable() (bytes int64) {
 	if policy == nil {
 		return 0
 	}
-	for _, p := range e.n.present() {
+	for _, p := range e.n.unstalled() {
 		if st := p.Table.Stats(); st.Entries > 0 {
 			bytes += st.Data / int64(st.Entries) * int64(policy.eligible(&st))
 		}
@@ -172,7 +172,7 @@ func (e *evictor) round() bool {
 	if policy == nil {
 		return false
 	}
-	from, need := e.n.present(), e.ownShortage()
+	from, need := e.n.unstalled(), e.ownShortage()
 	own := need > 0
 	if !own {
 		from, need = e.peerShortage()
@@ -181,7 +181,7 @@ func (e *evictor) round() bool {
 		return false
 	}
 	if !e.sample.take(e.n, policy, from, need) {
-		e.exhausted.Store(true)
+		e.exhausted.Store(!slices.ContainsFunc(e.n.present(), (*Partition).Stalled))
 		return false
 	}
 	if own { // other deletions may have happened meanwhile
@@ -213,8 +213,9 @@ const lowerTargetAfterMs = 200
 // these partitions one step below the size that they had when the flag appeared. It takes another step
 // only after a while, and only if it has heard from the peer since. A dead node needs no room.
 func (e *evictor) peerShortage() (from []*Partition, need int64) {
-	splits := func(p *Partition) bool { return p.splitting.Load() > 0 }
-	if e.n.cluster == nil || slices.ContainsFunc(e.n.present(), splits) { // sizes count some keys twice then
+	// During a split, sizes count some keys twice. The size of a stalled partition cannot be read.
+	unknown := func(p *Partition) bool { return p.splitting.Load() > 0 || p.Stalled() }
+	if e.n.cluster == nil || slices.ContainsFunc(e.n.present(), unknown) {
 		clear(e.targets)
 		return nil, 0
 	}
@@ -276,7 +277,7 @@ func (e *evictor) delete(victims []candidate) (applied bool) {
 		}
 		victims = victims[count:]
 		command.SetCount(entry, count)
-		o := &evictOutcome{done: make(chan struct{})}
+		o := &evictOutcome{p: p, done: make(chan struct{})}
 		if pos, err := n.SubmitAll(n.Now(), []Part{{Partition: p, Entry: entry, Sink: o, own: true}}); err == nil {
 			outcomes, until = append(outcomes, o), max(until, pos)
 		}
@@ -286,7 +287,7 @@ func (e *evictor) delete(victims []candidate) (applied bool) {
 	}
 	for _, o := range outcomes {
 		if o.later.Load() {
-			<-o.done
+			o.await()
 		}
 		e.evicted.Add(uint64(o.evicted.Load()))
 		applied = applied || o.applied.Load()
@@ -296,10 +297,26 @@ func (e *evictor) delete(victims []candidate) (applied bool) {
 
 // evictOutcome collects the results of one entry. It implements Waiter.
 type evictOutcome struct {
+	p       *Partition
 	done    chan struct{}
 	evicted atomic.Int64
 	applied atomic.Bool
 	later   atomic.Bool // the node has asked, so it will call Done or Failed
+}
+
+// await waits until the entry is applied or has failed, but not behind a long entry: the other
+// partitions need the evictor meanwhile.
+func (o *evictOutcome) await() {
+	for {
+		select {
+		case <-o.done:
+			return
+		case <-time.After(evictPause):
+			if o.p.Stalled() {
+				return
+			}
+		}
+	}
 }
 
 func (o *evictOutcome) Result(_ int, r *command.Result) {

@@ -89,12 +89,12 @@ func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.En
 	p.mu.Lock()
 	st, conf, stamp := p.group.State(), p.group.Configuration(), p.group.Stamp()
 	p.mu.Unlock()
-	p.view.Begun(st.Index, len(conf.Voters))
+	p.view.Begun(st.Index, conf, replica.LogTime(stamp))
 	p.mode.Store(modeRaft)
 	g.clustered.Store(true)
 	return g.worker.host.Add(replica.RaftConfig{
 		Group: p.group.ID(), Hard: hard, Conf: conf, Machine: &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p},
-		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Apart: apart, Stamp: stamp, StampAt: entryStampAt,
+		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Apart: apart, Stamp: stamp, StampAt: entryStampAt, Batches: true,
 		Campaign: leads || slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }

@@ -64,8 +64,7 @@ func (h *Hold) Release() (wanted bool) {
 // eachLocked calls f for each partition. It unlocks none before it has locked all.
 func (h *Hold) eachLocked(f func(*Partition)) {
 	for _, p := range h.partitions {
-		p.mu.Lock()
-		defer p.mu.Unlock()
+		defer p.lockWrites().Unlock()
 		f(p)
 	}
 }

@@ -134,11 +134,19 @@ func (l *memoryLimit) admitSolo(parts ...Part) error {
 	return nil
 }
 
-// admitProposal is admitSolo for a Raft group. It returns what the entry must reserve. p.mu is held.
+// smallEntry is the size up to which the estimate of a plain entry does not read the table.
+const smallEntry = 16 << 10
+
+// admitProposal is admitSolo for a Raft group. It returns what the entry must reserve.
 func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, err error) {
 	limit := l.memory.Limit()
 	if limit < leastMemory {
 		return r, nil
+	}
+	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
+	small := len(entry) <= smallEntry && p.reserved.bytes <= slack(limit)/4 && command.Plain(entry)
+	if !small && p.Stalled() {
+		return r, wal.ErrBusy
 	}
 	g := p.estimator.Estimate(p.Table, entry, p.reserved.bytes)
 	if !g.Adds {
@@ -170,7 +178,7 @@ func (n *Node) maintainMemory() {
 		case <-n.memory.Due():
 		}
 		tables = tables[:0]
-		for _, p := range n.present() {
+		for _, p := range n.unstalled() {
 			tables = append(tables, p.Table)
 		}
 		n.memory.Maintain(tables)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"math/bits"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -60,13 +61,13 @@ func (c *cluster) watchMemory() {
 	c.evictor.kick()
 }
 
-// peersAdmit returns an error if another node with a copy of p has no memory for a write. p.mu is held.
+// peersAdmit returns an error if another node with a copy of p has no memory for a write.
 func (r *raftRequests) peersAdmit(p *Partition, entry []byte) (err error) {
 	if !r.peers.any(leadersOver|leadersStrained) || !command.Grows(entry) {
 		return nil
 	}
 	evicts := r.evictor.makesRoom()
-	for _, other := range p.group.Configuration().Replicas() {
+	for _, other := range p.view.Configuration().Replicas() {
 		silent := r.peers.silent(other.Node)
 		switch {
 		case silent && r.evictor.on(): // a dead node gets no room: see evictor.peerShortage
@@ -89,11 +90,22 @@ type reservation struct {
 	at                 int64 // Node.Now of the proposal
 }
 
-// reservations are those of one partition, in the order of the proposals. Guarded by Partition.mu.
+// reservations are those of one partition, in the order of the proposals. Guarded by Partition.proposing.
 type reservations struct {
 	queue []reservation
-	first int   // in queue
-	bytes int64 // of all
+	first int          // in queue
+	bytes int64        // of all
+	count atomic.Int32 // may be read without the lock
+}
+
+// endReservations calls end with the lock of p.reserved, if there are reservations.
+func (p *Partition) endReservations(end func()) {
+	if p.reserved.count.Load() == 0 {
+		return
+	}
+	p.proposing.Lock()
+	defer p.proposing.Unlock()
+	end()
 }
 
 // reservedForMs is when a reservation ends although no entry was applied: its proposal is probably lost.
@@ -111,6 +123,7 @@ func (q *reservations) add(l *memoryLimit, r reservation) {
 }
 
 func (q *reservations) book(l *memoryLimit, r *reservation, sign int64) {
+	q.count.Add(int32(sign))
 	q.bytes += sign * (r.proposed + r.computed)
 	l.proposed.Add(sign * r.proposed)
 	if r.computed != 0 {

@@ -250,6 +250,7 @@ func (w *worker) givePeers(p *Partition) error {
 	p.mu.Lock()
 	p.group.Accept(rec.Payload)
 	err := p.group.Apply(p.Table, rec.Index, rec.Term, rec.Payload, nil)
+	p.view.Begun(rec.Index, p.group.Configuration(), p.group.LogTime())
 	p.mode.Store(modeRaft) // at the same time as the entry, for snapshots
 	p.mu.Unlock()
 	if err != nil {
@@ -261,7 +262,7 @@ func (w *worker) givePeers(p *Partition) error {
 // leave removes a replica that its group has removed.
 func (w *worker) leave(st *replica.Status, pl *meta.Placement) {
 	n := w.n
-	if !reconfig.Unwanted(st, pl, n.cluster.self) || n.partitions[st.Group-1].splitting.Load() > 0 {
+	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || n.partitions[st.Group-1].splitting.Load() > 0 {
 		return
 	}
 	err := w.driver.Record(replica.GoneRecord(st.Group, st.Replica))

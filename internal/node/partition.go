@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,15 +19,19 @@ type Partition struct {
 	Table  *store.Table
 
 	mu        sync.Mutex
-	group     *replica.Group    // guarded by mu
-	rec       wal.Record        // guarded by mu; reused, so that an append allocates no memory
-	hold      *Hold             // guarded by mu; nil: everybody may write
-	sweepable sweepable         // guarded by mu
-	reserved  reservations      // guarded by mu
-	estimator command.Estimator // guarded by mu
+	group     *replica.Group // guarded by mu
+	rec       wal.Record     // guarded by mu; reused, so that an append allocates no memory
+	sweepable sweepable      // guarded by mu
 	// replacing is set while a received snapshot is loaded into Table. The table is incomplete then.
 	// Guarded by mu.
 	replacing bool
+
+	// proposing orders the writes of a Raft group. They do not take mu, which is held while an entry is
+	// applied: that can take seconds. See lockWrites.
+	proposing sync.Mutex
+	hold      *Hold             // guarded by lockWrites; nil: everybody may write
+	estimator command.Estimator // guarded by lockWrites
+	reserved  reservations      // guarded by proposing
 
 	// snapshotting is held while a snapshot is written, by the snapshotter or for a backup. To remove the
 	// partition, the node holds both snapshotting and publishing.
@@ -63,6 +68,33 @@ const (
 	modeAbsent            // this node has no replica
 	modeForming           // a replica is being made from another partition: see splitter
 )
+
+// lockWrites takes the lock that orders the partition's writes, and returns it: mu without Raft, and
+// proposing otherwise. A partition never returns to a mode without Raft.
+func (p *Partition) lockWrites() *sync.Mutex {
+	if p.mode.Load() <= modeConverting {
+		p.mu.Lock()
+		if p.mode.Load() <= modeConverting {
+			return &p.mu
+		}
+		p.mu.Unlock()
+	}
+	p.proposing.Lock()
+	return &p.proposing
+}
+
+// Stalled reports whether the partition is applying a long entry. A read of Table may then block until
+// the entry is applied.
+func (p *Partition) Stalled() bool { return p.view.Stalled() }
+
+// unstalled returns the partitions that background work can use without waiting for a long entry.
+func (n *Node) unstalled() []*Partition {
+	all := n.present()
+	if !slices.ContainsFunc(all, (*Partition).Stalled) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), (*Partition).Stalled)
+}
 
 // State returns the position of the last entry that was applied to p.
 func (p *Partition) State() replica.State {

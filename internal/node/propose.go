@@ -132,11 +132,13 @@ type partitionMachine struct {
 // Apply applies a write.
 func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.Sink) error {
 	p := m.p
+	p.view.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
-	p.reserved.applied(m.limit, entry)
 	stamp := p.group.Stamp()
 	p.mu.Unlock()
+	p.view.EndApply(replica.LogTime(stamp))
+	p.endReservations(func() { p.reserved.applied(m.limit, entry) })
 	if f != nil {
 		m.splitter.begin(p, f)
 	}

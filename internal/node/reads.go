@@ -74,11 +74,15 @@ func (n *Node) EndRead(p *Partition, g ReadGrant) error {
 	return err
 }
 
-// Applied returns the log index up to which p's table contains every write. Clients keep it as the token of
-// their session. A caller that has read from the table gets an index that includes what it has read: p.mu
-// is held from before an entry changes the table until its index counts. Do not call Applied while holding
-// p.mu or a stripe's lock.
-func (n *Node) Applied(p *Partition) uint64 { return p.State().Index }
+// Applied returns a committed log index that includes everything that a caller can have read from p's
+// table. Clients keep it as the token of their session. Do not call Applied while holding p.mu or a
+// stripe's lock.
+func (n *Node) Applied(p *Partition) uint64 {
+	if p.mode.Load() == modeRaft {
+		return p.view.Visible()
+	}
+	return p.State().Index // p.mu is held from before an entry changes the table until its index counts
+}
 
 // Term returns the term of p's group, for receipts.
 func (n *Node) Term(p *Partition) uint64 {

@@ -41,6 +41,13 @@ type readState struct {
 	fresh    atomic.Int64  // time at which the applied data was up to date
 	installs atomic.Uint64 // number of times that its data was replaced or dropped
 	handing  atomic.Int64  // after a leader transfer, requests may wait for the new leader until this time
+
+	// Copies of the group's state, for callers that must not wait for Partition.mu.
+	conf     atomic.Pointer[replica.Configuration]
+	logTime  atomic.Int64
+	applying atomic.Uint64 // index of the newest entry that has begun to change the table
+	long     atomic.Uint64 // the same while an entry is applied that may take long; otherwise 0
+	stalled  atomic.Uint64 // the last value of long that Stalled has waited for in vain
 }
 
 // readAnswer is the result of Begin and End.
@@ -126,13 +133,71 @@ func (r *readState) HandsOver() bool {
 
 // Begun reports that the replica exists now, with its applied index. The replica can be read if its
 // configuration has a voter, because a new replica without a configuration has no data.
-func (r *readState) Begun(applied uint64, voters int) {
+func (r *readState) Begun(applied uint64, conf *replica.Configuration, logTime replica.LogTime) {
 	r.applied.Store(applied)
-	r.readable.Store(voters > 0)
+	r.applying.Store(applied)
+	r.conf.Store(conf)
+	r.logTime.Store(int64(logTime))
+	r.readable.Store(len(conf.Voters) > 0)
+}
+
+// Configuration returns the members of the group. The replica must have begun.
+func (r *readState) Configuration() *replica.Configuration { return r.conf.Load() }
+
+// LogTime returns the log time of the last applied entry.
+func (r *readState) LogTime() replica.LogTime { return replica.LogTime(r.logTime.Load()) }
+
+// BeginApply must be called before an entry changes the table, and EndApply afterwards.
+func (r *readState) BeginApply(index uint64, mayTakeLong bool) {
+	r.applying.Store(index)
+	if mayTakeLong {
+		r.long.Store(index)
+	}
+}
+
+// EndApply reports the group's log time after an entry or a snapshot.
+func (r *readState) EndApply(logTime replica.LogTime) {
+	if r.long.Load() != 0 {
+		r.long.Store(0)
+	}
+	if r.LogTime() != logTime {
+		r.logTime.Store(int64(logTime))
+	}
+}
+
+// Visible returns an index that includes everything that a reader can have seen in the table.
+func (r *readState) Visible() uint64 { return max(r.applied.Load(), r.applying.Load()) }
+
+// stallSpins is how often Stalled looks at an entry: for some tens of microseconds. Most entries that
+// may take long do not.
+const stallSpins = 50_000
+
+// Stalled reports whether a long entry is being applied.
+func (r *readState) Stalled() bool {
+	index := r.long.Load()
+	if index == 0 || index == r.stalled.Load() {
+		return index != 0
+	}
+	for range stallSpins {
+		if r.long.Load() == 0 {
+			return false
+		}
+	}
+	r.stalled.Store(index)
+	return true
+}
+
+// AfterApplying returns a grant that waits for the entry that is being applied, in place of g.
+func (r *readState) AfterApplying(g ReadGrant) ReadGrant {
+	if g.Level == wire.Lease {
+		return ReadGrant{Wait: true, Level: wire.Linearizable}
+	}
+	return ReadGrant{Wait: true, Level: g.Level, mark: r.applying.Load()}
 }
 
 // Changed reports a new role or configuration.
 func (r *readState) Changed(st *replica.Status) {
+	r.conf.Store(st.Conf)
 	r.term.Store(st.Term)
 	r.leads.Store(st.Leads)
 	r.readable.Store(len(st.Conf.Voters) > 0 && !st.Installing)

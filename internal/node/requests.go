@@ -18,7 +18,7 @@ type raftRequests struct {
 	opts *Options
 }
 
-// propose passes a write to the partition's Raft group, which keeps entry if copied is set. p.mu is held.
+// propose passes a write to the partition's Raft group, which keeps entry if copied is set. The caller has called lockWrites.
 func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied bool, sink Waiter) error {
 	switch {
 	case p.mode.Load() == modeConverting && r.full.Load():
@@ -28,6 +28,9 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 		return wal.ErrBusy
 	case !p.view.Leads() && !p.handsOver():
 		return r.leaderOf(p)
+	case r.worker.waiting.Load() >= r.opts.LogQueueBytes/2 && p.Stalled(): // keep the room for other partitions
+		r.busy.Add(1)
+		return wal.ErrBusy
 	case r.worker.waiting.Load() >= 2*r.opts.LogQueueBytes, r.worker.held.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
 		r.busy.Add(1)
 		return wal.ErrBusy
@@ -44,8 +47,9 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	if err != nil {
 		return err
 	}
-	p.group.StampEntry(entry, now, p.group.Ahead(now) && r.meta.agreedVersion() >= versionStepBack)
-	if p.group.Behind(now) && r.meta.agreedVersion() >= versionLeaps {
+	logTime := p.view.LogTime()
+	logTime.StampEntry(entry, now, logTime.Ahead(now) && r.meta.agreedVersion() >= versionStepBack)
+	if logTime.Behind(now) && r.meta.agreedVersion() >= versionLeaps {
 		command.MarkLeap(entry)
 	}
 	if command.HasSessions(entry) && r.meta.agreedVersion() >= versionReplies {
@@ -58,7 +62,7 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 		waiter = sink
 	}
 	early, ok := sink.(LeaderWaiter)
-	if !r.worker.propose(p.group.ID(), entry, copied, waiter, ok && early.LeaderAcks() && command.Unconditional(entry)) {
+	if !r.worker.propose(groupID(p.Number), entry, copied, waiter, ok && early.LeaderAcks() && command.Unconditional(entry)) {
 		return wal.ErrClosed
 	}
 	return nil
@@ -74,8 +78,7 @@ func (r *raftRequests) tooLarge(entry []byte) bool {
 	return size-min(command.OnceBytes(entry), limit) > limit || size > wal.FormatRecordBytes
 }
 
-// spaceFor returns an error if disks do not have enough space for a write to p; see raftloop.Disks. p.mu is
-// held.
+// spaceFor returns an error if disks do not have enough space for a write to p; see raftloop.Disks.
 func (r *raftRequests) spaceFor(p *Partition) error {
 	if !r.full.Load() && !r.peers.any(leadersFull) {
 		return nil
@@ -84,7 +87,7 @@ func (r *raftRequests) spaceFor(p *Partition) error {
 		Self: r.self, Full: r.full.Load(), FullMs: r.worker.nowMs() - r.fullSince.Load(), HandMs: 2 * reconfig.HandPatience.Milliseconds(),
 		PeerFull: func(node ring.NodeID) bool { return r.peers.is(node, leadersFull) },
 	}
-	err := disks.Refusal(p.group.Configuration())
+	err := disks.Refusal(p.view.Configuration())
 	if err == wal.ErrNoSpace {
 		r.noSpace.Add(1)
 	}
@@ -94,6 +97,9 @@ func (r *raftRequests) spaceFor(p *Partition) error {
 func (r *raftRequests) beginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error) {
 	mode := p.mode.Load()
 	answer, g := p.view.Begin(level, arg)
+	if answer == readNow && w != nil && p.view.Stalled() {
+		answer, g = readWait, p.view.AfterApplying(g)
+	}
 	switch {
 	case answer == readNow && mode == modeRaft:
 		return g, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -80,6 +81,20 @@ func (s *shell) SendSnapshot(what replica.SendSnapshot) { s.n.sender.start(what)
 func (s *shell) Install(what replica.Install)           { s.n.receiver.install(what) }
 func (s *shell) Changed(group uint32)                   { s.n.cluster.groupChanged(group) }
 
+func (s *shell) Apply(b *replica.Batch) (owner bool) {
+	if mutant.On(mutant.ApplyStopsRaft) { // bug: no heartbeat is sent until the entries are applied
+		b.Apply()
+		return true
+	}
+	step := s.applies.Begin()
+	b.Apply()
+	if s.applies.End(step) {
+		return true
+	}
+	s.applied <- b
+	return false
+}
+
 func (s *shell) Pause(d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -91,10 +106,7 @@ func (s *shell) Pause(d time.Duration) error {
 
 // NoSpace refuses proposals in the inbox for which there is no disk space.
 func (s *shell) NoSpace(group uint32, lacks bool) error {
-	p := s.n.partitions[group-1]
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := s.n.requests.spaceFor(p); err != nil {
+	if err := s.n.requests.spaceFor(s.n.partitions[group-1]); err != nil {
 		return err
 	}
 	if lacks {

@@ -203,6 +203,7 @@ func (t *snapshotReceiver) load(a arrival) error {
 	p.mu.Lock()
 	p.group, p.replacing = g, false
 	p.mu.Unlock()
+	p.view.EndApply(replica.LogTime(m.Stamp))
 	p.view.Reached(m.Index)
 	p.snapshotIndex.Store(m.Index)
 	t.now.Reached(m.Stamp)

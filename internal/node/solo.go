@@ -51,7 +51,7 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 	}
 	for i, part := range parts {
 		p := part.Partition
-		if p.group.Ahead(now) { // setting log time back locks the whole table, so it needs an entry of its own
+		if p.group.LogTime().Ahead(now) { // setting log time back locks the whole table, so it needs an entry of its own
 			if _, err := w.write(&Part{Partition: p, Entry: command.AppendClock(command.Begin(nil)), own: part.own}, now, due); err != nil {
 				return 0, err
 			}
@@ -145,6 +145,10 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 	var results command.Sink
 	if sink != nil {
 		results = sink // a nil Waiter must become a nil Sink
+	}
+	if command.HasLimits(entry) { // for Stalled
+		p.view.BeginApply(index, true)
+		defer p.view.EndApply(p.group.LogTime())
 	}
 	if err := p.group.Apply(p.Table, index, p.group.Term(), entry, results); err != nil {
 		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could

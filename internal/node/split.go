@@ -99,11 +99,16 @@ func (s *splitter) order(into int, from *meta.SplitFrom) {
 	if !p.view.Leads() || time.Since(p.ordered) < splitAgainAfter {
 		return
 	}
+	if st, _ := s.worker.host.Status(groupID(p.Number)); st.Applying {
+		return // p.mu may be held for seconds
+	}
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.group.MaySplit(split) {
+	may := p.group.MaySplit(split)
+	p.mu.Unlock()
+	if !may {
 		return // it has happened, or a replica is being replaced
 	}
+	defer p.lockWrites().Unlock()
 	p.ordered = time.Now()
 	if err := s.requests.propose(p, s.now.Now(), command.AppendSplit(command.Begin(nil), split), false, nil); err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // statusCollector makes the status of the whole cluster from the reports of all nodes, and the statistics of this node.
@@ -47,13 +48,18 @@ func (c *statusCollector) local() nodeReport {
 	for _, group := range c.lost.damagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}
+	partitions := c.present()
+	tables := make([]store.Stats, len(partitions))
+	for i, p := range partitions { // not on the worker: a long entry may hold a stripe
+		tables[i] = p.Table.Stats()
+	}
 	c.worker.ask(func() {
-		for i, p := range c.present() {
+		for i, p := range partitions {
 			mode := p.mode.Load()
 			if mode == modeAbsent {
 				continue
 			}
-			keys, bytes := int64(p.Table.Len()), p.Table.Bytes()
+			keys, bytes := int64(tables[i].Entries), tables[i].Bytes
 			r.Node.Replicas++
 			r.Node.Keys += keys
 			r.Node.Bytes += bytes

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
@@ -30,13 +31,12 @@ const largeEntry = 1 << 20
 // end.
 func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	var due tellings
-	defer due.tell(&n.solo) // after p.mu is released
+	defer due.tell(&n.solo) // after the lock is released
 	large := len(entry) >= largeEntry && p.mode.Load() == modeRaft && p.view.Leads()
-	if large { // the worker needs p.mu too, and must not wait while 64 MiB are copied
+	if large { // other writes must not wait while 64 MiB are copied
 		entry = bytes.Clone(entry)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	defer p.lockWrites().Unlock()
 	if err := n.admit(); err != nil {
 		return 0, err
 	}
@@ -58,8 +58,9 @@ type Part struct {
 	Partition *Partition
 	Entry     []byte // each part needs its own, because each gets its own time stamp
 	Sink      Waiter
-	Hold      *Hold // if it is no longer valid, the error is ErrCheckFailed; may be nil
-	own       bool  // an entry of the node itself that helps to free space: it may use the log's reserve
+	Hold      *Hold       // if it is no longer valid, the error is ErrCheckFailed; may be nil
+	own       bool        // an entry of the node itself that helps to free space: it may use the log's reserve
+	lock      *sync.Mutex // that submitAll holds
 }
 
 // ErrCheckFailed says that a write to several partitions was not executed, because a check in it did not hold.
@@ -78,12 +79,12 @@ func (n *Node) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err error) {
 	for i := range parts {
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number, "parts are in the order of their partitions")
-		parts[i].Partition.mu.Lock()
+		parts[i].lock = parts[i].Partition.lockWrites()
 	}
 	var due tellings
 	defer func() {
 		for i := range parts {
-			parts[i].Partition.mu.Unlock()
+			parts[i].lock.Unlock()
 		}
 		due.tell(&n.solo)
 	}()

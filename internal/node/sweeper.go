@@ -46,8 +46,12 @@ func (s *sweeper) run() {
 		all := n.present()
 		for range all {
 			p := all[next]
-			s.sweep(p, &clockEntryAt[next], began)
-			full = full || p.Table.Full()
+			if p.Stalled() { // the other partitions must not wait for it
+				full = full || n.limit.full.Load()
+			} else {
+				s.sweep(p, &clockEntryAt[next], began)
+				full = full || p.Table.Full()
+			}
 			if next++; next == len(all) {
 				n.limit.full.Store(full)
 				next, full = 0, false
@@ -69,9 +73,9 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	now := n.Now()
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
-	stale := p.group.Ahead(now) || p.group.NeedsPurge(now)
-	p.reserved.expire(&n.limit, n.Now(), p.leads())
+	stale := p.group.LogTime().Ahead(now) || p.group.NeedsPurge(now)
 	p.mu.Unlock()
+	p.endReservations(func() { p.reserved.expire(&n.limit, n.Now(), p.leads()) })
 	swept := p.Table.SweepUntil(limit, now, sweepBatch)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -15,12 +16,20 @@ import (
 
 // worker runs the node's Raft groups on one goroutine. It executes the turns of a raftloop.Driver, which
 // explains what a turn is. All other goroutines put their requests into the worker's inbox.
+//
+// The worker also applies committed entries, because another goroutine would cost a wake-up for each
+// write. If that takes long, a new goroutine becomes the worker. The old one finishes the entries of
+// its one group, and ends.
 type worker struct {
 	n      *Node
 	host   *replica.Host
 	driver *raftloop.Driver // set by setUpGroups
 	pulse  pulse
 	done   chan struct{} // closed when the worker has ended
+
+	applies  *watchdog.Watchdog
+	detached int                 // batches that former workers still apply
+	applied  chan *replica.Batch // from them, when they are done
 
 	mu     sync.Mutex
 	in     inbox      // guarded by mu
@@ -61,11 +70,15 @@ const (
 	inboxBytes = 64 << 20
 	// proposalChunk is the size of the memory blocks into which proposals are copied.
 	proposalChunk = 64 << 10
+	// applyPatience is how long a group's entries may occupy the worker.
+	applyPatience = 10 * time.Millisecond
 )
 
 func newWorker(n *Node, seed uint64) *worker {
 	w := &worker{n: n, pulse: n.pulse, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	w.room = sync.NewCond(&w.mu)
+	w.applies = watchdog.New(applyPatience, w.takeOver)
+	w.applied = make(chan *replica.Batch)
 	w.host = replica.NewHost(replica.Options{
 		TickMs: tickMs, ElectionTicks: electionTicks, HeartbeatTicks: heartbeatTicks,
 		KeepBytes: cmp.Or(n.opts.Cluster.KeepBytes, keepBytes), TotalKeepBytes: n.opts.keepTotal(), Seed: seed, Logger: raftLogger{n.logger},
@@ -200,29 +213,54 @@ func (w *worker) ask(f func()) bool {
 	}
 }
 
+// start starts the worker. Node.wg counts it once, whichever goroutine runs it.
+func (w *worker) start() {
+	w.n.wg.Add(1)
+	go w.run()
+}
+
+// takeOver makes the calling goroutine the worker.
+func (w *worker) takeOver() {
+	w.detached++
+	w.meter.stats.LongApplies++
+	w.poke()
+	w.run()
+}
+
 // run is the worker's goroutine.
 func (w *worker) run() {
-	n := w.n
-	defer close(w.done)
+	err := w.serve()
+	if errors.Is(err, raftloop.ErrTakenOver) {
+		return
+	}
+	if !errors.Is(err, wal.ErrClosed) {
+		w.n.fatal("replicate", err)
+	}
+	w.end()
+	close(w.done)
+	w.n.wg.Done()
+}
+
+// serve executes turns until an error. If the node stops, the error is wal.ErrClosed.
+func (w *worker) serve() error {
 	for tick := w.pulse.next(tickMs * time.Millisecond); ; {
 		select {
 		case <-w.wake:
 		case <-tick:
 			tick = w.pulse.next(tickMs * time.Millisecond)
-		case <-n.stop:
-			w.end()
-			return
+		case b := <-w.applied:
+			w.detached--
+			if err := w.host.Applied(b); err != nil {
+				return err
+			}
+		case <-w.n.stop:
+			return wal.ErrClosed
 		}
 		began := time.Now()
-		err := w.turn()
-		w.meter.turned(began, w)
-		if err != nil {
-			if !errors.Is(err, wal.ErrClosed) {
-				n.fatal("replicate", err)
-			}
-			w.end()
-			return
+		if err := w.turn(); err != nil {
+			return err
 		}
+		w.meter.turned(began, w)
 	}
 }
 
@@ -232,6 +270,9 @@ func (w *worker) end() {
 	w.closed = true
 	w.room.Broadcast()
 	w.mu.Unlock()
+	for ; w.detached > 0; w.detached-- {
+		<-w.applied // they use the tables
+	}
 	w.take(false)
 	var groups []uint32
 	w.host.Groups(func(group uint32) { groups = append(groups, group) })
@@ -273,5 +314,8 @@ func (w *worker) turn() error {
 	w.waiting.Store(w.host.Waiting() + int64(w.in.proposed))
 	w.mu.Unlock()
 	w.rest()
+	if w.host.HasBatch() {
+		w.poke()
+	}
 	return nil
 }

@@ -12,6 +12,7 @@ type WorkerStats struct {
 	replica.Stats
 	Turns        uint64        // turns of the worker
 	Busy         time.Duration // working time, including waits for space in the log
+	LongApplies  uint64        // times that entries took so long that another goroutine became the worker
 	SkippedTicks uint64        // missed ticks, because the process or the disk stood still
 }
 

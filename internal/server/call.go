@@ -34,6 +34,7 @@ type callData struct {
 	// A read of one key needs its place twice, and keys is empty.
 	at     place
 	locked bool // the stripe of at
+	long   bool // the read has a place in Server.longReads
 }
 
 // Find implements command.Data.
@@ -48,8 +49,20 @@ func (d *callData) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 	return s, h, found
 }
 
+// longRead is the number of elements from which on reads take turns. They run on goroutines of their
+// own, and many of them would leave no processor for Raft and for short requests.
+const longRead = 50_000
+
 // Unlock lets writers continue; see command.Call.Unlock.
-func (d *callData) Unlock() {
+func (d *callData) Unlock(n int) {
+	d.unlock()
+	if n >= longRead && !d.long {
+		d.s.srv.longReads <- struct{}{}
+		d.long = true
+	}
+}
+
+func (d *callData) unlock() {
 	if d.locked {
 		d.at.p.Table.Stripe(d.at.hash).Unlock()
 		d.locked = false
@@ -77,7 +90,11 @@ func (d *callData) lock(spec *command.Spec, args [][]byte) {
 }
 
 func (d *callData) release() {
-	d.Unlock()
+	d.unlock()
+	if d.long {
+		<-d.s.srv.longReads
+		d.long = false
+	}
 	d.keys.release()
 	d.at = place{}
 }

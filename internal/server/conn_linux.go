@@ -21,12 +21,13 @@ type conn struct {
 	// received at the last call of hurry.
 	written, taken int64
 	room           outputRoom
-	looked         bool // a check of room is scheduled, see watchRoom
-	due            bool // it is in loop.touched
-	holding        bool // it is in loop.holding
-	asked          bool // the client has sent input in this turn
-	eof            bool // the client sends nothing more, but may still read
-	ended          bool // the descriptor is closed
+	looked         bool        // a check of room is scheduled, see watchRoom
+	due            bool        // it is in loop.touched
+	holding        bool        // it is in loop.holding
+	asked          bool        // the client has sent input in this turn
+	eof            bool        // the client sends nothing more, but may still read
+	ended          bool        // the descriptor is closed
+	detached       *detachment // not nil: another goroutine uses the session
 }
 
 // adopt adds a new connection to this loop.
@@ -110,17 +111,32 @@ func (c *conn) read() {
 		}
 		return // ignore the input: some clients send everything before they read the last replies
 	}
-	c.lend()
-	c.ses.Input(c.loop.in[:n])
+	data := c.loop.in[:n]
 	c.asked = true
+	step := c.enter()
+	c.ses.Input(data)
+	c.exit(step)
+	c.touch()
+}
+
+// complete returns finished waits to the session.
+func (c *conn) complete(waits []*wait) {
+	if c.detached != nil {
+		c.detached.waits = append(c.detached.waits, waits...)
+		return
+	}
+	step := c.enter()
+	c.ses.Complete(waits...)
+	c.exit(step)
 	c.touch()
 }
 
 // resume lets the session continue with unread input, unless the client already has much output to read.
 func (c *conn) resume() {
 	if c.mayResume() && !c.ended {
-		c.lend()
+		step := c.enter()
 		c.ses.Resume()
+		c.exit(step)
 	}
 }
 
@@ -300,7 +316,7 @@ func (c *conn) watchRoom() {
 	}
 	c.looked = true
 	time.AfterFunc(c.room.patience(), func() {
-		c.loop.post(func() {
+		c.post(func() {
 			c.looked = false
 			if c.ended || c.ses.closing || c.unsent.len() < c.room.size() {
 				return
@@ -352,11 +368,11 @@ func (c *conn) deliver(w *wait) {
 }
 
 // close closes the connection soon. It is safe for concurrent use.
-func (c *conn) close() { c.loop.post(c.end) }
+func (c *conn) close() { c.post(c.end) }
 
 // trim implements link.
 func (c *conn) trim() {
-	c.loop.post(func() {
+	c.post(func() {
 		if !c.ended {
 			c.ses.trim()
 		}

@@ -126,8 +126,8 @@
 //
 // # Goroutines
 //
-//	loop             one per event loop (setting io-threads); the first one also accepts
-//	guard            one per event loop that syncs; it takes over the loop if the disk hangs
+//	loop             one per event loop (setting io-threads); the first one also accepts. If a command
+//	                 or a sync takes long, a new goroutine takes over the loop (takeover_linux.go)
 //	accept,          of the other driver: one that accepts, and a reader and a writer for
 //	read, write      each connection
 //	reaper           closes connections that exceed a time limit, and frees memory of idle ones

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -58,6 +59,10 @@ type loop struct {
 	parker    *parker // nil: the loop waits in epoll_wait
 	in        []byte  // input buffer
 	spare     spareBuffers
+	// See takeover_linux.go.
+	commands *watchdog.Watchdog
+	rest     turnRest
+	detached int // sessions
 	// draining: the loop reads no more input, and closes connections when all their requests are answered.
 	// ending: the loop waits for nothing more.
 	draining, ending bool
@@ -85,7 +90,13 @@ func newLoopDriver(s *Server, threads int, proxy bool) driver {
 	}
 	d := &loopDriver{srv: s, proxy: proxy}
 	for range threads {
-		d.loops = append(d.loops, &loop{driver: d, srv: s, epoll: -1, wakeup: -1, listener: -1, conns: make(map[int32]*conn), farewells: make(map[int32]*farewell), in: make([]byte, loopReadBytes)})
+		l := &loop{
+			driver: d, srv: s, epoll: -1, wakeup: -1, listener: -1,
+			conns: make(map[int32]*conn), farewells: make(map[int32]*farewell), in: make([]byte, loopReadBytes),
+		}
+		l.commands = watchdog.New(commandPatience, l.takeOver)
+		l.syncer.disk = watchdog.New(syncPatience, l.takeOverFromSync)
+		d.loops = append(d.loops, l)
 	}
 	return d
 }
@@ -226,7 +237,9 @@ func (l *loop) drain() {
 // hurry closes the connections of clients that do not read their replies.
 func (l *loop) hurry() {
 	for _, c := range l.conns {
-		c.hurry()
+		if c.detached == nil {
+			c.hurry()
+		}
 	}
 }
 
@@ -329,8 +342,12 @@ func (l *loop) finishTurn() {
 	var pos uint64
 	node, touched := l.srv.node, l.touched
 	l.touched = l.looked[:0] // sending may mark a connection for the next turn
+	l.rest.touched = touched
 	for _, c := range touched {
 		c.due = false
+		if c.detached != nil {
+			continue
+		}
 		c.resume()
 		if c.asked {
 			c.asked = false
@@ -338,6 +355,7 @@ func (l *loop) finishTurn() {
 		}
 		pos = max(pos, c.ses.gate.until)
 	}
+	l.rest.touched = nil
 	failed := false
 	if !node.Safe(pos) {
 		if l.syncer.wanted = l.srv.durability == wire.DurabilityAlways && l.syncer.itself(node.SyncTime()); !l.syncer.wanted {
@@ -346,11 +364,13 @@ func (l *loop) finishTurn() {
 	}
 	for i, c := range touched {
 		touched[i] = nil
-		if failed {
+		switch {
+		case c.detached != nil:
+		case failed:
 			c.end()
-			continue
+		default:
+			c.send()
 		}
-		c.send()
 	}
 	l.looked = touched[:0]
 	l.awaitLog()
@@ -363,6 +383,9 @@ func (l *loop) awaitLog() {
 	}
 	first := uint64(math.MaxUint64)
 	for _, c := range l.holding {
+		if c.detached != nil {
+			continue
+		}
 		if held := c.ses.gate.held; len(held) > 0 {
 			first = min(first, held[0].pos)
 		}
@@ -422,18 +445,19 @@ func (l *loop) readMail() (stop bool) {
 	if len(delivered) > 0 {
 		now = l.srv.nowMs()
 	}
+	l.rest.posted = posted
 	for rest := delivered; len(rest) > 0; {
 		ses, n := rest[0].s, 1
 		for n < len(rest) && rest[n].s == ses {
 			n++
 		}
-		c := ses.link.(*conn)
-		c.lend()
-		ses.Complete(rest[:n]...)
-		ses.meta.lastActive.Store(now)
-		c.touch()
+		waits := rest[:n]
 		rest = rest[n:]
+		l.rest.delivered = rest
+		ses.meta.lastActive.Store(now)
+		ses.link.(*conn).complete(waits)
 	}
+	l.rest.delivered, l.rest.posted = nil, nil
 	clear(delivered)
 	l.empty = delivered[:0]
 	for _, f := range posted {
@@ -445,6 +469,7 @@ func (l *loop) readMail() (stop bool) {
 // shut sends the output that is ready and closes everything.
 func (l *loop) shut() {
 	l.draining, l.ending = true, true
+	l.awaitDetached()
 	l.readMail()
 	l.mu.Lock()
 	l.ended = true

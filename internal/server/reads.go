@@ -82,6 +82,27 @@ func (r *reading) refusal() error {
 	return r.parts[0].err
 }
 
+// stalled reports whether the read would block, because one of its partitions applies a long entry.
+func (r *reading) stalled() bool {
+	for i := range r.parts {
+		if part := &r.parts[i]; part.err == nil && part.p.Stalled() {
+			return true
+		}
+	}
+	return false
+}
+
+// postponeRead delivers the first read of the queue again after a moment. A native read leaves the queue
+// until then: many clients may share its connection.
+func (s *Session) postponeRead(w *wait) {
+	if s.proto == ProtocolNative {
+		s.queue.pop()
+	}
+	w.done = false
+	w.parts.left.Store(1)
+	time.AfterFunc(busyRetry, w.Done)
+}
+
 // clear removes the data of the read.
 func (r *reading) clear() {
 	r.parts, r.one[0], r.place = nil, readPart{}, place{}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,6 +74,8 @@ type Server struct {
 	buffers *budget.Budget
 	// subscribed counts the part of buffers that subscriptions take.
 	subscribed *budget.Budget
+	// longReads has one element for each long read that runs: see callData.Unlock.
+	longReads chan struct{}
 	// partitions, slots and memory are copied from the node, because calling it for each request would cost time.
 	partitions []*node.Partition
 	slots      *atomic.Pointer[ring.Table]
@@ -168,6 +171,7 @@ func New(o Options) *Server {
 	s.tracking.budget = s.buffers
 	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
 	s.slow.account.Open(s.buffers)
+	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
 	s.descriptors = divideDescriptors(descriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {

@@ -1,11 +1,12 @@
 package server
 
 import (
-	"sync/atomic"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 )
 
 // syncer lets an event loop sync the log itself (fsync always), as Redis does. To wake the log's goroutine, and to be
@@ -18,7 +19,7 @@ import (
 // costs no processor time.
 //
 // A disk can hang at any time. So the connections do not depend on the goroutine that syncs: after a few milliseconds,
-// another goroutine takes over the loop and serves them (guard). When the first one returns from the disk, it ends.
+// another goroutine takes over the loop and serves them (package watchdog). When the first one returns from the disk, it ends.
 type syncer struct {
 	wanted bool // replies are held that need a sync by the loop
 
@@ -27,10 +28,7 @@ type syncer struct {
 	waiting     int     // number of connections that wait now
 	first, last time.Time
 
-	// turn is odd while a goroutine of the loop syncs. The goroutine that increases it to the next even number
-	// owns the loop.
-	turn    atomic.Uint64
-	guarded atomic.Bool // guard is running
+	disk *watchdog.Watchdog
 }
 
 const (
@@ -86,12 +84,9 @@ func (l *loop) sync(idle bool) (owner bool) {
 		return true
 	}
 	s.begin(len(l.holding))
-	turn := s.turn.Add(1)
-	if !s.guarded.Load() && !s.guarded.Swap(true) {
-		l.srv.background.Go(l.guard)
-	}
+	step := s.disk.Begin()
 	synced := l.srv.node.SyncHere()
-	if !s.turn.CompareAndSwap(turn, turn+1) {
+	if !s.disk.End(step) {
 		return false
 	}
 	if !synced { // the log's goroutine is at work
@@ -103,32 +98,10 @@ func (l *loop) sync(idle bool) (owner bool) {
 	return true
 }
 
-// guard takes over the loop if a sync lasts longer than syncPatience. It looks at the loop at intervals, because a timer
-// for each sync would cost more than the sync. It ends when the loop has not synced for a while.
-func (l *loop) guard() {
-	tick := time.NewTicker(syncPatience)
-	defer tick.Stop()
-	s, last := &l.syncer, uint64(0)
-	for idle := 0; idle < 100; idle++ {
-		select {
-		case <-tick.C:
-		case <-l.srv.ctx.Done():
-			return
-		}
-		turn := s.turn.Load()
-		if turn != last {
-			last, idle = turn, 0
-		} else if turn%2 == 1 && s.turn.CompareAndSwap(turn, turn+1) {
-			s.guarded.Store(false)
-			l.awaitLog()
-			l.run()
-			return
-		}
-	}
-	s.guarded.Store(false)
-	if s.turn.Load() != last && !s.guarded.Swap(true) { // a sync began before it could start another guard
-		l.guard()
-	}
+// takeOverFromSync continues the loop while its old goroutine waits for the disk.
+func (l *loop) takeOverFromSync() {
+	l.awaitLog()
+	l.run()
 }
 
 // poll waits for events: not at all if there is work to do, and for syncQuiet before a sync.

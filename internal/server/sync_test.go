@@ -27,12 +27,12 @@ func TestALoopThatHangsInASyncIsTakenOver(t *testing.T) {
 	}
 	turns := func() (all uint64) {
 		for _, l := range h.srv.driver.(*loopDriver).loops {
-			all += l.syncer.turn.Load()
+			all += l.syncer.disk.Steps()
 		}
 		return all
 	}
 	for range 3 {
-		for before, deadline := turns(), time.Now().Add(patience); turns() < before+20; {
+		for before, deadline := turns(), time.Now().Add(patience); turns() < before+10; {
 			write(t, writer, "SET k v\r\n")
 			answered()
 			if time.Now().After(deadline) {

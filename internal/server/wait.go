@@ -236,6 +236,15 @@ func (q *requestQueue) push(w *wait) {
 	q.tail = w
 }
 
+// pop removes the first wait from the queue.
+func (q *requestQueue) pop() {
+	first := q.head
+	q.head, first.next = first.next, nil
+	if q.head == nil {
+		q.tail, q.kind = nil, queuedOthers
+	}
+}
+
 // abandon takes back a wait that is not in a queue, because its request was refused.
 func (s *Session) abandon(w *wait) {
 	s.queue.open--
@@ -313,6 +322,13 @@ func (s *Session) drain() {
 				s.queue.stalled = true
 				break
 			}
+			if head.read.stalled() {
+				s.postponeRead(head)
+				if s.proto == ProtocolNative {
+					continue
+				}
+				break
+			}
 			if !reads {
 				reads = true
 				s.look()
@@ -323,10 +339,7 @@ func (s *Session) drain() {
 			fetched = max(fetched-1, 0)
 			s.serveRead(head)
 		}
-		s.queue.head = head.next
-		if s.queue.head == nil {
-			s.queue.tail, s.queue.kind = nil, queuedOthers
-		}
+		s.queue.pop()
 		s.emit(head)
 	}
 	if reads {

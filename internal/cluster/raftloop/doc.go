@@ -20,8 +20,8 @@
 //  5. Advance the host's time, tick by tick.
 //  6. Run the functions that other goroutines want to run on the host, and then [Node.Maintain].
 //  7. Execute the actions of the host: first append its records, then send messages, node by node, then
-//     send and install snapshots, and report changes of groups. With a policy that does not wait for the disk,
-//     repeat this until there is nothing more to do.
+//     send and install snapshots, and report changes of groups.
+//  8. Apply committed entries, group by group ([Node.Apply]). Repeat 7 and 8 until there is nothing more to do.
 //
 // # Invariants
 //
@@ -40,5 +40,5 @@
 //
 // A turn waits for only one thing: room in the log's queue or files ([wal.ErrBusy]). It then calls [Node.Pause] in
 // the middle of the turn, and tries again. It does not wait for a full disk ([wal.ErrNoSpace]); see
-// space.go.
+// space.go. It does not wait for a long entry either: another goroutine then takes over, and begins a new turn.
 package raftloop

@@ -56,6 +56,9 @@ type Node interface {
 	SendSnapshot(replica.SendSnapshot)
 	Install(replica.Install)
 	Changed(group uint32)
+	// Apply calls b.Apply. It returns false if that took so long that another goroutine calls Turn now.
+	// The node then passes b to Host.Applied itself.
+	Apply(b *replica.Batch) (owner bool)
 	// Pause waits for d. If it returns an error, the turn ends with this error.
 	Pause(d time.Duration) error
 }
@@ -127,14 +130,15 @@ type Driver struct {
 	full          bool
 	reserve       int64 // reserved room of the log
 
-	stalled bool
-	crowd   crowd
-	ticks   int64
-	skipped uint64
-	lost    []ring.NodeID // peers that did not receive a frame
-	recs    []*wal.Record // reused memory
-	to      []ring.NodeID // reused memory
-	sizes   []int         // reused memory
+	hasApplied bool // in this turn
+	stalled    bool
+	crowd      crowd
+	ticks      int64
+	skipped    uint64
+	lost       []ring.NodeID // peers that did not receive a frame
+	recs       []*wal.Record // reused memory
+	to         []ring.NodeID // reused memory
+	sizes      []int         // reused memory
 }
 
 // batch is a sequence of records that the log contains up to pos.
@@ -185,9 +189,12 @@ func New(host *replica.Host, log Log, node Node, o Options) *Driver {
 func (d *Driver) SkippedTicks() uint64 { return d.skipped }
 
 // Turn processes everything that is waiting. After an error the process must end. wal.ErrClosed means that
-// it is already ending.
+// it is already ending. After ErrTakenOver, the caller must not use the Driver or the host any more.
+// If the host has a batch left afterwards, call Turn again at once.
 func (d *Driver) Turn() error {
-	d.host.Now(d.node.NowMs())
+	began := d.node.NowMs()
+	d.host.Now(began)
+	d.hasApplied = false
 	if err := d.workOff(); err != nil {
 		return err
 	}
@@ -212,10 +219,38 @@ func (d *Driver) Turn() error {
 		}
 		witnessWork(d)
 		again, err := d.carryOut()
-		if err != nil || !again {
+		if err != nil {
+			return err
+		}
+		applied, err := d.apply(began + applyMs)
+		if err != nil || !again && !applied {
 			return err
 		}
 	}
+}
+
+// ErrTakenOver ends a turn in which Node.Apply has returned false.
+var ErrTakenOver = errors.New("another goroutine drives the groups")
+
+// applyMs is the time after which a turn that has applied entries begins no further batch.
+const applyMs = 10
+
+// apply applies committed entries until a time in ms, and reports whether there were any.
+func (d *Driver) apply(until int64) (applied bool, err error) {
+	for d.host.HasBatch() && !(d.hasApplied && d.node.NowMs() > until) {
+		b := d.host.NextBatch()
+		if b == nil {
+			break
+		}
+		if !d.node.Apply(b) {
+			return false, ErrTakenOver
+		}
+		if err := d.host.Applied(b); err != nil {
+			return false, err
+		}
+		applied, d.hasApplied = true, true
+	}
+	return applied, nil
 }
 
 // durable reports newly durable records to the host. It returns whether there were any.

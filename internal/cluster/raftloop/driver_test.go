@@ -446,3 +446,8 @@ func TestWithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 		t.Errorf("the leader gets no answer: %v", w.events)
 	}
 }
+
+func (w *world) Apply(b *replica.Batch) bool {
+	b.Apply()
+	return true
+}

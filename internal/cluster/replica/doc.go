@@ -46,7 +46,8 @@
 //
 // # Invariants
 //
-//   - last ≥ applied. Entries are applied one by one, without gaps.
+//   - last ≥ applied. Entries are applied one by one, without gaps. A group goes on voting and committing
+//     while its entries are applied (apply.go).
 //   - The log time (the newest stamp, unix ms) never goes back within a group, except by an entry that says so
 //     (docs/decisions/0023).
 //   - A record refused by the log leaves no trace.

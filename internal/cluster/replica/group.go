@@ -88,27 +88,34 @@ func (g *Group) State() State {
 	return State{Term: g.appliedTerm, Index: g.applied, Stamp: g.appliedStamp}
 }
 
+// LogTime is the log time of a group's newest entry, in unix ms.
+type LogTime int64
+
+// LogTime is Stamp for a caller that stamps entries.
+func (g *Group) LogTime() LogTime { return LogTime(g.stamp) }
+
 // Ahead reports whether log time is so far ahead of now (unix ms) that one of the two comes from a wrong clock.
-func (g *Group) Ahead(now int64) bool { return g.stamp-now > monoclock.Tolerance }
+func (t LogTime) Ahead(now int64) bool { return int64(t)-now > monoclock.Tolerance }
 
 // Behind reports whether an entry with the stamp now would be a leap: see command.MarkLeap.
-func (g *Group) Behind(now int64) bool { return now-g.stamp > leapMs && g.stamp != 0 }
+func (t LogTime) Behind(now int64) bool { return now-int64(t) > leapMs && t != 0 }
 
 // StampEntry gives entry its log time. This is now, in unix ms, or the newest log time if now is before it. With stepBack,
 // log time goes back to now: see command.StepBack.
-func (g *Group) StampEntry(entry []byte, now int64, stepBack bool) {
+func (t LogTime) StampEntry(entry []byte, now int64, stepBack bool) {
 	if stepBack {
 		command.StepBack(entry, now)
 		return
 	}
-	command.SetStamp(entry, max(now, g.stamp))
+	command.SetStamp(entry, max(now, int64(t)))
 }
 
 // Prepare sets the log time of an entry in a single node's group, and rec to the record to append. The group does
 // not change before Accept.
 func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
-	g.StampEntry(entry, now, g.Ahead(now))
-	if g.Behind(now) {
+	t := g.LogTime()
+	t.StampEntry(entry, now, t.Ahead(now))
+	if t.Behind(now) {
 		command.MarkLeap(entry)
 	}
 	command.KeepReplies(entry)

@@ -32,6 +32,7 @@ type Options struct {
 //	err := h.Work(&fx)    // after an error, stop
 //	append fx.Records to the log, in order; once durable: h.Persisted(fx.Batch)
 //	send fx.Out, by node; carry out fx.Snapshots and fx.Installs
+//	apply each h.NextBatch()
 type Host struct {
 	o     Options
 	now   int64 // ms, from a clock that never goes back
@@ -50,7 +51,7 @@ type Host struct {
 	durable  uint64 // number of the newest durable batch
 	unsynced []batchResponses
 	early    []earlyWait // oldest first
-	soon     [][]byte    // buffer for fetch
+	batches  fifo[*Raft] // groups with entries for NextBatch
 
 	counters Counters
 	failed   error // error that every later Work returns

@@ -7,7 +7,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
@@ -43,7 +42,8 @@ type ReadWaiter interface {
 }
 
 // Machine is the state that the group's committed entries change: a partition's table, or the meta state.
-// Its methods are called in the order of the log.
+// Apply, Fetch and Advance are called in the order of the log. Batch.Apply calls them and Refusal, maybe while the
+// host calls the other methods.
 type Machine interface {
 	// Apply applies an entry of type RecordEntry. sink may be nil. ErrMoved means that the entry counts as applied, but was
 	// not executed. Any other error means that this version does not understand the entry; then the node must stop.
@@ -89,6 +89,7 @@ type Raft struct {
 	term uint64
 
 	applied, appliedTerm uint64
+	unapplied            applyQueue
 	// stamp is the log time of the newest entry appended here.
 	stamp int64
 
@@ -166,6 +167,8 @@ type RaftConfig struct {
 	// Forward lets followers forward proposals to the leader. The proposers learn the outcome from the
 	// Machine.
 	Forward bool
+	// Batches lets the caller apply the group's writes: see Host.NextBatch. Otherwise Work does.
+	Batches bool
 	// Apart is set if the log after Applied belongs to a different history. Entries does not contain it.
 	// Before any other record, the replica records that the snapshot replaces the log.
 	Apart bool
@@ -252,6 +255,9 @@ func (r *Raft) work(fx *Effects) error {
 		fx.Records = r.firstRecords(fx.Records)
 		fx.Sync, r.recorded = true, true
 	}
+	if err := r.applyCommitted(fx); err != nil { // entries that have waited for a Batch
+		return err
+	}
 	for {
 		r.proposeSeal()
 		r.proposeQueued()
@@ -270,7 +276,8 @@ func (r *Raft) work(fx *Effects) error {
 			case to == raft.LocalAppendThread:
 				r.append(m, fx)
 			case to == raft.LocalApplyThread:
-				err = r.apply(m, fx)
+				r.unapplied.messages.push(m)
+				err = r.applyCommitted(fx)
 			case m.GetType() == raftpb.MsgVote:
 				candidacy = append(candidacy, m)
 			case !r.superfluous(m, rd.Messages[i+1:]):
@@ -421,79 +428,6 @@ func (r *Raft) index(e *raftpb.Entry) {
 		p.w = nil
 	}
 	r.pending.push(pending{e.GetIndex(), e.GetTerm(), p.w, int64(len(p.entry))})
-}
-
-// apply applies committed entries.
-func (r *Raft) apply(m *raftpb.Message, fx *Effects) error {
-	for i, e := range m.GetEntries() {
-		if i%command.FetchAtOnce == 0 {
-			r.fetch(m.GetEntries()[i:])
-		}
-		if err := r.applyEntry(e, fx); err != nil {
-			return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
-		}
-		r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
-	}
-	for _, resp := range m.GetResponses() {
-		if err := r.rn.Step(resp); err != nil {
-			return fmt.Errorf("group %d: %w", r.c.Group, err)
-		}
-	}
-	r.reads.applied(r)
-	return nil
-}
-
-// fetch passes the first of these entries to the Machine for prefetching.
-func (r *Raft) fetch(entries []*raftpb.Entry) {
-	soon := r.host.soon[:0]
-	for _, e := range entries[:min(len(entries), command.FetchAtOnce)] {
-		if recordType(e) == RecordEntry {
-			soon = append(soon, e.Data)
-		}
-	}
-	if len(soon) > 1 { // prefetching a single entry does not help
-		r.c.Machine.Fetch(soon)
-	}
-	clear(soon)
-	r.host.soon = soon
-}
-
-func (r *Raft) applyEntry(e *raftpb.Entry, fx *Effects) error {
-	w := r.takePending(e.GetIndex(), e.GetTerm())
-	switch recordType(e) {
-	case RecordEmpty:
-		r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), nil)
-	case RecordConf:
-		var cc raftpb.ConfChangeV2
-		if err := proto.Unmarshal(e.Data, &cc); err != nil {
-			return fmt.Errorf("a configuration change that cannot be read: %w", err)
-		}
-		next, err := r.conf.changed(e.GetIndex(), r.change(&cc), cc.GetContext())
-		if err != nil {
-			return err
-		}
-		r.conf, r.sealAt, r.seal = next, r.log.last(), true
-		r.log.conf = next.confState()
-		r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
-		fx.changed(r.c.Group)
-	default:
-		var sink command.Sink
-		if w != nil {
-			sink = w
-		}
-		switch err := r.c.Machine.Apply(e.GetIndex(), e.GetTerm(), e.Data, sink); {
-		case err == ErrMoved:
-			r.fail(w, err)
-			return nil
-		case err != nil:
-			return err
-		}
-		if w != nil {
-			r.host.counters.Applied++
-			w.Done()
-		}
-	}
-	return nil
 }
 
 // change applies a configuration change to Raft.

@@ -198,6 +198,9 @@ func (q *readQueue) expire(r *Raft) {
 	}
 	kept := q.waiting[:0]
 	for _, w := range q.waiting {
+		if r.applying() && w.index <= r.commit { // a long entry is no failure of the group
+			w.expires = r.host.now + r.host.electionMs()
+		}
 		if w.expires < r.host.now {
 			r.failRead(w.w, refusal())
 			continue

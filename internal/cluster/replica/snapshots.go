@@ -27,7 +27,10 @@ func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 // the sender no longer leads.
 func (h *Host) SnapshotArrived(from ring.NodeID, group uint32, to, sender, term uint64, index, snapTerm uint64, conf *Configuration) bool {
 	r := h.rafts[group]
-	if r == nil || r.c.Hard.Replica != to || r.installing || r.incoming != nil || !r.isPeer(sender) || term == 0 || term > maxTerm || conf.check() != nil {
+	if r == nil || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
+		return false
+	}
+	if !r.isPeer(sender) || term == 0 || term > maxTerm || conf.check() != nil {
 		return false
 	}
 	r.heardFrom(sender, from)

@@ -22,6 +22,7 @@ type Status struct {
 	Last         uint64
 	Transferring bool
 	Installing   bool
+	Applying     bool // committed entries are being applied: see Batch
 	Sealed       bool // only for a leader: a majority of the voters has Conf on disk
 	Conf         *Configuration
 	LogBytes     int64
@@ -58,6 +59,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Term: b.GetTerm(), Commit: b.GetCommit(), Applied: r.applied, Last: r.log.last(),
 		Sealed: r.role == raft.StateLeader && r.sealed(), Transferring: r.transferring != 0, Installing: r.installing, Conf: r.conf, LogBytes: r.log.bytes,
 	}
+	s.Applying = r.applying()
 	if s.Leads {
 		s.Term = r.term // the one it leads in: Raft may have heard of a later one since the last Work
 	}

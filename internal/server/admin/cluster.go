@@ -100,6 +100,7 @@ type Raft struct {
 
 	WorkerTurns        uint64  `json:"worker_turns_total"`
 	WorkerBusySeconds  float64 `json:"worker_busy_seconds_total"`
+	WorkerLongApplies  uint64  `json:"worker_long_applies_total"`
 	WorkerSkippedTicks uint64  `json:"worker_skipped_ticks_total"`
 }
 

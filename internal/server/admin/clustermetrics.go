@@ -101,6 +101,8 @@ func addRaftRows(add clusterAdder) {
 	add(gauge, "raft_most_lag_entries", "Most entries that an active replica of a group led here lacks.", func(c *Cluster) float64 { return float64(c.Raft.MostLag) })
 	add(counter, "raft_worker_turns_total", "Turns of the worker that drives all groups.", func(c *Cluster) float64 { return float64(c.Raft.WorkerTurns) })
 	add(counter, "raft_worker_busy_seconds_total", "Working time of the worker; its maximum is 1 per second.", func(c *Cluster) float64 { return c.Raft.WorkerBusySeconds })
+	add(counter, "raft_worker_long_applies_total", "Times that a partition's entries took more than 10 ms to apply.",
+		func(c *Cluster) float64 { return float64(c.Raft.WorkerLongApplies) })
 	add(counter, "raft_worker_skipped_ticks_total", "Missed ticks of 50 ms, because the worker stood still.", func(c *Cluster) float64 { return float64(c.Raft.WorkerSkippedTicks) })
 }
 

@@ -155,8 +155,7 @@ func (t *Table) UnlockMask(mask uint64) {
 // Lock takes the stripe's lock. The holder must not do anything that can wait.
 func (s *Stripe) Lock() { s.mu.Lock() }
 
-// TryLock takes the lock if it is free, and reports whether it did. It is for tests that check who holds a
-// lock.
+// TryLock takes the lock if it is free, and reports whether it did.
 func (s *Stripe) TryLock() bool { return s.mu.TryLock() }
 
 // Unlock releases the lock. The views that Find returned become invalid.

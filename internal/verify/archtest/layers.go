@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"internal/cluster/replica", "internal/cluster/meta", "internal/storage/wal", "internal/storage/snapshot"},
 	{"internal/command"},
 	{"internal/storage/store", "internal/storage/hyperloglog", "internal/cluster/ring", "internal/protocol/wire", "internal/protocol/resp", "internal/protocol/rdb"},
-	{"internal/base/vfs", "internal/base/network", "internal/base/scheduler", "internal/base/budget", "internal/base/invariants", "internal/base/mutant", "internal/base/database", "internal/base/geohash", "internal/node/monoclock"},
+	{"internal/base/vfs", "internal/base/network", "internal/base/scheduler", "internal/base/budget", "internal/base/watchdog", "internal/base/invariants", "internal/base/mutant", "internal/base/database", "internal/base/geohash", "internal/node/monoclock"},
 }
 
 // aside lists the packages outside the layers, with all packages of this module that they may import: the

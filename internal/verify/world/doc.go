@@ -31,6 +31,7 @@
 //	full         disks without space
 //	stalls       slow disks, and disks that hang
 //	pauses       a process stands still for up to 3 s
+//	long entries a replica needs up to a second for an entry (-features long-entries)
 //	clocks       up to 4 % fast or slow; wall clocks jump by up to an hour
 //	descriptors  a process can open no file and no socket
 //	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost

@@ -21,6 +21,7 @@ var drills = []struct {
 }{
 	{featureWrongClock, (*World).drillWrongClock},
 	{featureLarge, (*World).drillLargeValue},
+	{featureLongCommand, (*World).drillLongCommand},
 	{featureWiped, (*World).drillWipedDisk},
 	{featureMissedSplit, (*World).drillMissedSplit},
 	{featureBlackHole, (*World).drillBlackHole},

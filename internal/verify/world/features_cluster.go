@@ -4,23 +4,25 @@ import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
 // Features of the cluster.
 const (
-	featureSingle     = "single"     // the cluster begins with one node
-	featureMembers    = "members"    // nodes join, are drained, removed, lost and replaced
-	featureSettings   = "settings"   // the number of replicas changes, moves are paused and resumed
-	featureZones      = "zones"      // nodes are in three zones, and have different capacities
-	featureAddresses  = "addresses"  // nodes come back at other addresses
-	featureTransfers  = "transfers"  // leader transfers
-	featureSplits     = "splits"     // partitions are split
-	featureVersions   = "versions"   // nodes begin with an older peer protocol, and are upgraded one by one
-	featureLimits     = "limits"     // nodes have different limits for values, and a client writes values between them
-	featureNeighbours = "neighbours" // clients that reach only one node each look for stale reads
-	featureEverySec   = "everysec"   // fsync everysec
-	featureNever      = "never"      // fsync never
+	featureSingle      = "single"       // the cluster begins with one node
+	featureMembers     = "members"      // nodes join, are drained, removed, lost and replaced
+	featureSettings    = "settings"     // the number of replicas changes, moves are paused and resumed
+	featureZones       = "zones"        // nodes are in three zones, and have different capacities
+	featureAddresses   = "addresses"    // nodes come back at other addresses
+	featureTransfers   = "transfers"    // leader transfers
+	featureSplits      = "splits"       // partitions are split
+	featureVersions    = "versions"     // nodes begin with an older peer protocol, and are upgraded one by one
+	featureLimits      = "limits"       // nodes have different limits for values, and a client writes values between them
+	featureNeighbours  = "neighbours"   // clients that reach only one node each look for stale reads
+	featureEverySec    = "everysec"     // fsync everysec
+	featureNever       = "never"        // fsync never
+	featureLongEntries = "long-entries" // replicas need up to a second for some entries
 
 	// Drills: see drills.go.
 	featureWiped       = "wiped"
 	featureWrongClock  = "wrong-clock"
 	featureLarge       = "large"
+	featureLongCommand = "long-command"
 	featureBlackHole   = "black-hole"
 	featureMissedSplit = "missed-split"
 )
@@ -42,6 +44,8 @@ var clusterFeatures = []feature{
 	{featureWiped, 30, "single,versions"},
 	{featureWrongClock, 30, "versions"},
 	{featureLarge, 60, "single,versions,limits"},
+	{featureLongEntries, 5, ""},
+	{featureLongCommand, 30, "single,versions"},
 	{featureMissedSplit, 30, "single,versions,wrong-clock"},
 	{featureBlackHole, 30, "single,versions,wrong-clock"},
 }
@@ -70,6 +74,7 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.FollowerLimit:       "-faults none -features limits",
 	mutant.FatalShortage:       "-faults descriptors",
 	mutant.QueuedHeartbeats:    "-faults none -features large",
+	mutant.ApplyStopsRaft:      "-faults none -features long-command",
 	mutant.LeaderAgain:         "-faults none -features black-hole",
 	mutant.UntoldDamage:        "-nodes 3 -partitions 1 -every-ms 1500 -faults damage",
 	mutant.EarlyVersion:        "-faults kill -features versions",

@@ -130,6 +130,7 @@ func (w *World) plague(ctx context.Context) {
 // heal ends all faults. Clocks keep their rates and errors.
 func (w *World) heal() {
 	w.phase("liveness")
+	w.witness.duration = nil
 	w.calm = true
 	for _, end := range w.lasting {
 		end()

@@ -23,6 +23,8 @@ type witness struct {
 	replicas map[*store.Table]*replica.Group // the replica that uses a table
 	owners   map[*store.Table]seeded.Machine // its process
 	open     map[*replica.Group]*watched     // the entry that a replica is applying
+	// duration returns how long a replica needs for an entry; nil: no time. See long_entries.go.
+	duration func(entry []byte) time.Duration
 }
 
 // applied is the log of a group as far as any replica has applied it.
@@ -42,6 +44,9 @@ func newWitness(w *World) *witness {
 
 // Applies implements replica.Witness.
 func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
+	if v.duration != nil && len(g.Configuration().Voters) > 1 {
+		time.Sleep(v.duration(entry))
+	}
 	if v.replicas[t] == nil {
 		v.tables, v.owners[t] = append(v.tables, t), seeded.Current()
 	}

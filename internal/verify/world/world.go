@@ -110,6 +110,7 @@ func (w *World) live() {
 		return
 	}
 	w.phase("safety")
+	w.slowEntries()
 	safety, cancel := context.WithTimeout(context.Background(), time.Duration(w.cfg.SafetyMs)*time.Millisecond)
 	defer cancel()
 	go w.plague(safety)

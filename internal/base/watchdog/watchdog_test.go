@@ -1,0 +1,35 @@
+package watchdog
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWatchdog_TakesOverOnlyFromASlowStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var takeovers atomic.Int32
+		dog := New(10*time.Millisecond, func() { takeovers.Add(1) })
+		run := func(d time.Duration) bool {
+			step := dog.Begin()
+			<-time.After(d)
+			return dog.End(step)
+		}
+		for round := range int32(3) {
+			for range 100 {
+				if !run(9 * time.Millisecond) {
+					t.Fatal("a fast step has lost the loop")
+				}
+			}
+			<-time.After(time.Duration(round) * time.Second) // the timer stops
+			if run(21*time.Millisecond) || takeovers.Load() != round+1 {
+				t.Fatalf("round %d: %d takeovers", round, takeovers.Load())
+			}
+		}
+		<-time.After(time.Second)
+		if dog.armed.Load() {
+			t.Error("the timer runs while the loop is idle")
+		}
+	})
+}

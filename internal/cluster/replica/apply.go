@@ -1,0 +1,229 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
+// not apply the writes of a group with RaftConfig.Batches itself. It hands them out:
+//
+//	for b := host.NextBatch(); b != nil; b = host.NextBatch() {
+//		b.Apply()              // uses nothing of the host: another goroutine may drive it meanwhile
+//		err = host.Applied(b)
+//	}
+//
+// A group has one Batch at most. While it is out, the group appends, commits and votes as always, and
+// further committed entries wait. Work applies only entries that change the group itself: a new
+// configuration, or a split. It does so when all earlier entries are applied.
+
+// Batch is a sequence of committed entries of one group.
+type Batch struct {
+	r       *Raft // only for the host
+	machine Machine
+	entries []*raftpb.Entry
+	waiters []Waiter // of each entry; nil: none
+	soon    [][]byte // buffer for fetch
+
+	// The outcome of Apply.
+	applied, refused uint64 // entries with a waiter
+	err              error
+}
+
+// applyQueue holds the committed entries of a group that are not applied yet.
+type applyQueue struct {
+	messages fifo[*raftpb.Message] // from Raft, for its "apply thread"
+	done     int                   // entries of the first message that are applied
+	batch    Batch
+	out      bool // the group is in Host.batches, or the caller has its batch
+}
+
+// rest returns the entries of the first message that are not applied.
+func (q *applyQueue) rest() []*raftpb.Entry { return q.messages.items()[0].GetEntries()[q.done:] }
+
+// applying reports whether committed entries are being applied, or wait for that.
+func (r *Raft) applying() bool { return r.unapplied.messages.len() > 0 }
+
+// applyCommitted applies committed entries until none is left, or until the caller has to apply the next ones.
+func (r *Raft) applyCommitted(fx *Effects) error {
+	q := &r.unapplied
+	for r.applying() && !q.out {
+		var err error
+		switch next := q.rest()[0]; {
+		case recordType(next) == RecordConf:
+			err = r.applyConfiguration(next, fx)
+		case r.c.Batches && !changesGroup(next):
+			q.out = true
+			r.host.batches.push(r)
+		default:
+			b := r.beginBatch(q.rest()[:max(leadingWrites(q.rest()), 1)])
+			b.Apply()
+			err = r.endBatch()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changesGroup reports whether an entry is a configuration or a split.
+func changesGroup(e *raftpb.Entry) bool {
+	if recordType(e) != RecordEntry {
+		return recordType(e) == RecordConf
+	}
+	_, splits := command.SplitOf(e.Data)
+	return splits
+}
+
+// leadingWrites returns the number of entries before the first one that changes the group.
+func leadingWrites(entries []*raftpb.Entry) int {
+	if at := slices.IndexFunc(entries, changesGroup); at >= 0 {
+		return at
+	}
+	return len(entries)
+}
+
+// NextBatch returns entries to apply, or nil. Call Apply and then Applied.
+func (h *Host) NextBatch() *Batch {
+	for h.HasBatch() {
+		if r := h.batches.pop(); h.rafts[r.c.Group] == r {
+			rest := r.unapplied.rest()
+			return r.beginBatch(rest[:leadingWrites(rest)])
+		}
+	}
+	return nil
+}
+
+// HasBatch reports whether NextBatch may have something to return.
+func (h *Host) HasBatch() bool { return h.batches.len() > 0 }
+
+// Applied takes back a batch after Apply. Call Work next. After an error, stop.
+func (h *Host) Applied(b *Batch) error {
+	r := b.r
+	r.unapplied.out = false
+	r.mark()
+	return r.endBatch()
+}
+
+func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
+	b := &r.unapplied.batch
+	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0], soon: b.soon}
+	for _, e := range entries {
+		b.waiters = append(b.waiters, r.takePending(e.GetIndex(), e.GetTerm()))
+	}
+	return b
+}
+
+// Apply applies the entries to the group's Machine, and notifies their waiters.
+func (b *Batch) Apply() {
+	for i, e := range b.entries {
+		if i%command.FetchAtOnce == 0 {
+			b.fetch(b.entries[i:])
+		}
+		if err := b.applyEntry(e, b.waiters[i]); err != nil {
+			b.err = fmt.Errorf("index %d: %w", e.GetIndex(), err)
+			b.abandon(b.waiters[i:])
+			return
+		}
+	}
+}
+
+// fetch passes the first of these entries to the Machine for prefetching.
+func (b *Batch) fetch(entries []*raftpb.Entry) {
+	b.soon = b.soon[:0]
+	for _, e := range entries[:min(len(entries), command.FetchAtOnce)] {
+		if recordType(e) == RecordEntry {
+			b.soon = append(b.soon, e.Data)
+		}
+	}
+	if len(b.soon) > 1 { // prefetching a single entry does not help
+		b.machine.Fetch(b.soon)
+	}
+	clear(b.soon)
+}
+
+func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
+	if recordType(e) == RecordEmpty {
+		b.machine.Advance(e.GetIndex(), e.GetTerm(), nil)
+		return nil
+	}
+	var sink command.Sink // a nil Waiter must become a nil Sink
+	if w != nil {
+		sink = w
+	}
+	err := b.machine.Apply(e.GetIndex(), e.GetTerm(), e.Data, sink)
+	switch {
+	case err != nil && err != ErrMoved:
+		return err
+	case w == nil:
+	case err == ErrMoved:
+		b.refused++
+		w.Failed(b.machine.Refusal(err))
+	default:
+		b.applied++
+		w.Done()
+	}
+	return nil
+}
+
+// abandon answers the waiters of committed entries that this replica cannot apply. Others may.
+func (b *Batch) abandon(waiters []Waiter) {
+	for _, w := range waiters {
+		if w != nil {
+			w.Failed(b.machine.Refusal(ErrUnknown))
+		}
+	}
+}
+
+func (r *Raft) endBatch() error {
+	b := &r.unapplied.batch
+	entries := b.entries
+	b.entries = nil
+	clear(b.waiters)
+	r.host.counters.Applied += b.applied
+	r.host.counters.Refused += b.refused
+	if b.err != nil {
+		return fmt.Errorf("group %d, %w", r.c.Group, b.err)
+	}
+	return r.noteApplied(entries)
+}
+
+// noteApplied records that the next entries are applied.
+func (r *Raft) noteApplied(entries []*raftpb.Entry) error {
+	q, last := &r.unapplied, entries[len(entries)-1]
+	r.applied, r.appliedTerm = last.GetIndex(), last.GetTerm()
+	q.done += len(entries)
+	if len(q.rest()) == 0 {
+		q.done = 0
+		for _, response := range q.messages.pop().GetResponses() {
+			if err := r.rn.Step(response); err != nil {
+				return fmt.Errorf("group %d: %w", r.c.Group, err)
+			}
+		}
+	}
+	r.reads.applied(r)
+	return nil
+}
+
+func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
+	r.takePending(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
+	var cc raftpb.ConfChangeV2
+	if err := proto.Unmarshal(e.Data, &cc); err != nil {
+		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w", r.c.Group, e.GetIndex(), err)
+	}
+	next, err := r.conf.changed(e.GetIndex(), r.change(&cc), cc.GetContext())
+	if err != nil {
+		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
+	}
+	r.conf, r.sealAt, r.seal = next, r.log.last(), true
+	r.log.conf = next.confState()
+	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
+	fx.changed(r.c.Group)
+	return r.noteApplied(r.unapplied.rest()[:1])
+}

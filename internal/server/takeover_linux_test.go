@@ -1,0 +1,100 @@
+package server
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// lockPartition locks all stripes of a key's partition, as a long command does, until unlock is called.
+func lockPartition(h *harness, key string) (unlock func()) {
+	table := h.srv.partition([]byte(key)).Table
+	table.LockMask(table.AllStripes())
+	unlock = sync.OnceFunc(func() { table.UnlockMask(table.AllStripes()) })
+	h.t.Cleanup(unlock)
+	return unlock
+}
+
+func expectLines(t *testing.T, r *bufio.Reader, want ...string) {
+	t.Helper()
+	for _, w := range want {
+		if line, err := r.ReadString('\n'); strings.TrimSpace(line) != w {
+			t.Fatalf("%q, %v; want %q", line, err, w)
+		}
+	}
+}
+
+func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
+	h := newHarness(t, harnessOptions{dir: "data", fs: newStallingDisk().fs(), policy: wal.Always,
+		settings: func(c *config.Server) { c.IOThreads = 1 }})
+	h.listen("loops")
+	if h.srv.partition([]byte("slow")) == h.srv.partition([]byte("fast")) {
+		t.Fatal("the keys must be in two partitions")
+	}
+	fast := h.dial()
+	fastReplies := bufio.NewReader(fast)
+	conns, replies := make([]*net.TCPConn, 10), make([]*bufio.Reader, 10)
+	for i := range conns {
+		conns[i] = h.dial()
+		replies[i] = bufio.NewReader(conns[i])
+	}
+	for round := 1; round <= 3; round++ {
+		unlock := lockPartition(h, "slow")
+		for i, conn := range conns {
+			// The commands behind the one that waits are in the loop's input buffer.
+			write(t, conn, fmt.Sprintf("SET fast{fast} 1\r\nINCR {slow}%d\r\nECHO first%d\r\n", i, i))
+		}
+		for range 20 {
+			write(t, fast, "SET fast some-other-input\r\nSTRLEN fast\r\n")
+			expectLines(t, fastReplies, "+OK", ":16")
+		}
+		for _, conn := range conns {
+			write(t, conn, "PING\r\n")
+		}
+		unlock()
+		for i, r := range replies {
+			expectLines(t, r, "+OK", fmt.Sprint(":", round), "$6", fmt.Sprint("first", i), "+PONG")
+		}
+	}
+}
+
+func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.IOThreads = 1 }})
+	h.listen("loops")
+	other, subscriber, killed := h.dial(), h.dial(), h.dial()
+	otherReplies, messages, killedReplies := bufio.NewReader(other), bufio.NewReader(subscriber), bufio.NewReader(killed)
+	write(t, subscriber, "HELLO 3\r\nSUBSCRIBE news\r\nPING\r\n")
+	for line := ""; line != "+PONG\r\n"; {
+		var err error
+		if line, err = messages.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+	}
+	unlock := lockPartition(h, "slow")
+	write(t, subscriber, "EXISTS slow\r\n")
+	write(t, killed, "EXISTS slow\r\n")
+	l := h.srv.driver.(*loopDriver).loops[0]
+	h.await("both sessions are detached", func() bool {
+		detached := make(chan int)
+		l.post(func() { detached <- l.detached })
+		return <-detached == 2
+	})
+	write(t, other, "PUBLISH news a\r\nPUBLISH news b\r\nCLIENT KILL ADDR "+killed.LocalAddr().String()+"\r\n")
+	expectLines(t, otherReplies, ":1", ":1", ":1")
+	unlock()
+	expectLines(t, messages, ":0", ">3", "$7", "message", "$4", "news", "$1", "a", ">3", "$7", "message", "$4", "news", "$1", "b")
+	for {
+		if _, err := killedReplies.ReadString('\n'); err != nil {
+			if timeout, ok := err.(net.Error); ok && timeout.Timeout() {
+				t.Error("the killed connection is still open")
+			}
+			return
+		}
+	}
+}

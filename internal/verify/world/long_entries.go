@@ -1,0 +1,69 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+)
+
+// Computing takes no simulated time. So a replica sleeps instead of applying a long command, and
+// holds its partition's lock meanwhile.
+
+// slowEntries lets some entries take up to two election timeouts, each on one replica, until the faults end.
+func (w *World) slowEntries() {
+	if !w.cfg.uses(featureLongEntries) {
+		return
+	}
+	random := w.cfg.random("long entries")
+	w.witness.duration = func([]byte) time.Duration {
+		if random.IntN(100) > 0 {
+			return 0
+		}
+		w.happened("long entry")
+		return time.Duration(10<<random.IntN(8)) * time.Millisecond
+	}
+}
+
+// drillLongCommand writes an entry that takes seconds on every replica. That must cost no election,
+// and other partitions must not wait for it.
+func (w *World) drillLongCommand(ctx context.Context, db *client.Client, _ *machine, key string) error {
+	const takes, promised = 3 * time.Second, 250 * time.Millisecond
+	value := []byte("a long command")
+	w.witness.duration = func(entry []byte) time.Duration {
+		if bytes.Contains(entry, value) {
+			return takes
+		}
+		return 0
+	}
+	defer func() { w.witness.duration = nil }()
+	done := make(chan error, 1)
+	go func() {
+		_, err := db.Put(ctx, key, value)
+		done <- err
+	}()
+	others := w.placed.Partitions[1:]
+	for began, i := time.Now(), 0; time.Since(began) < takes && len(others) > 0; i++ {
+		sent := time.Now()
+		if _, err := db.Put(ctx, keyIn(&others[i%len(others)]), nil); err != nil {
+			return err
+		}
+		if took := time.Since(sent); took > promised {
+			return fmt.Errorf("a write has waited %v for a long command in another partition", took)
+		}
+		time.Sleep(promised)
+	}
+	if err := <-done; err != nil {
+		return err
+	}
+	st, err := w.operator.status()
+	if err == nil && st.Partitions[0].Term != w.placed.Partitions[0].Term {
+		err = errors.New("a long command has caused an election")
+	}
+	return err
+}
