@@ -481,6 +481,9 @@ func (r *Raft) compact() {
 	if r.log.bytes <= r.host.o.KeepBytes || r.installing {
 		return
 	}
+	if r.unapplied.done > 0 {
+		return // Raft learns of applied entries only when all of a message are, and may read them until then
+	}
 	upTo := r.applied
 	if !r.host.crowded || r.log.bytes <= r.host.hardKeepBytes() {
 		for _, pin := range r.pins {
