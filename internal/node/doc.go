@@ -61,7 +61,7 @@
 //
 // # Writes in a cluster
 //
-//	session    calls Submit. With Partition.mu held, Submit sets the time stamp and copies
+//	session    calls Submit. With Partition.proposing held, Submit sets the time stamp and copies
 //	           the entry into the worker's inbox. A node that does not lead refuses the
 //	           write and names the leader. Other refusals: ErrBusy if the queue is full,
 //	           ErrNoSpace if disks are full.
@@ -112,7 +112,8 @@
 //	              files: see package sideload                   (with a disk)
 //	worker        the only goroutine that uses replica.Host. It also executes the next step
 //	              of each move, transfers leadership to preferred replicas, and removes
-//	              replicas that are no longer wanted
+//	              replicas that are no longer wanted. If a group's entries take long to
+//	              apply, a new goroutine becomes the worker (package watchdog)
 //	membership    tells the cluster this node's address, and the other nodes which groups
 //	              this node leads
 //	controller    on the leader of the meta group: executes what meta.Plan proposes
@@ -147,8 +148,8 @@
 //	evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
 //	Partition.mu → the log's locks
-//	Partition.mu → worker.mu
-//	Partition.mu → leaders.mu
+//	Partition.mu, Partition.proposing → worker.mu
+//	Partition.mu, Partition.proposing → leaders.mu
 //	metaReplica.snapshotting → metaReplica.mu
 //	topology.mu → leaders.mu
 //
@@ -156,7 +157,8 @@
 // together with these locks. No other lock is taken while one of the remaining locks is held (those of
 // peerStates, lostReplicas, contact, pace, backups, snapshotter).
 //
-// The worker may take Partition.mu and the locks after it. It must not take snapshotting, publishing or
+// The worker may take Partition.mu and the locks after it, but not while the group applies a long entry.
+// It must not take snapshotting, publishing or
 // shortening, because their holders may wait for the worker. Nobody may wait for the worker while holding
 // Partition.mu.
 //

@@ -3,9 +3,10 @@ package node
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -30,14 +31,58 @@ func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, 
 	if !h.clustered {
 		return h, nil
 	}
-	done := make(ownWait, 1) // an empty entry is applied after all that were proposed before it
-	last := Part{Partition: partitions[0], Entry: command.AppendClock(command.Begin(nil)), Sink: done, own: true}
-	if err := n.submitAndWait(ctx, []Part{last}, done); err != nil {
+	if err := n.awaitProposed(ctx, partitions[0]); err != nil {
 		h.Release()
 		return nil, err
 	}
 	return h, nil
 }
+
+// awaitProposed waits until this leader has applied all writes that were proposed before. It writes
+// nothing to the log, because the owner of a Hold may only read.
+func (n *Node) awaitProposed(ctx context.Context, p *Partition) error {
+	if p.mode.Load() <= modeConverting {
+		return nil // its writes are applied at once
+	}
+	last, err := n.lastProposed(ctx, p)
+	if err != nil || last <= p.view.Applied() {
+		return err
+	}
+	done := make(ownWait, 1)
+	if !n.worker.read(groupID(p.Number), last, false, done) {
+		return wal.ErrClosed
+	}
+	return <-done // the worker always answers, also when it ends
+}
+
+// lastProposed returns the end of p's log, as soon as all earlier proposals have an index.
+func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
+	group := groupID(p.Number)
+	for pause := time.Duration(0); ; pause = time.Millisecond {
+		var st replica.Status
+		queued := false
+		asked := n.worker.ask(func() {
+			st, _ = n.worker.host.Status(group)
+			queued = st.Queued || n.worker.hasProposal(group)
+		})
+		switch {
+		case !asked:
+			return 0, wal.ErrClosed
+		case !st.Leads:
+			return 0, n.requests.refusal(group)
+		case !queued:
+			return st.Last, nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+	}
+}
+
+// Wanted reports whether another write has had to wait.
+func (h *Hold) Wanted() bool { return h.refused.Load() }
 
 // Valid reports whether nobody else can have written since HoldWrites. That ends with Release, an election or a split.
 func (h *Hold) Valid() bool {

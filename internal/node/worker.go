@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,6 +124,13 @@ func (w *worker) propose(group uint32, entry []byte, copied bool, waiter replica
 		w.poke()
 	}
 	return true
+}
+
+// hasProposal reports whether a proposal for the group waits in the inbox.
+func (w *worker) hasProposal(group uint32) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.in.Proposals, func(p raftloop.Proposal) bool { return p.Group == group })
 }
 
 // copy returns a copy of an entry, in memory that entries share.

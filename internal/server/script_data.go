@@ -349,6 +349,9 @@ func (k *usedKey) live(s *store.Stripe, e *store.Entry, now int64) uint64 {
 	return e.Version
 }
 
+// mayWrite reports whether the user of the present job has the right to write.
+func (d *scriptData) mayWrite() bool { return d.user == nil || d.user.MayWrite() }
+
 // replyRoom returns the size that the reply of the next command may have. In a transaction, the
 // replies of the earlier commands are in the same buffer.
 func (d *scriptData) replyRoom() int64 {

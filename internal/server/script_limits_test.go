@@ -54,3 +54,20 @@ func TestWithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 		t.Errorf("the first message: %v, %v", m, err)
 	}
 }
+
+func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
+	h := guarded(t, harnessOptions{})
+	h.srv.scripts.holdFor = time.Hour
+	reader, writer := h.as("viewer"), h.as("root")
+	reader.ses.Input([]byte(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0` + "\r\n"))
+	h.await("the script stops writes", func() bool { return len(h.srv.scripts.holding) == 1 })
+	h.await("a write ends the script", func() bool {
+		if got := writer.send("SET k v\r\n"); got != "+OK\r\n" {
+			t.Fatalf("SET: %q", got)
+		}
+		return len(reader.delivered) > 0
+	})
+	if got := reader.pushed(); !strings.Contains(got, "may only read") {
+		t.Errorf("the script: %s", got)
+	}
+}

@@ -235,7 +235,7 @@ func (x *scripts) parseEval(spec *command.Spec, args [][]byte) (execute func(con
 		d.database = db
 		d.readOnly = d.readOnly || readOnly || s.Flags().NoWrites
 		d.allowOOM = s.Flags().AllowOOM
-		d.decides = d.decides || !d.readOnly
+		d.decides = d.decides || !d.readOnly && d.mayWrite()
 		return x.run(d, j, s, in, run)
 	}, nil
 }

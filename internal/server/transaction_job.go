@@ -19,7 +19,8 @@ import (
 // run executes the commands and writes the reply of EXEC.
 func (t *transaction) run(ctx context.Context, d *scriptData, j *job) error {
 	d.database = t.database
-	d.decides = d.decides || slices.ContainsFunc(t.queue, func(c queuedCommand) bool { return mayWrite(c.spec) })
+	writes := slices.ContainsFunc(t.queue, func(c queuedCommand) bool { return mayWrite(c.spec) })
+	d.decides = d.decides || writes && d.mayWrite()
 	unchanged, err := d.unchanged(t.watched)
 	switch {
 	case err != nil:

@@ -141,11 +141,10 @@ func TestTheExampleUsersFileIsAccepted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, role := range map[string]auth.Role{"default": auth.Read, "shop": auth.Write, "ops": auth.Admin} {
-		if u, _ := users.Current(name); u == nil || u.Role != role {
-			t.Errorf("%s is %+v", name, u)
-		}
-		if _, err := users.Authenticate(name, "change-me"); err != nil {
+		if u, err := users.Authenticate(name, "change-me"); err != nil {
 			t.Errorf("the password that the file's comment names does not work for %s", name)
+		} else if u.Role != role {
+			t.Errorf("%s is %+v", name, u)
 		}
 	}
 }

@@ -23,6 +23,7 @@ type Status struct {
 	Transferring bool
 	Installing   bool
 	Applying     bool // committed entries are being applied: see Batch
+	Queued       bool // proposals have no index yet
 	Sealed       bool // only for a leader: a majority of the voters has Conf on disk
 	Conf         *Configuration
 	LogBytes     int64
@@ -60,6 +61,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Sealed: r.role == raft.StateLeader && r.sealed(), Transferring: r.transferring != 0, Installing: r.installing, Conf: r.conf, LogBytes: r.log.bytes,
 	}
 	s.Applying = r.applying()
+	s.Queued = len(r.queue)+r.stepped.len() > 0
 	if s.Leads {
 		s.Term = r.term // the one it leads in: Raft may have heard of a later one since the last Work
 	}
