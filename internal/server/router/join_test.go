@@ -114,3 +114,30 @@ func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// The node needs longer than request-timeout for all joined scripts, but not for each of them.
+func TestPipeline_JoinedScriptsGetTimeForEachOther(t *testing.T) {
+	const scripts, each = 12, 100 * time.Millisecond
+	f := newFakeCluster(t)
+	f.before = func(ctx context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		args, _ := commandArgs(t, req)
+		n := strings.Count(strings.Join(args, " "), "EVAL")
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < time.Duration(n)*each {
+			return true, context.DeadlineExceeded
+		}
+		reply.Body = []byte(strings.Repeat(":1\r\n", n))
+		if n > 1 {
+			reply.Body = append(fmt.Appendf(nil, "*%d\r\n", n), reply.Body...)
+		} else {
+			time.Sleep(each)
+		}
+		return true, nil
+	}
+	c := startRouter(t, f, func(c *config.Router) { c.RequestTimeout = 10 * each }).dial()
+	c.send(slices.Repeat([]string{"EVAL return(1) 1 k"}, scripts)...)
+	for range scripts {
+		if got := c.reply(); got != "1" {
+			t.Errorf("%q", got)
+		}
+	}
+}
