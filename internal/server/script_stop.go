@@ -20,7 +20,7 @@ const (
 
 var (
 	errAbandoned = errors.New("the client has left")
-	errTooSlow   = errors.New("the script was ended without a write, because it ran for too long while other clients waited for it")
+	errTooSlow   = errors.New("the script was ended without a write, because it ran for too long while other requests waited for it")
 )
 
 // whyStop returns the reason to end a script of a job now, or nil. The script's goroutine calls it.
@@ -46,6 +46,9 @@ func (x *scripts) whyStop(d *scriptData, j *job, since time.Time) error {
 // othersWait reports whether the job of another client waits for the slot or the lane of a job. A
 // native connection can carry the requests of many clients.
 func (x *scripts) othersWait(d *scriptData, j *job) bool {
+	if x.srv.pausesInput(int(j.client.meta.work.unread.Load())) {
+		return true // its own requests wait, and the server would not notice that the client has left
+	}
 	native := Protocol(j.client.meta.proto.Load()) == ProtocolNative
 	other := func(o *job) bool { return o.client != j.client || native && o != j.whole() }
 	if x.starved.Load() > 0 || slices.ContainsFunc(d.taken, other) {

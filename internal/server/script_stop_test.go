@@ -38,6 +38,15 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 	}
 }
 
+func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	h.srv.scripts.patience.Store(int64(10 * time.Millisecond))
+	got := h.connect().send(endless + asRequest("EXISTS", "k") + asRequest("SET", "k", strings.Repeat("x", pauseInput+1)))
+	if !strings.Contains(got, errTooSlow.Error()) || !strings.HasSuffix(got, "+OK\r\n") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connectNative()

@@ -264,9 +264,11 @@ func (s *Session) muchOutput() bool {
 }
 
 // full reports whether the driver must stop reading.
-func (s *Session) full() bool {
-	unread := len(s.input.buf) - s.input.off
-	return s.parked && (unread > pauseInput || unread > freeBytes && s.srv.scarce())
+func (s *Session) full() bool { return s.parked && s.srv.pausesInput(len(s.input.buf)-s.input.off) }
+
+// pausesInput reports whether a waiting session with so many bytes of unread input reads no more.
+func (s *Server) pausesInput(unread int) bool {
+	return unread > pauseInput || unread > freeBytes && s.scarce()
 }
 
 // idle reports whether everything that was asked for has been answered.

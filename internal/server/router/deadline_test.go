@@ -1,0 +1,39 @@
+package router
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// The node cannot see that the router's client has left. Only the deadline ends an endless script.
+func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
+	const timeout = time.Minute
+	f := newFakeCluster(t)
+	left := make(chan time.Duration, 1)
+	f.before = func(ctx context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
+		deadline, _ := ctx.Deadline()
+		left <- time.Until(deadline)
+		reply.Body = []byte(":1\r\n")
+		return true, nil
+	}
+	r := startRouter(t, f, func(s *config.Router) { s.RequestTimeout = timeout })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	c, err := client.Open(ctx, client.Options{Addresses: []string{r.Addr()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	body := appendCommand(nil, 2, [][]byte{[]byte("eval"), []byte("return 1"), []byte("0")})
+	if err := c.Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body}, new(wire.Response)); err != nil {
+		t.Fatal(err)
+	}
+	if got := <-left; got <= 0 || got > timeout {
+		t.Errorf("the script may run for %v", got)
+	}
+}
