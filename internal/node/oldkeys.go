@@ -86,7 +86,7 @@ const maxUnsureKeys = 10_000
 
 func (n *Node) findOldKeys(o *oldKeys, withUnsure bool) {
 	o.sure, o.unsure = nil, nil
-	// By the first layout, because during a split a table has keys of slots that it no longer owns.
+	// By the first layout, too, because during a split a table has keys of slots that it no longer owns.
 	first, now := ring.Even(n.opts.Partitions), n.slots.Load()
 	var kept []byte
 	visit := func(e *store.Entry) {
@@ -97,7 +97,7 @@ func (n *Node) findOldKeys(o *oldKeys, withUnsure bool) {
 		switch {
 		case now.Of(kept) != o.p.Number:
 			o.newer = true
-		case first.Of(e.Key) != o.p.Number:
+		case first.Of(e.Key) != o.p.Number && now.Of(e.Key) != o.p.Number:
 			o.sure = append(o.sure, bytes.Clone(e.Key))
 		case len(o.unsure) == maxUnsureKeys:
 			o.newer = true

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -11,51 +12,60 @@ import (
 )
 
 func TestOldKeys_StayInDatabaseZeroAfterAnUpgrade(t *testing.T) {
-	o := smallOptions(vfs.NewMem(), wal.Always)
-	start := func() *Node {
-		n, err := Open(o)
-		if err == nil {
-			err = n.Load(t.Context())
+	for _, usesDatabases := range []bool{false, true} {
+		o := smallOptions(vfs.NewMem(), wal.Always)
+		n := startForOldKeys(t, o)
+		// An old release placed a key by its whole name, as today's does with the key of database 0.
+		inZero := func(key []byte) []byte { return database.AppendKey(nil, 0, key) }
+		misplaced, tagged := []byte("\x00db3key"), []byte("\x00db3{tag}")
+		for n.Partition(misplaced) == n.Partition(inZero(misplaced)) {
+			misplaced = append(misplaced, 'x')
 		}
-		if err != nil {
-			t.Fatal(err)
+		put := func(p *Partition, key []byte) {
+			entry := command.AppendPut(command.Begin(nil), key, []byte("v"), command.PutOp{})
+			if _, err := n.Submit(p, n.Now(), entry, nil); err != nil {
+				t.Fatal(err)
+			}
 		}
-		return n
-	}
-	n := start()
-	// An old release placed a key by its whole name, as today's does with the key of database 0.
-	old := []byte("\x00db3key")
-	for n.Partition(old) == n.Partition(database.AppendKey(nil, 0, old)) {
-		old = append(old, 'x')
-	}
-	kept := database.AppendKey(nil, 0, old)
-	for p, value := range map[*Partition]string{n.Partition(kept): "old", n.Partition(old): "database 3"} {
-		entry := command.AppendPut(command.Begin(nil), old, []byte(value), command.PutOp{})
-		if _, err := n.Submit(p, n.Now(), entry, nil); err != nil {
-			t.Fatal(err)
+		put(n.Partition(inZero(misplaced)), misplaced)
+		put(n.Partition(tagged), tagged)
+		want := [][]byte{inZero(misplaced), inZero(tagged)}
+		if usesDatabases { // then the tagged key may really belong to database 3
+			put(n.Partition(misplaced), misplaced)
+			want = [][]byte{inZero(misplaced), misplaced, tagged}
 		}
-	}
-	get := func(key []byte) (value string) {
-		table := n.Partition(key).Table
-		hash := table.Hash(key)
-		stripe := table.Stripe(hash)
-		stripe.Lock()
-		defer stripe.Unlock()
-		var e store.Entry
-		stripe.Find(hash, key, &e)
-		return string(e.Value)
-	}
-	for range 2 { // the second start replays the renaming
+		for range 2 { // the second start replays the renaming
+			if err := n.Close(); err != nil {
+				t.Fatal(err)
+			}
+			n = startForOldKeys(t, o)
+			eventually(t, "each key is in its place", func() bool {
+				absent := func(key []byte) bool { return !isStored(n, key) }
+				return int(n.Keys()) == len(want) && !slices.ContainsFunc(want, absent)
+			})
+		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		n = start()
-		eventually(t, "the old key is in database 0", func() bool { return get(kept) == "old" && n.Keys() == 2 })
-		if value := get(old); value != "database 3" {
-			t.Errorf("the key of database 3 has the value %q", value)
-		}
 	}
-	if err := n.Close(); err != nil {
+}
+
+func startForOldKeys(t *testing.T, o Options) *Node {
+	n, err := Open(o)
+	if err == nil {
+		err = n.Load(t.Context())
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
+	return n
+}
+
+func isStored(n *Node, key []byte) bool {
+	table := n.Partition(key).Table
+	hash := table.Hash(key)
+	stripe := table.Stripe(hash)
+	stripe.Lock()
+	defer stripe.Unlock()
+	return stripe.Find(hash, key, new(store.Entry))
 }
