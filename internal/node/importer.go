@@ -163,7 +163,8 @@ func (i *importer) read(ctx context.Context) error {
 		i.logger.Warn("not imported", "file", i.file, "what", what)
 	}
 	if r.IsBase() {
-		i.logger.Warn("this file is only the base of an append-only directory: vega-client load DIR also loads the later writes", "file", i.file)
+		i.logger.Warn("this file is only the base of an append-only directory: vega-client load DIR also "+
+			"loads the later writes", "file", i.file)
 	}
 	i.logger.Info("imported", "file", i.file, "keys", keys, "took", time.Since(began).Round(time.Millisecond))
 	return nil

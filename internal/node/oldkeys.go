@@ -117,7 +117,8 @@ func (n *Node) keepInDatabaseZero(p *Partition, keys [][]byte) {
 	if len(keys) == 0 || !n.Leads(p) || !n.MayCall() {
 		return
 	}
-	n.logger.Warn("keys from a release without numbered databases look like keys of other databases, and are kept in database 0",
+	n.logger.Warn("keys from a release without numbered databases look like keys of other databases, and "+
+		"are kept in database 0",
 		"partition", p.Number, "keys", len(keys), "first", fmt.Sprintf("%.100q", keys[0]))
 	for _, key := range keys {
 		// A client may have created the key anew since the upgrade. That value is the newer one.

@@ -149,7 +149,8 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 
 func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took time.Duration) error {
 	n, expired := p.Loaded.Load(), p.Expired.Load()
-	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries, "bytes": p.Bytes.Load()}
+	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
+		"bytes": p.Bytes.Load()}
 	return a.summary(fields, n, took, func(rate string) string {
 		text := fmt.Sprintf("%s: restored %s (%s)%s", dir, countOf(int(n), "entry"), byteSize(float64(p.Bytes.Load())), rate)
 		if libraries > 0 {

@@ -105,7 +105,8 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		return fmt.Errorf("finish %s: %w", name, err)
 	}
 	if out.NeedsNewRedis() {
-		fmt.Fprintln(a.env.Err, "fields of hashes expire, so only Redis 7.4 and later load this file; Valkey 9 needs --format valkey")
+		fmt.Fprintln(a.env.Err,
+			"fields of hashes expire, so only Redis 7.4 and later load this file; Valkey 9 needs --format valkey")
 	}
 	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.env.Now().Sub(begin),
 		func(rate string) string {

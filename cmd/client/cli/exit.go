@@ -47,7 +47,8 @@ func ExitCodes() []ExitCode {
 		{exitError, "any other error"},
 		{exitUsage, "the command line is invalid; nothing was sent"},
 		{exitNotFound, "the key, node or setting does not exist"},
-		{exitCondition, "a condition is not met (cas, --if-absent, --if-present, --if-version), or a restore or a switch-over is refused"},
+		{exitCondition, "a condition is not met (cas, --if-absent, --if-present, --if-version), or a restore " +
+			"or a switch-over is refused"},
 		{exitUnknown, "a write was sent and its outcome is unknown: it may have taken effect"},
 		{exitUnreachable, "no server could be reached; nothing was done"},
 		{exitDenied, "wrong credentials, or the user does not have this right"},

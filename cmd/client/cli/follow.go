@@ -131,8 +131,10 @@ If keys or commands were left out, it names them and changes nothing, unless --f
 	f := cmd.Flags()
 	f.BoolVar(&replace, "replace", false, "delete what VegaDB has before the first copy")
 	f.BoolVar(&change, "switch", false, "end following when VegaDB has every write, and let the old server refuse further ones")
-	f.BoolVar(&switching.Force, "force", false, "switch although data is missing, or the old server cannot be told to refuse writes")
-	f.DurationVar(&switching.Pause, "pause", 10*time.Second, "longest `TIME` for which --switch stops the writes of the old server's clients")
+	f.BoolVar(&switching.Force, "force", false,
+		"switch although data is missing, or the old server cannot be told to refuse writes")
+	f.DurationVar(&switching.Pause, "pause", 10*time.Second,
+		"longest `TIME` for which --switch stops the writes of the old server's clients")
 	f.BoolVar(&verify, "verify", false, "compare keys on both sides instead of following")
 	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0: all, and find keys that only VegaDB has")
 	exclusive(cmd, "switch", "verify", "replace")
@@ -140,7 +142,8 @@ If keys or commands were left out, it names them and changes nothing, unless --f
 }
 
 // follow follows the shards of a server until the switch-over.
-func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.Shard, target redis.Server, replace bool) error {
+func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.Shard, target redis.Server,
+	replace bool) error {
 	db, err := a.db(ctx)
 	if err != nil {
 		return err
@@ -187,7 +190,8 @@ func followText(all []*follow.Follower) string {
 }
 
 // switchOver ends the following of another vega-client.
-func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redis.Server, o follow.SwitchOptions) error {
+func (a *app) switchOver(ctx context.Context, shards []follow.Shard, target redis.Server,
+	o follow.SwitchOptions) error {
 	r, err := follow.Switch(ctx, shards, target, o)
 	a.printMissing(r.Missing)
 	switch {
@@ -226,7 +230,8 @@ func (a *app) printMissing(missing []follow.Omission) {
 func (a *app) printFence(f *follow.Fence) {
 	out := a.env.Out
 	if f.Err != nil {
-		fmt.Fprintf(out, "%s still accepts writes, which VegaDB does not get (%v): stop the applications that use it.\n", f.Address, f.Err)
+		fmt.Fprintf(out, "%s still accepts writes, which VegaDB does not get (%v): stop the applications that "+
+			"use it.\n", f.Address, f.Err)
 		return
 	}
 	fmt.Fprintf(out, "%s refuses writes from now on, with the error NOREPLICAS. To take them again:\n", f.Address)
@@ -256,7 +261,8 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 		fmt.Fprintf(a.env.Out, "%s not compared: the old server writes them all the time\n", countOf(int(r.Busy), "key"))
 	}
 	if len(r.Missing) > 0 {
-		return &checkError{text: "follow has left data out", hint: "delete such keys, or raise VegaDB's limits and restart follow"}
+		return &checkError{text: "follow has left data out",
+			hint: "delete such keys, or raise VegaDB's limits and restart follow"}
 	}
 	if n := len(r.Differences); n > 0 {
 		return &checkError{text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}

@@ -56,7 +56,8 @@ func (a *app) dumpFunctions(ctx context.Context, out *loader.Output) error {
 	}
 	leftOut, err := out.AddFunctions(all)
 	if leftOut > 0 {
-		fmt.Fprintf(a.env.Err, "left out: %s; the format rdb and cluster backup include them\n", countOf(leftOut, "function library"))
+		fmt.Fprintf(a.env.Err, "left out: %s; the format rdb and cluster backup include them\n", countOf(leftOut,
+			"function library"))
 	}
 	return err
 }

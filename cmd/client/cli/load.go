@@ -78,7 +78,8 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&l.format, "format", "auto", "`FORMAT`: jsonl, rdb, tsv, csv or lines; auto: by the file's first bytes and its name")
+	f.StringVar(&l.format, "format", "auto",
+		"`FORMAT`: jsonl, rdb, tsv, csv or lines; auto: by the file's first bytes and its name")
 	f.StringVar(&l.reader.KeyColumn, "key-column", "", "`COLUMN` of the key: its name in the header, or its number from 1")
 	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`COLUMN` of the value; . is the whole line of JSONL")
 	f.StringVar(&l.header, "header", "auto", "whether the first row of TSV and CSV names the columns: `auto|yes|no`")
@@ -178,7 +179,8 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 			fmt.Fprintln(a.env.Err, "left out:", what)
 		}
 		if snapshot.IsBase() {
-			fmt.Fprintln(a.env.Err, name, "is only the base of an append-only directory: load the directory to get the later writes")
+			fmt.Fprintln(a.env.Err, name,
+				"is only the base of an append-only directory: load the directory to get the later writes")
 		}
 		err = a.loadFunctions(ctx, snapshot.Libraries(), !l.ifAbsent)
 	}

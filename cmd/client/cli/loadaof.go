@@ -76,7 +76,8 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 		return err
 	}
 	n, bad := r.Progress.Loaded.Load(), r.Progress.Bad.Load()
-	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad, "cut_off_bytes": r.CutOff, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
+	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad,
+		"cut_off_bytes": r.CutOff, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
 		if bad > 0 {
 			rate += fmt.Sprintf("; %s bad", thousands(bad))
 		}

@@ -37,7 +37,8 @@ needed. Of a cluster, the address of one node is enough: each primary gets a rep
 	}
 	source.bind(cmd)
 	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "look at `N` random keys")
-	cmd.Flags().Int64Var(&o.MaxValueBytes, "max-value-bytes", 64<<20, "check all keys against this setting of VegaDB, in `BYTES`; 0: check none, which is faster")
+	cmd.Flags().Int64Var(&o.MaxValueBytes, "max-value-bytes", 64<<20,
+		"check all keys against this setting of VegaDB, in `BYTES`; 0: check none, which is faster")
 	return cmd
 }
 

@@ -39,7 +39,8 @@ const (
 var dialects = []struct{ name, file, want string }{
 	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module; 0/z`},
 	{"section of a module", "REDIS0012\xf7" + vectorset + "\x02\x01" + allItems + lastKey, "0/z; data of the module vectorset"},
-	{"array", "REDIS0014\x1c\x01a\x02\x01\x01" + "\x00\x03\x01q" + "\x01\x01abcdefgh" + lastKey, `at byte 9: key "a": the value is an array of Redis 8.8, a type that VegaDB does not have; 0/z`},
+	{"array", "REDIS0014\x1c\x01a\x02\x01\x01" + "\x00\x03\x01q" + "\x01\x01abcdefgh" + lastKey,
+		`at byte 9: key "a": the value is an array of Redis 8.8, a type that VegaDB does not have; 0/z`},
 	{"zipmap", "REDIS0003\x09\x01h\x07\x01\x01f\x01\x00v\xff\xff", "0/h"},
 	{"zipmap without its end", "REDIS0003\x09\x01h\x06\x01\x01f\x01\x00v\xff", `at byte 9: key "h": the value is damaged`},
 	{"243 of Redis", "REDIS0013\xf3\x01name" + allItems + lastKey, "0/z; metadata that modules have added to keys"},
@@ -75,7 +76,8 @@ func TestZipmap_HasLongValuesAndUnusedBytes(t *testing.T) {
 	long := strings.Repeat("x", 300)
 	zipmap := "\x02" + "\x01a\x01\x02v??" + "\x01b\xfe\x2c\x01\x00\x00\x00" + long + "\xff"
 	got, err := Restore(Seal(appendText([]byte{codeHashZipmap}, []byte(zipmap)), 3))
-	want := &Value{Type: Hash, Elements: []Element{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("b"), Value: []byte(long)}}}
+	want := &Value{Type: Hash, Elements: []Element{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("b"),
+		Value: []byte(long)}}}
 	if err != nil || !got.Equal(want) {
 		t.Errorf("%+v, %v", got, err)
 	}

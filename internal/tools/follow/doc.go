@@ -19,12 +19,14 @@
 //
 // # Invariants
 //
-//   - When everything up to an offset is applied and no repair is left, VegaDB has the same data as the old server had at that offset,
+//   - When everything up to an offset is applied and no repair is left, VegaDB has the same data as
+//     the old server had at that offset,
 //     except for the omissions.
 //   - The state in VegaDB never has an offset behind which something is missing (state.go). A new Follower fetches the keys of all commands after it,
 //     because an earlier one may have executed them already.
 //   - A transaction is atomic in VegaDB if all its keys are in one partition, or on a single node.
-//   - A key that VegaDB cannot store, and a command without keys that it cannot repeat, is an [Omission]. The state names or counts all omissions up to
+//   - A key that VegaDB cannot store, and a command without keys that it cannot repeat, is an
+//     [Omission]. The state names or counts all omissions up to
 //     its offset, and [Switch] refuses because of them.
 //
 // # Append-only files

@@ -33,7 +33,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 	for range maxChain {
 		c, err := s.Dial(ctx)
 		if err != nil && history != "" {
-			err = fmt.Errorf("%s is a replica, and its primary %s cannot be fenced (%v): nothing was changed", followed, s.Address, err)
+			err = fmt.Errorf("%s is a replica, and its primary %s cannot be fenced (%v): nothing was changed", followed,
+				s.Address, err)
 		}
 		if err != nil {
 			return nil, err
@@ -42,7 +43,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		field := func(name string) string { return infoField(info.Bulk, name) }
 		// The address is the one that the replica uses. From here it may lead to another server.
 		if err == nil && history != "" && history != field("master_replid") {
-			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary", followed, s.Address)
+			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary", followed,
+				s.Address)
 		}
 		if err == nil && field("role") == "master" {
 			f.Address, f.conn = s.Address, c

@@ -137,7 +137,8 @@ func (o *oldServer) sync(args []string) string {
 	var file bytes.Buffer
 	w, _ := loader.NewWriter(&file, loader.RDB)
 	for e := range loader.Entries(o.data.Context(), o.data.db) {
-		_ = w.Write(&loader.Record{Key: []byte(e.Key), Value: e.Value, Typed: e.Typed, ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)})
+		_ = w.Write(&loader.Record{Key: []byte(e.Key), Value: e.Value, Typed: e.Typed,
+			ExpireAt: max(e.ExpiresAt.UnixMilli(), 0)})
 	}
 	_ = w.Flush() // the replica notices errors
 	return fmt.Sprintf("+FULLRESYNC history %d\r\n$%d\r\n%s", len(o.stream), file.Len(), &file)

@@ -102,7 +102,8 @@ func (f *Follower) makeRoom() error {
 }
 
 func errHasKeys(n int64) error {
-	return fatalError{fmt.Errorf("VegaDB already has %d keys, and following needs an empty one: --replace deletes them", n)}
+	return fatalError{fmt.Errorf("VegaDB already has %d keys, and following needs an empty one: --replace "+
+		"deletes them", n)}
 }
 
 // deleteSlots deletes the keys of the old server's part of a cluster, in one database or in all

@@ -148,7 +148,8 @@ func (f *Follower) readState() error {
 }
 
 func errReplaced(source *redis.Server) error {
-	return fatalError{fmt.Errorf("VegaDB has replaced %s in a switch-over: to copy the old server once more, delete the key %s",
+	return fatalError{fmt.Errorf("VegaDB has replaced %s in a switch-over: to copy the old server once "+
+		"more, delete the key %s",
 		source.Address, StateKey(source))}
 }
 

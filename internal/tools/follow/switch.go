@@ -82,7 +82,8 @@ func (s *switchOver) run(ctx context.Context) error {
 	}
 	for i := range s.shards {
 		if _, err := s.vega.Do("SET", StateKey(&s.shards[i].Server), switched); err != nil {
-			return fmt.Errorf("the old server refuses writes now, but follow may still run: end it before you use VegaDB: %w", err)
+			return fmt.Errorf("the old server refuses writes now, but follow may still run: end it before you "+
+				"use VegaDB: %w", err)
 		}
 	}
 	return nil
@@ -121,7 +122,8 @@ func (s *switchOver) check(ctx context.Context) error {
 		}
 		s.Missing = append(s.Missing, omitted...)
 		if fence.writable != "" {
-			s.Missing = append(s.Missing, omissionf("the replica %s accepts writes of its own, which it does not pass on", fence.writable))
+			s.Missing = append(s.Missing,
+				omissionf("the replica %s accepts writes of its own, which it does not pass on", fence.writable))
 		}
 	}
 	if err := checkSettled(ctx, s.shards); err != nil {
@@ -146,13 +148,15 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 	case err != nil:
 		return state, err
 	case v.Null:
-		return state, fmt.Errorf("VegaDB does not follow %s: start vega-client follow with the same address, and wait until it has copied everything", server.Address)
+		return state, fmt.Errorf("VegaDB does not follow %s: start vega-client follow with the same address, "+
+			"and wait until it has copied everything", server.Address)
 	case string(v.Bulk) == switched:
 		return state, fmt.Errorf("VegaDB has already replaced %s", server.Address)
 	}
 	state, err = parseState(string(v.Bulk))
 	if err == nil && !state.continues(s.shards[shard].Slots) {
-		err = fmt.Errorf("%s must be copied anew, so nothing was changed: wait until vega-client follow has done that", server.Address)
+		err = fmt.Errorf("%s must be copied anew, so nothing was changed: wait until vega-client follow has "+
+			"done that", server.Address)
 	}
 	return state, err
 }

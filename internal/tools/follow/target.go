@@ -65,7 +65,8 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := &target{conn: conn, applied: applied, suspects: map[place]bool{}, flight: make(chan sent, maxFlight), done: make(chan struct{})}
+	t := &target{conn: conn, applied: applied, suspects: map[place]bool{}, flight: make(chan sent, maxFlight),
+		done: make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
 		_ = conn.Close() // the first error has the cause

@@ -53,8 +53,10 @@ func (s *survey) difference(name string) string {
 
 // renamed looks for commands that rename-command has changed or removed.
 func (s *survey) renamed() error {
-	const skipped, needed = "follow cannot repeat it under another name, and the switch-over is refused after it", "follow or the switch-over needs it"
-	for _, c := range [][2]string{{"flushall", skipped}, {"flushdb", skipped}, {"swapdb", skipped}, {"config", needed}, {"client", needed}, {"dump", needed}} {
+	const skipped, needed = "follow cannot repeat it under another name, and the switch-over is refused after it",
+		"follow or the switch-over needs it"
+	for _, c := range [][2]string{{"flushall", skipped}, {"flushdb", skipped}, {"swapdb", skipped}, {"config",
+		needed}, {"client", needed}, {"dump", needed}} {
 		answer, err := s.c.Do("COMMAND", "INFO", c[0])
 		if err != nil {
 			return fmt.Errorf("renamed commands (%w)", err)

@@ -133,7 +133,8 @@ func (s *survey) databases() {
 // role describes what a switch-over does at a replica.
 func (s *survey) role() {
 	if s.info["role"] == "slave" {
-		s.differs("this is a replica: the switch-over must reach its primary %s:%s with the same user", s.info["master_host"], s.info["master_port"])
+		s.differs("this is a replica: the switch-over must reach its primary %s:%s with the same user",
+			s.info["master_host"], s.info["master_port"])
 	}
 }
 

@@ -51,7 +51,8 @@ func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
 	}
 	defer c.Close()
 	large, small := strings.Repeat("x", 2000), strings.Repeat("x", 900)
-	for _, args := range [][]string{{"RPUSH", "fine", small, small, small}, {"SET", "bitmap", large}, {"SELECT", "3"}, {"RPUSH", "jobs", "a", large}} {
+	for _, args := range [][]string{{"RPUSH", "fine", small, small, small}, {"SET", "bitmap", large}, {"SELECT",
+		"3"}, {"RPUSH", "jobs", "a", large}} {
 		if _, err := c.Do(args...); err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +61,8 @@ func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Missing) != 2 || !strings.HasPrefix(r.Missing[0], `database 0, key "bitmap"`) || !strings.HasPrefix(r.Missing[1], `database 3, key "jobs"`) {
+	if len(r.Missing) != 2 || !strings.HasPrefix(r.Missing[0], `database 0, key "bitmap"`) ||
+		!strings.HasPrefix(r.Missing[1], `database 3, key "jobs"`) {
 		t.Errorf("%q, %q", r.Missing, r.Differs)
 	}
 }
