@@ -35,8 +35,9 @@ func fillKey(key string) [][]string {
 		"{m}list":   {{"RPUSH", key, element, "a"}},
 		"{m}set":    {{"SADD", key, element, "a"}},
 		"{m}zset":   {{"GEOADD", key, "1", "1", element, "1", "1", "a"}},
-		"{m}stream": {{"XADD", key, "1", "a", element}, {"XGROUP", "CREATE", key, "a", "0"}, {"XREADGROUP", "GROUP", "a", "a", "STREAMS", key, ">"}},
-		"{m}hll":    {{"PFADD", key, "a"}},
+		"{m}stream": {{"XADD", key, "1", "a", element}, {"XGROUP", "CREATE", key, "a", "0"},
+			{"XREADGROUP", "GROUP", "a", "a", "STREAMS", key, ">"}},
+		"{m}hll": {{"PFADD", key, "a"}},
 	}[key]...)
 }
 
@@ -133,7 +134,8 @@ func amplifying(spec *command.Spec, key string, long bool) (requests [][]string)
 			s := shape{key: key, number: number, option: option}
 			words := append(strings.Split(spec.FullName(), "|"), s.list(spec.Args)...)
 			options = max(options, s.seen)
-			amplifies := len(words) > len(plain)+repetitions || slices.Contains(words, number) && !slices.Contains(plain, number)
+			amplifies := len(words) > len(plain)+repetitions ||
+				slices.Contains(words, number) && !slices.Contains(plain, number)
 			if line := strings.Join(words, " "); !seen[line] && (long || option <= 0 || amplifies) {
 				seen[line] = true
 				requests = append(requests, words)

@@ -204,18 +204,20 @@ func manyClients(t *testing.T, m *measured) {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}
 	many := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
+	times := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
+	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
 	loads := map[string][][]string{
 		"unread replies":          many(40, get...),
-		"large replies":           many(2, append([]string{"HMGET", "{m}hash"}, strings.Fields(strings.Repeat("a ", 14))...)...),
+		"large replies":           many(2, append([]string{"HMGET", "{m}hash"}, times(14, "a")...)...),
 		"replies of writes":       many(4, "GETEX", "{m}string", "PERSIST"),
 		"lists of keys":           many(2, "KEYS", "*"),
 		"open transactions":       append(many(1, "MULTI"), many(3, "SET", "k", element)...),
 		"replies of transactions": slices.Concat(many(1, "MULTI"), many(14, get...), many(1, "EXEC")),
 		"watched keys":            many(20, "WATCH", key),
-		"blocked commands":        many(1, slices.Concat([]string{"BLPOP"}, slices.Repeat([]string{key}, 20), []string{"0"})...),
-		"many arguments":          many(1, slices.Concat([]string{"BLPOP"}, slices.Repeat([]string{""}, 30_000), []string{"0"})...),
+		"blocked commands":        many(1, slices.Concat([]string{"BLPOP"}, times(20, key), []string{"0"})...),
+		"many arguments":          many(1, slices.Concat([]string{"BLPOP"}, times(30_000, ""), []string{"0"})...),
 		"subscriptions":           many(1, append([]string{"SUBSCRIBE"}, key+"1", key+"2", key+"3")...),
-		"scripts":                 many(1, "EVAL", "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t", "0"),
+		"scripts":                 many(1, "EVAL", script, "0"),
 		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
 	for _, name := range slices.Sorted(maps.Keys(loads)) {

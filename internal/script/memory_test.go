@@ -36,9 +36,11 @@ func heapBytes() (live, ever int) {
 
 func TestCompileCost_CoversTheCompiler(t *testing.T) {
 	for _, piece := range []string{
-		"a=1 ", "f()", "f''", "f{}", "a=#b ", "a=b..c ", "a=b%c ", "a=-b ", "a=b<c ", "a=b and c or d ", "a.b.c=d ", "a:b()",
+		"a=1 ", "f()", "f''", "f{}", "a=#b ", "a=b..c ", "a=b%c ", "a=-b ",
+		"a=b<c ", "a=b and c or d ", "a.b.c=d ", "a:b()",
 		"do end ", "if a then end ", "while a do end ", "repeat until a ", "for i=a,b,c do end ", "for k in a do end ",
-		"a=function() end ", "do local a,b,c end ", "a={1,2,3,4,5,6} ", "a={b=1} ", "a='" + strings.Repeat("x", 5000) + "'",
+		"a=function() end ", "do local a,b,c end ", "a={1,2,3,4,5,6} ", "a={b=1} ",
+		"a='" + strings.Repeat("x", 5000) + "'",
 	} {
 		source := strings.Repeat(piece, 500)
 		_, before := heapBytes()
@@ -65,7 +67,8 @@ func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
 
 // Each script ends with a call of a command, during which the heap is measured.
 func TestRun_ChargesWhatTheScriptKeeps(t *testing.T) {
-	const loop = "local s, t = ('x'):rep(5e4), {} for i = 1, %d do %s end for i = 1, 300 do local x = s .. i end redis.call('PING')"
+	const loop = "local s, t = ('x'):rep(5e4), {} for i = 1, %d do %s end " +
+		"for i = 1, 300 do local x = s .. i end redis.call('PING')"
 	for _, test := range []struct {
 		times int
 		body  string
@@ -125,7 +128,8 @@ func TestRun_EndsBeforeALargeResultIsAllocated(t *testing.T) {
 		_, before := heapBytes()
 		err := e.Run(&w, s, Input{Call: func([]byte, int, [][]byte) []byte { return long }})
 		_, after := heapBytes()
-		if !errors.Is(err, ErrMemory) || !strings.HasPrefix(string(w.Buf), "-ERR not enough memory") || after-before > 16*limit {
+		if !errors.Is(err, ErrMemory) || !strings.HasPrefix(string(w.Buf), "-ERR not enough memory") ||
+			after-before > 16*limit {
 			t.Errorf("%s: %v, %.40q, after allocating %d bytes", source, err, w.Buf, after-before)
 		}
 	}

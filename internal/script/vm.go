@@ -38,7 +38,7 @@ type machine struct {
 	position     string // where the last error was raised
 	names        map[lua.LValue]int
 	threads      map[*lua.LState]*lua.LFunction // coroutines that were not yet started
-	broken       bool                           // after a panic inside gopher-lua, or with large registers: not to be used again
+	broken       bool                           // by a panic, or too large: not to be used again
 
 	// Buffers of redis.call.
 	words [][]byte

@@ -53,11 +53,13 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 			if !strings.Contains(reply, "-ERR "+errBuffersTooSmall.Text) {
 				t.Fatalf("last reply: %.100q", reply)
 			}
-			if got := other.send("SET a b\r\nEVAL \"return redis.call('GET', 'a')\" 0\r\n"); got != "+OK\r\n$1\r\nb\r\n" {
+			got := other.send("SET a b\r\nEVAL \"return redis.call('GET', 'a')\" 0\r\n")
+			if got != "+OK\r\n$1\r\nb\r\n" {
 				t.Errorf("another client gets %q", got)
 			}
 			if test.first == "MULTI\r\n" {
-				if got := hog.send("EXEC\r\nEXISTS k\r\n"); !strings.HasPrefix(got, "-EXECABORT") || !strings.HasSuffix(got, ":0\r\n") {
+				got := hog.send("EXEC\r\nEXISTS k\r\n")
+				if !strings.HasPrefix(got, "-EXECABORT") || !strings.HasSuffix(got, ":0\r\n") {
 					t.Errorf("EXEC: %q", got)
 				}
 			}
@@ -80,7 +82,8 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	script := "redis.call('SET', 'half', 1) pcall(string.rep, 'x', 1e6)"
-	if got := c.send("MULTI\r\n" + asRequest("EVAL", script, "0") + "EXEC\r\nEXISTS half\r\n"); !strings.Contains(got, "QUEUED\r\n-BUSY ") || !strings.HasSuffix(got, ":0\r\n") {
+	got := c.send("MULTI\r\n" + asRequest("EVAL", script, "0") + "EXEC\r\nEXISTS half\r\n")
+	if !strings.Contains(got, "QUEUED\r\n-BUSY ") || !strings.HasSuffix(got, ":0\r\n") {
 		t.Errorf("a transaction with a large script: %q", got)
 	}
 	for body, want := range map[string]wire.Status{"small": wire.OK, large: wire.Busy} {
@@ -105,8 +108,11 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				hog, other := h.dial(), h.dial()
 				write(t, hog, request)
 				h.await("the large request", func() bool {
-					queued := slices.ContainsFunc(h.srv.door.Open(), func(s *Session) bool { return s.meta.work.queued.Load() == 61 })
-					return queued || h.srv.blockedClients.Load() > 0 || h.runningScripts() > 0 && h.srv.buffers.Used() > 2<<20
+					queued := slices.ContainsFunc(h.srv.door.Open(), func(s *Session) bool {
+						return s.meta.work.queued.Load() == 61
+					})
+					return queued || h.srv.blockedClients.Load() > 0 ||
+						h.runningScripts() > 0 && h.srv.buffers.Used() > 2<<20
 				})
 				others := h.srv.buffers.Room() - 100<<10
 				h.srv.buffers.Add(int(others))
@@ -124,8 +130,11 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 }})
 	c := h.connect()
 	idle := h.srv.buffers.Used()
-	for _, call := range []string{"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'"} {
-		source := "local s = ('x'):rep(5e4) redis.call('SET', 'first', 1) for i = 1, 2000 do redis.pcall(" + call + ") end"
+	for _, call := range []string{
+		"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'",
+	} {
+		source := "local s = ('x'):rep(5e4) redis.call('SET', 'first', 1) " +
+			"for i = 1, 2000 do redis.pcall(" + call + ") end"
 		got := c.send(asRequest("EVAL", source, "0") + "DBSIZE\r\nSCRIPT FLUSH\r\n")
 		if !strings.HasPrefix(got, "-ERR not enough memory") || !strings.HasSuffix(got, ":0\r\n+OK\r\n") {
 			t.Errorf("%s: %.200q", call, got)
@@ -149,7 +158,9 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	h := newHarness(t, smallBuffers())
 	c := h.connect()
 	name := strings.Repeat("n", maxNameBytes+1)
-	for _, args := range [][]string{{"CLIENT", "SETNAME", name}, {"CLIENT", "SETINFO", "lib-ver", name}, {"HELLO", "2", "SETNAME", name}} {
+	for _, args := range [][]string{
+		{"CLIENT", "SETNAME", name}, {"CLIENT", "SETINFO", "lib-ver", name}, {"HELLO", "2", "SETNAME", name},
+	} {
 		if got := c.send(asRequest(args...)); got != "-ERR "+errLongName.Text+"\r\n" {
 			t.Errorf("%s: %.80q", args[1], got)
 		}
@@ -157,10 +168,12 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	for i := range 100 {
 		c.send(asRequest("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 50<<10))))
 	}
-	if _, bytes := h.srv.scripts.engine.Cached(); bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.buffers.Used() < int64(bytes) {
+	_, bytes := h.srv.scripts.engine.Cached()
+	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.buffers.Used() < int64(bytes) {
 		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.buffers.Used())
 	}
-	library := "#!lua name=l\nredis.register_function{function_name='f', callback=function() end, description=('x'):rep(2e6)}"
+	library := "#!lua name=l\n" +
+		"redis.register_function{function_name='f', callback=function() end, description=('x'):rep(2e6)}"
 	if got := c.send(asRequest("FUNCTION", "LOAD", library)); !strings.Contains(got, "buffer-limit") {
 		t.Errorf("a large library: %q", got)
 	}

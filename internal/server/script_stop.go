@@ -20,7 +20,8 @@ const (
 
 var (
 	errAbandoned = errors.New("the client has left")
-	errTooSlow   = errors.New("the script was ended without a write, because it ran for too long while other requests waited for it")
+	errTooSlow   = errors.New("the script was ended without a write, " +
+		"because it ran for too long while other requests waited for it")
 )
 
 // whyStop returns the reason to end a script of a job now, or nil. The script's goroutine calls it.

@@ -41,7 +41,8 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.srv.scripts.patience.Store(int64(10 * time.Millisecond))
-	got := h.connect().send(endless + asRequest("EXISTS", "k") + asRequest("SET", "k", strings.Repeat("x", pauseInput+1)))
+	large := asRequest("SET", "k", strings.Repeat("x", pauseInput+1))
+	got := h.connect().send(endless + asRequest("EXISTS", "k") + large)
 	if !strings.Contains(got, errTooSlow.Error()) || !strings.HasSuffix(got, "+OK\r\n") {
 		t.Errorf("got %q", got)
 	}
