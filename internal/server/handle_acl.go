@@ -69,6 +69,9 @@ func (s *Server) rulesOf(u *auth.User) (r aclRules) {
 	if !u.MayWrite() {
 		r.commands += " -@write"
 	}
+	if !u.HasWholeRole() {
+		r.commands = "-@all +@" + strings.Join(u.Categories, " +@")
+	}
 	if !u.AllKeys() {
 		var keys, channels []string
 		for _, prefix := range u.Prefixes {
@@ -268,6 +271,9 @@ func (s *Server) tryChangeUsers(ctx context.Context, edit func(users *auth.Users
 	if err != nil || document == seen {
 		return err
 	}
+	if s.hasNode() && !s.node.MayNameClients() && hasCategories(document) { // both came with one version
+		return errOldNodes
+	}
 	request := wire.AdminRequest{Op: wire.AdminUsers, Document: document, Seen: wire.UsersMark(seen)}
 	_, err = s.node.Admin(ctx, request.Append(nil))
 	if errors.Is(err, node.ErrNotClustered) {
@@ -286,6 +292,12 @@ func (s *Server) tryChangeUsers(ctx context.Context, edit func(users *auth.Users
 		}
 	}
 	return err
+}
+
+// hasCategories reports whether a valid users file limits a user to categories of commands.
+func hasCategories(document string) bool {
+	users, _ := auth.List(document)
+	return slices.ContainsFunc(users, func(u auth.User) bool { return !u.HasWholeRole() })
 }
 
 var errNoUsersFile = &resp.Error{Code: "ERR", Text: "This server has no users file: see the setting users-file"}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -23,11 +24,29 @@ func grants(user *auth.User, access command.Access) bool {
 	return user.MayAdmin()
 }
 
-// Permit returns an error if the user's role or prefixes do not allow the command, and nil if they
-// do. args must have a valid number of arguments. A nil user may run nothing.
+// connecting lists the commands that client libraries need to connect and to find the leaders. They
+// show no data, and change nothing outside their connection. Read only.
+var connecting = []string{
+	"auth", "hello", "quit", "reset", "ping", "client|setname", "client|setinfo", "command",
+	"asking", "readonly", "cluster|info", "cluster|nodes", "cluster|shards", "cluster|slots",
+}
+
+// inCategories reports whether a user's categories admit a command.
+func inCategories(user *auth.User, spec *command.Spec) bool {
+	switch {
+	case user.HasWholeRole(), slices.Contains(connecting, spec.FullName()):
+		return true
+	case runsCommands(spec): // the node that runs them may not know the categories
+		return false
+	}
+	return slices.ContainsFunc(user.Categories, spec.InCategory)
+}
+
+// Permit returns an error if the user's role, categories or prefixes do not allow the command, and
+// nil if they do. args must have a valid number of arguments. A nil user may run nothing.
 func Permit(user *auth.User, spec *command.Spec, args [][]byte) error {
 	switch {
-	case !grants(user, spec.Access):
+	case !grants(user, spec.Access), !inCategories(user, spec):
 		return ErrNoPerm
 	case user.AllKeys():
 		return nil
@@ -69,6 +88,8 @@ func (s *nativeSession) permitOp(op wire.Op) error {
 	case user == nil:
 		return errUserGone
 	case !grants(user, accessOf(op)):
+		return errMayNot
+	case op == wire.OpPublish && !user.HasCategory("pubsub"), op == wire.OpStats && !user.HasWholeRole():
 		return errMayNot
 	}
 	return nil

@@ -216,3 +216,34 @@ func TestSetUser_HonoursOrRefusesEachRule(t *testing.T) {
 		}
 	}
 }
+
+func TestSetUser_GivesOnlyTheCategoriesThatItNames(t *testing.T) {
+	h := guarded(t, harnessOptions{})
+	root := h.as("root")
+	set := func(rules string) {
+		t.Helper()
+		if got := root.send("ACL SETUSER default " + rules + "\r\n"); got != "+OK\r\n" {
+			t.Fatalf("%s: %q", rules, got)
+		}
+	}
+	for _, test := range []struct{ rules, allowed, forbidden string }{
+		{"-@all +@read", "GET a,PING", "SET a 1,INFO,SUBSCRIBE a,EVAL_RO x 0,FUNCTION DUMP,SELECT 1,MULTI"},
+		{"+@write", "GET a,SET a 1", "PUBLISH a b,EVAL x 0,SCRIPT LOAD x,VEGA EXEC 0 1 info,FLUSHALL"},
+		{"+@pubsub +@transaction +@connection &*", "PUBLISH a b,EXEC,SELECT 1", "INFO,CLIENT LIST,FCALL f 0"},
+		{"-@write", "GET a,SUBSCRIBE a", "SET a 1,INFO"},
+		{"+@all -@admin resetkeys ~a* &a*", "INFO,EVAL x 0,PUBLISH a b", "PUBLISH b b,FLUSHALL"},
+	} {
+		set(test.rules)
+		for want, requests := range map[string]string{"+OK": test.allowed, "no permissions": test.forbidden} {
+			for request := range strings.SplitSeq(requests, ",") {
+				if got := root.send("ACL DRYRUN default " + request + "\r\n"); !strings.Contains(got, want) {
+					t.Errorf("after %s: %s: %q", test.rules, request, got)
+				}
+			}
+		}
+	}
+	set("-@all +@read")
+	if got := root.send("ACL LIST\r\n"); !strings.Contains(got, "user default on ~a* &a* -@all +@read\r\n") {
+		t.Errorf("%q", got)
+	}
+}

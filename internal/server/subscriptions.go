@@ -126,7 +126,7 @@ func (u *subscriptions) write(messages []*pubsub.Message) {
 // key that a notification is about.
 func (u *subscriptions) mayHear(m *pubsub.Message) bool {
 	user := u.s.currentUser()
-	return user.AllowsName(m.Channel) && (m.Key == nil || user.AllowsName(m.Key))
+	return user.HasCategory("pubsub") && user.AllowsName(m.Channel) && (m.Key == nil || user.AllowsName(m.Key))
 }
 
 // writeMessageHead writes a message without its payload.

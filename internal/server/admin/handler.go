@@ -86,6 +86,8 @@ func (h *handler) guardedFor(role auth.Role, next func(http.ResponseWriter, *htt
 		user, err := h.login(r)
 		var limited *auth.LimitedError
 		switch {
+		case err == nil && !user.HasWholeRole():
+			http.Error(w, "this requires a user who is not limited to categories of commands", http.StatusForbidden)
 		case err == nil && user.Role >= role:
 			next(w, r, user)
 		case err == nil:

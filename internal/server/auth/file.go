@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -25,9 +26,10 @@ type account struct {
 
 // fileUser is a [users.NAME] table of the file.
 type fileUser struct {
-	Role     string    `toml:"role"`
-	Password string    `toml:"password"`
-	Prefixes *[]string `toml:"prefixes"`
+	Role       string    `toml:"role"`
+	Password   string    `toml:"password"`
+	Prefixes   *[]string `toml:"prefixes"`
+	Categories *[]string `toml:"categories"`
 }
 
 // parse reads a users file. path is for error messages. Errors never quote values, because any string may
@@ -90,6 +92,12 @@ func (fu fileUser) account(name string) (*account, error) {
 		return nil, err
 	}
 	a := &account{user: User{Name: name, Role: role}, pass: pass}
+	if fu.Categories != nil {
+		if err := checkCategories(role, *fu.Categories); err != nil {
+			return nil, err
+		}
+		a.user.Categories = *fu.Categories
+	}
 	if fu.Prefixes == nil {
 		return a, nil
 	}
@@ -108,4 +116,24 @@ func (fu fileUser) account(name string) (*account, error) {
 		a.user.Prefixes = append(a.user.Prefixes, []byte(p))
 	}
 	return a, nil
+}
+
+// categories can be given to a user one by one. Scripting is not among them: another node may run
+// a script, and knows only the user's role and prefixes. Read only.
+var categories = []string{"read", "write", "connection", "transaction", "pubsub"}
+
+// checkCategories makes sure that the role alone tells whether a user may read and write keys.
+func checkCategories(role Role, names []string) error {
+	for _, name := range names {
+		if !slices.Contains(categories, name) {
+			return fmt.Errorf("categories can only have %s", strings.Join(categories, ", "))
+		}
+	}
+	switch {
+	case role == Admin:
+		return errors.New("an admin may use all commands: remove categories, or use another role")
+	case !slices.Contains(names, "read"), slices.Contains(names, "write") != (role == Write):
+		return errors.New("categories must have read, and write exactly if the role is write")
+	}
+	return nil
 }

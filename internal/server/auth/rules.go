@@ -12,8 +12,8 @@ import (
 	toml "github.com/pelletier/go-toml/v2"
 )
 
-// The rules of Redis's ACL SETUSER, as far as a user of this package can have them: a role, prefixes
-// of keys, and one password. A rule that these cannot express is refused, never approximated.
+// The rules of Redis's ACL SETUSER, as far as a user of this package can have them: a role, categories
+// of commands, prefixes of keys, and one password. A rule that these cannot express is refused, never approximated.
 
 // RuleError is the error for a rule that cannot be applied.
 type RuleError struct{ Rule, Why string }
@@ -23,7 +23,11 @@ func (e *RuleError) Error() string {
 }
 
 // rights are what the rules for commands have added up to.
-type rights struct{ read, write, admin bool }
+type rights struct {
+	read, write, admin bool
+	whole              bool     // +@all has given the commands that are in no category of their own
+	categories         []string // they count unless whole is set
+}
 
 // Set returns the users file in which the user has these rules beside those that it has. A new user begins without rights.
 func (s *Users) Set(name string, rules []string) (document string, err error) {
@@ -32,11 +36,13 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 	var r rights
 	on := false
 	newPassword := false
-	keys := false // all keys, if there are no prefixes
+	var channels []string // rules
+	keys := false         // all keys, if there are no prefixes
 	if old := accounts[name]; old != nil {
 		a, on = *old, true
 		a.user.Prefixes = slices.Clone(a.user.Prefixes)
-		r = rights{a.user.MayRead(), a.user.MayWrite(), a.user.MayAdmin()}
+		r = rights{read: true, write: a.user.MayWrite(), admin: a.user.MayAdmin()}
+		r.whole, r.categories = a.user.HasWholeRole(), slices.Clone(a.user.Categories)
 		keys = a.user.AllKeys()
 	}
 	for _, rule := range rules {
@@ -71,6 +77,8 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 			default:
 				a.user.Prefixes = append(a.user.Prefixes, []byte(prefix))
 			}
+		case rule == "allchannels" || strings.HasPrefix(rule, "&"):
+			channels = append(channels, rule)
 		default:
 			why = r.apply(rule)
 		}
@@ -86,32 +94,60 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 	case !keys && len(a.user.Prefixes) == 0:
 		return "", &RuleError{"resetkeys", "a user needs keys, such as ~* or ~shop:*"}
 	}
-	if a.user.Role = r.role(); a.user.Role == 0 {
+	if len(channels) > 0 && !sameChannels(channels, a.user.Prefixes) {
+		return "", &RuleError{channels[0], "a user's channels have the same prefixes as its keys"}
+	}
+	a.user.Role, a.user.Categories = r.role(), r.categories
+	if r.whole {
+		a.user.Categories = nil
+	}
+	if a.user.Role == 0 {
 		return "", &RuleError{"-@all", "a user needs one of: +@read; +@all -@admin; +@all"}
 	}
 	accounts[name] = &a
 	return render(accounts)
 }
 
+// sameChannels reports whether rules for channels say exactly what the prefixes of keys imply.
+func sameChannels(rules []string, prefixes [][]byte) bool {
+	if len(prefixes) == 0 {
+		return slices.Contains(rules, "&*") || slices.Contains(rules, "allchannels")
+	}
+	given, implied := map[string]bool{}, map[string]bool{}
+	for _, rule := range rules {
+		given[rule] = true
+	}
+	for _, prefix := range prefixes {
+		implied["&"+string(prefix)+"*"] = true
+	}
+	return maps.Equal(given, implied)
+}
+
 // apply changes the rights by a rule for commands.
 func (r *rights) apply(rule string) (why string) {
+	if name, adds := strings.CutPrefix(rule, "+@"); adds && slices.Contains(categories, name) {
+		r.read = r.read || name == "read"
+		r.write = r.write || name == "write"
+		if !slices.Contains(r.categories, name) {
+			r.categories = append(r.categories, name)
+		}
+		return ""
+	}
 	switch rule {
 	case "+@all", "allcommands":
-		*r = rights{true, true, true}
+		*r = rights{read: true, write: true, admin: true, whole: true}
 	case "-@all", "nocommands":
 		*r = rights{}
-	case "+@read":
-		r.read = true
-	case "+@write":
-		r.write = true
 	case "-@write":
 		r.write, r.admin = false, false
+		r.categories = slices.DeleteFunc(r.categories, func(name string) bool { return name == "write" })
 	case "-@admin":
 		r.admin = false
 	case "-@dangerous":
 		return "every role may use KEYS and INFO. Use -@admin, which also forbids FLUSHALL, FLUSHDB, SWAPDB and MIGRATE"
 	default:
-		return "VegaDB knows the rules on, >password, resetpass, ~prefix*, allkeys, resetkeys, +@all, +@read, +@write, -@all, -@write and -@admin"
+		return "VegaDB knows the rules on, >password, resetpass, ~prefix*, allkeys, resetkeys, &prefix*, " +
+			"+@all, +@read, +@write, +@connection, +@transaction, +@pubsub, -@all, -@write and -@admin"
 	}
 	return ""
 }
@@ -152,6 +188,9 @@ func render(accounts map[string]*account) (string, error) {
 		users[name] = map[string]any{
 			"role":     a.user.Role.String(),
 			"password": fmt.Sprintf("%s$%d$%s$%s", scheme, a.pass.iterations, b64.EncodeToString(a.pass.salt), b64.EncodeToString(a.pass.hash)),
+		}
+		if !a.user.HasWholeRole() {
+			users[name]["categories"] = a.user.Categories
 		}
 		if !a.user.AllKeys() {
 			var prefixes []string

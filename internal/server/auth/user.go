@@ -3,6 +3,7 @@ package auth
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
@@ -47,6 +48,9 @@ type User struct {
 	Name     string
 	Role     Role
 	Prefixes [][]byte // permitted key prefixes; empty: all keys
+	// Categories narrow the role to the commands in these categories of Redis's ACL, such as "read".
+	// If it is empty, the user has the whole role.
+	Categories []string
 
 	// generation is that of the table which has this value; 0: the user is not from a table.
 	generation uint64
@@ -68,6 +72,14 @@ func (u *User) MayWrite() bool { return u != nil && u.Role >= Write }
 
 // MayAdmin reports whether the user may configure, inspect and stop the server.
 func (u *User) MayAdmin() bool { return u != nil && u.Role >= Admin }
+
+// HasWholeRole reports whether the user is not limited to some categories of commands.
+func (u *User) HasWholeRole() bool { return u != nil && len(u.Categories) == 0 }
+
+// HasCategory reports whether Categories admits a category. The role must allow a command, too.
+func (u *User) HasCategory(name string) bool {
+	return u.HasWholeRole() || u != nil && slices.Contains(u.Categories, name)
+}
 
 // AllKeys reports whether the user may access all keys and channels.
 func (u *User) AllKeys() bool { return u.MayRead() && len(u.Prefixes) == 0 }
@@ -101,7 +113,7 @@ func (u *User) Narrow(other *User) *User {
 	if !u.MayRead() || !other.MayRead() {
 		return nil
 	}
-	both := &User{Name: u.Name, Role: min(u.Role, other.Role)}
+	both := &User{Name: u.Name, Role: min(u.Role, other.Role), Categories: u.Categories}
 	if u.AllKeys() && other.AllKeys() {
 		return both
 	}
