@@ -129,9 +129,11 @@ func doRestore(c *Call) {
 	case at > 0 && !absolute:
 		at += c.Now
 	}
-	v, err := c.restorer.Restore(payload)
+	v, err := c.restorer.RestoreAtMost(payload, c.mostParts())
 	var unsupported rdb.UnsupportedError
 	switch {
+	case errors.Is(err, rdb.ErrTooManyParts):
+		c.refusal = ErrBufferLimit
 	case errors.Is(err, rdb.ErrChecksum):
 		c.W.Error(errBadPayload)
 	case errors.As(err, &unsupported):
@@ -147,12 +149,43 @@ func doRestore(c *Call) {
 	}
 }
 
-// bytesOfValue returns the size of a value for Limits.Growth. A stream counts as nothing: it stays
-// about as large as its payload.
+// partBytes is the scratch memory for a decoded string of a payload, in which it may have far less
+// than one byte.
+const partBytes = 64
+
+// mostParts returns how many strings of a payload fit into the scratch memory; 0: any number.
+func (c *Call) mostParts() int {
+	if c.Limits.Scratch == 0 {
+		return 0
+	}
+	return 1 + int((c.Limits.Scratch+c.spareGrowth())/partBytes)
+}
+
+// bytesOfValue returns the size of a value for Limits.Growth.
 func bytesOfValue(v *rdb.Value) int {
 	size := len(v.Text)
 	for _, e := range v.Elements {
 		size += bytesOf(store.Element(e))
+	}
+	if v.Stream != nil {
+		size += bytesOfEntries(v.Stream.Entries)
+	}
+	return size
+}
+
+// bytesOfEntries returns the size of a stream's entries. A payload has the names of fields once for
+// many entries. A stream stores them with each entry, unless they have a shape: see entryFormat.
+func bytesOfEntries(entries []rdb.StreamEntry) (size int) {
+	format := entryFormat{compact: true}
+	scratch := make([]byte, 0, 2*maxShapeBytes)
+	for _, e := range entries {
+		_, shaped := format.shapeOf(scratch, e.Fields)
+		size += elementOverhead
+		for i, field := range e.Fields {
+			if !shaped || i%2 == 1 {
+				size += len(field)
+			}
+		}
 	}
 	return size
 }

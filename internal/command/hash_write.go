@@ -118,6 +118,9 @@ func doHIncrByFloat(c *Call) {
 		c.W.Error(err)
 		return
 	}
+	if !c.mayReply(len(sum)) { // it can have thousands of digits
+		return
+	}
 	c.replaceValue(h, sum, e.ExpireAt)
 	c.W.Bulk(sum)
 }

@@ -88,8 +88,7 @@ func (c *Call) mayExtend(value []byte, length int64) bool {
 // unused part of Limits.Growth.
 func (c *Call) mayBorrow(bytes int) bool {
 	c.scratch += int64(bytes)
-	spare := max(c.Limits.Growth-c.used.Growth, 0)
-	if !c.within(c.scratch-spare, c.Limits.Scratch, ErrBufferLimit) {
+	if !c.within(c.scratch-c.spareGrowth(), c.Limits.Scratch, ErrBufferLimit) {
 		return false
 	}
 	if c.Account == nil || c.scratch <= c.borrowed+freeScratch {
@@ -102,6 +101,9 @@ func (c *Call) mayBorrow(bytes int) bool {
 	c.borrowed = c.scratch
 	return true
 }
+
+// spareGrowth returns the unused part of Limits.Growth.
+func (c *Call) spareGrowth() int64 { return max(c.Limits.Growth-c.used.Growth, 0) }
 
 // mayReply counts bytes of a write's reply. The write calls it before it removes or delivers
 // elements, so that no element is lost in a reply that cannot be sent.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -119,6 +120,89 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 			if want := follower.run(words(line)); replies[0] != want {
 				t.Errorf("%.50s within its limits: %.80q, want %.80q", line, replies[0], want)
 			}
+		}
+	}
+}
+
+func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
+	x := newFilledExecutor(t)
+	for i := range 100 {
+		x.line(fmt.Sprint("XGROUP CREATE stream g", i, " $"))
+	}
+	x.line("XGROUP SETID stream new $")
+	before := Fingerprint(x.table, x.now)
+	for _, line := range []string{
+		"XTRIM stream MAXLEN 0 DELREF", "XTRIM stream MAXLEN 499 ACKED", "XADD stream DELREF MAXLEN 0 * f v",
+		"XDELEX stream DELREF IDS 500" + strings.Repeat(" 1", 500),
+		"XACKDEL stream old ACKED IDS 500" + strings.Repeat(" 1", 500),
+	} {
+		var replies []string
+		x.applyLimited(Limits{Work: 20_000}, &replies, line)
+		if spec, _ := Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(errWorkLimit) {
+			t.Errorf("%.50s gets no limits, or the reply %.50q", line, replies[0])
+		}
+		if Fingerprint(x.table, x.now) != before {
+			t.Fatalf("%.50s has changed the data", line)
+		}
+	}
+	var replies []string
+	x.applyLimited(Limits{Work: 20_000}, &replies, "XTRIM stream MAXLEN 490 DELREF", "XTRIM stream MAXLEN 0")
+	if got := strings.Join(replies, ""); got != ":10\r\n:490\r\n" {
+		t.Errorf("within the limit: %q", got)
+	}
+}
+
+func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
+	x := newFilledExecutor(t)
+	for lines, want := range map[string]*resp.Error{
+		"SET string v IFEQ other GET,":                 ErrReplyLimit,
+		"INCRBYFLOAT float 1e4000,":                    ErrReplyLimit,
+		"HINCRBYFLOAT hash float 1e4000,":              ErrReplyLimit,
+		"RENAME string a,RENAMENX a string,":           errWorkLimit,
+		"LPOS list " + strings.Repeat("v", 200) + "0,": nil, // it is the first element
+	} {
+		var replies []string
+		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
+		x.applyLimited(Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
+		last := replies[len(replies)-1]
+		if replies[0][0] == '-' || want == nil && last[0] == '-' || want != nil && last != replyOf(want) {
+			t.Errorf("%.50s: first %.40q, last %.40q", lines, replies[0], last)
+		}
+		x.line("RENAMENX a string")
+	}
+}
+
+func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
+	const line = "SORT list BY store GET store GET #"
+	if spec, _ := Resolve(words(line)); spec.Kind != KindRead {
+		t.Error("it would enter the log, and its reply would have no limit")
+	}
+	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+	lines := []string{line + strings.Repeat(" GET #", 20), "SADD after a"}
+	leader.applyLimited(Limits{Work: 20_000}, new([]string), lines...)
+	follower.applyLimited(Limits{Work: 20_000}, nil, lines...)
+	if Fingerprint(leader.table, leader.now) != Fingerprint(follower.table, leader.now) {
+		t.Error("the replicas differ")
+	}
+}
+
+func TestRestore_CountsWhatItsPayloadBecomes(t *testing.T) {
+	stream := &rdb.Stream{Last: rdb.StreamID{Ms: 100}, Added: 100}
+	for i := range uint64(100) {
+		fields := [][]byte{make([]byte, 1000), []byte("v")} // the payload has the name only once
+		stream.Entries = append(stream.Entries, rdb.StreamEntry{ID: rdb.StreamID{Ms: i + 1}, Fields: fields})
+	}
+	x := newExecutor(t, 2)
+	for want, v := range map[*resp.Error]*rdb.Value{
+		errGrowthLimit: {Type: rdb.StreamType, Stream: stream},
+		ErrBufferLimit: {Type: rdb.List, Elements: make([]rdb.Element, 100_000)},
+	} {
+		entry := AppendRestore(Begin(nil), []byte("result"), rdb.Dump(v), 0, false)
+		x.entry = AppendLimits(entry, Limits{Growth: 20_000, Scratch: 20_000})
+		var reply string
+		allocated := allocatedBy(func() { x.apply(SinkFunc(func(_ int, r *Result) { reply = string(r.Bytes) })) })
+		if reply != replyOf(want) || allocated > 1<<20 {
+			t.Errorf("type %d: %d bytes allocated for %q", v.Type, allocated, reply)
 		}
 	}
 }

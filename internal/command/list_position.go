@@ -60,8 +60,9 @@ func doLPos(c *Call) {
 	if list == nil {
 		return
 	}
-	c.Unlock(list.Len())
-	found := p.find(list, c.Args[2])
+	c.detach(list.Len())
+	found, compared := p.find(list, c.Args[2])
+	c.worked(int(compared) * stepsOf(len(c.Args[2])))
 	if p.many {
 		c.W.Array(len(found))
 	} else if len(found) == 0 {
@@ -72,13 +73,13 @@ func doLPos(c *Call) {
 	}
 }
 
-func (p position) find(list *store.Collection, element []byte) (found []int) {
+func (p position) find(list *store.Collection, element []byte) (found []int, compared int64) {
 	search, skip := list.From(0), p.rank-1
 	if p.rank < 0 {
 		search, skip = list.Back(list.Len()-1), -p.rank-1
 	}
-	compared := int64(0)
 	for i, e := range search {
+		compared++
 		if bytes.Equal(e.Value, element) {
 			if skip--; skip < 0 {
 				found = append(found, i)
@@ -87,9 +88,9 @@ func (p position) find(list *store.Collection, element []byte) (found []int) {
 				break
 			}
 		}
-		if compared++; compared == p.maxLen {
+		if compared == p.maxLen {
 			break
 		}
 	}
-	return found
+	return found, compared
 }

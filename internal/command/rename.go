@@ -54,6 +54,9 @@ func renameKey(c *Call) bool {
 		c.W.Error(errNoKey)
 		return false
 	}
+	if e.Kind == KindString { // its bytes are copied
+		c.worked(stepsOf(len(e.Value)))
+	}
 	if !bytes.Equal(from, to) {
 		c.Move(from, to, e.ExpireAt)
 	}

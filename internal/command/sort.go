@@ -99,13 +99,11 @@ func sortPatterns(args [][]byte) (patterns [][]byte) {
 	return patterns
 }
 
+// sortOnlyReads parses the request, because a pattern can be the word "store", too. A write must
+// never take the way of a reply: it would stop earlier on a replica that builds none.
 func sortOnlyReads(args [][]byte) bool {
-	for _, word := range args[2:] {
-		if resp.EqualFold(word, "store") {
-			return false
-		}
-	}
-	return true
+	r, _ := parseSort(args, true)
+	return r.store == 0
 }
 
 func doSort(c *Call)   { sortElements(c, true) }

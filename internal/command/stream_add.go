@@ -156,17 +156,54 @@ func (s *stream) trim(c *Call, t *trimming) int64 {
 	if n == 0 {
 		return 0
 	}
-	groups := s.groups()
-	if t.references == keepReferences || len(groups) == 0 {
+	groups := s.groupsFor(t.references)
+	if len(groups) == 0 {
 		s.Cut(0, n)
 		return int64(n)
 	}
-	var remove []streamID
+	remove, steps := t.removable(s, groups, n, math.MaxInt)
+	c.worked(steps)
+	for _, id := range remove {
+		s.forget(groups, id, t.references)
+		s.Delete(s.entryKey(id))
+	}
+	return int64(len(remove))
+}
+
+// groupsFor returns the groups that matter for the removal of an entry.
+func (s *stream) groupsFor(r references) []*group {
+	if r == keepReferences {
+		return nil
+	}
+	return s.groups()
+}
+
+// mayTrim is mayWork for trim, which looks for each entry in each group. It reckons with so many
+// entries beyond the present surplus, because XADD must ask before it adds its entry.
+func (s *stream) mayTrim(c *Call, t *trimming, more int) bool {
+	if c.Limits.Work == 0 || t.by == 0 {
+		return true
+	}
+	groups := s.groupsFor(t.references)
+	if !c.mayWork(len(groups)) {
+		return false
+	}
+	left := int(c.Limits.Work - c.used.Work)
+	if s.Len()*len(groups) <= left {
+		return true
+	}
+	_, steps := t.removable(s, groups, t.surplus(s)+more, left)
+	return steps <= left || c.mayWork(steps)
+}
+
+// removable returns the entries that DELREF or ACKED removes for a surplus of n. It stops when it
+// has taken more steps than most.
+func (t *trimming) removable(s *stream, groups []*group, n, most int) (remove []streamID, steps int) {
 	for i, e := range s.From(0) {
-		if len(remove) == n || t.by == 'i' && i == n {
+		if len(remove) == n || t.by == 'i' && i == n || steps > most {
 			break
 		}
-		c.worked(len(groups))
+		steps += len(groups)
 		id := s.idOf(e.Key)
 		if t.references == deleteReferences || !referenced(groups, id) {
 			remove = append(remove, id)
@@ -174,11 +211,13 @@ func (s *stream) trim(c *Call, t *trimming) int64 {
 			break // as are all entries after it
 		}
 	}
-	for _, id := range remove {
-		s.forget(groups, id, t.references)
-		s.Delete(s.entryKey(id))
-	}
-	return int64(len(remove))
+	return remove, steps
+}
+
+// trimsReferences reports whether an XADD has DELREF or ACKED.
+func trimsReferences(args [][]byte) bool {
+	t, _, _ := parseTrimming(args, true)
+	return t.references != keepReferences
 }
 
 // unread reports whether a group has not read an entry yet.
@@ -256,6 +295,9 @@ func doXAdd(c *Call) {
 		c.W.Error(err)
 		return
 	}
+	if !s.mayTrim(c, &t, entriesPerNode) {
+		return
+	}
 	s.add(id, fields)
 	if s.trim(c, &t) > 0 {
 		c.tellAlso(c.Args[1], "xtrim")
@@ -308,7 +350,7 @@ func doXTrim(c *Call) {
 		c.W.Error(err)
 		return
 	}
-	if s := c.stream(c.Args[1]); s != nil {
+	if s := c.stream(c.Args[1]); s != nil && s.mayTrim(c, &t, 0) {
 		c.W.Int(s.trim(c, &t))
 	}
 }

@@ -97,7 +97,10 @@ func deleteEntries(c *Call, args [][]byte, name []byte) {
 		c.W.Error(err)
 		return
 	}
-	groups := s.groups()
+	groups := s.groupsFor(refs)
+	if !c.mayWork(len(ids) * len(groups)) {
+		return
+	}
 	c.W.Array(len(ids))
 	for _, id := range ids {
 		if g != nil && !g.acknowledge(id) {

@@ -96,6 +96,9 @@ func doIncrByFloat(c *Call) {
 		c.W.Error(err)
 		return
 	}
+	if !c.mayReply(len(sum)) { // it can have thousands of digits
+		return
+	}
 	c.W.Bulk(sum)
 	c.Put(key, sum, c.expiry(key))
 }
@@ -201,6 +204,9 @@ func doSetIfEqual(c *Call) {
 	}
 	old, exists, ok := c.String(key)
 	if !ok {
+		return
+	}
+	if o.flags&ReturnOld != 0 && !c.mayReply(len(old)) {
 		return
 	}
 	equal := exists && bytes.Equal(old, o.ifEqual)

@@ -15,7 +15,7 @@ func streamCommands() []*Spec {
 			Syntax:  "key [NOMKSTREAM] " + refs + " trim:[" + bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
 			Summary: "Appends an entry to a stream, and may remove old ones.",
 			Tips:    []string{"nondeterministic_output"},
-			Do:      doXAdd,
+			Do:      doXAdd, Unbounded: trimsReferences,
 		},
 		{
 			Name: "xtrim", Arity: -4, Flags: FlagWrite, KeyFlags: "RW delete",
@@ -35,13 +35,13 @@ func streamCommands() []*Spec {
 			Name: "xdelex", Arity: -5, Flags: write, KeyFlags: "RW delete",
 			Since: "8.2.0", Complexity: "O(log(N)) for each entry and group", Syntax: "key " + refs + ids,
 			Summary: "Removes entries from a stream, and decides about their pending entries in groups.",
-			Do:      doXDelEx,
+			Do:      doXDelEx, Unbounded: always,
 		},
 		{
 			Name: "xackdel", Arity: -6, Flags: write, KeyFlags: "RW delete",
 			Since: "8.2.0", Complexity: "O(log(N)) for each entry and group", Syntax: "key group " + refs + ids,
 			Summary: "Acknowledges entries of a group and removes them from the stream.",
-			Do:      doXAckDel,
+			Do:      doXAckDel, Unbounded: always,
 		},
 		{
 			Name: "xsetid", Arity: -3, Flags: write | FlagDenyOOM, KeyFlags: "RW update",

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"errors"
+
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -96,8 +98,12 @@ func CheckPayload(payload []byte, maxValue int64) error {
 	case size-int64(len(payload)) > max(maxValue, leastExpansion):
 		return errExpands
 	}
-	if v, err := rdb.Restore(payload); err == nil {
-		return CheckValue(v, maxValue)
+	v, err := new(rdb.Restorer).RestoreAtMost(payload, len(payload)+leastExpansion/partBytes)
+	switch {
+	case errors.Is(err, rdb.ErrTooManyParts):
+		return errExpands
+	case err != nil:
+		return nil
 	}
-	return nil
+	return CheckValue(v, maxValue)
 }

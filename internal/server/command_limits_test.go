@@ -73,3 +73,17 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 		}
 	}
 }
+
+func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
+	const limit = 64 << 10
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit = limit }})
+	c := h.connect()
+	request := "MULTI\r\n"
+	for _, key := range []string{"slow", "fast"} { // in two partitions
+		c.send("HSET " + key + " f " + strings.Repeat("v", 1000) + "\r\n")
+		request += "HGETEX " + key + " FIELDS 50" + strings.Repeat(" f", 50) + "\r\n"
+	}
+	if got := c.send(request + "EXEC\r\n"); len(got) > limit || !strings.Contains(got, "exceed output-limit") {
+		t.Errorf("%d bytes: %.100q", len(got), got)
+	}
+}

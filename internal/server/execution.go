@@ -45,6 +45,7 @@ type partResults struct {
 	// refs has the command and the key of each operation. A check has no command: -1.
 	refs  []opRef
 	calls bool  // the entry has commands of Spec.Do
+	large bool  // one of them is a write with Spec.NeedsLimits
 	w     *wait // in a cluster; nil: the results arrive before SubmitAll returns
 }
 
@@ -124,20 +125,26 @@ func (s *respSession) newExecution() (*execution, error) {
 	return x, nil
 }
 
-// limitParts divides the limits among the entries that have commands of Spec.Do.
+// limitParts gives limits to the entries that have commands of Spec.Do. The entries whose writes can
+// cause much more than their requests share the limits on growth and reply.
 func (x *execution) limitParts() {
-	srv, limited := x.s.srv, int64(0)
+	srv, calls, large := x.s.srv, false, int64(0)
 	for i := range x.results {
-		if x.results[i].calls {
-			limited++
+		calls = calls || x.results[i].calls
+		if x.results[i].large {
+			large++
 		}
 	}
-	if limited == 0 || !srv.node.MayLimit() && !x.s.transaction.onlyReads() {
+	if !calls || !srv.node.MayLimit() && !x.s.transaction.onlyReads() {
 		return
 	}
-	limits := srv.writeLimits()
-	limits.Growth = max(limits.Growth/limited, 1)
+	whole := srv.writeLimits()
 	for i := range x.results {
+		limits := whole
+		if x.results[i].large {
+			limits.Growth = max(whole.Growth/large, 1)
+			limits.Reply = max(whole.Reply/large, 1)
+		}
 		if x.results[i].calls {
 			x.parts[i].Entry = command.AppendLimits(x.parts[i].Entry, limits)
 		}
@@ -182,6 +189,9 @@ func (x *execution) encode(i int, c *transactionReply) error {
 			command.SetProto(*entry, c.reply.Proto)
 			*entry = command.AppendCall(*entry, c.args)
 			x.results[part].calls = true
+			if c.spec.Kind == command.KindWrite && c.spec.NeedsLimits(c.args) {
+				x.results[part].large = true
+			}
 		case c.spec.Kind == command.KindRead:
 			*entry = command.AppendGet(*entry, keys.At(n))
 		default:

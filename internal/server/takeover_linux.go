@@ -66,7 +66,7 @@ func (l *loop) takeOver() {
 	c.detached = new(detachment)
 	l.detached++
 	l.commands.SetPatience(detachPatience)
-	if err := l.watch(unix.EPOLL_CTL_DEL, c.fd, 0); err != nil {
+	if err := c.watchIfOpen(unix.EPOLL_CTL_DEL); err != nil {
 		l.srv.logger.Error("detach a connection", "err", err)
 	}
 	for _, other := range rest.touched {
@@ -88,12 +88,21 @@ func (c *conn) reattach() {
 	}
 	c.touch()
 	l.postFirst(arrived.waits, nil)
-	if err := l.watch(unix.EPOLL_CTL_ADD, c.fd, c.events); err != nil {
+	if err := c.watchIfOpen(unix.EPOLL_CTL_ADD); err != nil {
 		c.end()
 	}
 	for _, f := range arrived.calls {
 		f()
 	}
+}
+
+// watchIfOpen adds the socket to epoll, or removes it. An ended connection still gets its waits, but
+// the number of its descriptor may belong to another connection by now.
+func (c *conn) watchIfOpen(op int) error {
+	if c.ended {
+		return nil
+	}
+	return c.loop.watch(op, c.fd, c.events)
 }
 
 // postFirst puts mail back, before the mail that has arrived since.

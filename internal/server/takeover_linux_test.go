@@ -98,3 +98,30 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 		}
 	}
 }
+
+func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.IOThreads = 1 }})
+	h.listen("loops")
+	client := h.dial()
+	replies := bufio.NewReader(client)
+	write(t, client, "PING\r\n")
+	expectLines(t, replies, "+PONG")
+	l := h.srv.driver.(*loopDriver).loops[0]
+	running, release := make(chan struct{}), make(chan struct{})
+	defer close(release)
+	l.post(func() {
+		for fd := range l.conns { // an earlier connection has had the same descriptor
+			ended := &conn{loop: l, fd: fd, ended: true, ses: new(Session)}
+			ended.ses.link = ended
+			ended.ses.account.Open(h.srv.buffers)
+			w := &wait{s: ended.ses, push: func() {
+				close(running)
+				<-release
+			}}
+			go ended.deliver(w)
+		}
+	})
+	<-running
+	write(t, client, "PING\r\n")
+	expectLines(t, replies, "+PONG")
+}

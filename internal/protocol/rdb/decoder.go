@@ -19,6 +19,17 @@ type decoder struct {
 	fields [][]byte             // of all entries of a stream
 	saved  int64                // bytes that compression has saved in the strings that skip has passed
 	err    error
+
+	partsRead, mostParts int // strings of the value; mostParts 0: no limit
+}
+
+// mayRead counts n strings of the value. It returns false after an error.
+func (d *decoder) mayRead(n int) bool {
+	d.partsRead += n
+	if d.mostParts > 0 && d.partsRead > d.mostParts {
+		d.fail(ErrTooManyParts)
+	}
+	return d.err == nil
 }
 
 func (d *decoder) fail(err error) {
@@ -128,6 +139,9 @@ func (d *decoder) length() uint64 {
 
 // text reads a string.
 func (d *decoder) text() []byte {
+	if !d.mayRead(1) {
+		return nil
+	}
 	n, special := d.header()
 	if !special {
 		return d.take(n)

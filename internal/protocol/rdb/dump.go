@@ -86,22 +86,30 @@ const (
 )
 
 // Restore is like the function Restore. The value is valid until the next call.
-func (r *Restorer) Restore(payload []byte) (*Value, error) {
+func (r *Restorer) Restore(payload []byte) (*Value, error) { return r.RestoreAtMost(payload, 0) }
+
+// ErrTooManyParts is the error of RestoreAtMost for a value above its limit.
+var ErrTooManyParts = errors.New("the value has too many elements")
+
+// RestoreAtMost is Restore for a value with at most so many strings; 0: any number. A short
+// compressed payload can have millions, and each needs memory.
+func (r *Restorer) RestoreAtMost(payload []byte, parts int) (*Value, error) {
 	n := len(payload) - trailerBytes
 	if n < 2 || checksum(0, payload[:n+2]) != binary.LittleEndian.Uint64(payload[n+2:]) {
 		return nil, ErrChecksum
 	}
-	return r.decode(payload[0], payload[1:n])
+	return r.decode(payload[0], payload[1:n], parts)
 }
 
 // Value decodes a value with its type, as in Reader.Raw. It is valid until the next call.
-func (r *Restorer) Value(raw []byte) (*Value, error) { return r.decode(raw[0], raw[1:]) }
+func (r *Restorer) Value(raw []byte) (*Value, error) { return r.decode(raw[0], raw[1:], 0) }
 
-func (r *Restorer) decode(code uint8, b []byte) (*Value, error) {
+func (r *Restorer) decode(code uint8, b []byte, mostParts int) (*Value, error) {
 	if max(cap(r.v.Elements), cap(r.d.parts), cap(r.d.fields), cap(r.stream.Entries)) > keptElements || cap(r.d.room) > keptRoom {
 		*r = Restorer{}
 	}
 	r.d = decoder{b: b, room: r.d.room[:0], parts: r.d.parts[:0], fields: r.d.fields[:0], spare: &r.stream}
+	r.d.mostParts = mostParts
 	r.v = Value{Elements: r.v.Elements[:0]}
 	err := r.d.valueTo(&r.v, code)
 	if err == nil && len(r.d.b) > 0 {

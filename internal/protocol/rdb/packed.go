@@ -28,7 +28,7 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 		return nil
 	}
 	members = d.parts[:0]
-	for ; len(b) > 0; b = b[width:] {
+	for ; len(b) > 0 && d.mayRead(1); b = b[width:] {
 		members = append(members, d.number(signed(b[:width])))
 	}
 	d.parts = members[:0]
@@ -70,6 +70,10 @@ func (l *listpack) ended() bool {
 
 // next reads an entry as text.
 func (l *listpack) next() []byte {
+	if !l.d.mayRead(1) {
+		l.b = nil
+		return nil
+	}
 	text, n := l.entry()
 	if text == nil && l.d.err == nil {
 		return l.d.number(n)
@@ -149,7 +153,7 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 		return uint64(uint32(signed(z.take(4))))
 	}
 	z.u8() // the number is not exact above 253
-	for len(z.b) > 0 && z.b[0] != 0xff {
+	for len(z.b) > 0 && z.b[0] != 0xff && d.mayRead(2) {
 		field := z.take(length())
 		size, unused := length(), z.u8()
 		parts = append(parts, field, z.take(size))
@@ -168,7 +172,7 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 		d.fail(errBad)
 		return nil
 	}
-	for b = b[10:]; len(b) > 0 && b[0] != 0xff; {
+	for b = b[10:]; len(b) > 0 && b[0] != 0xff && d.mayRead(1); {
 		before := 1
 		if b[0] == 0xfe {
 			before = 5
