@@ -29,7 +29,10 @@ type evictor struct {
 	mu      sync.Mutex                 // held during a round; guards the fields below
 	sample  sample                     // kept for its buffers
 	targets map[ring.NodeID]peerTarget // of the peers that are above their limit
-	idle    int                        // rounds in a row that have left the eviction to other leaders
+	// surplus is how many bytes were evicted for peers beyond their steps, because keys are evicted
+	// whole. Without it, a leader of few keys would lose as many as the others.
+	surplus int64
+	idle    int // rounds in a row that have left the eviction to other leaders
 }
 
 // evictionPolicy is the setting eviction.
@@ -193,6 +196,12 @@ func (e *evictor) round() bool {
 		e.exhausted.Store(e.idle > giveUpAfter && e.n.limit.farOver())
 		return false
 	}
+	if !own {
+		for i := range victims {
+			need -= victims[i].bytes
+		}
+		e.surplus += max(-need, 0)
+	}
 	e.idle = 0
 	e.exhausted.Store(false)
 	return e.delete(victims)
@@ -230,7 +239,10 @@ func (e *evictor) peerShortage() (from []*Partition, need int64) {
 		now := peers.steadyMs()
 		t, known := e.targets[id]
 		if !known || data <= t.bytes && peers.lastHeard(id) > t.setAt+lowerTargetAfterMs {
-			t = peerTarget{data - peers.evictionStep(id), now}
+			step := peers.evictionStep(id, data)
+			paid := min(step, e.surplus)
+			e.surplus -= paid
+			t = peerTarget{data - step + paid, now}
 			e.targets[id] = t
 		}
 		if len(shared) > 0 && data-t.bytes > need {

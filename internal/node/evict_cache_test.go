@@ -182,16 +182,8 @@ func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
 func TestEviction_TakesTheKeysThatWereNotUsedForLongest(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 4)
 	n := c.all[0]
-	var tables []*store.Table
-	for _, p := range n.present() {
-		tables = append(tables, p.Table)
-	}
-	write := func(key string) {
-		c.fill("hset", key)
-		n.memory.Maintain(tables) // on a busy machine, the maintainer could miss this short test
-	}
 	for i := range 450 {
-		write(fmt.Sprint("old", i))
+		c.fill("hset", fmt.Sprint("old", i))
 	}
 	for i := range 20 {
 		key := []byte(fmt.Sprint("old", i))
@@ -206,7 +198,7 @@ func TestEviction_TakesTheKeysThatWereNotUsedForLongest(t *testing.T) {
 		s.Unlock()
 	}
 	for i := range 300 {
-		write(fmt.Sprint("{tag}new", i))
+		c.fill("hset", fmt.Sprint("{tag}new", i))
 	}
 	for _, want := range []struct {
 		prefix   string

@@ -50,7 +50,7 @@ func TestEvictionMakesRoomAndKeepsWhatIsRead(t *testing.T) {
 		}
 	}
 	if s := n.Stats(); s.Evicted < 50_000 || s.Keys < 5000 {
-		t.Errorf("%d keys evicted, %d left", s.Evicted, s.Keys)
+		t.Errorf("%d keys evicted, %d left in %d bytes", s.Evicted, s.Keys, s.UsedBytes)
 	}
 	n.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
 	for i := 0; !n.OverMemoryLimit(); i++ {

@@ -163,3 +163,11 @@ func TestAnImportLeavesANodeAlone(t *testing.T) {
 		closeNode(t, n)
 	}
 }
+
+func TestImport_RefusesAValueThatARestoreWouldRefuse(t *testing.T) {
+	o := importing(vfs.NewMem(), snapshotOfRedis(t, 20))
+	o.MaxValueBytes = int64(len("value 9"))
+	if _, err := load(t, o); err == nil || !strings.Contains(err.Error(), "max-value-bytes") {
+		t.Errorf("the import of longer values: %v", err)
+	}
+}

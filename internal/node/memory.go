@@ -56,6 +56,9 @@ func (l *memoryLimit) farOver() bool {
 
 // OverMemoryLimit reports whether this node refuses writes that add data, and counts the refusal.
 func (n *Node) OverMemoryLimit() bool {
+	if n.memory.GenerationLate() && n.Ready() {
+		n.memory.NextGeneration(n.tables())
+	}
 	if !n.limit.over() {
 		return false
 	}
@@ -170,17 +173,21 @@ func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, 
 
 // maintainMemory is the goroutine for store.Memory.Maintain. It ends with the node.
 func (n *Node) maintainMemory() {
-	var tables []*store.Table
 	for {
 		select {
 		case <-n.stop:
 			return
 		case <-n.memory.Due():
+			n.memory.Maintain(n.tables())
 		}
-		tables = tables[:0]
-		for _, p := range n.unstalled() {
-			tables = append(tables, p.Table)
-		}
-		n.memory.Maintain(tables)
 	}
+}
+
+// tables returns the tables that can be locked without a long wait.
+func (n *Node) tables() []*store.Table {
+	var tables []*store.Table
+	for _, p := range n.unstalled() {
+		tables = append(tables, p.Table)
+	}
+	return tables
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A node above its limit asks the leaders to evict a step: leastStep << n bytes, with n in the upper four
-// bits of the flags. Older nodes send 0 there, and ignore the bits.
+// A node above its limit asks the leaders to evict a step: 2^n / stepsPerData of the data that they share
+// with it, with n in the upper four bits of the flags. Older nodes send 0 there, and ignore the bits.
 const (
-	leastStep = 4 << 10
-	stepShift = 4
-	mostSteps = 1<<(8-stepShift) - 1
+	stepsPerData = 128
+	stepShift    = 4
+	largestStep  = 5 // n for a quarter
 )
 
 // memoryFlags returns the state of this node's memory, for a frame of leaders.
@@ -25,17 +25,17 @@ func (l *memoryLimit) memoryFlags() (flags byte) {
 	if !l.over() {
 		return flags
 	}
-	limit := l.memory.Limit()
-	step := max(limit/128, (l.memory.Data()-limit)/4, leastStep)
-	n := min(bits.Len64(uint64(step/leastStep))-1, mostSteps)
+	data := max(l.memory.Data(), 1)
+	steps := max((data-l.memory.Limit())*stepsPerData/data/4, 1) // a quarter of the excess
+	n := bits.Len64(uint64(steps)) - 1
 	return flags | leadersOver | byte(n)<<stepShift
 }
 
-// evictionStep returns the bytes that a peer above its limit wants to have evicted.
-func (s *peerStates) evictionStep(node ring.NodeID) int64 {
+// evictionStep returns how many bytes of shared data a peer above its limit wants to have evicted.
+func (s *peerStates) evictionStep(node ring.NodeID, data int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return leastStep << (s.flags[node] >> stepShift)
+	return data << min(s.flags[node]>>stepShift, largestStep) / stepsPerData
 }
 
 // logBytes returns how much of their logs all groups may keep in memory for slow followers: most, but no

@@ -72,8 +72,25 @@ func (b block) setGeneration(g uint8) {
 
 func (b block) age(now uint32) int { return int((uint8(now) - b.generation()) & generationMask) }
 
-// nextGeneration begins a generation.
-func (m *Memory) nextGeneration(tables []*Table) {
+// GenerationLate reports whether a writer should call NextGeneration. A small cache can be replaced
+// within milliseconds, while the goroutine that calls Maintain waits for a processor. All its entries
+// would then have the same age.
+func (m *Memory) GenerationLate() bool {
+	const small = 16 << 10 // entries: NextGeneration takes less than a millisecond
+	if !m.counting.Load() {
+		return false
+	}
+	size := m.size.Load()
+	return size <= small && m.uses.Load() < -size/2
+}
+
+// NextGeneration begins a generation if the present one is full. It needs all tables, and locks their stripes.
+func (m *Memory) NextGeneration(tables []*Table) {
+	m.aging.Lock()
+	defer m.aging.Unlock()
+	if !m.counting.Load() || m.uses.Load() > 0 {
+		return
+	}
 	entries, stripes := 0, 1
 	for _, t := range tables {
 		entries += t.Len()
@@ -81,6 +98,7 @@ func (m *Memory) nextGeneration(tables []*Table) {
 	}
 	size := max(entries/8, 4)
 	m.useLot.Store(int64(size / stripes / 8))
+	m.size.Store(int64(size))
 	m.uses.Store(int64(size))
 	now := m.generation.Add(1)
 	const step = cells / agingSteps

@@ -76,7 +76,7 @@ func (p shape) next(home int) int {
 func (s *shard) book(n int64) {
 	s.bytes += n
 	s.unbooked += n
-	if s.unbooked >= accountLot || s.unbooked <= -accountLot {
+	if s.mem.isLot(s.unbooked) {
 		s.mem.add(s.unbooked)
 		s.addData(s.unbooked)
 		s.unbooked = 0
@@ -87,7 +87,7 @@ func (s *shard) book(n int64) {
 func (s *shard) bookData(n int64) {
 	s.extra += n
 	s.unbookedExtra += n
-	if s.unbookedExtra >= accountLot || s.unbookedExtra <= -accountLot {
+	if s.mem.isLot(s.unbookedExtra) {
 		s.addData(s.unbookedExtra)
 		s.unbookedExtra = 0
 	}
