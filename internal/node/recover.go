@@ -1,11 +1,11 @@
 package node
 
 import (
-	"time"
 	"context"
 	"fmt"
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftloop"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
