@@ -178,3 +178,30 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 		t.Errorf("a large library: %q", got)
 	}
 }
+
+func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
+	h := newHarness(t, smallBuffers())
+	n := h.connectNative()
+	large := n.ses.newWait()
+	large.keep(1 << 20)
+	n.ses.recount()
+	h.srv.buffers.Add(int(h.srv.buffers.Room()))
+	for n.ses.needed() < n.ses.memory.charged {
+		large.keep(1)
+	}
+	for size, want := range map[int]error{100: nil, 10 << 10: errBuffersFull} {
+		if err := n.ses.native.makeRoomForRequest(&wire.Request{Op: wire.OpPing, Body: make([]byte, size)}); err != want {
+			t.Errorf("%d bytes: %v", size, err)
+		}
+	}
+}
+
+func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
+	h := newHarness(t, smallBuffers())
+	for range 20 {
+		h.connect().send("*30000\r\n" + strings.Repeat("$0\r\n\r\n", 10_000))
+	}
+	if used := h.srv.buffers.Used(); used > testBufferLimit {
+		t.Errorf("%d bytes are used", used)
+	}
+}

@@ -104,7 +104,7 @@ func (s *respSession) dropArgs() {
 		s.args = nil
 		return
 	}
-	clear(s.args)
+	clear(s.args[:cap(s.args)]) // an earlier command may have had more arguments
 	s.args = s.args[:0]
 }
 

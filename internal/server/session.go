@@ -139,6 +139,7 @@ func (s *Session) Input(data []byte) {
 		s.input.off += n
 		s.input.release()
 	}
+	s.chargeUnread()
 	s.finishInput(n > 0)
 }
 

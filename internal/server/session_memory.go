@@ -164,7 +164,13 @@ func (s *nativeSession) makeRoomForRequest(req *wire.Request) error {
 	if s.needed() <= s.memory.charged || s.memory.request <= smallRequest && s.queue.open == 0 {
 		return nil
 	}
-	return s.charge(0)
+	err := s.charge(0)
+	// A proxy port or router sends the small requests of some clients beside the large ones of others.
+	if err != nil && s.memory.request <= smallRequest && s.account.TakeReserve(s.memory.request) {
+		s.memory.charged += s.memory.request
+		return nil
+	}
+	return err
 }
 
 // makeRoomForInput charges n more bytes of unread input. Without room, it ends the connection and
@@ -184,6 +190,22 @@ func (s *Session) makeRoomForInput(n int) bool {
 	s.fail(ClosedBufferLimit, err)
 	s.dropInput(err)
 	return false
+}
+
+// chargeUnread charges the input that one read has left, or ends the connection. Without it, each of
+// many connections could keep a whole read. A waiting session may keep it up to the limit itself.
+func (s *Session) chargeUnread() {
+	unread := len(s.input.buf) - s.input.off + s.resp.parser.Arguments()*argBytes
+	if unread <= freeBytes || s.closing || s.parked && s.srv.buffers.Used() <= s.srv.buffers.Limit() {
+		return
+	}
+	if !s.resp.held.full {
+		s.memory.request = 0
+	}
+	if err := s.charge(0); err != nil {
+		s.fail(ClosedBufferLimit, err)
+		s.dropInput(err)
+	}
 }
 
 // dropInput frees the requests of a closing connection that were not executed. err is the last reply.
