@@ -220,6 +220,10 @@ func manyClients(t *testing.T, m *measured) {
 		"scripts":                 many(1, "EVAL", script, "0"),
 		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
+	small := [][]string{{"SET", "small", "1"}}
+	if m.addr == m.node.Addr { // at a proxy port, waiting behind all scripts can exceed request-timeout
+		small = append(small, []string{"EVAL", "return 1", "0"})
+	}
 	for _, name := range slices.Sorted(maps.Keys(loads)) {
 		conns := make([]net.Conn, clients)
 		var sending sync.WaitGroup
@@ -228,7 +232,7 @@ func manyClients(t *testing.T, m *measured) {
 		}
 		sending.Wait()
 		for range 3 { // each takes a turn of the server
-			if m.run([]string{"SET", "small", "1"}, []string{"EVAL", "return 1", "0"}) != 2 {
+			if m.run(small...) != len(small) {
 				t.Errorf("%s: small requests of another client fail", name)
 			}
 		}
