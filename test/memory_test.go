@@ -196,7 +196,7 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 func manyClients(t *testing.T, m *measured) {
 	clients := 60
 	if *lasting > 0 {
-		clients = 300
+		clients = 200 // buffer-limit allows 682, and those of earlier loads may still be closing
 	}
 	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
 	get, key := []string{"GET", "{m}string"}, element[:60_000]

@@ -1,10 +1,11 @@
 package config
 
 // programBytes is the memory of the program itself: its code, the Go runtime, and the tables and
-// buffers of a process without data and clients. codeBytes is the part outside of Go's heap.
+// buffers of a process without data and clients. codeBytes is the part above the garbage
+// collector's soft limit: the code, and garbage that a busy processor collects late.
 const (
-	programBytes = 96 << 20
-	codeBytes    = 48 << 20
+	programBytes = 128 << 20
+	codeBytes    = 80 << 20
 )
 
 // MostMemory returns the most resident memory of a single node in bytes, if it has a memory-limit.
