@@ -48,6 +48,7 @@ type forward struct {
 	joined      []*forward // scripts or writes that are sent with this one
 	joinedBytes int
 	alone       []byte                          // the body of the request without the joined ones
+	declared    []uint64                        // hashes of a script's keys; its place in the order does not depend on them
 	skipped     bool                            // it must not be sent: see errSkipped
 	stopped     bool                            // not all joined writes were sent
 	render      func(f *forward) (reply []byte) // creates the client's reply from the parts' replies

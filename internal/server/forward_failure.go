@@ -74,6 +74,10 @@ func (s *forwarding) skipFollowers(f *forward) {
 	}
 	if f.parts[0].req.Writes() && s.hasUnreadInput() {
 		s.failed.add(f.keys)
+		s.failed.add(f.declared)
+		for _, joined := range f.joined {
+			s.failed.add(joined.declared)
+		}
 	}
 }
 

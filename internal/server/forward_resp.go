@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"hash/maphash"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -63,6 +64,7 @@ func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *f
 		f.ownDeadline = true // the node ends the script then
 		if render == nil && isScript(spec) {
 			s.queue.kind = queuedScripts
+			f.declared = slices.Clone(f.keys)
 			f.keys = append(f.keys[:0], scriptOrder)
 			if !f.parts[0].undeclared {
 				f.joins = joinsScripts
@@ -72,7 +74,7 @@ func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *f
 	if render == nil && len(f.keys) == 1 && joinsAsWrite(spec, args) {
 		f.joins = joinsWrites
 	}
-	f.skipped = spec.Kind != command.KindRead && s.failed.hasAny(f.keys)
+	f.skipped = spec.Kind != command.KindRead && (s.failed.hasAny(f.keys) || s.failed.hasAny(f.declared))
 	if s.joinTwin(spec, f) {
 		return
 	}

@@ -141,3 +141,30 @@ func TestPipeline_JoinedScriptsGetTimeForEachOther(t *testing.T) {
 		}
 	}
 }
+
+func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
+	const script = "EVAL return(1) 1 k"
+	for _, pipeline := range [][]string{
+		{"INCR k", script},
+		{script, "INCR k"},
+		{"EVAL return(1) 1 a", "EVAL return(1) 1 b", script, "INCR k"},
+	} {
+		f := newFakeCluster(t)
+		var requests atomic.Int64
+		f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
+			if requests.Add(1) == 1 {
+				reply.Status = wire.UnknownOutcome
+			} else {
+				reply.Body = []byte(":1\r\n")
+			}
+			return true, nil
+		}
+		c := startRouter(t, f).dial()
+		c.send(pipeline...)
+		for _, command := range pipeline {
+			if got := c.reply(); !strings.HasPrefix(got, "-") {
+				t.Errorf("%q: %s was executed", pipeline, command)
+			}
+		}
+	}
+}
