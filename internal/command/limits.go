@@ -38,7 +38,8 @@ var (
 	errGrowthLimit = &resp.Error{
 		Code: "OOM", Text: "command not allowed: its result does not fit into the memory that is left (memory-limit)",
 	}
-	errWorkLimit = &resp.Error{
+	// ErrWorkLimit is for a command above Limits.Work, and for those that follow it in its entry.
+	ErrWorkLimit = &resp.Error{
 		Code: "ERR", Text: "the request visits more elements than work-limit allows: divide it into smaller ones",
 	}
 )
@@ -70,7 +71,7 @@ func (c *Call) worked(steps int) { c.used.Work += int64(steps) }
 // same is true for mayGrow, mayBorrow and mayReply.
 func (c *Call) mayWork(steps int) bool {
 	c.worked(steps)
-	return c.within(c.used.Work, c.Limits.Work, errWorkLimit)
+	return c.within(c.used.Work, c.Limits.Work, ErrWorkLimit)
 }
 
 // mayGrow counts bytes that the command wants to add to the data.

@@ -84,7 +84,7 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 			"BITOP NOT result string", "SETRANGE result 30000 x", "SETBIT result 300000 1",
 			"BITFIELD result SET u8 300000 1",
 		}},
-		{work, errWorkLimit, []string{
+		{work, ErrWorkLimit, []string{
 			"ZUNIONSTORE result 50" + times(" sorted", 50), "ZINTERSTORE result 50" + times(" sorted", 50),
 			"ZDIFFSTORE result 50 sorted" + times(" none", 49), "SUNIONSTORE result" + times(" set", 50),
 			"SINTERSTORE result" + times(" set", 50), "SDIFFSTORE result set" + times(" none", 50),
@@ -138,7 +138,7 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	} {
 		var replies []string
 		x.applyLimited(Limits{Work: 20_000}, &replies, line)
-		if spec, _ := Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(errWorkLimit) {
+		if spec, _ := Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(ErrWorkLimit) {
 			t.Errorf("%.50s gets no limits, or the reply %.50q", line, replies[0])
 		}
 		if Fingerprint(x.table, x.now) != before {
@@ -158,7 +158,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 		"SET string v IFEQ other GET,":                 ErrReplyLimit,
 		"INCRBYFLOAT float 1e4000,":                    ErrReplyLimit,
 		"HINCRBYFLOAT hash float 1e4000,":              ErrReplyLimit,
-		"RENAME string a,RENAMENX a string,":           errWorkLimit,
+		"RENAME string a,RENAMENX a string,":           ErrWorkLimit,
 		"LPOS list " + strings.Repeat("v", 200) + "0,": nil, // it is the first element
 	} {
 		var replies []string
@@ -247,7 +247,7 @@ func TestLimits_EndATransactionOfManyScans(t *testing.T) {
 	} {
 		var replies []string
 		x.applyLimited(Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
-		if replies[0][0] == '-' || replies[99] != replyOf(errWorkLimit) {
+		if replies[0][0] == '-' || replies[99] != replyOf(ErrWorkLimit) {
 			t.Errorf("%s: first %.40q, last %.40q", line, replies[0], replies[99])
 		}
 	}

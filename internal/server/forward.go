@@ -83,7 +83,11 @@ func (p *forwardPart) Run() {
 	case p.scattered():
 		p.redivide()
 	case p.refusedTogether():
-		p.sendApart()
+		p.sendApart(nil)
+	default:
+		if executed, cut := p.cutByWorkLimit(); cut {
+			p.sendApart(executed)
+		}
 	}
 	p.bound()
 	p.f.w.Done()

@@ -97,18 +97,35 @@ func (p *forwardPart) refusedTogether() bool {
 	return p.failure() != nil || bytes.HasPrefix(p.reply.Body, []byte("-"))
 }
 
-// sendApart sends joined writes one after the other, and stores their replies as those of a transaction.
-func (p *forwardPart) sendApart() {
+var workLimitReply = []byte("-" + command.ErrWorkLimit.Code + " " + command.ErrWorkLimit.Text + "\r\n")
+
+// cutByWorkLimit reports whether the last joined writes were refused because all share one
+// work-limit. Each may fit alone. executed has the replies of the writes before them.
+func (p *forwardPart) cutByWorkLimit() (executed [][]byte, cut bool) {
+	f := p.f
+	if f.joins != joinsWrites || len(f.joined) == 0 || !bytes.HasSuffix(p.reply.Body, workLimitReply) {
+		return nil, false
+	}
+	executed, _ = remote.Elements(p.reply.Body, 1+len(f.joined))
+	for len(executed) > 0 && bytes.Equal(executed[len(executed)-1], workLimitReply) {
+		executed, cut = executed[:len(executed)-1], true
+	}
+	return executed, cut
+}
+
+// sendApart sends joined writes one after the other, and stores their replies as those of a
+// transaction. It leaves out the first ones, whose replies are in executed.
+func (p *forwardPart) sendApart(executed [][]byte) {
 	f, proto := p.f, int(p.req.Body[0])
 	bodies := [][]byte{f.alone}
 	for _, joined := range f.joined {
 		bodies = append(bodies, joined.parts[0].req.Body)
 	}
 	replies := make([][]byte, len(bodies))
-	index, size := uint64(0), int64(0)
-	for i, body := range bodies {
+	index, size := p.reply.Index, int64(len(p.reply.Body))
+	for i := copy(replies, executed); i < len(bodies); i++ {
 		piece := forwardPart{f: f, partition: p.partition, req: p.req, err: errSkipped}
-		piece.req.Body = body
+		piece.req.Body = bodies[i]
 		if !f.stopped {
 			f.deadline = time.Now().Add(f.r.cluster.RequestTimeout())
 			piece.err = piece.send()

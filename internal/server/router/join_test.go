@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -166,5 +168,36 @@ func TestPipeline_HasNoHolesBetweenScriptsAndWrites(t *testing.T) {
 				t.Errorf("%q: %s was executed", pipeline, command)
 			}
 		}
+	}
+}
+
+func TestPipeline_WritesBeyondTheSharedWorkLimitAreSentAgain(t *testing.T) {
+	const n = 20
+	f := newFakeCluster(t)
+	var executed, refused atomic.Int64
+	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		args, _ := commandArgs(t, req)
+		var w resp.Writer
+		writes := strings.Count(strings.Join(args, " "), "INCR")
+		if writes > 1 {
+			w.Array(writes)
+		}
+		w.Int(executed.Add(1))
+		for range writes - 1 {
+			refused.Add(1)
+			w.Error(command.ErrWorkLimit)
+		}
+		reply.Body = w.Buf
+		return true, nil
+	}
+	c := startRouter(t, f).dial()
+	c.send(slices.Repeat([]string{"INCR k"}, n)...)
+	for i := range n {
+		if got := c.reply(); got != fmt.Sprint(i+1) {
+			t.Fatalf("reply %d is %q", i+1, got)
+		}
+	}
+	if refused.Load() == 0 {
+		t.Error("no writes were joined")
 	}
 }
