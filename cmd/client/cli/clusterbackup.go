@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +64,9 @@ them are left. The systemd timer vega-backup.timer uses this.`,
 // localPaths refuses URLs and "-" where a command needs files or directories.
 func localPaths(paths ...string) error {
 	for _, path := range paths {
+		if path == "" { // probably a variable of the shell that is not set
+			return usagef("the path is empty")
+		}
 		if err := vfs.CheckLocal(path); err != nil {
 			return &usageError{err: err}
 		}
@@ -88,7 +92,7 @@ func (j *backupJob) take(ctx context.Context, db backup.Cluster) (dir string, m 
 }
 
 func (a *app) backup(ctx context.Context, job backupJob) error {
-	if err := localPaths(job.dir, job.metrics); err != nil {
+	if err := localPaths(job.dir, cmp.Or(job.metrics, job.dir)); err != nil {
 		return err
 	}
 	db, err := a.db(ctx)

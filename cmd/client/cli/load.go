@@ -168,6 +168,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		if errors.Is(err, loader.ErrCutOff) {
 			advice = "VegaDB has only a part of the data: load a complete copy of the file"
 		}
+		if errors.Is(err, loader.ErrDamaged) {
+			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
+		}
 		if errors.Is(err, loader.ErrCommandsFollow) {
 			advice = "VegaDB has only the snapshot: write the file to a disk without compression, " +
 				"as NAME.aof, and load that into an empty VegaDB"

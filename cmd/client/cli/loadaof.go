@@ -47,6 +47,9 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 		if files, err = follow.AppendOnlyFiles(name); err != nil {
 			return err
 		}
+	} else if strings.HasSuffix(name, ".incr.aof") {
+		fmt.Fprintln(a.env.Err, name,
+			"has only the latest writes of an append-only directory: load the directory to get all data")
 	}
 	db, err := a.db(ctx)
 	if err != nil {

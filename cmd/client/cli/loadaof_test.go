@@ -62,6 +62,8 @@ func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
 		{"crashed.bak", snapshotOfN + incrN + incrN[:7], "7 bytes left out", "2"},
 		{"dump.rdb.gz", gzipped(t, snapshotOfN+incrN), "at byte 23: commands follow", ""},
 		{"commands.gz", gzipped(t, incrN), "this is an append-only file", ""},
+		{"a.1.incr.aof", incrN, "has only the latest writes", "1"},
+		{"flipped.rdb", snapshotOfN[:22] + "\x01", "any loaded key or value may be wrong", ""},
 		{"twice.rdb", snapshotOfN + snapshotOfN, "at byte 23: unknown data", ""},
 		{"zeros.aof", incrN + "\x00\x00\x00", "the file is damaged", ""},
 		{"a.manifest", "file a.1.incr.aof seq 1 type i\n", "load the directory", ""},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/survey"
 )
@@ -15,6 +16,7 @@ import (
 func (a *app) surveyCommand() *cobra.Command {
 	var source sourceFlags
 	var o survey.Options
+	var maxValue string
 	cmd := &cobra.Command{
 		Use:   "survey URL",
 		Short: "Tell what moving from a Redis or Valkey will be like",
@@ -24,6 +26,11 @@ needed. Of a cluster, the address of one node is enough: each primary gets a rep
 		Example: `  vega-client survey redis://old:6379`,
 		Args:    exactly("URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			size, err := config.ParseSize(maxValue)
+			if err != nil {
+				return usagef("--max-value-bytes: %v", err)
+			}
+			o.MaxValueBytes = size
 			server, err := a.source(args[0], &source)
 			if err != nil {
 				return err
@@ -37,8 +44,8 @@ needed. Of a cluster, the address of one node is enough: each primary gets a rep
 	}
 	source.bind(cmd)
 	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "look at `N` random keys")
-	cmd.Flags().Int64Var(&o.MaxValueBytes, "max-value-bytes", 64<<20,
-		"check all keys against this setting of VegaDB, in `BYTES`; 0: check none, which is faster")
+	cmd.Flags().StringVar(&maxValue, "max-value-bytes", "64MiB",
+		"check all keys against this `SIZE`, the setting of VegaDB; 0: check none, which is faster")
 	return cmd
 }
 

@@ -33,15 +33,21 @@ func listed(names []string) []string {
 // urlScheme needs two letters, because C://data is a path on Windows.
 var urlScheme = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+:/`)
 
-// CheckLocal returns an error if a user's path is a URL or "-". The operating system would accept
-// both: s3://bucket/x is the folder x in a local folder "s3:". The error leaves out the rest of
-// the URL, which may contain a password.
+// remotePath matches the paths of scp and rsync: user@host:path, and 10.0.0.7:/path.
+var remotePath = regexp.MustCompile(`^([\w.-]+@[A-Za-z][\w.-]*|([\w.-]+@)?\d+(\.\d+){3}):`)
+
+// CheckLocal returns an error if a user's path is a URL, a path on another machine, or "-". The
+// operating system would accept them: s3://bucket/x is the folder x in a local folder "s3:". The
+// error leaves out the rest of the URL, which may contain a password.
 func CheckLocal(path string) error {
 	if path == "-" {
 		return errors.New("- (standard input or output) is not supported here: give a local path")
 	}
 	if scheme := urlScheme.FindString(path); scheme != "" {
 		return fmt.Errorf("URLs (%s/…) are not supported: give a local path, and copy the data with another tool", scheme)
+	}
+	if host := remotePath.FindString(path); host != "" {
+		return fmt.Errorf("paths on other machines (%s…) are not supported: give a local path", host)
 	}
 	return nil
 }

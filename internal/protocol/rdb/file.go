@@ -37,6 +37,9 @@ const (
 // ErrCutOff is the error for a file without its end.
 var ErrCutOff = errors.New("the file ends too early")
 
+// ErrDamaged is the error for a file whose checksum is wrong. Any key that was read may be wrong.
+var ErrDamaged = errors.New("the checksum is wrong: the file is damaged")
+
 // Reader reads a snapshot file.
 //
 //	for r.Next() {
@@ -321,7 +324,7 @@ func (r *Reader) end() bool {
 	case r.d.err != nil:
 		return r.stop(r.size(), r.d.err)
 	case got != 0 && got != want:
-		return r.stop(r.at(), errors.New("the checksum is wrong: the file is damaged"))
+		return r.stop(r.at(), ErrDamaged)
 	}
 	return false
 }

@@ -33,7 +33,7 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var base, later []string
+	var base, later, history []string
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
@@ -55,12 +55,24 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 		case "i":
 			later = append(later, name) // in order
 		case "h":
+			history = append(history, name)
 		default:
 			return nil, fmt.Errorf("%s: the type of file in the line %.100q is unknown to this version", manifests[0], line)
 		}
 	}
 	if len(base)+len(later) == 0 {
 		return nil, fmt.Errorf("%s names no files", manifests[0])
+	}
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		if len(later) == 0 && strings.HasSuffix(name, ".incr.aof") && !slices.Contains(history, path) {
+			return nil, fmt.Errorf("%s does not name %s, and may be cut off: copy the directory again", manifests[0], name)
+		}
+	}
+	for _, path := range base { // an empty file of commands is valid, but an empty snapshot is not
+		if info, err := os.Stat(path); err == nil && info.Size() == 0 && strings.HasSuffix(path, ".rdb") {
+			return nil, fmt.Errorf("%s is empty: copy the directory again", path)
+		}
 	}
 	return slices.Concat(base, later), nil
 }

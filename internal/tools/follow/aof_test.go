@@ -84,3 +84,24 @@ func encode(lines []string) string {
 	}
 	return b.String()
 }
+
+func TestAppendOnlyFiles_RefusesAnIncompleteCopy(t *testing.T) {
+	const base, incr = "file a.1.base.rdb seq 1 type b\n", "file a.1.incr.aof seq 1 type "
+	for _, c := range []struct{ manifest, snapshot, want string }{
+		{base + incr + "i\n", "REDIS", "<nil>"},
+		{base + incr + "h\n", "REDIS", "<nil>"},
+		{base, "REDIS", "does not name a.1.incr.aof"},
+		{base + incr + "i\n", "", "a.1.base.rdb is empty"},
+	} {
+		dir := t.TempDir()
+		files := map[string]string{"a.manifest": c.manifest, "a.1.base.rdb": c.snapshot, "a.1.incr.aof": ""}
+		for name, text := range files {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := follow.AppendOnlyFiles(dir); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%q: %v, want %s", c.manifest, err, c.want)
+		}
+	}
+}

@@ -145,6 +145,7 @@ func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) i
 	if err != nil {
 		return err
 	}
+	c.result.Missing = append(c.result.Missing, furtherDatabases(info.Bulk)...)
 	sizes, total := databases(string(info.Bulk))
 	for db, size := range sizes {
 		if size == 0 {

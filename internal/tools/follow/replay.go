@@ -89,8 +89,8 @@ const beginAnew = "delete all data with FLUSHALL, and load the files again"
 // interrupted adds to an error how to continue.
 func (r *Replay) interrupted(err error) error {
 	advice := "run the same command again to continue there"
-	if errors.Is(err, errGaps) || r.state.settle() != nil || errors.Is(err, loader.ErrCutOff) || errors.Is(err,
-		errNoCommand) {
+	damaged := errors.Is(err, loader.ErrCutOff) || errors.Is(err, loader.ErrDamaged) || errors.Is(err, errNoCommand)
+	if errors.Is(err, errGaps) || r.state.settle() != nil || damaged {
 		advice = beginAnew
 	}
 	return &loader.PartialError{Err: err, Advice: "VegaDB has a part of the data now: " + advice}

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,7 @@ func (s *switchOver) countKeys() error {
 		if err != nil {
 			return err
 		}
+		s.Missing = append(s.Missing, furtherDatabases(info.Bulk)...)
 		for db := range lasting {
 			lasting[db] += lastingKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
 		}
@@ -46,6 +48,19 @@ func (s *switchOver) countKeys() error {
 		}
 	}
 	return nil
+}
+
+// furtherDatabases returns the databases in INFO keyspace that VegaDB does not have. MOVE and COPY
+// fill them without a SELECT that a Follower would notice.
+func furtherDatabases(info []byte) (missing []Omission) {
+	for line := range strings.Lines(string(info)) {
+		var db, keys int64
+		if n, _ := fmt.Sscanf(line, "db%d:keys=%d", &db, &keys); n == 2 && db >= database.Count && keys > 0 {
+			missing = append(missing, omissionf("database %d has %d keys, and VegaDB has the databases 0 to %d",
+				db, keys, database.Count-1))
+		}
+	}
+	return missing
 }
 
 // lastingKeys returns a lower bound for the keys that never expire, from a line of INFO keyspace.

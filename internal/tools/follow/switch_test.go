@@ -235,3 +235,15 @@ func TestReplay_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 		t.Errorf("pending: %s, %v", pending.Describe(), err)
 	}
 }
+
+func TestSwitch_NamesADatabaseThatVegaDBLacks(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	m := startMove(t, old.Server)
+	old.answerWith("INFO keyspace", bulk("# Keyspace\r\ndb16:keys=2,expires=2\r\n"))
+	m.expectMissing("database 16 has 2 keys")
+	r, err := follow.Compare(m.Context(), m.shards(), m.target(), 0, func(int64) {})
+	if err != nil || len(r.Missing) != 1 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

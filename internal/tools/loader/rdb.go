@@ -14,6 +14,9 @@ import (
 // ErrCutOff is the error for a snapshot file without its end.
 var ErrCutOff = rdb.ErrCutOff
 
+// ErrDamaged is the error for a snapshot file whose checksum is wrong.
+var ErrDamaged = rdb.ErrDamaged
+
 // ErrCommandsFollow is the error of an Input whose snapshot begins an append-only file.
 var ErrCommandsFollow = rdb.ErrCommandsFollow
 

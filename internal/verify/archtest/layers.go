@@ -37,7 +37,7 @@ var aside = map[string][]string{
 	// The retry policy of the Go client. The simulated clients use it too.
 	"internal/retry": {"internal/protocol/wire", "internal/base/mutant"},
 	"cmd/client/cli": {"client", "internal/cluster/status", "internal/tools/checker", "internal/tools/history", "internal/tools/loader", "internal/tools/follow", "internal/tools/lead", "internal/tools/survey", "internal/tools/redis", "internal/tools/workload", "internal/tools/backup", "internal/protocol/wire", "internal/protocol/resp", "internal/base/vfs",
-		"internal/base/version", "internal/base/licenses"},
+		"internal/base/config", "internal/base/version", "internal/base/licenses"},
 	"internal/tools/authority": {},
 	"internal/tools/backup": {"client", "internal/protocol/rdb", "internal/protocol/resp", "internal/command",
 		"internal/protocol/wire", "internal/storage/snapshot", "internal/storage/store", "internal/base/vfs",
