@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
@@ -34,6 +35,10 @@ func (w *soloWriter) write(part *Part, now int64, due *tellings) (pos uint64, er
 			return 0, err
 		}
 		p.positions.note(index, pos, part.Entry)
+	}
+	if command.MayTakeLong(part.Entry) { // for Stalled
+		p.view.BeginApply(index, true)
+		defer p.view.EndApply(p.group.LogTime())
 	}
 	told, err := w.accept(p, index, pos, part.Entry, part.Sink, due)
 	if told {
@@ -83,6 +88,12 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 			part.Partition.positions.note(recs[i].Index, pos, part.Entry)
 		}
 	}
+	if slices.ContainsFunc(parts, func(part Part) bool { return command.MayTakeLong(part.Entry) }) {
+		for i, part := range parts { // one long entry stalls all, because all stay locked
+			part.Partition.view.BeginApply(recs[i].Index, true)
+		}
+		defer endApplying(parts)
+	}
 	told := false
 	for i, part := range parts {
 		if told, err = w.accept(part.Partition, recs[i].Index, pos, part.Entry, part.Sink, due); err != nil {
@@ -93,6 +104,12 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 		pos = 0
 	}
 	return pos, nil
+}
+
+func endApplying(parts []Part) {
+	for _, part := range parts {
+		part.Partition.view.EndApply(part.Partition.group.LogTime())
+	}
 }
 
 // lockTables locks what the entries of all parts need, and reports whether all their checks hold.
@@ -145,10 +162,6 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 	var results command.Sink
 	if sink != nil {
 		results = sink // a nil Waiter must become a nil Sink
-	}
-	if command.HasLimits(entry) { // for Stalled
-		p.view.BeginApply(index, true)
-		defer p.view.EndApply(p.group.LogTime())
 	}
 	if err := p.group.Apply(p.Table, index, p.group.Term(), entry, results); err != nil {
 		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// resultHook calls a function while an entry is applied.
+type resultHook struct {
+	waiter
+	f func()
+}
+
+func (h resultHook) Result(int, *command.Result) { h.f() }
+
+// The evictor must know which partitions it cannot read, or all writes of a full cache wait for it.
+func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
+	o := smallOptions(nil, wal.Always)
+	o.Dir = ""
+	n := open(t, o)
+	defer closeNode(t, n)
+	all, free := n.present(), -1
+	sink := resultHook{f: func() { free = len(n.unstalled()) }}
+	parts := []Part{
+		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
+		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},
+	}
+	if _, err := n.SubmitAll(n.Now(), parts); err != nil {
+		t.Fatal(err)
+	}
+	if free != len(all)-2 || len(n.unstalled()) != len(all) {
+		t.Errorf("of %d partitions, %d are free during the write and %d after it", len(all), free, len(n.unstalled()))
+	}
+}
