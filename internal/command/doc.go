@@ -46,7 +46,8 @@
 //	2       2    the largest value an op may build by appending: the lower 11 bits
 //	             shifted left by the upper 5; 0: MaxValueBytes
 //	4       4    number of ops
-//	8       8    stamp: the leader's log time, unix ms
+//	8       8    stamp: the leader's log time, unix ms. With flag bit 7 it has
+//	             46 bits, and the upper 18 are the Room (room.go)
 //	16      16   session id        (only with flag bit 0)
 //	32      8    session sequence  (only with flag bit 0)
 //	40      8    session acked     (only with flag bit 0)

@@ -119,7 +119,13 @@ func MarkLeap(entry []byte) { entry[offFlags] |= entryLeaps }
 func Leaps(entry []byte) bool { return len(entry) >= HeaderBytes && entry[offFlags]&entryLeaps != 0 }
 
 // Stamp returns the entry's log time. The entry must hold a header.
-func Stamp(entry []byte) int64 { return int64(binary.LittleEndian.Uint64(entry[offStamp:])) }
+func Stamp(entry []byte) int64 {
+	stamp := int64(binary.LittleEndian.Uint64(entry[offStamp:]))
+	if entry[offFlags]&entryKeeps != 0 {
+		return stamp & (1<<stampBits - 1) // see SetRoom
+	}
+	return stamp
+}
 
 // SetCount sets the number of ops that follow the header.
 func SetCount(entry []byte, n int) {

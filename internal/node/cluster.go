@@ -102,6 +102,7 @@ type ownState struct {
 	stalled     atomic.Bool  // the disk does not respond
 	full        atomic.Bool  // the disk is full; see space.go in package raftloop
 	fullSince   atomic.Int64 // time on the worker's clock
+	noReplyRoom bool         // see keptMemory.full; used by the worker
 	memoryState byte         // see memoryFlags; used by the worker
 }
 
@@ -176,7 +177,9 @@ func (n *Node) openCluster() error {
 		Resolve: func(node ring.NodeID) (string, bool) { return c.peers.resolve(n.meta.view.Load(), node) },
 		Handler: (*peerHandler)(n), Admit: c.admitPeer, Refused: c.refusedByPeer, Misled: c.peerOfAnotherCluster, Lost: c.framesLost,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
-		Limits: transport.Limits{FrameBytes: wal.FormatRecordBytes + raftloop.SendBytes},
+		Limits: transport.Limits{
+			FrameBytes: wal.FormatRecordBytes + raftloop.SendBytes, QueueBytes: n.opts.messageBytes(),
+		},
 		Logger: n.logger,
 	})
 	if err != nil {
@@ -204,6 +207,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.peers.init()
+	n.kept.peers.Store(&c.peers)
 	c.lost.init()
 	c.leaders.init(len(n.partitions) + 1)
 	c.worker = newWorker(n, boot>>8)

@@ -135,12 +135,25 @@ func (n *Node) flushLed(ctx context.Context, db int, partitions []int, known int
 
 // SwapDatabases exchanges the keys of two databases of a single node. This is one write to the log, and no reader sees it in part. SwapDatabases waits until
 // it is as durable as the fsync policy requires.
-func (n *Node) SwapDatabases(ctx context.Context, a, b int) error {
-	all := make([]int, len(n.present()))
-	for i := range all {
-		all[i] = i
+// If by is not nil, the first partition remembers the write, and a retry has no effect.
+func (n *Node) SwapDatabases(ctx context.Context, a, b int, by *command.Session) error {
+	all := n.present()
+	done := make(ownWait, len(all))
+	parts := make([]Part, len(all))
+	for i, p := range all {
+		parts[i] = Part{Partition: p, Entry: command.AppendSwap(command.Begin(nil), a, b), Sink: done}
 	}
-	return n.submitTo(ctx, all, func(entry []byte) []byte { return command.AppendSwap(entry, a, b) })
+	if by != nil {
+		parts[0].Entry = command.SetSession(parts[0].Entry, *by)
+	}
+	err := n.submitAndWait(ctx, parts, done)
+	if by == nil || !errors.Is(err, ErrCheckFailed) {
+		return err
+	}
+	if first, _ := n.Outcome(all[0], *by); first.Status != wire.OK {
+		return &wire.Error{Status: wire.SessionExpired, Text: "the session is too old to recognize a retry"}
+	}
+	return n.await(ctx, all[0].Latest())
 }
 
 // submitTo writes an entry to each of the given partitions, and waits for all.

@@ -64,13 +64,17 @@ func (l *leaders) unknown(group uint32) bool {
 
 // A frame of leaders: flags u8 (1: the sender wants no leadership; 2: its disk is full; 4: it has reached its
 // memory limit; 8: writes should wait for its memory; the upper bits: see memoryFlags), the sender's peer
-// address (length u8, bytes), then for each group that it leads: group u32, term u64.
+// address (length u8, bytes), then for each group that it leads: group u32, term u64. The flag repliesFull
+// is sent as the group repliesFullGroup, which older nodes ignore.
 const (
 	leadersResting  = 1
 	leadersFull     = 2
 	leadersOver     = 4
 	leadersStrained = 8
+	repliesFull     = 1 << 8 // the sender has no room for large replies
 	leaderBytes     = 12
+
+	repliesFullGroup = 1<<31 - 1
 )
 
 // tellLeaders tells all other members which groups this node leads. On the worker.
@@ -89,6 +93,10 @@ func (c *cluster) tellLeaders() {
 			frame = binary.LittleEndian.AppendUint64(frame, st.Term)
 		}
 	})
+	if c.noReplyRoom {
+		frame = binary.LittleEndian.AppendUint32(frame, repliesFullGroup)
+		frame = binary.LittleEndian.AppendUint64(frame, 0)
+	}
 	for i := range view.Members {
 		if id := view.Members[i].ID; id != c.self {
 			c.transport.SendUrgent(id, frame)
@@ -103,7 +111,11 @@ func (c *cluster) hearLeaders(from ring.NodeID, b []byte) {
 	}
 	groups := 2 + int(b[1]) // start of the groups
 	c.peers.setAddr(from, string(b[2:groups]))
-	c.peers.setFlags(from, b[0])
+	flags := uint16(b[0])
+	if last := len(b) - leaderBytes; last >= groups && binary.LittleEndian.Uint32(b[last:]) == repliesFullGroup {
+		flags, b = flags|repliesFull, b[:last]
+	}
+	c.peers.setFlags(from, flags)
 	if b[0]&leadersOver != 0 {
 		c.evictor.kick()
 	}

@@ -35,7 +35,7 @@ func (l *memoryLimit) memoryFlags() (flags byte) {
 func (s *peerStates) evictionStep(node ring.NodeID, data int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return data << min(s.flags[node]>>stepShift, largestStep) / stepsPerData
+	return data << min(byte(s.flags[node])>>stepShift, largestStep) / stepsPerData
 }
 
 // logBytes returns how much of their logs all groups may keep in memory for slow followers: most, but no
@@ -52,11 +52,11 @@ func (l *memoryLimit) logBytes(most int64) int64 {
 // turn.
 func (c *cluster) watchMemory() {
 	c.worker.host.SetTotalKeepBytes(c.limit.logBytes(c.worker.n.opts.keepTotal()))
-	flags := c.limit.memoryFlags()
-	if flags == c.memoryState {
+	flags, noReplyRoom := c.limit.memoryFlags(), c.worker.n.kept.full()
+	if flags == c.memoryState && noReplyRoom == c.noReplyRoom {
 		return
 	}
-	c.memoryState = flags
+	c.memoryState, c.noReplyRoom = flags, noReplyRoom
 	c.tellLeaders()
 	c.evictor.kick()
 }

@@ -97,6 +97,7 @@ type Node struct {
 	slots      atomic.Pointer[ring.Table] // which of the partitions a key belongs to
 	memory     *store.Memory
 	limit      memoryLimit
+	kept       keptMemory
 	solo       soloWriter
 	sweeper    sweeper
 	evictor    evictor
@@ -166,7 +167,7 @@ func (n *Node) makeParts() {
 	}
 	n.partitions = make([]*Partition, room)
 	for i := range n.partitions {
-		p := &Partition{Number: i, group: replica.NewGroup(groupID(i), replica.State{})}
+		p := &Partition{Number: i, group: replica.NewGroup(groupID(i), replica.State{}), allKept: &n.kept}
 		if i < n.opts.Partitions {
 			p.Table = n.newTable(0)
 		} else {

@@ -48,6 +48,9 @@ type Partition struct {
 	// of the worker's clock.
 	view readState
 
+	kept    keptBytes // changed under mu: see countKept
+	allKept *keptMemory
+
 	positions positions // what replies depend on
 
 	// splitting is the number of splits that are not complete here: see splitter.

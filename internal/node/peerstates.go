@@ -21,7 +21,7 @@ type peerStates struct {
 	joined, hints sync.Map
 
 	mu      sync.Mutex
-	flags   map[ring.NodeID]byte                   // from the last frame of leaders; guarded by mu
+	flags   map[ring.NodeID]uint16                 // from the last frame of leaders; guarded by mu
 	anyFlag atomic.Uint32                          // the flags of all peers together
 	damaged map[ring.NodeID]map[uint32]damagedPeer // by node and group; guarded by mu
 }
@@ -44,7 +44,7 @@ const silentMs = 3000
 
 func (s *peerStates) init() {
 	s.began = time.Now()
-	s.flags, s.damaged = make(map[ring.NodeID]byte), make(map[ring.NodeID]map[uint32]damagedPeer)
+	s.flags, s.damaged = make(map[ring.NodeID]uint16), make(map[ring.NodeID]map[uint32]damagedPeer)
 }
 
 // steadyMs returns a time in ms that starts as unix time and ignores later changes of the wall clock. It
@@ -158,14 +158,14 @@ func (s *peerStates) setAddr(node ring.NodeID, addr string) {
 }
 
 // setFlags records the flags of a peer's last frame of leaders, such as leadersFull.
-func (s *peerStates) setFlags(node ring.NodeID, flags byte) {
+func (s *peerStates) setFlags(node ring.NodeID, flags uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.flags[node] == flags {
 		return
 	}
 	s.flags[node] = flags
-	all := byte(0)
+	all := uint16(0)
 	for _, f := range s.flags {
 		all |= f
 	}
@@ -173,14 +173,14 @@ func (s *peerStates) setFlags(node ring.NodeID, flags byte) {
 }
 
 // is reports whether a peer has set a flag.
-func (s *peerStates) is(node ring.NodeID, flag byte) bool {
+func (s *peerStates) is(node ring.NodeID, flag uint16) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.flags[node]&flag != 0
 }
 
 // any reports whether any peer has set a flag. It takes no lock, so that writes can call it.
-func (s *peerStates) any(flag byte) bool { return byte(s.anyFlag.Load())&flag != 0 }
+func (s *peerStates) any(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
 
 // setDamaged records which replicas are damaged on a peer: their ids, by group.
 func (s *peerStates) setDamaged(node ring.NodeID, replicas map[uint32]uint64) {

@@ -136,6 +136,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
 	stamp := p.group.Stamp()
+	p.countKept()
 	p.mu.Unlock()
 	p.view.EndApply(replica.LogTime(stamp))
 	p.endReservations(func() { p.reserved.applied(m.limit, entry) })

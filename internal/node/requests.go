@@ -52,8 +52,8 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	if logTime.Behind(now) && r.meta.agreedVersion() >= versionLeaps {
 		command.MarkLeap(entry)
 	}
-	if command.HasSessions(entry) && r.meta.agreedVersion() >= versionReplies {
-		command.KeepReplies(entry)
+	if (command.HasSessions(entry) || p.needsRoom(entry)) && r.meta.agreedVersion() >= versionReplies {
+		p.setRoom(entry)
 	}
 	reserve.stamp, reserve.at = command.Stamp(entry), now
 	p.reserved.add(r.limit, reserve)

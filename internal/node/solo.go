@@ -135,6 +135,9 @@ func unlockTables(parts []Part) {
 // prepare sets the time stamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
 	p.group.Prepare(&p.rec, now, entry)
+	if p.needsRoom(entry) {
+		p.setRoom(entry)
+	}
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
 		err := command.Validate(entry)
@@ -170,6 +173,7 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 		w.fatal("apply an entry", err)
 		return err
 	}
+	p.countKept()
 	return nil
 }
 

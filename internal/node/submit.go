@@ -157,8 +157,9 @@ func (n *Node) Outcome(p *Partition, id command.Session) (r command.Result, isNe
 // HasRoom reports whether p can store a reply of this many bytes for a write with command.AppendOnce.
 // If not, it advances the log time of p, so that the replies of dead clients are dropped soon.
 func (n *Node) HasRoom(p *Partition, id command.Session, bytes int) bool {
+	n.kept.acks.note(id)
 	p.mu.Lock()
-	ok := p.group.HasRoom(id, bytes)
+	ok := p.group.HasRoom(id, bytes, p.room(id))
 	p.mu.Unlock()
 	if !ok {
 		_, _ = n.Submit(p, n.Now(), command.AppendClock(command.Begin(nil)), nil) // the next attempt tries again

@@ -44,6 +44,8 @@ func (s *sweeper) run() {
 			n.evictor.kick()
 		}
 		all := n.present()
+		n.kept.round(all)
+		s.passAcks(all)
 		for range all {
 			p := all[next]
 			if p.Stalled() { // the other partitions must not wait for it
@@ -67,24 +69,32 @@ func (s *sweeper) run() {
 // expired by the log's time. Otherwise a later write with an earlier time stamp could find the entry on
 // some replicas but not on others. If entries are expired only by the node's clock, and no write advances
 // the log's time, sweep proposes an entry without effect. The same entry sets the log's time back after a
-// wrong clock has moved it far ahead, and frees the large replies of expired sessions.
+// wrong clock has moved it far ahead, and frees the replies of expired sessions, and
+// old ones for which the node has no room.
 func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) {
 	n := s.n
 	now := n.Now()
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
 	stale := p.group.LogTime().Ahead(now) || p.group.NeedsPurge(now)
+	p.countKept() // the replica may have been loaded, replaced or removed
 	p.mu.Unlock()
 	p.endReservations(func() { p.reserved.expire(&n.limit, n.Now(), p.leads()) })
 	swept := p.Table.SweepUntil(limit, now, sweepBatch)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)
-	if !swept.Due && !stale || !n.Leads(p) || began.Sub(*clockEntryAt) < clockEntryEvery {
+	since := began.Sub(*clockEntryAt)
+	reclaims := since >= reclaimEvery && p.mustReclaim() && n.KeepsReplies()
+	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !n.Leads(p) {
 		return
 	}
 	*clockEntryAt = began
-	pos, err := n.Submit(p, now, command.AppendClock(command.Begin(nil)), nil)
+	entry := command.AppendClock(command.Begin(nil))
+	if reclaims {
+		command.SetRoom(entry, command.Room{}) // Submit fills it in
+	}
+	pos, err := n.Submit(p, now, entry, nil)
 	if err != nil {
 		n.logger.Debug("log time not moved on", "partition", p.Number, "err", err)
 		return

@@ -66,9 +66,6 @@ const (
 	heartbeatTicks = 2
 	keepBytes      = 256 << 10 // default of ClusterOptions.KeepBytes
 	keepBytesTotal = 256 << 20
-	// inboxBytes limits the size of waiting frames. If a peer sends more, the node stops reading from it
-	// (backpressure).
-	inboxBytes = 64 << 20
 	// proposalChunk is the size of the memory blocks into which proposals are copied.
 	proposalChunk = 64 << 10
 	// applyPatience is how long a group's entries may occupy the worker.
@@ -91,6 +88,12 @@ func newWorker(n *Node, seed uint64) *worker {
 // keepTotal returns how much of their logs all groups together keep in memory. The largest record must fit, or each one would cost a
 // snapshot for the slowest replica.
 func (o *Options) keepTotal() int64 { return max(keepBytesTotal, 2*o.MaxRecordBytes) }
+
+// messageBytes limits the frames that wait for one peer, and the received frames that wait for the
+// worker. If peers send more, the node stops reading from them (backpressure).
+func (o *Options) messageBytes() int {
+	return int(min(max(o.LogQueueBytes, o.MaxValueBytes, 4<<20), 64<<20))
+}
 
 // nowMs returns the worker's clock: monotonic, since the node was opened.
 func (w *worker) nowMs() int64 { return w.pulse().Milliseconds() }
@@ -179,7 +182,7 @@ func (w *worker) rest() {
 // often, and its answers share a frame with its own heartbeats. Elections are as fast as before, because they count ticks.
 func (w *worker) frame(from ring.NodeID, data []byte) {
 	w.mu.Lock()
-	for w.in.bytes > inboxBytes && !w.closed {
+	for w.in.bytes > w.n.opts.messageBytes() && !w.closed {
 		w.room.Wait()
 	}
 	if w.closed {

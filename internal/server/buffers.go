@@ -38,11 +38,12 @@ func (s *Server) takeBuffers(account *budget.Account, n int) error {
 		return nil
 	}
 	wanted := account.Held() + int64(n)
+	soon := s.node.FreeReplies()
 	freed := s.evictAbove(2*wanted, s.buffers.Lack(n))
 	switch {
 	case freed && account.TakeReserve(n): // until the evicted memory is free
 		return nil
-	case !freed && wanted > s.buffers.Limit()/2:
+	case !freed && wanted > s.buffers.Limit()/2 && !soon:
 		return errBuffersTooSmall // another attempt would hardly help
 	}
 	return errBuffersFull

@@ -24,7 +24,7 @@ func handleSwap(s *respSession, spec *command.Spec, args [][]byte) {
 		s.w.OK()
 	case s.forwards == nil:
 		s.async(spec, func(ctx context.Context, w *resp.Writer) {
-			if err := s.srv.node.SwapDatabases(ctx, a, b); err != nil {
+			if err := s.srv.node.SwapDatabases(ctx, a, b, nil); err != nil {
 				writeError(w, err)
 				return
 			}
@@ -60,10 +60,14 @@ func (s *nativeSession) swapDatabases(req *wire.Request, c *redisCommand) error 
 	}
 	if !s.clustered {
 		proto := c.proto // c itself must not escape: every command has one
+		var by *command.Session
+		if req.Flags&wire.FlagSession != 0 {
+			by = new(sessionOf(req))
+		}
 		s.async(func(ctx context.Context, w *wait) {
 			ok := resp.Writer{Proto: proto}
 			ok.OK()
-			w.answerAttempt(ok.Buf, s.srv.node.SwapDatabases(ctx, a, b))
+			w.answer(ok.Buf, s.srv.node.SwapDatabases(ctx, a, b, by))
 		}, nil)
 		return nil
 	}

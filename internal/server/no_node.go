@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -45,6 +46,8 @@ func (n *noNode) DurabilityName() string               { return "" }
 func (n *noNode) Persistent() bool                     { return false }
 func (n *noNode) Safe(uint64) bool                     { return true }
 func (n *noNode) Settle(uint64) error                  { return nil }
+func (n *noNode) ChargeTo(*budget.Budget)              {}
+func (n *noNode) FreeReplies() bool                    { return false }
 func (n *noNode) OnTopology(func())                    {}
 func (n *noNode) Observation() *store.Observation      { return &n.observation }
 func (n *noNode) Topology() (*wire.Topology, uint64)   { return &wire.Topology{}, 0 }

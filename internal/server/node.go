@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -43,13 +44,15 @@ type dataNode interface {
 	SyncTime() time.Duration
 	NotifyDurable(pos uint64, f func())
 	Flush(ctx context.Context, db int) error
-	SwapDatabases(ctx context.Context, a, b int) error
+	SwapDatabases(ctx context.Context, a, b int, by *command.Session) error
 	MayCheck() bool
 	MayCall() bool
 	MayNameClients() bool
 	MayLimit() bool
 	GrowthLimit() int64
 	KeepsReplies() bool
+	ChargeTo(b *budget.Budget)
+	FreeReplies() bool
 	HasRoom(p *node.Partition, id command.Session, bytes int) bool
 	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
 	Observation() *store.Observation

@@ -169,6 +169,7 @@ func New(o Options) *Server {
 	}
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
 	s.tracking.budget = s.buffers
+	s.node.ChargeTo(s.buffers)
 	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
 	s.slow.account.Open(s.buffers)
 	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))

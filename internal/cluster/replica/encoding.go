@@ -311,6 +311,7 @@ func (d *decoder) sessions() *Sessions {
 			s.book(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
 		}
 		s.byID[ses.id] = ses
+		s.capacity += cap(ses.outcomes)
 		if d.failed {
 			return s
 		}

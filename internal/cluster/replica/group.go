@@ -243,6 +243,10 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 		return nil
 	}
 	if g.watches != nil {
+		g.watches.most = watchBytes
+		if command.RoomOf(entry).NoMoreChanges {
+			g.watches.most = g.watches.bytes
+		}
 		g.watches.after(t, entry, index, stamp, g.applier.Locked())
 		if g.watches.expire(stamp); g.watches.none() {
 			g.watches = nil
@@ -257,9 +261,14 @@ func (g *Group) Lock(t *store.Table, entry []byte) (holds bool, err error) {
 	if g.locked, holds, err = g.applier.Lock(t, entry); err == nil {
 		g.applier.SetLocked(true)
 	}
-	if holds && command.HasOnce(entry) {
-		holds = g.sessions.allNew(entry, max(command.Stamp(entry), g.appliedStamp))
+	if !holds || !command.HasSessions(entry) || !checkedByLock(entry) {
+		return holds, err
 	}
+	stamp := max(command.Stamp(entry), g.appliedStamp)
+	if id, ok := command.EntrySession(entry); ok {
+		return g.sessions.executes(id, stamp), err
+	}
+	holds = g.sessions.allNew(entry, stamp)
 	return holds, err
 }
 

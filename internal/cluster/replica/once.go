@@ -44,6 +44,23 @@ func (s *Sessions) allNew(entry []byte, stamp int64) bool {
 	return all
 }
 
+// checkedByLock reports whether Group.Lock checks the sessions of an entry. Nothing may change the
+// answer before the entry is applied, because the entries of other groups are applied in any case.
+func checkedByLock(entry []byte) bool {
+	if command.HasOnce(entry) {
+		return true
+	}
+	_, _, swaps := command.Swaps(entry)
+	return swaps && command.HasSessions(entry)
+}
+
+// executes reports whether begin would execute a write.
+func (s *Sessions) executes(id command.Session, stamp int64) bool {
+	_, isNew := s.look(id, stamp)
+	ses := s.byID[id.ID]
+	return isNew && (ses == nil || !s.crowded(ses) || id.Seq > ses.outcomes[ses.head].seq)
+}
+
 // recordAll stores the results of an entry with AppendOnce that was executed.
 func (s *Sessions) recordAll(entry []byte, stamp int64) {
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {

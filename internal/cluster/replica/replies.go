@@ -1,6 +1,11 @@
 package replica
 
 import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -9,7 +14,8 @@ import (
 // The memory of stored replies (docs/decisions/0048). A reply may hold the only copy of a popped
 // job, so a write is refused unexecuted if there is no room for its reply. These rules apply to
 // entries with command.KeepReplies. They depend only on the log, so all replicas decide alike. A
-// change of any number here needs a new version of the peer protocol.
+// change of any number here needs a new version of the peer protocol. The limits for a whole node
+// come with each entry (command.Room).
 
 // sizeClass separates replies by size, so that large ones cannot use up the room of small ones.
 type sizeClass uint8
@@ -37,8 +43,9 @@ const (
 	reclaimEveryMs = 100
 )
 
-// replyRoom is the part of Sessions that limits the stored replies. All but held is replicated.
+// replyRoom is the part of Sessions that limits the stored replies. All but held and node is replicated.
 type replyRoom struct {
+	node     command.Room       // of the present entry
 	held     [sizeClasses]int64 // bytes, in all sessions
 	maxValue int64              // max-value-bytes of the latest write; 0: no entry had command.KeepReplies
 	// since is the log time of the first entry in term. Replies are protected from then on again,
@@ -67,6 +74,15 @@ func (r *replyRoom) limits(class sizeClass) (perSession, total int64) {
 	return total / 4, total
 }
 
+// nodeLimit returns the limit of the present entry for a class, in bytes. It can be command.NoRoom.
+func (r *replyRoom) nodeLimit(class sizeClass) int64 {
+	limit := r.node.Large
+	if class == smallReply {
+		limit = r.node.Small
+	}
+	return cmp.Or(limit, math.MaxInt64)
+}
+
 // batchLimit returns the most bytes that the ops of one entry may return together.
 func (r *replyRoom) batchLimit() int64 {
 	const framing = 1 << 20
@@ -83,6 +99,7 @@ func (s *Sessions) book(ses *session, o *outcome, sign int64) {
 	ses.held[classOf(size)] += sign * size
 	s.held[classOf(size)] += sign * size
 	s.values += sign * o.bytes()
+	s.extras += sign
 }
 
 // size returns the memory of a reply beyond that of an outcome without values.
@@ -95,7 +112,7 @@ func (o *outcome) forget() { o.one, o.n, o.extra = result{cut: true}, 1, nil }
 func (s *Sessions) plenty(ses *session) bool {
 	for class := smallReply; class < sizeClasses; class++ {
 		perSession, total := s.limits(class)
-		if ses.held[class] >= perSession || s.held[class] >= total {
+		if ses.held[class] >= perSession || s.held[class] >= min(total, s.nodeLimit(class)) {
 			return false
 		}
 	}
@@ -120,24 +137,31 @@ func (s *Sessions) admits(ses *session, id command.Session, bytes int64) bool {
 		return false
 	}
 	used := s.held[class] - ses.held[class] + own
-	if used < total || class == smallReply {
-		return used < total
+	// A reply that replaces as many acknowledged bytes needs no more memory.
+	if used >= s.nodeLimit(class) && used+bytes > s.held[class] {
+		return false
 	}
-	// One reply can fill the whole room. So the largest share does not count: a dead client stalls nobody.
+	return used < total || class == largeReply && used-s.largestShare(ses, own) < total
+}
+
+// largestShare returns the most bytes of large replies in one session, if ses has own bytes. One
+// reply can fill the whole room of a group. So that share does not count: a dead client stalls nobody.
+func (s *Sessions) largestShare(ses *session, own int64) int64 {
 	largest := own
 	for _, other := range s.byID {
 		if other != ses {
-			largest = max(largest, other.held[class])
+			largest = max(largest, other.held[largeReply])
 		}
 	}
-	return used-largest < total
+	return largest
 }
 
 // HasRoom reports whether the group can store a reply of this size for a write with
 // command.AppendOnce. The leader asks before it proposes the entry, which is then always stored. It
 // is true for a write that is not new. After false, the next entries may make room.
-func (g *Group) HasRoom(id command.Session, bytes int) bool {
+func (g *Group) HasRoom(id command.Session, bytes int, node command.Room) bool {
 	s := g.sessions
+	s.node = node // the next entry sets its own
 	if _, isNew := s.look(id, g.appliedStamp); !isNew {
 		return true
 	}
@@ -146,6 +170,20 @@ func (g *Group) HasRoom(id command.Session, bytes int) bool {
 		ses = &session{}
 	}
 	return s.admits(ses, id, int64(bytes))
+}
+
+// Acknowledgements returns those of acked (command.Session.Acked by ID) that would free a large reply.
+// An entry with such a session only acknowledges: its own sequence number counts as used.
+func (g *Group) Acknowledgements(acked map[[16]byte]uint64) (useful []command.Session) {
+	for id, seq := range acked {
+		ses := g.sessions.byID[id]
+		frees := func(o outcome) bool { return o.seq <= seq && classOf(o.size()) == largeReply }
+		if ses != nil && ses.held[largeReply] > 0 && slices.ContainsFunc(ses.outcomes[ses.head:], frees) {
+			useful = append(useful, command.Session{ID: id, Seq: seq, Acked: seq})
+		}
+	}
+	slices.SortFunc(useful, func(a, b command.Session) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	return useful
 }
 
 // NeedsPurge reports whether the group has large replies, and has been idle for so long that only
@@ -173,6 +211,7 @@ func (s *Sessions) refusal(id command.Session, count int, returned func() int64)
 
 // tick is called before each entry with data. stamp is its log time.
 func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
+	s.node = command.RoomOf(entry)
 	if command.KeepsReplies(entry) {
 		s.maxValue = max(s.maxValue, 1)
 		if limit, ok := command.ValueLimit(entry); ok {
@@ -187,33 +226,39 @@ func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
 		s.term, s.since, s.reclaimedAt = term, stamp, stamp
 	}
 	s.purge(stamp)
-	if stamp-s.since >= protectedMs && stamp-s.reclaimedAt >= reclaimEveryMs {
-		s.reclaim(stamp)
+	if stamp-s.since < protectedMs {
+		return
+	}
+	// Entries without a session are rare, and must not miss their turn.
+	if s.node.FewerSessions && !command.HasSessions(entry) {
+		s.shrink(stamp)
+	}
+	if stamp-s.reclaimedAt >= reclaimEveryMs {
+		s.reclaim(entry, stamp)
 	}
 }
 
 // reclaim drops the replies that are no longer protected, of each class that is full.
-func (s *Sessions) reclaim(stamp int64) {
+func (s *Sessions) reclaim(entry []byte, stamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
 		_, total := s.limits(class)
-		full[class] = s.held[class] >= total
+		full[class] = s.held[class] >= total || s.held[class] > 0 && s.nodeLimit(class) == command.NoRoom
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
-	if !full[smallReply] && !full[largeReply] && !tooMany {
+	if !full[smallReply] && !full[largeReply] && !tooMany || checkedByLock(entry) {
 		return
 	}
 	s.reclaimedAt = stamp
-	old := func(o *outcome) bool { return stamp-o.at >= protectedMs || o.at > stamp }
 	spared := s.sparedByReclaim()
 	for _, ses := range s.byID {
-		for tooMany && ses.count() > 1 && old(&ses.outcomes[ses.head]) {
-			s.acknowledge(ses, ses.outcomes[ses.head].seq)
+		if tooMany {
+			s.dropOldOutcomes(ses, stamp)
 		}
 		for i := ses.head; i < len(ses.outcomes); i++ {
 			o := &ses.outcomes[i]
 			class := classOf(o.size())
-			if full[class] && old(o) && !(class == largeReply && spared) {
+			if full[class] && o.old(stamp) && !(class == largeReply && spared) {
 				s.book(ses, o, -1)
 				o.forget()
 			}
@@ -223,7 +268,65 @@ func (s *Sessions) reclaim(stamp int64) {
 
 // sparedByReclaim reports whether large replies are still admitted, so that none has to be dropped.
 func (s *Sessions) sparedByReclaim() bool {
-	return s.admits(&session{}, command.Session{}, command.SmallReplyBytes+1)
+	_, total := s.limits(largeReply)
+	return s.node.Large != command.NoRoom && s.held[largeReply]-s.largestShare(nil, 0) < total
+}
+
+// old reports whether a reply is no longer protected at this log time.
+func (o *outcome) old(stamp int64) bool { return stamp-o.at >= protectedMs || o.at > stamp }
+
+// dropOldOutcomes forgets the writes of a session that are no longer protected, except its last one.
+func (s *Sessions) dropOldOutcomes(ses *session, stamp int64) {
+	for ses.count() > 1 && ses.outcomes[ses.head].old(stamp) {
+		s.acknowledge(ses, ses.outcomes[ses.head].seq)
+	}
+}
+
+// shrink frees memory of the sessions themselves. If there are many, it drops the idle ones among the
+// oldest eighth. Their clients begin new sessions.
+func (s *Sessions) shrink(stamp int64) {
+	const manySessions = 64
+	for _, ses := range s.byID {
+		s.dropOldOutcomes(ses, stamp)
+		s.capacity -= cap(ses.outcomes)
+		ses.outcomes, ses.head = append([]outcome(nil), ses.outcomes[ses.head:]...), 0
+		s.capacity += cap(ses.outcomes)
+	}
+	if len(s.byID) < manySessions || s.outcomes > 2*len(s.byID) {
+		return
+	}
+	protected := func(o outcome) bool { return !o.old(stamp) }
+	for _, ses := range s.sorted()[:len(s.byID)/8] {
+		if stamp-ses.created >= protectedMs && !slices.ContainsFunc(ses.outcomes, protected) {
+			s.floor = max(s.floor, ses.created)
+			s.drop(ses)
+		}
+	}
+}
+
+// Kept is the memory that a replica keeps for clients, in bytes for each kind.
+type Kept [4]int64
+
+// The indexes of Kept.
+const (
+	KeptLarge    = iota // replies above command.SmallReplyBytes
+	KeptSmall           // smaller replies
+	KeptSessions        // the sessions themselves, and replies of a few bytes
+	KeptChanges         // watches and their changes
+)
+
+// Kept returns the memory that the group keeps for clients. It can differ between replicas.
+func (g *Group) Kept() (k Kept) {
+	const sessionBytes, outcomeBytes, extraBytes = 160, 64, 80
+	const step = 4 << 10 // so that most writes do not change the number
+	s := g.sessions
+	k[KeptLarge], k[KeptSmall] = s.held[largeReply], s.held[smallReply]
+	own := int64(len(s.byID)*sessionBytes+s.capacity*outcomeBytes) + s.extras*extraBytes + s.held[tinyReply]
+	k[KeptSessions] = own / step * step
+	if g.watches != nil {
+		k[KeptChanges] = int64(g.watches.bytes + g.watches.keyBytes)
+	}
+	return k
 }
 
 // keepsLarge reports whether the write between begin and end may store a value of any size.

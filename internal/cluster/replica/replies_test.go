@@ -21,6 +21,7 @@ type replyGroup struct {
 	tables [2]*store.Table
 	term   uint64
 	now    int64
+	room   command.Room
 	old    bool // entries have no command.KeepReplies
 }
 
@@ -75,6 +76,9 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	command.SetStamp(entry, r.now)
 	if !r.old {
 		command.KeepReplies(entry)
+	}
+	if r.room != (command.Room{}) {
+		command.SetRoom(entry, r.room)
 	}
 	restored, err := RestoreGroup(1, r.groups[1].State(), r.groups[1].AppendState(nil))
 	if err != nil {
@@ -161,7 +165,7 @@ func TestSessions_AFullSessionStallsNobodyElse(t *testing.T) {
 	r.want("a small one", r.pop(1, 4, 0, 4000), wire.OK)
 	r.want("its oldest write", r.pop(1, 1, 0, 5000), wire.OK)
 	r.want("another session", r.pop(2, 1, 0, mebibyte), wire.OK)
-	if r.groups[0].HasRoom(writeOf(1, 5, 0), 5000) || !r.groups[0].HasRoom(writeOf(1, 5, 4), 5000) {
+	if r.groups[0].HasRoom(writeOf(1, 5, 0), 5000, r.room) || !r.groups[0].HasRoom(writeOf(1, 5, 4), 5000, r.room) {
 		t.Error("HasRoom must count the replies that the write does not acknowledge")
 	}
 	r.now += 10 * protectedMs
@@ -196,7 +200,8 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 	for client := range byte(3) {
 		for seq := uint64(1); ; seq++ {
 			id := writeOf(client, seq, 0)
-			if !(&Group{groupState: groupState{sessions: s}, appliedStamp: replyEpoch}).HasRoom(id, len(value.Bytes)) {
+			g := &Group{groupState: groupState{sessions: s}, appliedStamp: replyEpoch}
+			if !g.HasRoom(id, len(value.Bytes), command.Room{}) {
 				break
 			}
 			s.begin(id, replyEpoch, 1, nil)
@@ -262,5 +267,67 @@ func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
 	}
 	if g := r.groups[0]; g.sessions.held[largeReply] != 0 || g.NeedsPurge(r.now+purgeEveryMs) {
 		t.Errorf("%d bytes are left", g.sessions.held[largeReply])
+	}
+}
+
+func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
+	r := newReplyGroup(t)
+	r.room = command.Room{Large: 8000}
+	r.want("the last reply may exceed the room", r.pop(1, 1, 0, mebibyte), wire.OK)
+	r.want("the next one", r.pop(2, 1, 0, 5000), wire.Busy)
+	r.now += protectedMs
+	r.want("a small one", r.pop(2, 2, 0, 4000), wire.OK)
+	if !r.stored(1, 1) {
+		t.Error("a reply was dropped although the node has room")
+	}
+	r.room.Large, r.term = command.NoRoom, 2
+	r.want("without room", r.pop(2, 1, 0, 5000), wire.Busy)
+	if !r.stored(1, 1) || !r.groups[0].HasRoom(writeOf(1, 2, 1), mebibyte, r.room) {
+		t.Error("a reply must stay after an election, and its session may replace it")
+	}
+	r.now += protectedMs
+	r.do(nil, "SET a 1")
+	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
+		t.Errorf("only the large reply must be dropped: %v", kept)
+	}
+	r.room.Small = command.NoRoom
+	r.want("a small one without room", r.pop(3, 1, 0, 4000), wire.Busy)
+	r.want("a tiny one", r.pop(3, 1, 0, 10), wire.OK)
+}
+
+func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
+	r := newReplyGroup(t)
+	for client := range byte(100) {
+		r.do(new(writeOf(client, 1, 0)), "INCR n")
+	}
+	r.now += protectedMs
+	r.do(new(writeOf(0, 2, 0)), "INCR n")
+	before := r.groups[0].Kept()[KeptSessions]
+	r.room.FewerSessions = true
+	for range 10 {
+		r.do(nil, "SET a 1")
+	}
+	if after := r.groups[0].Kept()[KeptSessions]; after >= before || !r.stored(0, 2) {
+		t.Errorf("%d bytes, and then %d; the active session is kept: %v", before, after, r.stored(0, 2))
+	}
+	status, _ := r.do(new(writeOf(1, 1, 0)), "INCR n")
+	r.want("the retry of a dropped session", status, wire.SessionExpired)
+}
+
+func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
+	r := newReplyGroup(t)
+	r.apply(begin("k", false, r.now+60_000), func(int, *command.Result) {})
+	write := func() (bytes int64, next wire.Place) {
+		for range 10 {
+			next = wire.Place{Index: r.groups[0].Last() + 1}
+			r.do(nil, "SET k "+strings.Repeat("v", 1000))
+		}
+		return r.groups[0].Kept()[KeptChanges], next
+	}
+	before, _ := write()
+	r.room.NoMoreChanges = true
+	after, last := write()
+	if c, _ := r.groups[1].Changes("k", false, last, mebibyte); before < 10_000 || after > before || len(c.Bodies) != 1 {
+		t.Errorf("%d bytes, and then %d, with %d new changes", before, after, len(c.Bodies))
 	}
 }

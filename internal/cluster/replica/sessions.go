@@ -34,6 +34,8 @@ type Sessions struct {
 	purgedAt int64
 	outcomes int   // number in all sessions
 	values   int64 // size of all stored values
+	extras   int64 // number of outcomes with an extra
+	capacity int   // of all lists of outcomes
 	replyRoom
 	// taking is the result that is being recorded, between begin and end. Its session is last.
 	taking *outcome
@@ -125,19 +127,26 @@ func (s *Sessions) begin(id command.Session, stamp int64, count int, sink comman
 		refuse(sink, count)
 		return nil, false
 	}
-	if ses.count() >= maxOutcomes || s.outcomes >= maxOutcomesTotal && ses.count() > 0 {
+	if s.crowded(ses) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 		if at, _ = ses.search(id.Seq); id.Seq <= ses.acked {
 			refuse(sink, count)
 			return nil, false
 		}
 	}
+	s.capacity -= cap(ses.outcomes)
 	s.taking, s.sink = ses.insert(at, id.Seq), sink
+	s.capacity += cap(ses.outcomes)
 	if count > 1 {
 		s.taking.extra = &extra{more: make([]result, 0, min(count-1, reservedResults))}
 	}
 	s.outcomes++
 	return s, true
+}
+
+// crowded reports whether a new write of ses replaces its oldest outcome.
+func (s *Sessions) crowded(ses *session) bool {
+	return ses.count() >= maxOutcomes || s.outcomes >= maxOutcomesTotal && ses.count() > 0
 }
 
 // find returns a session, or nil.
@@ -237,6 +246,7 @@ func (s *Sessions) dropOldest() {
 
 func (s *Sessions) drop(ses *session) {
 	s.acknowledge(ses, math.MaxUint64)
+	s.capacity -= cap(ses.outcomes)
 	delete(s.byID, ses.id)
 	if s.last == ses {
 		s.last = nil

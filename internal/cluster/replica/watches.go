@@ -22,11 +22,13 @@ import (
 // the log, see SweepLimit.Keep.
 type watches struct {
 	*watchIndex
-	ends  int64          // log time at which the first watch ends
-	queue fifo[*watched] // the watch of each change, in the order of the changes
-	bytes int            // size of all changes
-	used  []usedKey      // by the present entry
-	seen  uint32         // changes of the present entry
+	ends     int64          // log time at which the first watch ends
+	queue    fifo[*watched] // the watch of each change, in the order of the changes
+	bytes    int            // size of all changes
+	most     int            // limit of bytes for the present entry. The newest change stays in any case
+	keyBytes int            // size of the watches themselves
+	used     []usedKey      // by the present entry
+	seen     uint32         // changes of the present entry
 }
 
 // Limits of a partition.
@@ -36,8 +38,9 @@ const (
 	// maxWatchedValue is the longest value in a change, and maxOldValue the longest old value.
 	maxWatchedValue = 1 << 20
 	maxOldValue     = 64 << 10
-	changeOverhead  = 64 // memory besides a change's encoding
-	changeBytes     = 43 // the shortest encoding of a change
+	changeOverhead  = 64  // memory besides a change's encoding
+	watchOverhead   = 160 // memory of a watch besides its key
+	changeBytes     = 43  // the shortest encoding of a change
 )
 
 // watched is a watch of one key or prefix.
@@ -147,8 +150,9 @@ func newWatchIndex(all []*watched) *watchIndex {
 
 // setAll replaces the watches.
 func (s *watches) setAll(all []*watched) {
-	s.watchIndex, s.ends = newWatchIndex(all), 0
+	s.watchIndex, s.ends, s.keyBytes = newWatchIndex(all), 0, 0
 	for _, w := range all {
+		s.keyBytes += len(w.Key) + watchOverhead
 		if s.ends == 0 || w.Until < s.ends {
 			s.ends = w.Until
 		}
@@ -309,7 +313,7 @@ func (s *watches) push(w *watched, c change) {
 	w.changes.push(c)
 	s.queue.push(w)
 	s.bytes += len(c.body) + changeOverhead
-	for s.bytes > watchBytes {
+	for s.bytes > watchBytes || s.bytes > s.most && s.queue.len() > 1 {
 		s.queue.pop().drop(s)
 	}
 	w.wake()

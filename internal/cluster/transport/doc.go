@@ -121,7 +121,8 @@
 //	10 package command: entries with limits (AppendLimits);
 //	   package node: flags for memory in frames of leaders, which older nodes ignore;
 //	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
-//	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots
+//	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots,
+//	   within the limits of the node (SetRoom)
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records the highest version that all
 // members speak (package node, agreed.go). From then on a node that does not speak it is refused, and told why.

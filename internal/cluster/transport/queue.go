@@ -8,9 +8,9 @@ import (
 // chunkSize is the size of the buffers for queued bytes.
 const chunkSize = 64 << 10
 
-// maxReferred limits the data of large frames that wait for one peer. They are not copied: they belong to the groups' log in memory,
-// which has limits of its own.
-const maxReferred = 256 << 20
+// referredFactor times the limit of a queue is the most data of its large frames. They are not copied,
+// but keep entries in memory that the groups' logs have dropped.
+const referredFactor = 4
 
 // chunk is a piece of the queued bytes.
 type chunk struct {
@@ -91,7 +91,7 @@ func (q *queue) addLarge(head, data []byte) addResult {
 	if !q.open {
 		return queueClosed
 	}
-	if q.referred > 0 && q.referred+len(data) > maxReferred {
+	if q.referred > 0 && q.referred+len(data) > referredFactor*q.limit {
 		return queueFull
 	}
 	b := append(q.chunk(), make([]byte, frameHeader)...)

@@ -39,8 +39,12 @@ func TestAQueueGivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			},
 			"add a large one": func(t *rapid.T) {
 				data := bytes.Repeat([]byte{7}, rapid.IntRange(1, 2*limit).Draw(t, "size"))
-				if result := q.addLarge([]byte("head"), data); result != added {
+				fits := large+largeTaken+len(data) <= referredFactor*limit
+				if result := q.addLarge([]byte("head"), data); (result == added) != fits {
 					t.Fatalf("%d bytes: %v", len(data), result)
+				}
+				if !fits {
+					return
 				}
 				want = appendFrame(want, []byte("head"), data)
 				large += len(data)
@@ -94,7 +98,7 @@ func TestAQueueGivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 func TestLargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	q := queue{wake: make(chan struct{}, 1)}
 	q.start(chunkSize)
-	data := make([]byte, maxReferred/2+1)
+	data := make([]byte, referredFactor*q.limit/2+1)
 	if got := q.addLarge(nil, data); got != added {
 		t.Errorf("the first: %v", got)
 	}

@@ -1,0 +1,84 @@
+package command
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// Room limits what a group keeps for clients, beyond the group's own fixed limits. The leader
+// computes it from the memory of its node. It is part of the entry, so all replicas decide alike.
+// The zero Room limits nothing.
+type Room struct {
+	// Small and Large limit the bytes of all stored replies up to SmallReplyBytes, and of the larger
+	// ones. A reply is admitted while fewer bytes are stored. 0 means no limit; see also NoRoom.
+	Small, Large int64
+	// FewerSessions lets the group forget old results and idle sessions.
+	FewerSessions bool
+	// NoMoreChanges lets each new change of a watched key replace the oldest ones.
+	NoMoreChanges bool
+}
+
+// NoRoom in Room.Small or Room.Large admits no reply, and lets the group drop old ones.
+const NoRoom = -1
+
+// An entry with the mark of KeepReplies has its Room in the upper bits of its stamp. So the leader
+// can add it to any entry, without an allocation.
+const (
+	stampBits        = 46 // enough until the year 4199
+	fewerSessionsBit = 1 << stampBits
+	noMoreChangesBit = 1 << (stampBits + 1)
+	offSmallRoom     = offStamp + 6
+	offLargeRoom     = offStamp + 7
+)
+
+// SetRoom stores r in an entry, and sets the mark of KeepReplies. Sizes are rounded up by at most
+// an eighth. SetStamp resets r to the zero Room.
+func SetRoom(entry []byte, r Room) {
+	entry[offFlags] |= entryKeeps
+	field := uint64(Stamp(entry))
+	if r.FewerSessions {
+		field |= fewerSessionsBit
+	}
+	if r.NoMoreChanges {
+		field |= noMoreChangesBit
+	}
+	binary.LittleEndian.PutUint64(entry[offStamp:], field)
+	entry[offSmallRoom], entry[offLargeRoom] = packRoom(r.Small), packRoom(r.Large)
+}
+
+// RoomOf returns the Room of an entry.
+func RoomOf(entry []byte) Room {
+	if !KeepsReplies(entry) {
+		return Room{}
+	}
+	field := binary.LittleEndian.Uint64(entry[offStamp:])
+	return Room{
+		Small: unpackRoom(entry[offSmallRoom]), Large: unpackRoom(entry[offLargeRoom]),
+		FewerSessions: field&fewerSessionsBit != 0, NoMoreChanges: field&noMoreChangesBit != 0,
+	}
+}
+
+// packRoom stores a size in 8 bits: 8 plus the lower 3 bits, shifted left by the upper 5. 0 means no
+// limit, and 1 NoRoom.
+func packRoom(bytes int64) byte {
+	const least, most = 10, 15 << 31
+	switch {
+	case bytes == 0 || bytes > most:
+		return 0
+	case bytes < 0:
+		return 1
+	}
+	below := uint64(max(bytes, least) - 1)
+	exponent := bits.Len64(below) - 4
+	return byte(exponent<<3 + int(below>>exponent) - 8 + 1) // the next size after below
+}
+
+func unpackRoom(packed byte) int64 {
+	switch packed {
+	case 0:
+		return 0
+	case 1:
+		return NoRoom
+	}
+	return int64(8+packed&7) << (packed >> 3)
+}

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"encoding/binary"
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+var returnOld = command.DeleteOp{Flags: command.ReturnOld}
+
+func sessionAt(now int64, client int) command.Session {
+	id := command.Session{Seq: 1}
+	binary.BigEndian.PutUint64(id.ID[:], uint64(now))
+	id.ID[8] = byte(client)
+	return id
+}
+
+// take deletes a key with a session, and returns the result with the old value.
+func (c *peers) take(key string, id command.Session) (r command.Result) {
+	eventually(c.t, "a leader answers", func() bool {
+		n, o := c.leader(c.partitionOf(key)), newOutcome()
+		entry := command.AppendDelete(command.BeginSession(nil, id), []byte(key), returnOld)
+		_, err := n.Submit(n.Partition([]byte(key)), n.Now(), entry, o)
+		if err == nil {
+			err = <-o.done
+		}
+		r = o.result
+		return err == nil
+	})
+	return r
+}
+
+// One node has a small budget, so the other leaders must learn from it that it is full.
+func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
+	t.Parallel()
+	const limit, job = 50_000, 5000
+	c := startPeers(t, 3, wal.Always)
+	c.settled(3)
+	small := budget.New(func() int64 { return limit })
+	c.nodes[0].ChargeTo(small)
+	for _, n := range c.nodes[1:] {
+		n.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
+	}
+	began := c.nodes[0].Now()
+	const clients = 3 // they never acknowledge, and fill a quarter of the budget
+	for client := range clients + 1 {
+		c.put(strconv.Itoa(client), strings.Repeat("j", job))
+	}
+	c.put("small", strings.Repeat("j", 1000))
+	for client := range clients {
+		if r := c.take(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != job {
+			t.Fatalf("client %d: %v", client, r.Status)
+		}
+	}
+	eventually(t, "all nodes know that one is full", func() bool {
+		return c.nodes[1].cluster.peers.any(repliesFull) && c.nodes[2].cluster.peers.any(repliesFull)
+	})
+	used := small.Used()
+	refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))
+	if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || refused.Status != wire.Busy) {
+		t.Errorf("with %d bytes in the budget: %v", used, refused.Status)
+	}
+	if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
+		t.Errorf("a small reply: %v", r.Status)
+	}
+	eventually(t, "idle partitions drop the replies of dead clients", func() bool { return small.Used() < limit/4 })
+	eventually(t, "the refused write is executed", func() bool {
+		return len(c.take(strconv.Itoa(clients), sessionAt(began, clients)).Bytes) == job
+	})
+}
+
+func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
+	n := open(t, Options{Partitions: 2})
+	defer closeNode(t, n)
+	n.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
+	mustPut(t, n, "k", strings.Repeat("j", 100<<10))
+	if n.FreeReplies() {
+		t.Error("there is no reply to free")
+	}
+	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
+	entry = command.AppendDelete(entry, []byte("k"), returnOld)
+	p := n.Partition([]byte("k"))
+	if _, err := n.Submit(p, n.Now(), entry, nil); err != nil || p.mustReclaim() {
+		t.Fatalf("%v, or the reply has no room", err)
+	}
+	if !n.FreeReplies() || !p.mustReclaim() {
+		t.Error("the reply must give way to a request")
+	}
+}
+
+func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
+	n := open(t, Options{Partitions: 4})
+	defer closeNode(t, n)
+	for i := range 20 {
+		mustPut(t, n, strconv.Itoa(i), "v")
+	}
+	before, id := contents(n), sessionAt(n.Now(), 1)
+	var after [2]string
+	for attempt := range after {
+		if err := n.SwapDatabases(t.Context(), 0, 1, &id); err != nil {
+			t.Fatal(err)
+		}
+		after[attempt] = contents(n)
+	}
+	err := n.SwapDatabases(t.Context(), 0, 1, new(sessionAt(n.Now()-2*command.SessionLifetime.Milliseconds(), 2)))
+	if refusal, ok := errors.AsType[*wire.Error](err); !ok || refusal.Status != wire.SessionExpired {
+		t.Errorf("an expired session: %v", err)
+	}
+	if after[0] == before || after[1] != after[0] || contents(n) != after[0] {
+		t.Errorf("before: %q, after each attempt: %q, at the end: %q", before, after, contents(n))
+	}
+}
+
+func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
+	n := open(t, Options{Partitions: 4})
+	defer closeNode(t, n)
+	b := budget.New(func() int64 { return 1 << 20 })
+	n.ChargeTo(b)
+	submit := func(p *Partition, entry []byte) {
+		if _, err := n.Submit(p, n.Now(), entry, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mustPut(t, n, "k", strings.Repeat("j", 150<<10)) // too small to be dropped for its age
+	id, p := sessionAt(n.Now(), 1), n.Partition([]byte("k"))
+	submit(p, command.AppendDelete(command.BeginSession(nil, id), []byte("k"), returnOld))
+	if b.Used() < 150<<10 {
+		t.Fatalf("%d bytes are charged", b.Used())
+	}
+	eventually(t, "the reply is freed", func() bool {
+		id.Seq, id.Acked = id.Seq+1, id.Seq
+		submit(n.partitions[(p.Number+1)%4], command.AppendClock(command.BeginSession(nil, id)))
+		return b.Used() < 10<<10
+	})
+}
