@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,11 +34,12 @@ var smallMemory = []string{
 
 // measured is a server with smallMemory.
 type measured struct {
-	t       *testing.T
-	node    *clustertest.Node
-	addr    string // that requests are sent to
-	most    int64  // by the formula
-	highest int64
+	t         *testing.T
+	node      *clustertest.Node
+	addr      string // that requests are sent to
+	most      int64  // by the formula
+	highest   int64
+	lastError atomic.Pointer[error] // the last error reply
 }
 
 func startMeasured(t *testing.T, nodes int) *measured {
@@ -49,6 +51,7 @@ func startMeasured(t *testing.T, nodes int) *measured {
 	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Fsync: "never", Args: smallMemory})
 	m := &measured{t: t, node: c.Node(1), most: settings.MostMemory()}
 	m.addr = m.node.Addr
+	m.lastError.Store(new(error))
 	if nodes > 1 {
 		m.addr = regexp.MustCompile(`proxy +(\S+)`).FindStringSubmatch(m.node.Log(100))[1]
 	}
@@ -109,6 +112,8 @@ func (m *measured) run(requests ...[]string) (succeeded int) {
 			return 0
 		case !errors.As(err, new(resp.ServerError)):
 			return succeeded - 1 // without QUIT
+		default:
+			m.lastError.Store(&err)
 		}
 	}
 }
@@ -233,7 +238,7 @@ func manyClients(t *testing.T, m *measured) {
 		sending.Wait()
 		for range 3 { // each takes a turn of the server
 			if m.run(small...) != len(small) {
-				t.Errorf("%s: small requests of another client fail", name)
+				t.Errorf("%s: small requests of another client fail: %v", name, *m.lastError.Load())
 			}
 		}
 		for _, conn := range conns {

@@ -87,3 +87,16 @@ func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
 		t.Errorf("%d bytes: %.100q", len(got), got)
 	}
 }
+
+func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
+	c := newHarness(t, harnessOptions{}).connect()
+	c.send("EVAL \"return string.rep('x', 100000)\" 0\r\n")
+	if c.ses.queue.free == nil {
+		t.Fatal("no wait is kept for reuse")
+	}
+	for w := c.ses.queue.free; w != nil; w = w.next {
+		if w.asyncFn != nil {
+			t.Error("a free wait still refers to its job, whose memory buffer-limit does not count")
+		}
+	}
+}

@@ -70,7 +70,7 @@ func (j *job) fail(err error) {
 	if errors.Is(err, errEnded) {
 		return
 	}
-	j.w.Buf = j.w.Buf[:0]
+	j.w.Buf = nil // a large reply may be the reason, and nothing counts it any more
 	j.w.Error(respError(err, j.slot))
 	if own := new(resp.Error); !errors.As(err, &own) {
 		j.err = err

@@ -192,6 +192,7 @@ func (s *nativeSession) runScript(req *wire.Request, c *redisCommand) error {
 		} else {
 			w.answerAttempt(j.w.Buf, j.err)
 		}
+		j.w.Buf = nil // only the copy in the wait counts for buffer-limit
 		w.bound()
 		w.Done()
 	}

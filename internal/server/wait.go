@@ -261,6 +261,7 @@ const (
 
 func (q *requestQueue) recycle(w *wait) {
 	w.release()
+	w.asyncFn = nil // it may refer to a job or a transaction, with its arguments and its reply
 	if q.freeCount >= freeWaits || q.freeCount >= fewWaits && w.s.srv.scarce() {
 		return // without references, it can be freed
 	}
