@@ -86,8 +86,6 @@ var catalogue = []entry{
 		"cluster/transport", "TestUrgentFramesDoNotWaitBehindOthers", false},
 	{mutant.LeaderAgain, "a leader that could not commit is elected again at once", "replica `Host.pause`",
 		"cluster/replica", "TestALeaderThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime", false},
-	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "node `shell.Apply`",
-		"node", "TestLongEntry_DelaysOnlyItsOwnPartition", false},
 	{mutant.UntoldDamage, "a node with a damaged replica tells nobody, so nobody replaces it", "node `cluster.tellDamaged`",
 		"node", "TestADamagedPartitionIsFilledByItsPeers", false},
 	{mutant.EarlyVersion, "new messages are used before all nodes know them", "node `cluster.raiseVersion`",
@@ -96,4 +94,6 @@ var catalogue = []entry{
 		"server", "TestCopy_CountsTheMemoryThatARestartNeeds", false},
 	{mutant.EvictsNewest, "eviction takes the newest keys first", "node `evictionPolicy.rank`",
 		"node", "TestEviction_TakesTheKeysThatWereNotUsedForLongest", false},
+	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "node `shell.Apply`",
+		"node", "TestLongEntry_DelaysOnlyItsOwnPartition", false},
 }
