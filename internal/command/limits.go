@@ -271,6 +271,9 @@ func MayTakeLong(entry []byte) bool {
 	if HasLimits(entry) || len(entry) > large {
 		return true
 	}
-	_, ops, err := decodeHeader(entry)
-	return err == nil && len(ops) > 0 && (ops[0] == opCheck || ops[0] == opOnce || ops[0] == opTime)
+	if len(entry) <= HeaderBytes || entry[offFlags]&entryHasSession != 0 { // a commit has no session of its own
+		return false
+	}
+	first := entry[HeaderBytes]
+	return first == opCheck || first == opOnce || first == opTime
 }

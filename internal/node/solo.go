@@ -173,7 +173,9 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 		w.fatal("apply an entry", err)
 		return err
 	}
-	p.countKept()
+	if command.HasSessions(entry) { // the sweeper counts what the others change: watches, and purged sessions
+		p.countKept()
+	}
 	return nil
 }
 

@@ -46,11 +46,11 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if p.mode.Load() != modeSolo {
 		return 0, n.requests.propose(p, now, entry, large, sink)
 	}
-	part := Part{Partition: p, Entry: entry, Sink: sink}
-	if err := n.limit.admitSolo(part); err != nil {
+	parts := [...]Part{{Partition: p, Entry: entry, Sink: sink}}
+	if err := n.limit.admitSolo(parts[:]...); err != nil {
 		return 0, err
 	}
-	return n.solo.write(&part, now, &due)
+	return n.solo.write(&parts[0], now, &due)
 }
 
 // Part is the part of a write for one partition.
