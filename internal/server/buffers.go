@@ -43,6 +43,8 @@ func (s *Server) takeBuffers(account *budget.Account, n int) error {
 	switch {
 	case freed && account.TakeReserve(n): // until the evicted memory is free
 		return nil
+	case account.Take(n): // an earlier eviction has ended during the search
+		return nil
 	case !freed && wanted > s.buffers.Limit()/2 && !soon:
 		return errBuffersTooSmall // another attempt would hardly help
 	}
