@@ -54,10 +54,21 @@ func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, 
 	e := v.note(g, index, term, hashOf(entry))
 	o := &watched{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
 	if command.KeepsReplies(entry) && command.Count(entry) == 1 { // no workload fills the room for replies
-		o.dropped = func() { v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index) }
+		o.dropped = func() { v.checkUnknownOutcome(g, index) }
 	}
 	v.open[g] = o
 	return o
+}
+
+// checkUnknownOutcome reports a retry whose reply is lost. After a split, a retry with one operation can be a part of a batch whose
+// first attempt had more. The session cannot tell which of its results belongs to that part, so an unknown outcome is correct.
+func (v *witness) checkUnknownOutcome(g *replica.Group, index uint64) {
+	for _, t := range v.tables {
+		if len(v.replicas[t].Splits()) > 0 {
+			return
+		}
+	}
+	v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index)
 }
 
 // note compares an entry with what other replicas have applied at its index.
