@@ -38,7 +38,10 @@ func elementBytes(i int) int {
 
 // addEntry sets an entry of a table that is being filled.
 func (vm *machine) addEntry(L *lua.LState, t *lua.LTable, key, v lua.LValue) {
-	size := entryBytes + smallMapBytes/4
+	size := entryBytes + 8 // with a number as its value
+	if len(keysOf(t)) == 0 {
+		size += smallMapBytes
+	}
 	if n, ok := key.(lua.LNumber); ok && n >= 1 && n < arrayLimit {
 		size += slotBytes * max(int(n)-t.MaxN(), 0) // the array is filled up to the key
 	}

@@ -117,9 +117,14 @@ func tableField(name string) uintptr {
 	return f.Offset
 }
 
+// keysOf returns the keys of a table outside its array, also those of removed entries.
+func keysOf(t *lua.LTable) []lua.LValue {
+	return *(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), keysOffset))
+}
+
 func (w *walk) table(t *lua.LTable) {
 	array := *(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), arrayOffset))
-	keys := *(*[]lua.LValue)(unsafe.Add(unsafe.Pointer(t), keysOffset)) // also those of removed entries
+	keys := keysOf(t)
 	w.bytes += tableBytes + slotBytes*cap(array) + entryBytes*len(keys)
 	if len(keys) > 0 {
 		w.bytes += smallMapBytes

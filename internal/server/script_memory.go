@@ -10,7 +10,10 @@ import (
 
 const (
 	// scriptMemory limits one script: its Lua values, its reply, and its part of scriptData.
-	scriptMemory = 64 << 20
+	// Valkey's test of cmsgpack keeps about 70 MiB in gopher-lua's tables.
+	scriptMemory = 80 << 20
+	// maxCodeBytes limits the cache of scripts, and the function libraries.
+	maxCodeBytes = 64 << 20
 	// valueCopies is how often a script has a value in memory while it reads or writes it. Its limit
 	// is higher by that many times its largest value, so that it can use every value.
 	valueCopies = 5
@@ -162,7 +165,7 @@ func (b compileBudget) TakeSpare(int) bool { return false }
 func (b compileBudget) Give(n int)         { b.srv.buffers.Give(n) }
 
 // codeBytes returns the limit of the script cache. The function libraries have the same one.
-func (s *Server) codeBytes() int { return int(min(scriptMemory, s.buffers.Limit()/8)) }
+func (s *Server) codeBytes() int { return int(min(maxCodeBytes, s.buffers.Limit()/8)) }
 
 // engineOptions returns the limits of the server's scripts. idle is the number of slots.
 func (s *Server) engineOptions(idle int) script.Options {
