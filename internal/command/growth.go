@@ -20,7 +20,7 @@ func (s *Spec) amplifies() bool {
 	case "lmove", "blmove", "rpoplpush", "brpoplpush", "msetnx", "msetex":
 		return false
 	}
-	return !s.OneKey() && s.Parent == nil // it stores what it computes from other keys
+	return !s.OneKey() && s.Parent == nil // such as SUNIONSTORE, which stores a result computed from other keys
 }
 
 // Growth is an estimate of the data that an entry will add, in bytes.

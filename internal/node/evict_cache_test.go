@@ -143,7 +143,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	if keys := n.Keys(); keys < cacheLimit/7000 {
 		t.Errorf("%d keys are left", keys)
 	}
-	// The image keeps what is evicted. Before that is too much, writes wait until it is read.
+	// The open snapshot keeps evicted values in memory, so writes are refused as busy until it has been read.
 	var err error
 	for i := 0; !errors.Is(err, wal.ErrBusy) || n.memory.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)

@@ -29,7 +29,7 @@ func (s *Server) limitCommand(entry []byte, spec *command.Spec, args [][]byte) [
 	return command.AppendLimits(entry, s.writeLimits())
 }
 
-// beginReply limits what is written to w until endReply to so many bytes. account may be nil.
+// beginReply sets the size limit of the next reply in w. It holds until endReply. account may be nil.
 func beginReply(w *resp.Writer, l *resp.Limit, bytes int64, account resp.Account) {
 	*l = resp.Limit{Bytes: int(max(bytes, 0)), Account: account}
 	w.BeginLimit(l)

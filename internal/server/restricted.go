@@ -56,8 +56,8 @@ func runsCommands(spec *command.Spec) bool {
 
 var errNotRestricted = &resp.Error{Code: "ERR", Text: "VEGA AS needs a role, the number of key prefixes, the prefixes, and a script or VEGA EXEC"}
 
-// restrict decodes the arguments of VEGA AS. by is the user who has sent them; nil: there are no
-// users. The result never has a right that by lacks.
+// restrict decodes the arguments of VEGA AS. by is the user who sent the command, or nil if the server
+// has no users. The returned user never has a right that by lacks.
 func restrict(by *auth.User, args [][]byte) (user *auth.User, spec *command.Spec, inner [][]byte, err error) {
 	at := command.Restricted(args)
 	role, err := auth.ParseRole(string(bytes.ToLower(args[2])))

@@ -69,7 +69,7 @@ type scriptData struct {
 	confirm bool          // commit also if no key was used
 	spent   command.Usage // by the writes of the present job
 	limit   resp.Limit    // of the reply of a read
-	decides bool          // a job could have written something, depending on what it has found
+	decides bool          // whether a job writes depends on the values that it has read
 	broken  error         // the copies are wrong, so nothing may be written
 }
 

@@ -94,7 +94,8 @@ func run(ctx context.Context) (err error) {
 	other := flag.String("redis", "", "a redis-server to measure (default: install Redis 8)")
 	repository := flag.String("repository", "..", "root of the repository")
 	flag.Parse()
-	if x.dir, err = os.MkdirTemp("", "hits-"); err != nil {
+	x.dir, err = os.MkdirTemp("", "hits-")
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(x.dir)) }()
@@ -157,7 +158,8 @@ func (x *experiment) measure(ctx context.Context, s *peer.Server, policy string,
 	c := s.Client()
 	defer c.Close()
 	limit := x.limitMiB << 20
-	if r.err = c.Do(ctx, "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy).Err(); r.err != nil {
+	r.err = c.Do(ctx, "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy).Err()
+	if r.err != nil {
 		return r
 	}
 	keys := limit / x.valueBytes

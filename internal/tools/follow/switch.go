@@ -47,7 +47,8 @@ type switchOver struct {
 func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOptions) (Switched, error) {
 	s := &switchOver{SwitchOptions: o, shards: shards}
 	var err error
-	if s.vega, err = target.Dial(ctx); err != nil {
+	s.vega, err = target.Dial(ctx)
+	if err != nil {
 		return s.Switched, err
 	}
 	defer s.vega.Close()

@@ -49,7 +49,8 @@ func NewInput(src io.Reader, o Options) (*Input, error) {
 	in.Format = o.Format
 	if in.Format == "" || in.Format == Auto {
 		head, _ := plain.Peek(headBytes)
-		if in.Format, err = detect(o.Name, head); err != nil {
+		in.Format, err = detect(o.Name, head)
+		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%s: %w", o.Name, err), in.Close())
 		}
 	}
