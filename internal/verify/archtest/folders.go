@@ -1,0 +1,111 @@
+package archtest
+
+// module is the import path of the repository's root.
+const module = "github.com/prakashpandey/vegadb"
+
+// The tables below contain lists of patterns, separated by spaces. A pattern is a package
+// ("node"), or a folder with all packages in and below it ("node/..."). Paths are relative to the
+// module and leave out a leading "internal/". Package vegadb itself is ".".
+
+// common is what all packages may import, except those in base and protocol themselves.
+const common = "base/... protocol/..."
+
+// mayImport maps a pattern to the packages of this module that it may import beside common. The
+// longest pattern that matches a package applies, so a new package gets the rule of its folder.
+var mayImport = map[string]string{
+	// Programs and public packages.
+	"cmd/...":        "",
+	"cmd/server/...": ". cmd/server/... cmd/internal/... cluster/... node/... server/... tools/...",
+	"cmd/router/...": "cmd/router/... cmd/internal/... server/router",
+	"cmd/client/...": "cmd/client/... client cluster/status command tools/... types",
+	"cmd/lab":        "verify/lab/...",
+
+	"cmd/vega-server": "cmd/server/...",
+	"cmd/vega-router": "cmd/router/...",
+	"cmd/vega-client": "cmd/client/...",
+
+	".": "client cluster/... command engine node/... script server/... storage/... tools/backup " +
+		"types verify/faultfs",
+	"vegadbtest": ". client",
+	"client/...": "client cluster/ring retry",
+	"retry":      "",
+
+	// Front ends. They reach the data through a command.Backend.
+	"server": "server/... client cluster/ring command engine node script storage/... types",
+
+	"server/...":      "command",
+	"server/netloop":  "",
+	"server/keyqueue": "storage/store",
+	"server/metrics":  "command server/otlp",
+	"server/session":  "command server/auth server/metrics server/netloop",
+	"server/redis":    frontEnd,
+	"server/native":   frontEnd,
+	"server/proxy":    "client cluster/ring command",
+	"server/remote":   "client cluster/ring command",
+	"server/admin":    "server server/auth server/metrics",
+	"server/console":  "server/... cluster/status command types",
+	"server/router":   "server/... client command types",
+
+	// The middle: from a request to the log. Data types do not import each other.
+	"engine/...": "engine/... cluster/ring command node script storage/store",
+	"script/...": "script/...",
+	"types":      "types/... command",
+	"types/...":  "command storage/hyperloglog storage/store",
+	"command":    "storage/hyperloglog storage/store",
+
+	// Replication and storage.
+	"node":     "node/... cluster/... command storage/...",
+	"node/...": "cluster/replica cluster/ring command storage/...",
+
+	"cluster/...":      "cluster/ring",
+	"cluster/raftloop": "cluster/replica cluster/ring storage/wal",
+	"cluster/reconfig": "cluster/meta cluster/replica cluster/ring",
+	"cluster/replica":  "cluster/ring command node/monoclock storage/store storage/wal",
+
+	"storage/...":  "storage/store",
+	"protocol/...": "base/... protocol/wire",
+	"base/...":     "base/database base/invariants base/mutant base/vfs",
+
+	// Tools work as clients, or on the files of a backup.
+	"tools/...": "tools/... client cluster/ring cluster/status command storage/snapshot " +
+		"storage/store types",
+
+	// Tests and helpers for the build.
+	"verify/...":    ". verify/... client cluster/... command node storage/... tools/... types/...",
+	"test/...":      "",
+	"scripts/...":   "",
+	"packaging/...": "",
+}
+
+// frontEnd is what the packages that speak a protocol to clients may import.
+const frontEnd = "cluster/ring command server/auth server/metrics server/pubsub server/session"
+
+const (
+	sockets    = "net "
+	diskFiles  = "os io/ioutil "
+	randomness = "math/rand math/rand/v2 crypto/rand "
+)
+
+// mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
+// They receive these through constructors and arguments. Test files are not checked.
+var mustNotImport = map[string]string{
+	"command types/... script/... cluster/replica": sockets + diskFiles + randomness,
+	"protocol/resp protocol/wire":                  sockets + diskFiles + randomness,
+	"cluster/raftloop cluster/reconfig":            sockets + diskFiles + randomness + "sync",
+	"cluster/meta cluster/ring":                    sockets + diskFiles + randomness + "time",
+	"retry":                                        sockets + diskFiles + randomness + "sync context",
+	"storage/snapshot storage/wal":                 sockets + "math/rand",
+}
+
+// noDirectFiles lists the packages that must access every file through vfs, so that tests can
+// simulate crashes and full disks. They may import os for error values, but must not call
+// functions that open or change files.
+const noDirectFiles = "cluster/replica command engine/... node server/auth storage/... " +
+	"tools/backup types/..."
+
+// fileCalls are the functions of package os that noDirectFiles may not call.
+var fileCalls = map[string]bool{
+	"Create": true, "CreateTemp": true, "Mkdir": true, "MkdirAll": true, "MkdirTemp": true, "Open": true,
+	"OpenFile": true, "ReadDir": true, "ReadFile": true, "Remove": true, "RemoveAll": true, "Rename": true,
+	"Stat": true, "Truncate": true, "WriteFile": true, "Link": true, "Symlink": true,
+}
