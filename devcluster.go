@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
@@ -89,7 +90,7 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	}
 	if c.cfg.Port != 0 {
 		port := c.cfg.Port + i*devPortStep
-		cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = loopbackAddr(port), loopbackAddr(port+1), loopbackAddr(port+peerPortOffset)
+		cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = loopbackAddr(port), loopbackAddr(port+1), loopbackAddr(port+app.PeerPortOffset)
 	}
 	if c.cfg.Node.AdminAddr == "" {
 		cfg.AdminAddr = ""
@@ -151,7 +152,7 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	for {
 		settled := true
 		for _, node := range c.Nodes() {
-			settled = settled && (node == nil || node.node.Settled())
+			settled = settled && (node == nil || node.app.Settled())
 		}
 		if settled {
 			return nil

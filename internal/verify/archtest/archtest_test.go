@@ -34,8 +34,8 @@ func TestEveryPackageHasItsContractInOnePlace(t *testing.T) {
 		}
 	}
 	for pkg, files := range product {
-		// A package of one file carries its contract there, the root in vegadb.go. That there is one, staticcheck sees.
-		if !documented[pkg] && pkg != "." && files > 1 {
+		// A package of one file carries its contract there. That there is one, staticcheck sees.
+		if !documented[pkg] && files > 1 {
 			t.Errorf("package %s has no doc.go: it is the package's contract", pkg)
 		}
 	}

@@ -24,11 +24,14 @@ var mayImport = map[string]string{
 	"cmd/vega-router": "cmd/router/...",
 	"cmd/vega-client": "cmd/client/...",
 
-	".": "client cluster/... command engine node/... script server/... storage/... tools/backup " +
-		"types verify/faultfs",
+	".":          "app node server/admin",
 	"vegadbtest": ". client",
 	"client/...": "client cluster/ring retry",
 	"retry":      "",
+
+	// The assembly of a node.
+	"app": "client cluster/... command engine node/... script server/... storage/... tools/backup " +
+		"types verify/faultfs",
 
 	// Front ends. They reach the data through a command.Backend.
 	"server": "server/... client cluster/ring command engine node script storage/... types",

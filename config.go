@@ -1,0 +1,43 @@
+package vegadb
+
+import (
+	"log/slog"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/node"
+)
+
+// Version is the version of this source tree.
+const Version = version.Release
+
+// Build returns Version with the commit that the program was built from, such as
+// "0.1.0-dev+2fe2daf6c01f", if it is known.
+func Build() string { return version.Build() }
+
+// Config configures a node. Start with DefaultConfig and change the settings that you need;
+// docs/configuration.md describes them.
+type Config struct {
+	config.Server
+	// Import is a snapshot file of Redis or Valkey with which a new node begins. Its data directory must be new.
+	Import string
+	// Logger receives the node's log. Default: no log.
+	Logger *slog.Logger
+	// OnFatal is called when the node could lose data if it continued, for example after a failed fsync. It
+	// must end the process. Default: panic in a goroutine of the node.
+	OnFatal func(error)
+	// OnShutdown is called when a client sends SHUTDOWN. It must return at once. Default: clients cannot
+	// stop the node.
+	OnShutdown func()
+	// OnSettings is called after a client has changed settings (CONFIG SET).
+	OnSettings func(old, now *config.Server) error
+	// OnRewrite writes the present settings into the configuration file (CONFIG REWRITE). Default: there is no file.
+	OnRewrite func(now *config.Server) error
+	// Machine replaces the disk, the clock and the network. It is for simulations in this module, which
+	// may also use settings outside their limits. nil: the real ones.
+	Machine *node.Machine
+}
+
+// DefaultConfig returns the configuration that vega-server has without flags: a
+// durable node on 127.0.0.1:8342 with its data in ./vega-data.
+func DefaultConfig() Config { return Config{Server: config.Default()} }

@@ -1,0 +1,307 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/certs"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"github.com/prakashpandey/vegadb/internal/server/remote"
+)
+
+// Config has the fields of vegadb.Config, which describes them.
+type Config struct {
+	config.Server
+	Import     string
+	Logger     *slog.Logger
+	OnFatal    func(error)
+	OnShutdown func()
+	OnSettings func(old, now *config.Server) error
+	OnRewrite  func(now *config.Server) error
+	Machine    *node.Machine
+}
+
+// Node is a running node. Its methods are safe for concurrent use.
+type Node struct {
+	cfg       Config
+	network   network.Network
+	live      *config.Live
+	node      *node.Node
+	server    *server.Server
+	proxy     *remote.Cluster  // requests of the proxy port that other nodes execute
+	admin     *admin.HTTP      // nil: none
+	console   *console.Console // nil: no admin port
+	traces    *otlp.Exporter   // nil: none
+	users     *auth.Users      // nil: none
+	certs     *certs.Certificates
+	peerCerts *certs.Certificates
+
+	adminAddr string
+	stopLoad  context.CancelFunc
+	watchers  sync.WaitGroup // of certificates; they end with stopLoad
+	ready     chan struct{}  // closed when the node can serve data
+	loaded    chan struct{}  // closed when loading has ended, successfully or not
+	loadErr   error          // set before loaded is closed
+	closeOnce sync.Once
+	closeErr  error
+	closed    chan struct{}
+}
+
+// Start starts a node and waits until its data is loaded.
+func Start(cfg Config) (*Node, error) {
+	n, err := Launch(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.WaitReady(context.Background()); err != nil {
+		return nil, errors.Join(err, n.Close(context.Background()))
+	}
+	return n, nil
+}
+
+// Launch starts a node and returns when its ports are open. The data loads in the background.
+func Launch(cfg Config) (*Node, error) {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	if err := cfg.Validate(); err != nil && cfg.Machine == nil {
+		return nil, err
+	}
+	if err := vfs.CheckLocal(cfg.Import); err != nil {
+		return nil, fmt.Errorf("import: %w", err)
+	}
+	if cfg.Import != "" && cfg.Join != "" {
+		return nil, errors.New("import and join: a node that joins a cluster gets the cluster's data; import into the cluster's first node")
+	}
+	if cfg.Machine == nil {
+		cfg.Machine = &node.Machine{Network: network.OS()}
+	}
+	n := &Node{cfg: cfg, network: cfg.Machine.Network, ready: make(chan struct{}), loaded: make(chan struct{}), closed: make(chan struct{})}
+	if err := n.loadSecurity(); err != nil {
+		return nil, err
+	}
+	adminLn, err := n.bind()
+	if err != nil {
+		return nil, err
+	}
+	if err := n.open(adminLn); err != nil {
+		if adminLn != nil {
+			adminLn.Close()
+		}
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	n.stopLoad = cancel
+	for _, c := range n.certificates() {
+		n.watchers.Go(func() { c.Watch(ctx, cfg.Logger) })
+	}
+	go n.load(ctx)
+	return n, nil
+}
+
+// loadSecurity reads the users file and the certificates.
+func (n *Node) loadSecurity() (err error) {
+	if n.cfg.UsersFile != "" {
+		if n.users, err = auth.Load(vfs.OS(), n.cfg.UsersFile); err != nil {
+			return err
+		}
+	}
+	if n.cfg.TLSCert != "" {
+		n.certs, err = certs.Load(certs.Files{
+			Cert: n.cfg.TLSCert, Key: n.cfg.TLSKey, ClientCA: n.cfg.TLSClientCA, MinVersion: n.cfg.TLSMinVersion,
+		})
+	}
+	return err
+}
+
+// bind opens the admin port and checks that the data port is free, before the node changes anything on
+// disk.
+func (n *Node) bind() (adminLn net.Listener, err error) {
+	probe, err := n.network.Listen(n.cfg.Addr, net.KeepAliveConfig{})
+	if err != nil {
+		return nil, fmt.Errorf("cannot serve clients on --addr %s: %w", n.cfg.Addr, err)
+	}
+	probe.Close()
+	if n.cfg.AdminAddr == "" {
+		return nil, nil
+	}
+	if adminLn, err = n.network.Listen(n.cfg.AdminAddr, net.KeepAliveConfig{}); err != nil {
+		return nil, fmt.Errorf("cannot serve HTTP on --admin-addr %s: %w", n.cfg.AdminAddr, err)
+	}
+	n.adminAddr = adminLn.Addr().String()
+	return adminLn, nil
+}
+
+// open locks the data directory and opens the ports.
+func (n *Node) open(adminLn net.Listener) (err error) {
+	o, err := n.nodeOptions()
+	if err != nil {
+		return err
+	}
+	if err := n.startTraces(); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			n.stopTraces(context.Background())
+		}
+	}()
+	if n.node, err = node.Open(o); err != nil {
+		return err
+	}
+	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
+	n.live = config.NewLive(n.cfg.Server)
+	n.proxy = n.newProxy()
+	so := server.Options{
+		Network: n.network, Node: n.node, Cluster: n.proxy, Live: n.live, Users: n.users, Logger: n.cfg.Logger, Version: version.Build(),
+		Shutdown: n.cfg.OnShutdown, SettingsChanged: n.cfg.OnSettings, RewriteSettings: n.cfg.OnRewrite, Facts: func() any { return n.Facts() },
+		Traces: n.traces, TraceEvery: n.cfg.TraceEvery,
+	}
+	if n.certs != nil {
+		so.TLS = n.certs.Config()
+	}
+	n.node.SetEviction(n.cfg.Eviction)
+	n.server = server.New(so)
+	if err := n.server.Start(n.cfg.Addr); err != nil {
+		return errors.Join(err, n.node.Close())
+	}
+	if err := n.startProxy(); err != nil {
+		return errors.Join(err, n.server.Stop(context.Background()), n.node.Close())
+	}
+	if adminLn != nil {
+		n.console = n.newConsole()
+		n.admin = admin.Serve(adminLn, admin.Options{
+			Source: n, Console: n.console, Hosts: n.cfg.AdminNames(), Users: n.users, Limiter: n.server.LoginLimiter(), DebugEndpoints: n.cfg.DebugEndpoints, Logger: n.cfg.Logger,
+		})
+	}
+	return nil
+}
+
+func (n *Node) nodeOptions() (node.Options, error) {
+	c := &n.cfg
+	o := node.Options{
+		Machine:    *c.Machine,
+		Partitions: c.Partitions, Durability: durability(c.Fsync), MemoryLimit: c.MemoryLimit,
+		MaxRecordBytes: maxRecordBytes(&c.Server), LogSegmentBytes: c.LogSegmentBytes, LogQueueBytes: c.LogQueueBytes,
+		SnapshotLogBytes: c.SnapshotLogBytes, SnapshotKeep: c.SnapshotKeep, SnapshotRate: c.SnapshotRate,
+		SweepBudget: c.SweepBudget, Import: c.Import, MaxValueBytes: c.MaxValueBytes, Logger: c.Logger, OnFatal: c.OnFatal,
+	}
+	if o.OnFatal == nil {
+		o.OnFatal = func(err error) { panic(err) }
+	}
+	if !c.InMemory {
+		o.Dir = c.DataDir
+	}
+	var err error
+	if o.Cluster, err = n.clusterOptions(); err != nil {
+		return o, err
+	}
+	return o, n.enterWorld(&o)
+}
+
+func (n *Node) load(ctx context.Context) {
+	defer close(n.loaded)
+	began := time.Now()
+	n.node.Advertise(n.advertised(), n.adminAddr)
+	if n.loadErr = n.node.Load(ctx); n.loadErr != nil {
+		return
+	}
+	if libraries := n.node.ImportedLibraries(); len(libraries) > 0 {
+		if err := n.server.RestoreFunctions(ctx, libraries); err != nil {
+			n.cfg.Logger.Warn("the functions in the imported file are left out: mend them and use FUNCTION LOAD", "libraries", len(libraries), "err", err)
+		}
+	}
+	n.cfg.Logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
+	close(n.ready)
+}
+
+// Ready is closed when the data is loaded.
+func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// WaitReady waits until the node's data is loaded, or returns the error of loading.
+func (n *Node) WaitReady(ctx context.Context) error {
+	select {
+	case <-n.loaded:
+		return n.loadErr
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Progress returns the progress of loading, in bytes.
+func (n *Node) Progress() (what string, done, total int64) {
+	p := n.node.Progress()
+	return p.What, p.Done, p.Total
+}
+
+// Addr returns the address for clients, host:port.
+func (n *Node) Addr() string { return n.server.Addr().String() }
+
+// AdminAddr returns the address of the admin HTTP API, or "" without one.
+func (n *Node) AdminAddr() string { return n.adminAddr }
+
+// Reload reads the users file and the certificates again.
+func (n *Node) Reload() error {
+	var errs []error
+	if n.users != nil {
+		errs = append(errs, n.users.Reload())
+	}
+	for _, c := range n.certificates() {
+		errs = append(errs, c.Reload())
+	}
+	return errors.Join(errs...)
+}
+
+// certificates returns those of the data port and of the peer port, by the port's name. Ports without TLS are missing.
+func (n *Node) certificates() map[string]*certs.Certificates {
+	all := map[string]*certs.Certificates{"data": n.certs, "peer": n.peerCerts}
+	maps.DeleteFunc(all, func(_ string, c *certs.Certificates) bool { return c == nil })
+	return all
+}
+
+// Settings returns the present settings. The caller must not change them.
+func (n *Node) Settings() *config.Server { return n.live.Current() }
+
+// Snapshot writes a snapshot of every partition that has changed, and waits for it.
+func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshot(ctx) }
+
+// Settled reports whether, as far as this node knows, every partition has its replicas and a leader.
+func (n *Node) Settled() bool { return n.node.Settled() }
+
+// Done is closed when Close has finished.
+func (n *Node) Done() <-chan struct{} { return n.closed }
+
+// Close stops the parts, those that serve clients first. ctx limits the wait for clients.
+func (n *Node) Close(ctx context.Context) error {
+	n.closeOnce.Do(func() {
+		defer close(n.closed)
+		n.stopLoad()
+		<-n.loaded
+		n.watchers.Wait()
+		n.node.HandOver(ctx)
+		errs := []error{n.server.Stop(ctx), n.proxy.Close()}
+		n.stopTraces(ctx)
+		if n.admin != nil {
+			errs = append(errs, n.admin.Close(ctx))
+			n.console.Close()
+		}
+		errs = append(errs, n.node.Close())
+		n.closeErr = errors.Join(errs...)
+	})
+	return n.closeErr
+}

@@ -1,0 +1,50 @@
+package app
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/netip"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// newConsole returns the page for people on the admin port.
+func (n *Node) newConsole() *console.Console {
+	return console.New(console.Options{
+		Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.node.Admin,
+		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowCommands, Logger: n.cfg.Logger,
+	})
+}
+
+// consoleAccess returns what the console may do now. If clients prove who they are by certificates only, the
+// console cannot know them: the admin port is plain HTTP.
+func (n *Node) consoleAccess() string {
+	if n.users == nil && n.cfg.TLSClientCA != "" {
+		return config.ConsoleNone
+	}
+	return n.live.Current().Console
+}
+
+// connectUser returns a connection to this node for a user of the console.
+func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
+	here, there := net.Pipe()
+	n.server.ServeUser(there, from, user)
+	return here
+}
+
+// backup writes a backup of the cluster as a tar archive.
+func (n *Node) backup(ctx context.Context, w io.Writer) error {
+	db, err := client.Open(ctx, client.Options{Addresses: []string{n.advertised()}, Name: "console", Connections: 1, Dial: n.dialNode})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	_, err = backup.Stream(ctx, db, w, backup.Options{Program: "vega-server " + version.Build()})
+	return err
+}

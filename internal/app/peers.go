@@ -1,0 +1,140 @@
+package app
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/base/certs"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+)
+
+// PeerPortOffset is the difference between the default peer port and the data port: 8344 for 8342.
+const PeerPortOffset = 2
+
+// clusterOptions are how the node meets other nodes; nil: it has none.
+func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
+	c := &n.cfg
+	if c.InMemory {
+		return nil, nil
+	}
+	o := &node.ClusterOptions{
+		PeerAddr: c.PeerAddr, AdvertisePeer: c.AdvertisePeerAddr, Join: c.Seeds(), Zone: c.Zone,
+		Capacity: uint32(c.Capacity), Replicas: c.Replicas, Version: version.Build(),
+		Settings: func() map[string]string { return config.Common(n.live.Current()) },
+		Users:    &node.UserHooks{Check: checkUsers, Changed: n.usersChanged},
+		Requests: n.serveNode,
+	}
+	if !c.HasPeers() {
+		o.PeerAddr = "" // a cluster of one node, which no other node can join
+		return o, nil
+	}
+	if c.PeerAddr == config.PeerAuto {
+		o.PeerAddr = autoAddr(c.Addr, PeerPortOffset)
+	}
+	if err := n.probe(o.PeerAddr); err != nil {
+		if c.PeerAddr != config.PeerAuto {
+			return nil, fmt.Errorf("cannot serve peers on --peer-addr %s: %w", o.PeerAddr, err)
+		}
+		n.cfg.Logger.Info("the usual port for peers is taken: another one is used; see --peer-addr", "taken", o.PeerAddr)
+		o.PeerAddr = "127.0.0.1:0"
+	}
+	if c.ClusterSecretFile != "" {
+		return o, n.loadSecret(o)
+	}
+	if c.PeerTLSCert != "" {
+		peerCerts, err := certs.Load(certs.Files{Cert: c.PeerTLSCert, Key: c.PeerTLSKey, ClientCA: c.PeerTLSCA, MinVersion: "1.3"})
+		if err != nil {
+			return nil, err
+		}
+		if o.TLS, err = peerCerts.Mutual(); err != nil {
+			return nil, err
+		}
+		n.peerCerts = peerCerts
+	}
+	return o, nil
+}
+
+// loadSecret reads the cluster's secret. The first node of a cluster makes it, if nobody has.
+func (n *Node) loadSecret(o *node.ClusterOptions) error {
+	path := n.cfg.ClusterSecretFile
+	if len(o.Join) == 0 {
+		created, err := transport.CreateSecret(path)
+		if err != nil {
+			return err
+		}
+		o.SecretCreated = created
+		if created {
+			n.cfg.Logger.Info("created the cluster's secret: other nodes need a copy of the file", "file", path)
+		}
+	}
+	var err error
+	o.Secret, err = transport.ReadSecret(path)
+	return err
+}
+
+// autoAddr returns the default address of another port for a data address: on loopback, offset above the data port.
+func autoAddr(addr string, offset int) string {
+	_, port, err := net.SplitHostPort(addr)
+	p, perr := strconv.Atoi(port)
+	if err != nil || perr != nil || p == 0 || p+offset > 65535 {
+		return "127.0.0.1:0"
+	}
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(p+offset))
+}
+
+// probe checks that the node can listen on an address, before it changes anything on disk.
+func (n *Node) probe(addr string) error {
+	ln, err := n.network.Listen(addr, net.KeepAliveConfig{})
+	if err != nil {
+		return err
+	}
+	return ln.Close()
+}
+
+// advertised returns the address at which clients reach the node.
+func (n *Node) advertised() string {
+	if n.cfg.AdvertiseAddr != "" {
+		return n.cfg.AdvertiseAddr
+	}
+	return n.Addr()
+}
+
+// usersChanged replaces the users file by the users of the cluster.
+func (n *Node) usersChanged(document string) {
+	if n.users == nil {
+		return
+	}
+	set := n.users.RestoreDocument
+	select {
+	case <-n.ready:
+		set = n.users.SetDocument
+	default:
+	}
+	if err := set(document); err != nil {
+		n.cfg.Logger.Error("the cluster's users are not used", "err", err)
+	}
+}
+
+func checkUsers(document string) ([]wire.AdminUser, error) {
+	users, err := auth.List(document)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]wire.AdminUser, len(users))
+	for i, u := range users {
+		list[i] = wire.AdminUser{Name: u.Name, Role: u.Role.String()}
+		for _, prefix := range u.Prefixes {
+			list[i].Prefixes = append(list[i].Prefixes, string(prefix))
+		}
+	}
+	return list, nil
+}
+
+// PeerAddr returns the address at which other nodes reach this node, or "" without peers.
+func (n *Node) PeerAddr() string { return n.node.PeerAddr() }

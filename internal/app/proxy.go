@@ -1,0 +1,86 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/remote"
+)
+
+const (
+	// proxyPortOffset is the difference between the default proxy port and the data port: 8345 for 8342.
+	proxyPortOffset = 3
+	// proxyTimeout limits the time of a request that another node executes, including retries. An election
+	// takes about two seconds.
+	proxyTimeout = 5 * time.Second
+	// proxyRequests is the maximum number of client requests on the proxy port that wait for other nodes.
+	proxyRequests = 16384
+)
+
+// newProxy returns the connection to the other nodes for clients of the proxy port. It connects when a
+// client first needs it.
+func (n *Node) newProxy() *remote.Cluster {
+	return remote.New(remote.Options{
+		RequestTimeout: proxyTimeout, MaxRequests: proxyRequests, Logger: n.cfg.Logger,
+		Open: func(ctx context.Context) (remote.Client, error) {
+			return remote.Dial(ctx, client.Options{
+				Addresses: []string{n.advertised()}, Name: "proxy-port", Connections: 1, Timeout: proxyTimeout,
+				MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20, Dial: n.dialNode,
+			})
+		},
+	})
+}
+
+// dialNode connects to the node that has this address for clients. The requests use the peer port, where
+// the nodes have authenticated each other, so no user is necessary.
+func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
+	if addr != n.advertised() {
+		return n.node.DialRequests(ctx, addr)
+	}
+	here, there := net.Pipe()
+	n.server.ServeNode(there)
+	return here, nil
+}
+
+// serveNode executes the requests that another node forwards.
+func (n *Node) serveNode(conn net.Conn) {
+	select {
+	case <-n.ready:
+		n.server.ServeNode(conn)
+	default: // the peer port opens before the server
+		conn.Close()
+	}
+}
+
+// startProxy opens the proxy port.
+func (n *Node) startProxy() error {
+	addr := n.cfg.ProxyAddr
+	switch addr {
+	case config.ProxyNone:
+		return nil
+	case config.ProxyAuto:
+		addr = autoAddr(n.cfg.Addr, proxyPortOffset)
+	}
+	err := n.server.StartProxy(addr)
+	if err != nil && n.cfg.ProxyAddr == config.ProxyAuto {
+		n.cfg.Logger.Info("the usual proxy port is taken: another one is used; see --proxy-addr", "taken", addr)
+		err = n.server.StartProxy("127.0.0.1:0")
+	}
+	if err != nil {
+		return fmt.Errorf("cannot serve clients on --proxy-addr: %w", err)
+	}
+	return nil
+}
+
+// ProxyAddr returns the address of the proxy port, host:port, or "". Clients without cluster support see
+// all data there.
+func (n *Node) ProxyAddr() string {
+	if addr := n.server.ProxyAddr(); addr.IsValid() {
+		return addr.String()
+	}
+	return ""
+}

@@ -1,0 +1,515 @@
+package app
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/router"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+)
+
+// testUser is a user of a guardedCluster. Its password is its name.
+type testUser struct {
+	name   string
+	role   auth.Role
+	prefix string // "": all keys
+}
+
+var testUsers = []testUser{
+	{"ops", auth.Admin, ""}, {"app", auth.Write, ""}, {"viewer", auth.Read, ""},
+	{"shop", auth.Write, "shop:"}, {"guest", auth.Read, "shop:"},
+}
+
+// guardedCluster is two nodes with one partition and a router, all with testUsers.
+type guardedCluster struct {
+	configs  [2]Config
+	nodes    [2]*Node
+	t        *testing.T
+	leader   *Node
+	follower *Node
+	ports    map[string]string // addresses by name
+	requests int               // to the console
+
+	mu  sync.Mutex
+	log bytes.Buffer // guarded by mu; of nodes and router
+}
+
+func (c *guardedCluster) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.log.Write(p)
+}
+
+// takeLog returns the lines since the last call.
+func (c *guardedCluster) takeLog() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.log.Reset()
+	return strings.Split(c.log.String(), "\n")
+}
+
+func startGuarded(t *testing.T) *guardedCluster {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var users strings.Builder
+	for _, u := range testUsers {
+		hash, err := auth.HashIterations(u.name, 10_000)
+		must(err)
+		fmt.Fprintf(&users, "[users.%s]\nrole = %q\npassword = %q\n", u.name, u.role, hash)
+		if u.prefix != "" {
+			fmt.Fprintf(&users, "prefixes = [%q]\n", u.prefix)
+		}
+	}
+	c, dir, cfg := &guardedCluster{t: t}, t.TempDir(), Config{Server: config.Default()}
+	cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes, cfg.Fsync = 1, 8<<20, 1<<20, "never"
+	cfg.UsersFile, cfg.Logger = filepath.Join(dir, "users.toml"), slog.New(slog.NewTextHandler(c, nil))
+	cfg.Console = config.ConsoleWrite
+	must(os.WriteFile(cfg.UsersFile, []byte(users.String()), 0o600))
+	must(os.WriteFile(filepath.Join(dir, "password"), []byte("ops"), 0o600))
+	cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.ClusterSecretFile = filepath.Join(dir, "cluster.secret")
+	for i := range c.nodes {
+		cfg.DataDir = t.TempDir()
+		c.configs[i] = cfg
+		c.start(i)
+		cfg.Join = c.nodes[i].PeerAddr()
+	}
+	c.await("the replicas", func() bool { return c.nodes[0].Settled() && c.nodes[1].Settled() })
+
+	s := config.DefaultRouter()
+	s.Front.Addr, s.Front.AdminAddr, s.Front.UsersFile = "127.0.0.1:0", "", cfg.UsersFile
+	s.Cluster, s.RequestTimeout = c.nodes[0].Addr(), time.Minute
+	s.ClusterUser, s.ClusterPasswordFile = "ops", filepath.Join(dir, "password")
+	r, err := router.Start(router.Options{Settings: s, Logger: cfg.Logger})
+	must(err)
+	t.Cleanup(func() { must(r.Close(context.Background())) })
+	c.await("a leader, the newest protocol and the router", func() bool {
+		c.leader, c.follower = c.nodes[0], c.nodes[1]
+		if !c.leader.node.Leads(c.leader.node.Partitions()[0]) {
+			c.leader, c.follower = c.follower, c.leader
+		}
+		return c.leader.node.Leads(c.leader.node.Partitions()[0]) && r.State().Ready &&
+			c.leader.node.MayNameClients() && c.follower.node.MayNameClients()
+	})
+	c.ports = map[string]string{"data port": c.leader.Addr(), "proxy port": c.follower.ProxyAddr(), "router": r.Addr()}
+	return c
+}
+
+// start starts node i and waits until its data is loaded.
+func (c *guardedCluster) start(i int) {
+	c.t.Helper()
+	n, err := Start(c.configs[i])
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.nodes[i] = n
+	c.t.Cleanup(func() {
+		if err := n.Close(context.Background()); err != nil {
+			c.t.Error(err)
+		}
+	})
+}
+
+func (c *guardedCluster) await(what string, holds func() bool) {
+	c.t.Helper()
+	tick, deadline := time.NewTicker(time.Millisecond), time.After(time.Minute)
+	defer tick.Stop()
+	for !holds() {
+		select {
+		case <-tick.C:
+		case <-deadline:
+			c.t.Fatalf("waited in vain: %s", what)
+		}
+	}
+}
+
+func (c *guardedCluster) dial(addr, user string) *redis.Conn {
+	c.t.Helper()
+	server := redis.Server{Address: addr, Username: user, Password: user, Timeout: time.Minute}
+	conn, err := server.Dial(c.t.Context())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return conn
+}
+
+// exchange sends commands, and returns the texts in all their replies.
+func exchange(conn *redis.Conn, commands ...[]string) (text string) {
+	for _, args := range commands {
+		conn.Send(args...)
+	}
+	conn.SetDeadline(time.Now().Add(time.Minute))
+	err := conn.Flush()
+	for i := 0; i < len(commands) && err == nil; i++ {
+		var v resp.Value
+		v, err = conn.ReadValue()
+		text += flatten(v)
+	}
+	if err != nil {
+		text += err.Error()
+	}
+	return text
+}
+
+func flatten(v resp.Value) string {
+	text := string(v.Bulk) + " "
+	for _, e := range v.Elements {
+		text += flatten(e)
+	}
+	return text
+}
+
+// way executes a command for one user, and returns the text of its reply.
+type way func(args []string) string
+
+func vegaExec(name string, args []string) []string {
+	return append([]string{"VEGA", name, "0", strconv.Itoa(len(args))}, args...)
+}
+
+func inScript(args []string) []string {
+	return append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, args...)
+}
+
+// ways returns all ways in for a user, by name.
+func (c *guardedCluster) ways(user string) map[string]way {
+	all := map[string]way{}
+	for port, addr := range c.ports {
+		var conn *redis.Conn
+		send := func(args []string, commands ...[]string) string {
+			if conn == nil {
+				conn = c.dial(addr, user)
+			}
+			text := exchange(conn, commands...)
+			if spec, _ := command.Resolve(asBytes(args)); len(commands) > 1 && spec.Name == "watch" ||
+				slices.Equal(commands[len(commands)/2], args) && spec.Kind == command.KindServer {
+				conn.Close() // the command may have changed the connection
+				conn = nil
+			}
+			return text
+		}
+		all[port] = func(args []string) string { return send(args, args) }
+		all[port+", MULTI"] = func(args []string) string { return send(args, []string{"MULTI"}, args, []string{"EXEC"}) }
+		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
+		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
+		all[port+", VEGA AS"] = func(args []string) string { // asks for more rights than most users have
+			return send(args, append([]string{"VEGA", "AS", "admin", "0"}, vegaExec("COMMIT", args)...))
+		}
+		db := c.open(addr, user)
+		native := func(args []string) string {
+			reply, err := db.Do(c.t.Context(), asBytes(args), false, 2)
+			return fmt.Sprint(string(reply), err)
+		}
+		all[port+", native"] = native
+		all[port+", native script"] = func(args []string) string { return native(inScript(args)) }
+	}
+	all["console"] = c.console(c.follower, user)
+	all["console, VEGA EXEC"] = func(args []string) string { return all["console"](vegaExec("EXEC", args)) }
+	return all
+}
+
+func (c *guardedCluster) open(addr, user string) *client.Client {
+	c.t.Helper()
+	o := client.Options{Addresses: []string{addr}, Username: user, Password: user, Connections: 1, Timeout: time.Minute}
+	db, err := client.Open(c.t.Context(), o)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { db.Close() })
+	return db
+}
+
+func (c *guardedCluster) console(n *Node, name string) way {
+	user, err := n.users.Authenticate(name, name)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return func(args []string) string {
+		body, _ := json.Marshal(map[string]any{"args": asBytes(args)})
+		r, w := httptest.NewRequest(http.MethodPost, "/console/command", bytes.NewReader(body)), httptest.NewRecorder()
+		r.Header.Set("Content-Type", "application/json")
+		c.requests++
+		r.RemoteAddr = fmt.Sprintf("127.0.0.%d:4000", 1+c.requests%200) // each address has a rate limit
+		n.console.ServeUser(w, r, user)
+		return w.Body.String()
+	}
+}
+
+func asBytes(args []string) (all [][]byte) {
+	for _, arg := range args {
+		all = append(all, []byte(arg))
+	}
+	return all
+}
+
+// shortestRequest makes a request from a command's syntax. named is false if it has no key or channel.
+func shortestRequest(spec *command.Spec, name string) (args []string, named bool) {
+	args = strings.Split(spec.FullName(), "|")
+	var add func(a command.ArgDoc)
+	add = func(a command.ArgDoc) {
+		if a.Optional {
+			return
+		}
+		if a.Token != "" {
+			args = append(args, a.Token)
+		}
+		switch {
+		case a.Type == command.ArgToken:
+		case a.Type == command.ArgOneOf:
+			add(a.Args[0])
+		case a.Type == command.ArgBlock:
+			for _, inner := range a.Args {
+				add(inner)
+			}
+		case spec.Group == "pubsub" && a.Name != "message":
+			args, named = append(args, name), true
+		case a.Name == "timeout" && spec.Wait != nil:
+			args = append(args, "0.001")
+		case a.Name == "host":
+			args = append(args, "127.0.0.1")
+		default:
+			args = append(args, "1")
+		}
+	}
+	for _, a := range spec.Args {
+		add(a)
+	}
+	for len(args) < max(spec.Arity, -spec.Arity) {
+		args = append(args, "1")
+	}
+	keys := spec.KeysOf(asBytes(args))
+	for i := range keys.Len() {
+		args[keys.Place(i)], named = name, true
+	}
+	return args, named
+}
+
+// leastRole is the table of roles in docs/operations.md. It does not use command.Access.
+func leastRole(spec *command.Spec) auth.Role {
+	switch spec.FullName() {
+	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
+		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore":
+		return auth.Admin
+	case "publish", "spublish":
+		return auth.Write
+	}
+	switch {
+	case spec.Flags&command.FlagAdmin != 0:
+		return auth.Admin
+	case spec.Flags&command.FlagWrite != 0:
+		return auth.Write
+	}
+	return auth.Read
+}
+
+func containsAny(text string, parts ...string) bool {
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
+}
+
+func denied(reply string) bool {
+	return containsAny(reply, "NOPERM ", "PERMISSION_DENIED", "this user has no permissions")
+}
+
+// unavailable reports whether a way refuses a command for all users. On a slow machine, the leader may
+// have changed.
+func unavailable(reply string) bool {
+	return containsAny(reply, "not allowed from script", "not allowed inside a transaction",
+		"a router has no subscribers", "use redis-cli", "MOVED ", "CLUSTERDOWN ")
+}
+
+// eachRequest calls f with a request of each command and subcommand.
+func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []string, named bool)) {
+	for id := range command.MaxID() + 1 {
+		spec := command.ByID(uint16(id))
+		if len(spec.Subs) > 0 && spec.Name != "command" {
+			continue
+		}
+		args, named := shortestRequest(spec, name)
+		resolved, err := command.Resolve(asBytes(args))
+		if err != nil || spec.Keyed() && spec.Kind != command.KindScript && !named {
+			t.Fatalf("%q is no request with the keys of %s: %v", args, spec.FullName(), err)
+		}
+		f(resolved, args, named)
+	}
+}
+
+var allRights = flag.Bool("all-rights", false,
+	"also send commands on data as a reader with prefixes, and inside VEGA commands and native scripts")
+
+func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
+	c, checked := startGuarded(t), 0
+	for _, u := range testUsers {
+		ways, names := c.ways(u.name), []string{"other"}
+		if u.prefix != "" {
+			names = append(names, u.prefix+"1")
+		}
+		for _, name := range names {
+			eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
+				short := !*allRights && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
+					spec.Name != "get" && spec.Name != "set"
+				if !named && name != names[0] || short && u.name == "guest" {
+					return
+				}
+				foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == auth.Write)
+				allowed := u.role >= leastRole(spec) && !foreign
+				for wayName, send := range ways {
+					if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
+						continue // the native protocol has no subscriptions
+					}
+					if short && containsAny(wayName, "VEGA", "native script") {
+						continue
+					}
+					checked++
+					switch reply := send(args); {
+					case allowed && denied(reply):
+						t.Errorf("%s may run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+					case !allowed && !denied(reply) && !unavailable(reply):
+						t.Errorf("%s must not run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+					}
+				}
+			})
+		}
+	}
+	t.Logf("%d requests", checked)
+}
+
+func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
+	c := startGuarded(t)
+	least := map[wire.Op]auth.Role{
+		wire.OpSnapshot: auth.Admin, wire.OpFlush: auth.Admin, wire.OpAdmin: auth.Admin, wire.OpBackup: auth.Admin,
+		wire.OpPut: auth.Write, wire.OpDelete: auth.Write, wire.OpIncrement: auth.Write, wire.OpExpire: auth.Write,
+		wire.OpPersist: auth.Write, wire.OpWriteBatch: auth.Write, wire.OpPublish: auth.Write,
+	}
+	for port, addr := range c.ports {
+		for _, u := range testUsers {
+			db := c.open(addr, u.name)
+			for _, op := range wire.Ops() { // the role is checked before the body
+				var reply wire.Response
+				err := db.Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
+				refused := strings.Contains(fmt.Sprint(string(reply.Body), err), "role does not allow")
+				if refused != (u.role < least[op]) {
+					t.Errorf("%s of %s at the %s: %v %q, %v", op, u.name, port, reply.Status, reply.Body, err)
+				}
+			}
+		}
+	}
+}
+
+func TestConsole_ChangesNothingInReadMode(t *testing.T) {
+	c := startGuarded(t)
+	conn := c.dial(c.follower.Addr(), "ops")
+	defer conn.Close()
+	exchange(conn, []string{"CONFIG", "SET", "console", "read"})
+	console := c.console(c.follower, "ops")
+	inspecting := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
+		"doctor", "replicas", "slaves", "lastsave", "no-evict"}
+	eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
+		changes := leastRole(spec) > auth.Read && !slices.Contains(inspecting, spec.Name)
+		for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
+			append([]string{"VEGA", "AS", "write", "0"}, inScript(args)...)} {
+			if reply := console(request); changes && !strings.Contains(reply, "the console only reads") {
+				t.Errorf("%q: %s", request, reply)
+			}
+		}
+	})
+	if reply := console([]string{"GET", "key"}); !strings.Contains(reply, `"failed":false`) {
+		t.Errorf("GET: %s", reply)
+	}
+}
+
+func TestAudit_NamesUserAndAddressOnEveryWayIn(t *testing.T) {
+	c := startGuarded(t)
+	logged := func(what, name string) {
+		t.Helper()
+		lines := c.takeLog()
+		if !slices.ContainsFunc(lines, func(line string) bool {
+			return strings.Contains(line, "command="+name) && strings.Contains(line, " user=ops remote=127.0.0.")
+		}) {
+			t.Errorf("%s leaves no line: %q", what, lines)
+		}
+		if strings.Contains(strings.Join(lines, " "), "hunter2") {
+			t.Errorf("%s logs a password: %q", what, lines)
+		}
+	}
+	for wayName, send := range c.ways("ops") {
+		for _, line := range []string{"FLUSHALL", "FLUSHDB", "SCRIPT FLUSH", "FUNCTION FLUSH", "SWAPDB 0 1",
+			"CONFIG SET slowlog-max-len 100", "ACL SETUSER bob +hunter2", "ACL DELUSER bob"} {
+			args := strings.Fields(line)
+			if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
+				spec, _ := command.Resolve(asBytes(args))
+				logged(line+" at the "+wayName, spec.FullName())
+			}
+		}
+	}
+	for port, addr := range c.ports {
+		if err := c.open(addr, "ops").Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		logged("FLUSH at the "+port, "native.FLUSH")
+	}
+	change := wire.AdminRequest{Op: wire.AdminUsers, Document: "hunter2"}
+	c.open(c.leader.Addr(), "ops").Admin(t.Context(), change.Append(nil)) // refused, but attempted
+	logged("ADMIN", "native.admin")
+}
+
+func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
+	c := startGuarded(t)
+	for _, subscribe := range []string{"SUBSCRIBE", "SSUBSCRIBE"} {
+		conn := c.dial(c.leader.Addr(), "ops")
+		defer conn.Close()
+		exchange(conn, []string{subscribe, "shop:news"}, []string{subscribe, "secret"})
+	}
+	for wayName, send := range c.ways("guest") {
+		for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
+			reply := send([]string{"PUBSUB", list})
+			anyNode := wayName == "data port, native" // the client picks a node, and asks only that one
+			missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
+			if missing || strings.Contains(reply, "secret") {
+				t.Errorf("%s at the %s: %s", list, wayName, reply)
+			}
+		}
+		if reply := send([]string{"PUBSUB", "NUMSUB", "secret"}); !denied(reply) && !unavailable(reply) {
+			t.Errorf("NUMSUB at the %s: %s", wayName, reply)
+		}
+	}
+}
+
+func TestUsers_KeepTheirStoredRightsInARestart(t *testing.T) {
+	c := startGuarded(t)
+	conn := c.dial(c.nodes[1].Addr(), "ops")
+	defer conn.Close()
+	if reply := exchange(conn, []string{"ACL", "DELUSER", "app"}); strings.Contains(reply, "ERR") {
+		t.Fatal(reply)
+	}
+	if err := c.nodes[1].Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.start(1)
+	if c.nodes[1].users.Has("app") {
+		t.Error("the node is ready, and a removed user of its file can log in")
+	}
+}

@@ -1,0 +1,29 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
+)
+
+// startTraces starts the exporter of traces, if there is a collector.
+func (n *Node) startTraces() (err error) {
+	if n.cfg.OTLPEndpoint == "" {
+		return nil
+	}
+	n.traces, err = otlp.New(otlp.Options{Endpoint: n.cfg.OTLPEndpoint, Service: "vegadb", Version: version.Build(), Instance: cmp.Or(n.cfg.AdvertiseAddr, n.cfg.Addr), Logger: n.cfg.Logger})
+	if err != nil {
+		return fmt.Errorf("otlp-endpoint: %w", err)
+	}
+	return nil
+}
+
+// stopTraces sends the last spans, until ctx ends.
+func (n *Node) stopTraces(ctx context.Context) {
+	if n.traces != nil {
+		n.traces.Close(ctx)
+	}
+}

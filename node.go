@@ -1,0 +1,81 @@
+package vegadb
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/admin"
+)
+
+// Node is a running node. Its methods are safe for concurrent use.
+type Node struct {
+	app *app.Node
+}
+
+// Start starts a node and waits until its data is loaded.
+func Start(cfg Config) (*Node, error) {
+	n, err := app.Start(app.Config(cfg))
+	if err != nil {
+		return nil, err
+	}
+	return &Node{app: n}, nil
+}
+
+// Launch starts a node and returns when its ports are open. Until the data is loaded (see WaitReady and
+// Progress), clients get the error LOADING. After an error nothing keeps running, and nothing on disk has
+// changed, unless the data directory caused the error.
+func Launch(cfg Config) (*Node, error) {
+	n, err := app.Launch(app.Config(cfg))
+	if err != nil {
+		return nil, err
+	}
+	return &Node{app: n}, nil
+}
+
+// Ready returns a channel that is closed when the node's data is loaded. If loading fails, it is never
+// closed: see WaitReady.
+func (n *Node) Ready() <-chan struct{} { return n.app.Ready() }
+
+// WaitReady waits until the node's data is loaded, or returns the error of loading.
+func (n *Node) WaitReady(ctx context.Context) error { return n.app.WaitReady(ctx) }
+
+// Progress returns the progress of loading: the part being read, and the number of bytes done and in total
+// (0 if unknown).
+func (n *Node) Progress() (what string, done, total int64) { return n.app.Progress() }
+
+// Addr returns the address for clients, host:port.
+func (n *Node) Addr() string { return n.app.Addr() }
+
+// AdminAddr returns the address of the admin HTTP API, or "" without one.
+func (n *Node) AdminAddr() string { return n.app.AdminAddr() }
+
+// ProxyAddr returns the address of the proxy port, host:port, or "". Clients without cluster support see
+// all data there.
+func (n *Node) ProxyAddr() string { return n.app.ProxyAddr() }
+
+// PeerAddr returns the address at which other nodes reach this node, or "" without peers.
+func (n *Node) PeerAddr() string { return n.app.PeerAddr() }
+
+// State returns for the admin API whether the node can serve data.
+func (n *Node) State() admin.State { return n.app.State() }
+
+// Facts returns all statistics of the node. The admin API and the native operation STATS return them.
+func (n *Node) Facts() admin.Facts { return n.app.Facts() }
+
+// Settings returns the present settings. The caller must not change them.
+func (n *Node) Settings() *config.Server { return n.app.Settings() }
+
+// Reload reads the users file and the certificates again. If a file cannot be read, its old content stays
+// in use, and Reload returns an error.
+func (n *Node) Reload() error { return n.app.Reload() }
+
+// Snapshot writes a snapshot of every partition that has changed, and waits for it.
+func (n *Node) Snapshot(ctx context.Context) error { return n.app.Snapshot(ctx) }
+
+// Close stops accepting connections, finishes running requests, makes everything durable and unlocks the
+// data directory. ctx limits how long Close waits for clients; acknowledged writes are durable in any case.
+func (n *Node) Close(ctx context.Context) error { return n.app.Close(ctx) }
+
+// Done is closed when Close has finished.
+func (n *Node) Done() <-chan struct{} { return n.app.Done() }

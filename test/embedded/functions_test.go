@@ -1,0 +1,115 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+)
+
+// answer is a library whose function returns a number.
+func answer(n int) string {
+	return fmt.Sprintf("#!lua name=test\nredis.register_function{function_name='answer', flags={'no-writes'}, callback=function() return %d end}", n)
+}
+
+func TestFunctionsReachAllNodes(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cfg := vegadb.DefaultConfig()
+	cfg.AdminAddr, cfg.Partitions = "", 4
+	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cluster.Close(context.Background()) })
+	clients := func() (all []*redis.Client) {
+		for _, node := range cluster.Nodes() {
+			for _, addr := range []string{node.Addr(), node.ProxyAddr()} {
+				c := redis.NewClient(&redis.Options{Addr: addr})
+				t.Cleanup(func() { c.Close() })
+				all = append(all, c)
+			}
+		}
+		return all
+	}
+	ports, n := clients(), 0
+	for range 3 {
+		for _, load := range ports {
+			n++
+			if name, err := load.FunctionLoadReplace(ctx, answer(n)).Result(); name != "test" || err != nil {
+				t.Fatalf("load: %q, %v", name, err)
+			}
+			for i, call := range ports {
+				if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
+					t.Fatalf("port %d returns %d instead of %d, %v", i, got, n, err)
+				}
+			}
+		}
+	}
+	if err := ports[1].FunctionLoad(ctx, "#!lua name=writes\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)").Err(); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 20 { // in all partitions
+		for n, port := range []int{1, 3, 5} {
+			if got, err := ports[port].FCall(ctx, "count", []string{fmt.Sprint("k", i)}).Int(); got != n+1 || err != nil {
+				t.Fatalf("%d, %v", got, err)
+			}
+		}
+	}
+	if err := cluster.Stop(ctx, 2); err != nil {
+		t.Fatal(err)
+	}
+	n++
+	if err := ports[0].FunctionLoadReplace(ctx, answer(n)).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cluster.Restart(2); err != nil {
+		t.Fatal(err)
+	}
+	if err := cluster.WaitSettled(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for i, call := range clients() {
+		if got, err := call.FCallRO(ctx, "answer", nil).Int(); got != n || err != nil {
+			t.Fatalf("after a restart, port %d returns %d instead of %d, %v", i, got, n, err)
+		}
+	}
+}
+
+func TestFunctionsSurviveARestart(t *testing.T) {
+	for name, peerAddr := range map[string]string{"usual": config.PeerAuto, "no peers": config.PeerNone} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cfg := t.Context(), vegadb.DefaultConfig()
+			cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr = "127.0.0.1:0", "", t.TempDir(), peerAddr
+			for start := range 4 {
+				node, err := vegadb.Start(cfg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				c := redis.NewClient(&redis.Options{Addr: node.Addr()})
+				if start > 0 {
+					if got, err := c.FCall(ctx, "answer", nil).Int(); got != start || err != nil {
+						t.Errorf("start %d: %d, %v", start, got, err)
+					}
+				}
+				if err := c.FunctionLoadReplace(ctx, answer(start+1)).Err(); err != nil {
+					t.Error(err)
+				}
+				if start%2 == 1 {
+					if err := node.Snapshot(ctx); err != nil {
+						t.Error(err)
+					}
+				}
+				c.Close()
+				if err := node.Close(ctx); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,163 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// A single node with many partitions, and each proxy port of a cluster with one partition, behave like one Redis server.
+func TestLikeOneRedisServer(t *testing.T) {
+	cfg := vegadb.DefaultConfig()
+	cfg.AdminAddr, cfg.Partitions = "", 1
+	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cluster.Close(context.Background()) })
+	single := vegadbtest.Start(t).Addr()
+	servers := map[string][]*redis.Client{}
+	for _, n := range cluster.Nodes() {
+		for name, addr := range map[string]string{"cluster": n.ProxyAddr(), "node": single} {
+			c := redis.NewClient(&redis.Options{Addr: addr, DB: 3, MaxRetries: -1, ReadTimeout: time.Minute})
+			defer c.Close()
+			waitForWatch(t.Context(), t, c)
+			servers[name] = append(servers[name], c)
+		}
+	}
+	for name, ports := range servers {
+		t.Run(name+"/transactions", func(t *testing.T) { testAnyCommandInATransaction(t, ports) })
+		t.Run(name+"/scan in a script", func(t *testing.T) { testScanInAScript(t, ports[0]) })
+		t.Run(name+"/no phantoms", func(t *testing.T) { testNoPhantoms(t, ports) })
+		t.Run(name+"/subscribers", func(t *testing.T) { testSubscribersOfAllNodes(t, ports) })
+		t.Run(name+"/kill", func(t *testing.T) { testKillAtAnyPort(t, ports) })
+	}
+	t.Run("data ports/jobs without writes", func(t *testing.T) {
+		c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()})
+		defer c.Close()
+		tx := c.TxPipeline()
+		tx.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"})
+		_, err := tx.Exec(t.Context())
+		if err = errors.Join(err, c.Eval(t.Context(), "return redis.call('PUBLISH', 'news', 1)", []string{"k"}).Err()); err != nil && !leaderChanged(err) {
+			t.Error(err)
+		}
+	})
+}
+
+func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
+	ctx := t.Context()
+	for i, c := range ports {
+		c.MSet(ctx, "old", 1, "gone", 1)
+		known := c.ScriptLoad(ctx, fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val() // only at this port
+		steps := [][2]string{
+			{"DBSIZE", "2"}, {"DEL gone", "1"}, {"KEYS *", "[old]"}, {"CLIENT SETNAME me", "OK"}, {"RPUSH new 1", "1"}, {"EVALSHA " + known + " 0", "[[[[[[[[[0]]]]]]]]]"},
+			{"SCAN 0 COUNT 1000 TYPE list", "[0 [new]]"}, {"DBSIZE", "2"}, {"FLUSHDB", "OK"}, {"CLIENT GETNAME", "me"}, {"SET old 2", "OK"}, {"DBSIZE", "1"},
+		}
+		tx := c.TxPipeline()
+		for _, step := range steps {
+			var args []any
+			for word := range strings.FieldsSeq(step[0]) {
+				args = append(args, word)
+			}
+			tx.Do(ctx, args...)
+		}
+		replies, err := tx.Exec(ctx)
+		if err != nil {
+			t.Fatalf("port %d: %v", i, err)
+		}
+		for n, reply := range replies {
+			if got := fmt.Sprint(reply.(*redis.Cmd).Val()); got != steps[n][1] {
+				t.Errorf("port %d, step %d: %v, want %s", i, n, reply, steps[n][1])
+			}
+		}
+		if left := c.Keys(ctx, "*").Val(); !slices.Equal(left, []string{"old"}) {
+			t.Errorf("port %d: left are %v", i, left)
+		}
+	}
+}
+
+func testScanInAScript(t *testing.T, c *redis.Client) {
+	ctx := t.Context()
+	c.Eval(ctx, "for i = 1, 500 do redis.call('SET', 'cache:' .. i, i) end", nil)
+	n, err := c.Eval(ctx, `local cursor, n = '0', 0
+		repeat
+			local page = redis.call('SCAN', cursor, 'MATCH', 'cache:*')
+			for _, key in ipairs(page[2]) do n = n + redis.call('DEL', key) end
+			cursor = page[1]
+		until cursor == '0'
+		return n`, nil).Int()
+	if left := c.Keys(ctx, "cache:*").Val(); n != 500 || err != nil || len(left) > 0 {
+		t.Errorf("%d keys deleted, %d left, %v", n, len(left), err)
+	}
+}
+
+// A writer creates keys and stores their number with each. A script lists the keys, and later looks at the number.
+func testNoPhantoms(t *testing.T, ports []*redis.Client) {
+	ctx := t.Context()
+	var done atomic.Bool
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 1; !done.Load(); i++ {
+			if err := ports[0].MSet(ctx, fmt.Sprint("row:", i), 1, "rows", i).Err(); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	for range 10 {
+		missed, err := ports[1].Eval(ctx, "local n = #redis.call('KEYS', 'row:*') for i = 1, 100000 do end return redis.call('INCRBY', 'rows', 0) - n", nil).Int()
+		if missed != 0 || err != nil {
+			t.Errorf("KEYS has missed %d rows: %v", missed, err)
+		}
+	}
+	done.Store(true)
+	writer.Wait()
+}
+
+// soon repeats a question to all nodes, because a slow node is left out of the answer.
+func soon(t *testing.T, want string, ask func() string) {
+	t.Helper()
+	for began := time.Now(); ; {
+		if got := ask(); got == want {
+			return
+		} else if time.Since(began) > time.Minute {
+			t.Fatalf("%s, want %s", got, want)
+		}
+	}
+}
+
+func testSubscribersOfAllNodes(t *testing.T, ports []*redis.Client) {
+	ctx := t.Context()
+	for _, c := range ports[1:] {
+		defer c.Subscribe(ctx, "room").Close()
+	}
+	soon(t, "map[empty:0 room:2] [room]", func() string {
+		return fmt.Sprint(ports[0].PubSubNumSub(ctx, "room", "empty").Val(), ports[0].PubSubChannels(ctx, "*").Val())
+	})
+}
+
+func testKillAtAnyPort(t *testing.T, ports []*redis.Client) {
+	ctx := t.Context()
+	for _, c := range ports {
+		done := make(chan error, 1)
+		go func() { done <- ports[0].Eval(ctx, "while true do end", []string{"k"}).Err() }()
+		soon(t, "1", func() string {
+			c.ScriptKill(ctx)
+			return fmt.Sprint(len(done))
+		})
+		if err := <-done; !strings.Contains(fmt.Sprint(err), "killed by user") {
+			t.Errorf("the script: %v", err)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package embedded
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+)
+
+// Other nodes execute the requests of the proxy port, and they trust the node that forwards. So that node must check
+// users, rights and TLS as it does on its data port.
+func TestTheProxyPortChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a cluster takes its time")
+	}
+	dir := t.TempDir()
+	cert, key, pool := writeCertificate(t, dir, "server")
+	var users strings.Builder
+	for name, rights := range map[string]string{"root": `role = "admin"`, "viewer": `role = "read"`, "shop": "role = \"write\"\nprefixes = [\"shop:\"]"} {
+		hash, err := auth.HashIterations(name, 10_000)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintf(&users, "[users.%s]\n%s\npassword = %q\n", name, rights, hash)
+	}
+	cfg := vegadb.DefaultConfig()
+	cfg.AdminAddr, cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = "", 16, 8<<20, 1<<20
+	cfg.TLSCert, cfg.TLSKey, cfg.UsersFile = cert, key, filepath.Join(dir, "users.toml")
+	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
+	if err := os.WriteFile(cfg.UsersFile, []byte(users.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: cfg, Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := cluster.Close(context.Background()); err != nil {
+			t.Errorf("close: %v", err)
+		}
+	})
+	node := cluster.Nodes()[0]
+	dial := func(addr, user string) *plainClient {
+		conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: pool})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		conn.SetDeadline(time.Now().Add(time.Minute))
+		c := &plainClient{t, conn, bufio.NewReader(conn)}
+		if user != "" {
+			if reply, _ := c.ask("AUTH " + user + " " + user); reply != "+OK" {
+				t.Fatalf("AUTH %s at %s: %s", user, addr, reply)
+			}
+		}
+		return c
+	}
+
+	for port, addr := range map[string]string{"data": node.Addr(), "proxy": node.ProxyAddr()} {
+		plain := dialPlain(t, addr)
+		fmt.Fprint(plain, "PING\r\n")
+		if reply, err := plain.in.ReadString('\n'); err == nil && strings.HasPrefix(reply, "+PONG") {
+			t.Errorf("%s port: answers without TLS", port)
+		}
+		for _, refused := range []struct{ user, command, want string }{
+			{"", "GET shop:1", "-NOAUTH"}, {"", "AUTH viewer wrong", "-WRONGPASS"},
+			{"viewer", "SET shop:1 x", "-NOPERM"}, {"viewer", "FLUSHALL", "-NOPERM"}, {"viewer", "DEL shop:1", "-NOPERM"},
+			{"shop", "SET other x", "-NOPERM"}, {"shop", "GET other", "-NOPERM"}, {"shop", "MGET shop:1 other", "-NOPERM"}, {"shop", "FLUSHALL", "-NOPERM"},
+		} {
+			if reply, _ := dial(addr, refused.user).ask(refused.command); !strings.HasPrefix(reply, refused.want) {
+				t.Errorf("%s port, user %q: %s: %s, want %s", port, refused.user, refused.command, reply, refused.want)
+			}
+		}
+	}
+
+	for _, q := range []struct{ user, command, want string }{ // scripts, whose keys only the other node sees
+		{"shop", `EVAL "return redis.call('SET', KEYS[1], 'x')" 1 shop:1`, "+OK"},
+		{"shop", `EVAL "return redis.call('GET', '{shop:1}')" 1 shop:1`, "-NOPERM"},
+		{"shop", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-NOPERM"},
+		{"viewer", `EVAL "return redis.call('GET', KEYS[1])" 1 shop:1`, "x"},
+		{"viewer", `EVAL "return redis.call('SET', KEYS[1], 'y')" 1 shop:1`, "-NOPERM"},
+		{"viewer", `EVAL "return redis.call('SET', 'other', 'x')" 0`, "-NOPERM"},
+		{"shop", `VEGA AS write 0 EVAL "return redis.call('GET', 'other')" 0`, "-NOPERM"},
+		{"shop", "VEGA EXEC 0 3 SET other x", "-NOPERM"},
+	} {
+		reply, elements := dial(node.ProxyAddr(), q.user).ask(q.command)
+		if len(elements) > 0 {
+			reply = elements[0]
+		}
+		if !strings.HasPrefix(reply, q.want) {
+			t.Errorf("proxy port, user %q: %s: %s, want %s", q.user, q.command, reply, q.want)
+		}
+	}
+
+	root, shop, viewer := dial(node.ProxyAddr(), "root"), dial(node.ProxyAddr(), "shop"), dial(node.ProxyAddr(), "viewer")
+	for i := range 20 { // in partitions of all nodes
+		if reply, _ := root.ask(fmt.Sprint("SET other", i, " x")); reply != "+OK" {
+			t.Fatalf("SET by root: %s", reply)
+		}
+		if reply, _ := shop.ask(fmt.Sprint("SET shop:", i, " x")); reply != "+OK" {
+			t.Fatalf("SET by shop: %s", reply)
+		}
+		if reply, _ := viewer.ask(fmt.Sprint("GET other", i)); reply != "x" {
+			t.Errorf("GET by viewer: %s", reply)
+		}
+	}
+	if _, keys := shop.ask("KEYS *"); len(keys) != 20 || slices.ContainsFunc(keys, func(k string) bool { return !strings.HasPrefix(k, "shop:") }) {
+		t.Errorf("KEYS by shop: %q", keys)
+	}
+	for _, step := range []struct{ command, want string }{{"MULTI", "+OK"}, {"SET shop:1 z", "+QUEUED"}} {
+		if reply, _ := shop.ask(step.command); reply != step.want {
+			t.Errorf("%s by shop: %s", step.command, reply)
+		}
+	}
+	if reply, all := shop.ask("EXEC"); strings.HasPrefix(reply, "-") || len(all) != 1 {
+		t.Errorf("EXEC by shop: %s, %q", reply, all)
+	}
+}

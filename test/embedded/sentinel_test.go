@@ -1,0 +1,101 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// freePorts returns the first of n ports that are free.
+func freePorts(t *testing.T, n int) int {
+	t.Helper()
+search:
+	for range 100 {
+		first := 20_000 + rand.IntN(10_000)
+		for i := range n {
+			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", first+i))
+			if err != nil {
+				continue search
+			}
+			l.Close()
+		}
+		return first
+	}
+	t.Fatal("no free ports")
+	return 0
+}
+
+// Clients that know addresses of sentinels get those of proxy ports, and go on when a node ends.
+func TestSentinelClientsFollowTheCluster(t *testing.T) {
+	cluster := startProxyClusterAt(t, freePorts(t, 30), 16)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var proxies []string
+	for _, node := range cluster.Nodes() {
+		proxies = append(proxies, node.ProxyAddr())
+	}
+	master := ""
+	for _, addr := range proxies {
+		s := redis.NewSentinelClient(&redis.Options{Addr: addr})
+		found, err := s.GetMasterAddrByName(ctx, "mymaster").Result()
+		if err != nil || len(found) != 2 {
+			t.Fatalf("sentinel %s: %q, %v", addr, found, err)
+		}
+		if named := net.JoinHostPort(found[0], found[1]); master == "" {
+			master = named
+		} else if named != master {
+			t.Errorf("sentinel %s names %s, and another one %s", addr, named, master)
+		}
+		others, err := s.Sentinels(ctx, "mymaster").Result()
+		if err != nil || len(others) != 2 {
+			t.Errorf("sentinel %s knows %v, %v", addr, others, err)
+		}
+		s.Close()
+	}
+	leader := -1
+	for i, addr := range proxies {
+		if addr == master {
+			leader = i
+		}
+	}
+	if leader < 0 {
+		t.Fatalf("%s is none of the proxy ports %q", master, proxies)
+	}
+
+	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: proxies, DB: 3})
+	defer c.Close()
+	if err := c.Set(ctx, "k", "v", 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	other := redis.NewSentinelClient(&redis.Options{Addr: proxies[(leader+1)%3]})
+	defer other.Close()
+	messages := other.Subscribe(ctx, "+switch-master")
+	if _, err := messages.Receive(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := cluster.Stop(ctx, leader); err != nil {
+		t.Fatal(err)
+	}
+	told, err := messages.ReceiveMessage(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if words := strings.Fields(told.Payload); len(words) != 5 || words[0] != "mymaster" || net.JoinHostPort(words[1], words[2]) != master || net.JoinHostPort(words[3], words[4]) == master {
+		t.Errorf("+switch-master %q, and the master was %s", told.Payload, master)
+	}
+	for {
+		value, err := c.Get(ctx, "k").Result()
+		if err == nil && value == "v" {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("after the master has stopped: %q, %v", value, err)
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package embedded
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// counter is a client that counts with an entry.
+type counter struct {
+	add  func(ctx context.Context, key string) (int64, error)
+	read func(ctx context.Context, key string) (string, error)
+}
+
+func redisCounter(c redis.UniversalClient) counter {
+	return counter{
+		func(ctx context.Context, key string) (int64, error) { return c.Incr(ctx, key).Result() },
+		func(ctx context.Context, key string) (string, error) { return c.Get(ctx, key).Result() },
+	}
+}
+
+func nativeCounter(c *client.Client, opts ...client.Option) counter {
+	return counter{
+		func(ctx context.Context, key string) (int64, error) { return c.Increment(ctx, key, 1) },
+		func(ctx context.Context, key string) (string, error) {
+			value, err := c.Get(ctx, key, opts...)
+			return string(value), err
+		},
+	}
+}
+
+// pairCounter counts with two entries at once, which are often in different partitions, and checks that they stay equal.
+func pairCounter(c redis.UniversalClient) counter {
+	pair := func(key string) (string, string) { return key, "other-" + key }
+	return counter{
+		func(ctx context.Context, key string) (int64, error) {
+			a, b := pair(key)
+			old, err := c.MGet(ctx, a, b).Result()
+			if err != nil || old[0] != old[1] {
+				return 0, fmt.Errorf("MGET: %v, %w", old, err)
+			}
+			text, _ := old[0].(string)
+			sum, _ := strconv.ParseInt(text, 10, 64)
+			return sum + 1, c.MSet(ctx, a, sum+1, b, sum+1).Err()
+		},
+		func(ctx context.Context, key string) (string, error) { return c.Get(ctx, "other-"+key).Result() },
+	}
+}
+
+// transactionCounter counts with MULTI, and scriptCounter with EVAL.
+func transactionCounter(c redis.UniversalClient) counter {
+	counter := redisCounter(c)
+	counter.add = func(ctx context.Context, key string) (int64, error) {
+		for {
+			var sum *redis.IntCmd
+			_, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
+				p.HIncrBy(ctx, "{"+key+"}hash", "n", 1)
+				sum = p.Incr(ctx, key)
+				return nil
+			})
+			if err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") { // nothing was executed, and go-redis does not repeat transactions
+				return sum.Val(), err
+			}
+		}
+	}
+	return counter
+}
+
+func scriptCounter(c redis.UniversalClient) counter {
+	counter := redisCounter(c)
+	counter.add = func(ctx context.Context, key string) (int64, error) {
+		return c.Eval(ctx, "return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or 0) + 1, 'GET') and redis.call('GET', KEYS[1]) + 0 or 1", []string{key}).Int64()
+	}
+	return counter
+}
+
+// count adds to keys in turn, and reads each sum, until stop is closed. Every sum must be the one before and one more.
+func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *atomic.Int64) (sums []int64) {
+	const keys = 200 // in all partitions
+	sums = make([]int64, keys)
+	for i := 0; ; i = (i + 1) % keys {
+		select {
+		case <-stop:
+			return sums
+		default:
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		key := fmt.Sprint(name, i)
+		sum, err := c.add(ctx, key)
+		if sums[i]++; err != nil || sum != sums[i] {
+			t.Errorf("%s: increment number %d: %d, %v", key, sums[i], sum, err)
+			sums[i] = sum
+		}
+		if got, err := c.read(ctx, key); err != nil || got != strconv.FormatInt(sums[i], 10) {
+			t.Errorf("%s: read %q, want %d: %v", key, got, sums[i], err)
+		}
+		cancel()
+		done.Add(1)
+	}
+}
+
+// All partitions split while clients of every kind write and read. None of them may lose a write, count one twice, or see an old value.
+func TestClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
+	cluster := vegadbtest.StartCluster(t, 3)
+	open := func() *client.Client {
+		c, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	admin, moved := open(), redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs(), MaxRedirects: 20})
+	proxy := redis.NewClient(&redis.Options{Addr: cluster.Nodes()[1].ProxyAddr()})
+	t.Cleanup(func() { moved.Close(); proxy.Close() })
+	counters := map[string]counter{
+		"native": nativeCounter(open()), "session": nativeCounter(open(), client.WithConsistency(client.SessionReads)),
+		"cluster": redisCounter(moved), "proxy": redisCounter(proxy),
+		"pairs": pairCounter(proxy), "transactions": transactionCounter(moved), "scripts": scriptCounter(moved), "proxy-scripts": scriptCounter(proxy),
+	}
+	stop := make(chan struct{})
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	var done atomic.Int64
+	sums := map[string][]int64{}
+	for name, c := range counters {
+		all.Go(func() {
+			result := c.count(t, name, stop, &done)
+			mu.Lock()
+			sums[name] = result
+			mu.Unlock()
+		})
+	}
+
+	for p := range 4 {
+		work(t, &done)
+		if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
+			t.Fatalf("split partition %d: %s %v", p, reply, err)
+		}
+		awaitPartitions(t, admin, 5+p)
+	}
+	work(t, &done)
+	close(stop)
+	all.Wait()
+	for name, sums := range sums {
+		for i, sum := range sums {
+			key := fmt.Sprint(name, i)
+			for reader, c := range map[string]counter{"native": counters["native"], "cluster": counters["cluster"], "proxy": counters["proxy"]} {
+				if got, err := c.read(t.Context(), key); sum > 0 && (err != nil || got != strconv.FormatInt(sum, 10)) {
+					t.Errorf("%s reads %q in %s, want %d: %v", reader, got, key, sum, err)
+				}
+			}
+		}
+	}
+}
+
+// work waits until the clients have made some rounds.
+func work(t *testing.T, done *atomic.Int64) {
+	t.Helper()
+	eventually(t, func() error {
+		if n := done.Load(); n < 500 {
+			return fmt.Errorf("%d rounds", n)
+		}
+		return nil
+	})
+	done.Store(0)
+}
+
+// awaitPartitions waits until the cluster has that many partitions with leaders and all replicas.
+func awaitPartitions(t *testing.T, c *client.Client, want int) {
+	t.Helper()
+	eventually(t, func() error {
+		reply, err := c.Admin(t.Context(), []byte(`{"op":"status"}`))
+		var status struct {
+			Partitions []struct {
+				Leader string
+				Moving bool
+			}
+		}
+		if err == nil {
+			err = json.Unmarshal(reply, &status)
+		}
+		if err != nil || len(status.Partitions) != want {
+			return fmt.Errorf("%d partitions, want %d: %v", len(status.Partitions), want, err)
+		}
+		for i, p := range status.Partitions {
+			if p.Leader == "" || p.Moving {
+				return fmt.Errorf("partition %d: %+v", i, p)
+			}
+		}
+		return nil
+	})
+}
+
+// eventually repeats check until it succeeds, for a minute at most.
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); ; {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+}

@@ -1,0 +1,82 @@
+package embedded
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+)
+
+func TestSwapdbSurvivesRestarts(t *testing.T) {
+	dir := t.TempDir()
+	const before, after = "one", "zero"
+	for round := range 3 {
+		cfg := vegadb.DefaultConfig()
+		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.LogSegmentBytes, cfg.MaxValueBytes = "127.0.0.1:0", "", dir, 8<<20, 1<<20
+		node, err := vegadb.Start(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := dialPlain(t, node.Addr())
+		requests := []string{"GET k", "SELECT 1", "GET k", "DBSIZE"}
+		want := []string{before, "+OK", after, ":2"}
+		switch round {
+		case 0:
+			requests = append([]string{"SET k zero", "SET more x", "SELECT 1", "SET k one", "SWAPDB 0 1", "SELECT 0"}, requests...)
+			want = append([]string{"+OK", "+OK", "+OK", "+OK", "+OK", "+OK"}, want...)
+		case 1: // from the log; the next round begins with the snapshot
+			requests, want = append(requests, "SAVE"), append(want, "+OK")
+		}
+		for i, request := range requests {
+			if reply, _ := c.ask(request); reply != want[i] {
+				t.Errorf("round %d: %s: %s, want %s", round, request, reply, want[i])
+			}
+		}
+		if err := node.Close(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestSwapdbInAClusterWithOnePartition(t *testing.T) {
+	cluster := startProxyClusterAt(t, 0, 1)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	nodes := cluster.Nodes()
+	one, other := dialPlain(t, nodes[0].ProxyAddr()), dialPlain(t, nodes[1].ProxyAddr())
+	db, err := client.Open(ctx, client.Options{Addresses: []string{nodes[2].Addr()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	var replies []string
+	for _, step := range []struct {
+		c       *plainClient
+		request string
+	}{
+		{one, "SET k zero"}, {one, "SELECT 1"}, {one, "SET k one"}, {other, "WATCH k"}, {one, "SWAPDB 0 1"},
+		{other, "GET k"}, {one, "GET k"}, {other, "MULTI"}, {other, "PING"}, {other, "EXEC"},
+		{dialPlain(t, nodes[0].Addr()), "SWAPDB 0 1"},
+	} {
+		reply, _ := step.c.ask(step.request)
+		replies = append(replies, reply)
+	}
+	want := []string{"+OK", "+OK", "+OK", "+OK", "+OK", "one", "zero", "+OK", "+QUEUED", "*-1", "-ERR SWAPDB is not allowed in cluster mode"}
+	if !slices.Equal(replies, want) {
+		t.Errorf("%q\nwant %q", replies, want)
+	}
+	if value, err := db.Get(ctx, "k"); err != nil || string(value) != "one" {
+		t.Errorf("the Go client gets %q, %v", value, err)
+	}
+}
+
+func TestSwapdbIsRefusedInAClusterWithSeveralPartitions(t *testing.T) {
+	c := dialPlain(t, startProxyCluster(t).Nodes()[0].ProxyAddr())
+	if reply, _ := c.ask("SWAPDB 0 1"); !strings.HasPrefix(reply, "-ERR SWAPDB needs a single node or a cluster with one partition") {
+		t.Error(reply)
+	}
+}

@@ -1,0 +1,150 @@
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// Clients read a counter, and write the next number unless somebody else was faster. Each success must count once, on three nodes too.
+func TestWatchedTransactionsInACluster(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cluster.Close(context.Background()) })
+	for port, c := range map[string]redis.UniversalClient{
+		"data":  redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()}),
+		"proxy": redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()}),
+	} {
+		t.Run(port, func(t *testing.T) {
+			defer c.Close()
+			waitForWatch(ctx, t, c)
+			countWithWatch(ctx, t, c, "{"+port+"}n", "{"+port+"}log")
+		})
+	}
+}
+
+// A script that declares no keys runs where the first key is that it uses.
+func TestScriptsFindTheirKeysInACluster(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { cluster.Close(context.Background()) })
+	c := redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()})
+	defer c.Close()
+	waitForWatch(ctx, t, c)
+	script := redis.NewScript("return redis.call('SET', ARGV[1], ARGV[2])")
+	for i := range 40 {
+		key := fmt.Sprint("k", i)
+		if err := c.Set(ctx, key, "before", 0).Err(); err != nil { // the proxy learns who leads the partition
+			t.Fatal(err)
+		}
+		if err := script.Run(ctx, c, nil, key, i).Err(); err != nil {
+			t.Errorf("%s: %v", key, err)
+		} else if n, err := c.Get(ctx, key).Int(); n != i || err != nil {
+			t.Errorf("the script has set %s to %d, but it is %d, %v", key, i, n, err)
+		}
+	}
+	c.Set(ctx, "{shop}:1", 1, 0)
+	const list = "return redis.call('KEYS', ARGV[1])"
+	if keys, err := c.Eval(ctx, list, nil, "{shop}:*").StringSlice(); len(keys) != 1 || err != nil {
+		t.Errorf("the keys with a tag: %v, %v", keys, err)
+	}
+	if err := c.Eval(ctx, list, nil, "*").Err(); !strings.HasPrefix(fmt.Sprint(err), "CROSSSLOT") {
+		t.Errorf("the keys of all partitions: %v", err)
+	}
+}
+
+func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, counter, log string) {
+	t.Helper()
+	const callers, each = 10, 10
+	var work sync.WaitGroup
+	for range callers {
+		work.Go(func() {
+			for done := 0; done < each; {
+				err := c.Watch(ctx, func(tx *redis.Tx) error {
+					n, err := tx.Get(ctx, counter).Int()
+					if err != nil && !errors.Is(err, redis.Nil) {
+						return err
+					}
+					_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error {
+						p.Set(ctx, counter, n+1, 0)
+						p.Append(ctx, log, "x")
+						return nil
+					})
+					return err
+				}, counter)
+				if err == nil {
+					done++
+				} else if !errors.Is(err, redis.TxFailedErr) && !leaderChanged(err) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	work.Wait()
+	replies, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
+		p.Get(ctx, counter)
+		p.StrLen(ctx, log)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(replies[0].(*redis.StringCmd).Val(), " ", replies[1].(*redis.IntCmd).Val()); got != "100 100" {
+		t.Errorf("%d transactions succeeded, but the counter and the log say %s", callers*each, got)
+	}
+}
+
+// leaderChanged reports whether a transaction was refused because another node leads its partition now. That happens on a busy machine, and
+// the data port leaves the next attempt to the client, as Redis Cluster does.
+func leaderChanged(err error) bool {
+	for _, code := range []string{"MOVED ", "EXECABORT ", "TRYAGAIN ", "CLUSTERDOWN "} {
+		if strings.HasPrefix(err.Error(), code) {
+			return true
+		}
+	}
+	return false
+}
+
+// waitForWatch waits until the nodes have found out that all of them know transactions with watched keys.
+func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
+	t.Helper()
+	for {
+		err := c.Watch(ctx, func(*redis.Tx) error { return nil }, "{t}n")
+		if err == nil {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("WATCH: %v", err)
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func TestATransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
+	defer c.Close()
+	eventually(t, func() error {
+		_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+			return p.Eval(t.Context(), "return redis.call('EXISTS', KEYS[1])", []string{"k"}).Err()
+		})
+		return err
+	})
+}
