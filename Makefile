@@ -113,7 +113,7 @@ test-cluster: ## built servers under kills, cut networks and bad disks, TIME for
 
 .PHONY: test-replicas
 test-replicas: ## SCRIPTS random scripts on three nodes under kill -9; the replicas must have the same data at the end (SCRIPTS=100000 SEED=1)
-	$(GO) test -count=1 -timeout 0 -v -run TestReplicasAreEqualAfterRandomScripts ./test -scripts $(SCRIPTS) -seed $(SEED)
+	$(GO) test -count=1 -timeout 0 -v -run TestReplicas_AreEqualAfterRandomScripts ./test -scripts $(SCRIPTS) -seed $(SEED)
 
 .PHONY: test-monitoring
 test-monitoring: ## the alerts and the dashboard of packaging/monitoring in a real Prometheus (installs Debian's package when it is missing)

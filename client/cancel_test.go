@@ -54,7 +54,7 @@ func swallow(s *fakeServer, op wire.Op) (answer func()) {
 	}
 }
 
-func TestTimeOutOfAReadIsATimeout(t *testing.T) {
+func TestTimeout_OfAReadIsATimeout(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		swallow(s, wire.OpGet)
 		began := time.Now()
@@ -69,7 +69,7 @@ func TestTimeOutOfAReadIsATimeout(t *testing.T) {
 	}, func(o *Options) { o.Timeout = 3 * time.Second })
 }
 
-func TestTimeOutOfASentWriteIsAnUnknownOutcome(t *testing.T) {
+func TestTimeout_OfASentWriteIsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		swallow(s, wire.OpPut)
 		_, err := c.Put(context.Background(), "k", nil)
@@ -87,7 +87,7 @@ func TestTimeOutOfASentWriteIsAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestContextThatHasEndedSendsNothing(t *testing.T) {
+func TestContext_ThatHasEndedSendsNothing(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -107,7 +107,7 @@ func TestContextThatHasEndedSendsNothing(t *testing.T) {
 	})
 }
 
-func TestCancelWhileTheReplyIsOutstanding(t *testing.T) {
+func TestCancel_EndsACallWhoseReplyIsOutstanding(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, op := range []wire.Op{wire.OpGet, wire.OpPut} {
 			answer := swallow(s, op)
@@ -149,7 +149,7 @@ func TestCancelWhileTheReplyIsOutstanding(t *testing.T) {
 	})
 }
 
-func TestLateReplyNeverReachesACallThatTookThePlace(t *testing.T) {
+func TestCancel_LateReplyNeverReachesACallThatTookThePlace(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpGet)
 		var wg sync.WaitGroup
@@ -180,7 +180,7 @@ func TestLateReplyNeverReachesACallThatTookThePlace(t *testing.T) {
 	})
 }
 
-func TestCancelWhileWaitingForTheWindow(t *testing.T) {
+func TestCancel_EndsACallThatWaitsForTheWindow(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
@@ -217,7 +217,7 @@ func TestCancelWhileWaitingForTheWindow(t *testing.T) {
 	}, func(o *Options) { o.MaxInFlight = 2 })
 }
 
-func TestWaitingForTheWindowTimesOut(t *testing.T) {
+func TestWindow_WaitingForTheWindowTimesOut(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
@@ -243,7 +243,7 @@ func TestWaitingForTheWindowTimesOut(t *testing.T) {
 	}, func(o *Options) { o.MaxInFlight = 1 })
 }
 
-func TestBytesInFlightAreBounded(t *testing.T) {
+func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
@@ -267,7 +267,7 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 	}, func(o *Options) { o.MaxInFlightBytes = 2000 })
 }
 
-func TestBusyIsRetriedAfterTheHint(t *testing.T) {
+func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var times []time.Time
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
@@ -286,7 +286,7 @@ func TestBusyIsRetriedAfterTheHint(t *testing.T) {
 	})
 }
 
-func TestBusyUntilTheDeadlineIsErrBusy(t *testing.T) {
+func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 300, "queue is full")
@@ -311,7 +311,7 @@ func TestBusyUntilTheDeadlineIsErrBusy(t *testing.T) {
 	}, func(o *Options) { o.Timeout = 2 * time.Second })
 }
 
-func TestVerdictsAreNotRetried(t *testing.T) {
+func TestRetry_VerdictsAreNotRetried(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, status := range []wire.Status{wire.MemoryLimit, wire.NoSpace, wire.Internal, wire.PermissionDenied, wire.Timeout, wire.UnknownOutcome} {
 			s.requests.Store(0)
@@ -331,7 +331,7 @@ func TestVerdictsAreNotRetried(t *testing.T) {
 	})
 }
 
-func TestNegativeTimeoutMeansNone(t *testing.T) {
+func TestTimeout_NegativeTimeoutMeansNone(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpGet)
 		result := make(chan error)
@@ -342,7 +342,7 @@ func TestNegativeTimeoutMeansNone(t *testing.T) {
 	}, func(o *Options) { o.Timeout = -1 })
 }
 
-func TestSilentServerIsGivenUp(t *testing.T) {
+func TestTimeout_SilentServerIsGivenUp(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		began := time.Now()
 		s.on(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
@@ -360,7 +360,7 @@ func TestSilentServerIsGivenUp(t *testing.T) {
 	}, func(o *Options) { o.Timeout = time.Hour })
 }
 
-func TestIdleClientIsQuiet(t *testing.T) {
+func TestIdleClient_IsQuiet(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(context.Background()))
 		time.Sleep(time.Hour)

@@ -95,11 +95,11 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 	}
 }
 
-// TestIncrementsTakeEffectOnceWhateverHappens has callers count on keys of their own
+// TestChaos_IncrementsTakeEffectOnceWhateverHappens has callers count on keys of their own
 // while the cluster is disturbed. Each increment that was answered must have been applied
 // once, each that is unknown at most once, and each read must show them. The fake
 // cluster checks sequence numbers and acknowledgements.
-func TestIncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
+func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			answered, unknown := disturbed(t, seed)
@@ -207,7 +207,7 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 	}
 }
 
-func TestUnknownIncrementsStayRareWithSessions(t *testing.T) {
+func TestChaos_UnknownIncrementsStayRareWithSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster(t, 3, 6)
 		c := fc.open(t)

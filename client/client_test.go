@@ -79,7 +79,7 @@ func wantErr(t testing.TB, err, target error) *Error {
 	return e
 }
 
-func TestPutThenGet(t *testing.T) {
+func TestPut_StoresWhatGetReturns(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		for _, value := range []string{"", "hello", "\x00\r\n\xff", strings.Repeat("x", 100_000)} {
@@ -101,7 +101,7 @@ func TestPutThenGet(t *testing.T) {
 	})
 }
 
-func TestGetIntoUsesTheCallersMemory(t *testing.T) {
+func TestGetInto_UsesTheCallersMemory(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		_, err := c.Put(ctx, "k", []byte("hello"))
@@ -121,7 +121,7 @@ func TestGetIntoUsesTheCallersMemory(t *testing.T) {
 	})
 }
 
-func TestConditionsOfPut(t *testing.T) {
+func TestPut_HonoursItsConditions(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		_, err := c.Put(ctx, "k", nil, IfPresent())
@@ -159,7 +159,7 @@ func TestConditionsOfPut(t *testing.T) {
 	})
 }
 
-func TestDelete(t *testing.T) {
+func TestDelete_RemovesTheKey(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		deleted, err := c.Delete(ctx, "k")
@@ -182,7 +182,7 @@ func TestDelete(t *testing.T) {
 	})
 }
 
-func TestIncrement(t *testing.T) {
+func TestIncrement_ReturnsTheNewNumber(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		for _, step := range []struct{ delta, want int64 }{{5, 5}, {-7, -2}, {0, -2}} {
@@ -205,7 +205,7 @@ func TestIncrement(t *testing.T) {
 	})
 }
 
-func TestExpiry(t *testing.T) {
+func TestExpiry_IsSetAndRemoved(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		_, err := c.Expire(ctx, "k", time.Hour)
@@ -257,7 +257,7 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-func TestOptionsThatDoNotApplyAreRefused(t *testing.T) {
+func TestOptions_ThatDoNotApplyAreRefused(t *testing.T) {
 	c, ctx := open(t, newFakeServer(t)), context.Background()
 	_, err := c.Get(ctx, "k", WithTTL(time.Second))
 	if e := wantErr(t, err, ErrInvalidArgument); !strings.Contains(e.Message, "WithTTL") {
@@ -277,7 +277,7 @@ func TestOptionsThatDoNotApplyAreRefused(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
-func TestHeaderOptionsTravel(t *testing.T) {
+func TestOptions_HeaderOptionsTravel(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	seen := make(chan wire.Request, 1)
@@ -315,7 +315,7 @@ func TestHeaderOptionsTravel(t *testing.T) {
 	}
 }
 
-func TestBatch(t *testing.T) {
+func TestBatch_AnswersEachItem(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		var b Batch
@@ -361,7 +361,7 @@ func TestBatch(t *testing.T) {
 	})
 }
 
-func TestScan(t *testing.T) {
+func TestScan_FindsTheKeys(t *testing.T) {
 	eachServer(t, func(t *testing.T, c *Client) {
 		ctx := context.Background()
 		var want []string
@@ -408,7 +408,7 @@ func TestScan(t *testing.T) {
 	})
 }
 
-func TestServerCalls(t *testing.T) {
+func TestServerCalls_AreAnswered(t *testing.T) {
 	s := newFakeServer(t)
 	c, ctx := open(t, s), context.Background()
 	must(t, c.Ping(ctx))
@@ -434,7 +434,7 @@ func TestServerCalls(t *testing.T) {
 	}
 }
 
-func TestWhatTheServerWouldRefuseIsNotSent(t *testing.T) {
+func TestValidation_WhatTheServerWouldRefuseIsNotSent(t *testing.T) {
 	s := newFakeServer(t)
 	s.hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.Limits{MaxFrame: 4096, MaxKey: 10, MaxValue: 100, MaxBatch: 3, MaxScan: 10}}
@@ -459,7 +459,7 @@ func TestWhatTheServerWouldRefuseIsNotSent(t *testing.T) {
 	must(t, err)
 }
 
-func TestErrorTextSaysWhatWhereAndWhy(t *testing.T) {
+func TestError_TextSaysWhatWhereAndWhy(t *testing.T) {
 	e := &Error{Op: "PUT", Key: "k\n", Node: "h:1", Status: Status(wire.Busy), Message: "queue is full",
 		RetryAfter: 20 * time.Millisecond, Cause: context.DeadlineExceeded}
 	want := `vegadb: PUT "k\n" on h:1: BUSY: queue is full: context deadline exceeded (retry after 20ms)`
@@ -472,7 +472,7 @@ func TestErrorTextSaysWhatWhereAndWhy(t *testing.T) {
 	}
 }
 
-func TestEveryStatusHasAnErrorToTestFor(t *testing.T) {
+func TestError_EveryStatusHasAnErrorToTestFor(t *testing.T) {
 	sentinels := []error{ErrNotFound, ErrAlreadyExists, ErrConditionFailed, ErrVersionMismatch, ErrInvalidArgument, ErrWrongType,
 		ErrNotInteger, ErrOverflow, ErrTooLarge, ErrUnsupported, ErrUnauthenticated, ErrPermission, ErrBusy, ErrMemoryLimit, ErrNoSpace,
 		ErrTimeout, ErrUnknownOutcome, ErrUnavailable, ErrCorrupt, ErrCompacted, ErrInternal, ErrProtocol, ErrCanceled, ErrClosed}

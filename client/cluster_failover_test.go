@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestDeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t *testing.T) {
+func TestFailover_DeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t *testing.T) {
 	for _, pushing := range []bool{true, false} {
 		clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 			fc.pushing = pushing
@@ -39,7 +39,7 @@ func TestDeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t *testing
 	}
 }
 
-func TestDeadNodeWithoutASuccessorIsUnavailableAtTheDeadline(t *testing.T) {
+func TestFailover_DeadNodeWithoutASuccessorIsUnavailableAtTheDeadline(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.kill(1)
 		synctest.Wait()
@@ -57,7 +57,7 @@ func TestDeadNodeWithoutASuccessorIsUnavailableAtTheDeadline(t *testing.T) {
 	})
 }
 
-func TestHungNodesCallsMoveToTheNewLeader(t *testing.T) {
+func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(1)
 		_, err := c.Increment(context.Background(), key, 1)
@@ -96,7 +96,7 @@ func TestHungNodesCallsMoveToTheNewLeader(t *testing.T) {
 	})
 }
 
-func TestSlowLeaderKeepsItsCalls(t *testing.T) {
+func TestFailover_SlowLeaderKeepsItsCalls(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
 		result := make(chan error)
@@ -110,7 +110,7 @@ func TestSlowLeaderKeepsItsCalls(t *testing.T) {
 	}, func(o *Options) { o.Timeout = time.Minute })
 }
 
-func TestHungWriteWithoutASessionIsAnUnknownOutcome(t *testing.T) {
+func TestFailover_HungWriteWithoutASessionIsAnUnknownOutcome(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
 		result := make(chan error)
@@ -121,7 +121,7 @@ func TestHungWriteWithoutASessionIsAnUnknownOutcome(t *testing.T) {
 	}, func(o *Options) { o.NoSessions = true })
 }
 
-func TestCallsThatWaitForAHungNodesWindowMove(t *testing.T) {
+func TestFailover_CallsThatWaitForAHungNodesWindowMove(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
 		var wg sync.WaitGroup

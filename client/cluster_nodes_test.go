@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestNodesComeAndGoWithTheTopology(t *testing.T) {
+func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 	clusterBubble(t, 4, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		open := func(node int) int {
 			synctest.Wait()
@@ -64,7 +64,7 @@ func TestNodesComeAndGoWithTheTopology(t *testing.T) {
 	})
 }
 
-func TestSeedsAreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
+func TestSeeds_AreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
 		fc.epoch, fc.members = 2, []int{1, 2}
@@ -85,7 +85,7 @@ func TestSeedsAreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
 	})
 }
 
-func TestLoneServerBecomesACluster(t *testing.T) {
+func TestTopology_LoneServerBecomesACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster(t, 3, 3)
 		fc.members, fc.leaders, fc.replicas = []int{0}, []int{0, 0, 0}, [][]int{{0}, {0}, {0}}
@@ -122,7 +122,7 @@ func TestLoneServerBecomesACluster(t *testing.T) {
 	})
 }
 
-func TestAddressMapLeadsThroughForwardedPorts(t *testing.T) {
+func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
 	asked := map[string]int{}
 	var mu sync.Mutex
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
@@ -156,7 +156,7 @@ func TestAddressMapLeadsThroughForwardedPorts(t *testing.T) {
 	})
 }
 
-func TestWatchTopologyYieldsEveryLastState(t *testing.T) {
+func TestWatchTopology_YieldsEveryLastState(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx, cancel := context.WithCancel(context.Background())
 		var leaders []int
@@ -190,7 +190,7 @@ func TestWatchTopologyYieldsEveryLastState(t *testing.T) {
 	})
 }
 
-func TestCountAndFlushAskAllLeaders(t *testing.T) {
+func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		for i := range 100 {
@@ -238,7 +238,7 @@ func TestCountAndFlushAskAllLeaders(t *testing.T) {
 	})
 }
 
-func TestFlushOfWhichAPartIsNotKnownIsAnUnknownOutcome(t *testing.T) {
+func TestFlush_OfWhichAPartIsNotKnownIsAnUnknownOutcome(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op == wire.OpFlush && node == 1 {
@@ -261,7 +261,7 @@ func TestFlushOfWhichAPartIsNotKnownIsAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestWithNodeAsksThatNode(t *testing.T) {
+func TestWithNode_AsksThatNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		at := -1

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestRelaxedReadsGoToReplicasOfTheOwnZone(t *testing.T) {
+func TestRelaxedReads_GoToReplicasOfTheOwnZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
 		fc.epoch, fc.zones = 2, []string{"a", "b", "b"}
@@ -53,7 +53,7 @@ func TestRelaxedReadsGoToReplicasOfTheOwnZone(t *testing.T) {
 	}, func(o *Options) { o.Zone = "b" })
 }
 
-func TestReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testing.T) {
+func TestRelaxedReads_ReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
 		_, err := c.Put(context.Background(), key, nil)
@@ -78,7 +78,7 @@ func TestReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testing.T) {
 }
 
 // A replica that has stood still for a while still takes the leader for it whose death the others have long got over.
-func TestLeaderThatIsDeadIsNotBelievedInAgainstTheTopology(t *testing.T) {
+func TestRelaxedReads_LeaderThatIsDeadIsNotBelievedInAgainstTheTopology(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
 		fc.kill(2)
@@ -106,7 +106,7 @@ func TestLeaderThatIsDeadIsNotBelievedInAgainstTheTopology(t *testing.T) {
 	})
 }
 
-func TestHungReplicaLosesItsRelaxedReads(t *testing.T) {
+func TestRelaxedReads_HungReplicaLosesItsRelaxedReads(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
 		fc.hang(2)
@@ -127,7 +127,7 @@ func TestHungReplicaLosesItsRelaxedReads(t *testing.T) {
 	})
 }
 
-func TestSessionReadsAskForWhatTheClientHasSeen(t *testing.T) {
+func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		var asked []uint64

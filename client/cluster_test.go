@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-func TestEachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
+func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		for i := range 100 {
@@ -52,7 +52,7 @@ func TestEachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 	})
 }
 
-func TestOneConnectionPerNode(t *testing.T) {
+func TestRouting_OneConnectionPerNode(t *testing.T) {
 	clusterBubble(t, 4, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		for i := range 50 {
 			_, err := c.Put(context.Background(), fmt.Sprint(i), nil)
@@ -66,7 +66,7 @@ func TestOneConnectionPerNode(t *testing.T) {
 	})
 }
 
-func TestLeaderNamedByARefusalIsAskedAtOnce(t *testing.T) {
+func TestRouting_LeaderNamedByARefusalIsAskedAtOnce(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.pushing = false
 		fc.lead(1, 0, 3)
@@ -86,7 +86,7 @@ func TestLeaderNamedByARefusalIsAskedAtOnce(t *testing.T) {
 	})
 }
 
-func TestPushedTopologyNeedsNoRefusal(t *testing.T) {
+func TestRouting_PushedTopologyNeedsNoRefusal(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.lead(2, 0, 1, 2, 3, 4, 5)
 		synctest.Wait()
@@ -100,7 +100,7 @@ func TestPushedTopologyNeedsNoRefusal(t *testing.T) {
 	})
 }
 
-func TestTopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
+func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
 		old := fc.topology()
@@ -142,7 +142,7 @@ func TestTopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 	})
 }
 
-func TestPartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.T) {
+func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.T) {
 	for _, hints := range []bool{true, false} {
 		for _, pushing := range []bool{true, false} {
 			t.Run(fmt.Sprintf("hints=%v,pushing=%v", hints, pushing), func(t *testing.T) {
@@ -173,7 +173,7 @@ func TestPartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.T) {
 	}
 }
 
-func TestASplitPartitionIsFoundWithItsSessions(t *testing.T) {
+func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		keys := fc.keysIn(0, 50)

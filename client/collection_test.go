@@ -47,7 +47,7 @@ func (s *steps) want(t *testing.T, want ...string) {
 	}
 }
 
-func TestHash(t *testing.T) {
+func TestHash_MethodsRunTheirCommands(t *testing.T) {
 	c, ctx, s := openReal(t), t.Context(), new(steps)
 	h := c.Hash("user:1")
 	s.say(h.Get(ctx, "name"))
@@ -77,7 +77,7 @@ func TestHash(t *testing.T) {
 		"1 <nil>", "0 <nil>", "[name visits] <nil>", "<nil>", "vegadb: wrong type of value")
 }
 
-func TestList(t *testing.T) {
+func TestList_MethodsRunTheirCommands(t *testing.T) {
 	c, ctx, s := openReal(t), t.Context(), new(steps)
 	l := c.List("jobs")
 	s.say(l.PopLeft(ctx))
@@ -100,7 +100,7 @@ func TestList(t *testing.T) {
 		"d<nil>", "[b] <nil>", "<nil>", "0 <nil>", "vegadb: invalid argument")
 }
 
-func TestSet(t *testing.T) {
+func TestSet_MethodsRunTheirCommands(t *testing.T) {
 	c, ctx, s := openReal(t), t.Context(), new(steps)
 	sorted := func(members []string, err error) (string, error) {
 		slices.Sort(members)
@@ -122,7 +122,7 @@ func TestSet(t *testing.T) {
 	s.want(t, "vegadb: not found", "2 <nil>", "2 <nil>", "true <nil>", "2 <nil>", "[x y]<nil>", "[x y z]<nil>", "[y]<nil>", "[x]<nil>", "[x y]<nil>", "1 <nil>", "y<nil>")
 }
 
-func TestSortedSet(t *testing.T) {
+func TestSortedSet_MethodsRunTheirCommands(t *testing.T) {
 	c, ctx, s := openReal(t), t.Context(), new(steps)
 	z := c.SortedSet("scores")
 	s.say(z.PopLowest(ctx))
@@ -148,7 +148,7 @@ func TestSortedSet(t *testing.T) {
 		"[{bob 2} {ann 3.5} {cid +Inf}] <nil>", "[{cid +Inf} {ann 3.5}] <nil>", "[{bob 2}] <nil>", "[{bob 2} {ann 3.5}] <nil>", "{cid +Inf} <nil>", "{bob 2} <nil>", "0 <nil>", "1 <nil>")
 }
 
-func TestStream(t *testing.T) {
+func TestStream_MethodsRunTheirCommands(t *testing.T) {
 	c, ctx, s := openReal(t), t.Context(), new(steps)
 	events := c.Stream("events")
 	fields := func(messages []Message, err error) (string, error) {
@@ -184,7 +184,7 @@ func TestStream(t *testing.T) {
 		"map[n:0]map[n:1]<nil>", "map[n:2]<nil>", "vegadb: not found", "2 <nil>", "map[n:1]<nil>", "1 <nil>", "1 <nil>", "vegadb: not found")
 }
 
-func TestAPopWaitsForAnElement(t *testing.T) {
+func TestPop_WaitsForAnElement(t *testing.T) {
 	c := openReal(t)
 	popped := make(chan string)
 	for range 2 {

@@ -27,7 +27,7 @@ func decodeCommand(t *testing.T, body []byte) (version uint8, args []string) {
 	}
 }
 
-func TestDoSendsACommandAndReturnsItsReply(t *testing.T) {
+func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			version, args := decodeCommand(t, r.Body)
@@ -54,7 +54,7 @@ func TestDoSendsACommandAndReturnsItsReply(t *testing.T) {
 	})
 }
 
-func TestDoRefusesWhatIsNoCommand(t *testing.T) {
+func TestDo_RefusesWhatIsNoCommand(t *testing.T) {
 	c, ctx := open(t, newFakeServer(t)), context.Background()
 	get := [][]byte{[]byte("GET"), []byte("k")}
 	_, err := c.Do(ctx, nil, true, 2)
@@ -67,7 +67,7 @@ func TestDoRefusesWhatIsNoCommand(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
-func TestCommandThatWasLostIsRepeatedOnlyIfItReads(t *testing.T) {
+func TestDo_CommandThatWasLostIsRepeatedOnlyIfItReads(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, readOnly := range []bool{true, false} {
 			lost := false
@@ -90,7 +90,7 @@ func TestCommandThatWasLostIsRepeatedOnlyIfItReads(t *testing.T) {
 	})
 }
 
-func TestAdminCarriesJSON(t *testing.T) {
+func TestAdmin_CarriesJSON(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpAdmin || string(r.Body) != `{"op":"status"}` {

@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// TestManyGoroutinesEachGetTheirOwnAnswer is at its best with -race.
-func TestManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
+// TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer is at its best with -race.
+func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.Connections = 2; o.MaxInFlight = 300 })
 	var wg sync.WaitGroup
@@ -48,9 +48,9 @@ func TestManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 	wg.Wait()
 }
 
-// TestCancellingAmongManyDisturbsNobody cancels at random moments, on purpose
+// TestConcurrency_CancellingAmongManyDisturbsNobody cancels at random moments, on purpose
 // including the very moment of the reply, over connections that break.
-func TestCancellingAmongManyDisturbsNobody(t *testing.T) {
+func TestConcurrency_CancellingAmongManyDisturbsNobody(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.MaxInFlight = 50 })
 	stop := make(chan struct{})
@@ -112,7 +112,7 @@ func TestCancellingAmongManyDisturbsNobody(t *testing.T) {
 	}
 }
 
-func TestNoSlotIsLost(t *testing.T) {
+func TestConcurrency_NoSlotIsLost(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	var wg sync.WaitGroup
@@ -155,7 +155,7 @@ func staticServer(t testing.TB, value []byte) *fakeServer {
 	return s
 }
 
-func TestHotPathAllocatesOnlyTheValue(t *testing.T) {
+func TestHotPath_AllocatesOnlyTheValue(t *testing.T) {
 	value := make([]byte, 64)
 	c, ctx := open(t, staticServer(t, value)), context.Background()
 	dst := make([]byte, 0, 64)

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-func TestConnectionLostWithARequestOut(t *testing.T) {
+func TestConnection_LostWithARequestOutEndsOrRepeatsIt(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", []byte("v"))
 		must(t, err)
@@ -55,7 +55,7 @@ func TestConnectionLostWithARequestOut(t *testing.T) {
 	})
 }
 
-func TestWriteThatNeverLeftIsSentAgain(t *testing.T) {
+func TestConnection_WriteThatNeverLeftIsSentAgain(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
@@ -79,7 +79,7 @@ func TestWriteThatNeverLeftIsSentAgain(t *testing.T) {
 	}, func(o *Options) { o.MaxInFlight = 1 })
 }
 
-func TestServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) {
+func TestConnection_ServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		var mu sync.Mutex
@@ -129,7 +129,7 @@ func TestServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) {
 	})
 }
 
-func TestWrongPasswordLaterFailsAtOnce(t *testing.T) {
+func TestConnection_WrongPasswordLaterFailsAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.hello = func(wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Status: wire.Unauthenticated, Message: "user was removed"}
@@ -148,7 +148,7 @@ func TestWrongPasswordLaterFailsAtOnce(t *testing.T) {
 	})
 }
 
-func TestGarbageFromTheServer(t *testing.T) {
+func TestConnection_EndsAtGarbageFromTheServer(t *testing.T) {
 	frame := func(kind, flags byte, status uint16, id uint32, body ...byte) []byte {
 		r := wire.Response{Kind: kind, Flags: 0, Status: wire.Status(status), ID: id, Body: body}
 		b := r.Append(nil)
@@ -184,7 +184,7 @@ func TestGarbageFromTheServer(t *testing.T) {
 	}
 }
 
-func TestMalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
+func TestConnection_MalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			reply := wire.Response{ID: r.ID}
@@ -198,7 +198,7 @@ func TestMalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestMalformedBodyIsAProtocolErrorOfThatCallAlone(t *testing.T) {
+func TestConnection_MalformedBodyIsAProtocolErrorOfThatCallAlone(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			if r.Op == wire.OpPut {
@@ -227,7 +227,7 @@ func TestMalformedBodyIsAProtocolErrorOfThatCallAlone(t *testing.T) {
 	})
 }
 
-func TestNewsFromALaterServerAreDropped(t *testing.T) {
+func TestConnection_NewsFromALaterServerAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			news := wire.Response{Kind: 7, Body: []byte("something new")}
@@ -244,7 +244,7 @@ type trickle struct{ net.Conn }
 
 func (c trickle) Read(b []byte) (int, error) { return c.Conn.Read(b[:min(1, len(b))]) }
 
-func TestRepliesMayComeByteByByte(t *testing.T) {
+func TestConnection_RepliesMayComeByteByByte(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for i := range 20 {
 			value := bytes.Repeat([]byte{byte(i)}, i*100)
@@ -264,7 +264,7 @@ func TestRepliesMayComeByteByByte(t *testing.T) {
 	})
 }
 
-func TestServerThatDoesNotReadStallsNobodyForEver(t *testing.T) {
+func TestConnection_ServerThatDoesNotReadStallsNobodyForEver(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		stuck := make(chan struct{})
 		s.on(func(*fakeSession, *wire.Request) bool { <-stuck; return true })
@@ -285,7 +285,7 @@ func TestServerThatDoesNotReadStallsNobodyForEver(t *testing.T) {
 	})
 }
 
-func TestCloseWhileCallsWait(t *testing.T) {
+func TestClose_EndsCallsThatWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		c := open(t, s, func(o *Options) { o.MaxInFlight = 2 })
@@ -321,7 +321,7 @@ func TestCloseWhileCallsWait(t *testing.T) {
 	})
 }
 
-func TestCloseWhileCallsWaitForAConnection(t *testing.T) {
+func TestClose_EndsCallsThatWaitForAConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		c := open(t, s)
@@ -334,7 +334,7 @@ func TestCloseWhileCallsWaitForAConnection(t *testing.T) {
 	})
 }
 
-func TestCloseWhileAServerStallsTheHandshake(t *testing.T) {
+func TestClose_EndsAStalledHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		var stalled []net.Conn
@@ -364,7 +364,7 @@ func TestCloseWhileAServerStallsTheHandshake(t *testing.T) {
 	})
 }
 
-func TestServerRestart(t *testing.T) {
+func TestConnection_ReturnsAfterARestartOfTheServer(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	ctx := context.Background()
@@ -381,7 +381,7 @@ func TestServerRestart(t *testing.T) {
 	}
 }
 
-func TestServerThatStartsAnewIsAccepted(t *testing.T) {
+func TestConnection_ServerThatStartsAnewIsAccepted(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
@@ -395,7 +395,7 @@ func TestServerThatStartsAnewIsAccepted(t *testing.T) {
 	})
 }
 
-func TestSecondAddressTakesOver(t *testing.T) {
+func TestConnection_SecondAddressTakesOver(t *testing.T) {
 	first, second := newFakeServer(t), newFakeServer(t)
 	c := open(t, first, func(o *Options) { o.Addresses = append(o.Addresses, second.address()) })
 	ctx := context.Background()
@@ -408,7 +408,7 @@ func TestSecondAddressTakesOver(t *testing.T) {
 }
 
 // A node that hangs accepts connections and never answers the TLS handshake.
-func TestATLSHandshakeWithANodeThatHangsEndsInAnError(t *testing.T) {
+func TestConnection_ATLSHandshakeWithANodeThatHangsEndsInAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent []net.Conn
 		opts := Options{Addresses: []string{"silent:1"}, TLS: &tls.Config{InsecureSkipVerify: true}, DialTimeout: time.Second}
@@ -427,7 +427,7 @@ func TestATLSHandshakeWithANodeThatHangsEndsInAnError(t *testing.T) {
 	})
 }
 
-func TestACallWaitsUntilAFailedConnectionIsReplaced(t *testing.T) {
+func TestConnection_CallWaitsUntilAFailedConnectionIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T, _ *fakeServer, c *Client) {
 		cl := c.begin(wire.OpGet, "k")
 		defer c.release(cl)

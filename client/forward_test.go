@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestForwardSendsTheRequestAsItIs(t *testing.T) {
+func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var seen atomic.Pointer[wire.Request]
 		s.on(func(_ *fakeSession, r *wire.Request) bool {
@@ -52,7 +52,7 @@ func TestForwardSendsTheRequestAsItIs(t *testing.T) {
 	})
 }
 
-func TestForwardReturnsRefusalsAsReplies(t *testing.T) {
+func TestForward_ReturnsRefusalsAsReplies(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var reply wire.Response
 		must(t, c.Forward(t.Context(), 0, &wire.Request{Op: wire.OpGet, Body: []byte("none")}, &reply))
@@ -72,7 +72,7 @@ func TestForwardReturnsRefusalsAsReplies(t *testing.T) {
 	})
 }
 
-func TestForwardTellsWhatItCannotKnow(t *testing.T) {
+func TestForward_TellsWhatItCannotKnow(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(t.Context()))
 		s.on(func(fs *fakeSession, _ *wire.Request) bool {
@@ -85,7 +85,7 @@ func TestForwardTellsWhatItCannotKnow(t *testing.T) {
 	})
 }
 
-func TestOfferIsWhatTheServerHasTold(t *testing.T) {
+func TestOffer_IsWhatTheServerHasTold(t *testing.T) {
 	s := newFakeServer(t)
 	now := uint64(time.Now().Add(-time.Hour).UnixMilli())
 	s.hello = func(h wire.ClientHello) wire.ServerHello {

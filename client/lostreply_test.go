@@ -42,7 +42,7 @@ func (c *cutConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func TestWritesWhoseReplyIsLostHappenOnce(t *testing.T) {
+func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 	cut := new(cutter)
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: cut.dial})
 	Must(t, err)
@@ -91,7 +91,7 @@ func cutClient(t *testing.T, text string) *Client {
 	return c
 }
 
-func TestACommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T) {
+func TestLostReply_CommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T) {
 	Must(t, cutClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
 		tx.Increment("k", 1) // would fail the second time
 		tx.Put("k", []byte("no number"))
@@ -99,7 +99,7 @@ func TestACommittedTransactionDoesNotFailWhenItIsRepeated(t *testing.T) {
 	}))
 }
 
-func TestAMessageWhoseReplyIsLostIsNotSentAgain(t *testing.T) {
+func TestLostReply_MessageWhoseReplyIsLostIsNotSentAgain(t *testing.T) {
 	if _, err := cutClient(t, "news").Publish(t.Context(), "news", nil); err == nil {
 		t.Error("a reply has come, so the message was sent twice")
 	}

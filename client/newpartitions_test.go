@@ -14,7 +14,7 @@ func unnoticedSplit(fc *fakeCluster) {
 	fc.split(0, 0)
 }
 
-func TestVisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
+func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 	answer := func(fc *fakeCluster, op wire.Op, body func(*wire.Request) []byte) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op == op {
@@ -60,7 +60,7 @@ func TestVisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 	}
 }
 
-func TestACountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
+func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 	clusterBubble(t, 3, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		for _, key := range fc.keysIn(0, 20) {
 			_, err := c.Put(t.Context(), key, nil)
@@ -77,7 +77,7 @@ func TestACountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 }
 
 // The earlier pages of a scan may have come through another proxy, which alone has heard of the split.
-func TestAProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
+func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 	for _, want := range []struct {
 		partition, keys int
 		next            uint64
@@ -115,7 +115,7 @@ func TestAProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 	}
 }
 
-func TestAClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testing.T) {
+func TestSplit_ClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")

@@ -32,7 +32,7 @@ func (n *notes) Begin(ctx context.Context, operation, key string) func(Outcome) 
 	}
 }
 
-func TestAnObserverSeesEachRequest(t *testing.T) {
+func TestObserver_SeesEachRequest(t *testing.T) {
 	seen := new(notes)
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Observer: seen})
 	Must(t, err)
@@ -49,7 +49,7 @@ func TestAnObserverSeesEachRequest(t *testing.T) {
 	}
 }
 
-func TestGetAndExpire(t *testing.T) {
+func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	c, ctx := openReal(t), t.Context()
 	_, _, err := c.GetAndExpire(ctx, "session", time.Hour)
 	WantErr(t, err, ErrNotFound)
@@ -68,7 +68,7 @@ func TestGetAndExpire(t *testing.T) {
 	WantErr(t, err, ErrInvalidArgument)
 }
 
-func TestGather(t *testing.T) {
+func TestGather_AnswersEachCall(t *testing.T) {
 	c, ctx := openReal(t), t.Context()
 	ids := make([]int, 1000)
 	for i := range ids {

@@ -20,7 +20,7 @@ func silentAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestOpenRefusesBadOptions(t *testing.T) {
+func TestOpen_RefusesBadOptions(t *testing.T) {
 	for _, opts := range []Options{{}, {Addresses: []string{"nohost"}}, {Addresses: []string{"h:1"}, Connections: 17}} {
 		if _, err := Open(context.Background(), opts); err == nil {
 			t.Errorf("%+v was accepted", opts)
@@ -28,7 +28,7 @@ func TestOpenRefusesBadOptions(t *testing.T) {
 	}
 }
 
-func TestOpenSaysWhyItFailed(t *testing.T) {
+func TestOpen_SaysWhyItFailed(t *testing.T) {
 	s := newFakeServer(t)
 	ctx := context.Background()
 	s.hello = func(h wire.ClientHello) wire.ServerHello {
@@ -60,7 +60,7 @@ func TestOpenSaysWhyItFailed(t *testing.T) {
 	wantErr(t, err, ErrUnavailable)
 }
 
-func TestOpenEndsWithItsContext(t *testing.T) {
+func TestOpen_EndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 	defer cancel()
 	_, err := Open(ctx, Options{Addresses: []string{silentAddress(t)}})
@@ -70,7 +70,7 @@ func TestOpenEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestOpenTakesTheFirstAddressThatAnswers(t *testing.T) {
+func TestOpen_TakesTheFirstAddressThatAnswers(t *testing.T) {
 	dead := newFakeServer(t)
 	dead.stop()
 	s := newFakeServer(t)
@@ -81,7 +81,7 @@ func TestOpenTakesTheFirstAddressThatAnswers(t *testing.T) {
 	}
 }
 
-func TestOpenDoesNotWaitForASilentAddress(t *testing.T) {
+func TestOpen_DoesNotWaitForASilentAddress(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -92,7 +92,7 @@ func TestOpenDoesNotWaitForASilentAddress(t *testing.T) {
 	must(t, c.Ping(ctx))
 }
 
-func TestOpenDoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
+func TestOpen_DoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
 	var logins atomic.Int32
@@ -110,7 +110,7 @@ func TestOpenDoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
 	}
 }
 
-func TestAnotherClustersServerIsRefused(t *testing.T) {
+func TestOpen_AnotherClustersServerIsRefused(t *testing.T) {
 	first, second := newFakeServer(t), newFakeServer(t)
 	second.hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "another"}

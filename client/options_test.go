@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestTheDocumentedDefaultsAreTheOnesInUse holds the comments of Options to the constants.
-func TestTheDocumentedDefaultsAreTheOnesInUse(t *testing.T) {
+// TestOptions_DocumentedDefaultsAreTheOnesInUse holds the comments of Options to the constants.
+func TestOptions_DocumentedDefaultsAreTheOnesInUse(t *testing.T) {
 	source, err := os.ReadFile("options.go")
 	if err != nil {
 		t.Fatal(err)

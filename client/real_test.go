@@ -40,7 +40,7 @@ func init() {
 	}
 }
 
-func TestRealServerKeepsWhatItAcknowledgedOverARestart(t *testing.T) {
+func TestRealServer_KeepsWhatItAcknowledgedOverARestart(t *testing.T) {
 	dir := t.TempDir()
 	address := "127.0.0.1:0"
 	durable := func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Addr = false, dir, address }
@@ -91,7 +91,7 @@ func TestRealServerKeepsWhatItAcknowledgedOverARestart(t *testing.T) {
 	}
 }
 
-func TestRealServerChecksUsersAndPrefixes(t *testing.T) {
+func TestRealServer_ChecksUsersAndPrefixes(t *testing.T) {
 	hash, err := auth.Hash("s3cret")
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.toml")
@@ -117,7 +117,7 @@ func TestRealServerChecksUsersAndPrefixes(t *testing.T) {
 	wantErr(t, c.Flush(ctx), ErrPermission)
 }
 
-func TestRealServerOverTLS(t *testing.T) {
+func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 	dir := t.TempDir()
 	cert, key, pool := certificate(t, dir)
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
@@ -160,7 +160,7 @@ func certificate(t *testing.T, dir string) (certFile, keyFile string, pool *x509
 	return certFile, keyFile, pool
 }
 
-func TestRealServerManyGoroutines(t *testing.T) {
+func TestRealServer_ServesManyGoroutines(t *testing.T) {
 	node := vegadbtest.Start(t)
 	c, err := Open(context.Background(), Options{Addresses: []string{node.Addr()}})
 	must(t, err)
@@ -202,7 +202,7 @@ func (c *brittle) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func TestRealServerAppliesOnceWhatIsRepeated(t *testing.T) {
+func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
 	node := vegadbtest.Start(t)
 	var dials atomic.Int64
 	opts := Options{Addresses: []string{node.Addr()}, Timeout: time.Minute}
@@ -246,7 +246,7 @@ func TestRealServerAppliesOnceWhatIsRepeated(t *testing.T) {
 	}
 }
 
-func TestABatchRestoresValuesOfAllTypes(t *testing.T) {
+func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 	ctx := context.Background()
 	c, err := Open(ctx, Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)

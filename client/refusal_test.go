@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-func TestRefusalsInTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
+func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 	batch := func(statuses ...wire.Status) string {
 		body := wire.BeginBatch(nil)
 		for _, s := range statuses {
@@ -47,7 +47,7 @@ func TestRefusalsInTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 	}
 }
 
-func TestAServerThatTakesNoMoreConnectionsIsOnlyUnavailable(t *testing.T) {
+func TestRefusal_ServerThatTakesNoMoreConnectionsIsOnlyUnavailable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

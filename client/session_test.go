@@ -29,7 +29,7 @@ func loseReplies(fc *fakeCluster, op wire.Op, n int32) {
 	})
 }
 
-func TestWriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
+func TestSession_WriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		key := fc.keyIn(1)
@@ -63,7 +63,7 @@ func TestWriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 	})
 }
 
-func TestWriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) {
+func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(1)
 		fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
@@ -89,7 +89,7 @@ func TestWriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) {
 	})
 }
 
-func TestLostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
+func TestSession_LostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		loseReplies(fc, wire.OpIncrement, 1)
 		fc.kill(0) // nobody there to repeat it to, once it is lost
@@ -113,7 +113,7 @@ func TestLostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
 	})
 }
 
-func TestRefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) {
+func TestSession_RefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) {
 	for _, status := range []wire.Status{wire.Busy, wire.PermissionDenied, wire.MemoryLimit, wire.SessionExpired} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 			lost := false
@@ -194,7 +194,7 @@ func TestSession_ARetryWithoutRoomAcknowledgesAllEarlierWrites(t *testing.T) {
 	})
 }
 
-func TestVerdictAfterALostReplyIsTheOutcome(t *testing.T) {
+func TestSession_VerdictAfterALostReplyIsTheOutcome(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		_, err := c.Put(context.Background(), "k", []byte("text"))
 		must(t, err)
@@ -207,7 +207,7 @@ func TestVerdictAfterALostReplyIsTheOutcome(t *testing.T) {
 	})
 }
 
-func TestUnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing.T) {
+func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		answers := 0
 		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
@@ -229,7 +229,7 @@ func TestUnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing.T) {
 	})
 }
 
-func TestExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
+func TestSession_ExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		sessions := map[wire.SessionID]bool{}
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
@@ -255,7 +255,7 @@ func TestExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
 	})
 }
 
-func TestServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
+func TestSession_ServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Flags&wire.FlagSession != 0 {
@@ -293,7 +293,7 @@ func sessionsSeen(fc *fakeCluster) func() []wire.Request {
 	}
 }
 
-func TestSessionsAreNumberedFromOneAndTellTheServersTime(t *testing.T) {
+func TestSessions_AreNumberedFromOneAndTellTheServersTime(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ahead := 17 * time.Minute // the server's clock
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
@@ -323,7 +323,7 @@ func TestSessionsAreNumberedFromOneAndTellTheServersTime(t *testing.T) {
 	})
 }
 
-func TestSessionsRotate(t *testing.T) {
+func TestSessions_Rotate(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		seen := sessionsSeen(fc)
 		ids := map[wire.SessionID]int{}
@@ -348,7 +348,7 @@ func TestSessionsRotate(t *testing.T) {
 	})
 }
 
-func TestStuckWriteDoesNotStopTheOthers(t *testing.T) {
+func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			return r.Op == wire.OpPut && strings.Contains(string(r.Body), "stuck")
@@ -379,7 +379,7 @@ func TestStuckWriteDoesNotStopTheOthers(t *testing.T) {
 	})
 }
 
-func TestWriteOfACallerWhoLeftIsAcknowledgedOnlyWhenItIsAnswered(t *testing.T) {
+func TestSession_WriteOfACallerWhoLeftIsAcknowledgedOnlyWhenItIsAnswered(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		release := make(chan struct{})
 		answer := make(chan func(), 1)
@@ -420,7 +420,7 @@ func TestWriteOfACallerWhoLeftIsAcknowledgedOnlyWhenItIsAnswered(t *testing.T) {
 	})
 }
 
-func TestWriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testing.T) {
+func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testing.T) {
 	clusterBubble(t, 2, 2, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
 		_, err := c.Increment(context.Background(), fc.keyIn(1), 1)
@@ -443,7 +443,7 @@ func TestWriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testing.T) {
 	})
 }
 
-func TestServerWithoutSessionsGetsNone(t *testing.T) {
+func TestSession_ServerWithoutSessionsGetsNone(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: "id-0"}
@@ -462,7 +462,7 @@ func TestServerWithoutSessionsGetsNone(t *testing.T) {
 	})
 }
 
-func TestLostWriteIsNotRepeatedToAServerWithoutSessions(t *testing.T) {
+func TestSession_LostWriteIsNotRepeatedToAServerWithoutSessions(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 			if r.Op != wire.OpIncrement {
@@ -482,7 +482,7 @@ func TestLostWriteIsNotRepeatedToAServerWithoutSessions(t *testing.T) {
 	})
 }
 
-func TestLargeWritesCarryTheSessionToo(t *testing.T) {
+func TestSession_LargeWritesCarryTheSessionToo(t *testing.T) {
 	clusterBubble(t, 2, 2, func(t *testing.T, fc *fakeCluster, c *Client) {
 		loseReplies(fc, wire.OpPut, 1)
 		_, err := c.Put(context.Background(), fc.keyIn(1), make([]byte, 5*largeFrame))
@@ -496,7 +496,7 @@ func TestLargeWritesCarryTheSessionToo(t *testing.T) {
 	})
 }
 
-func TestWritesWithSessionsAllocateNothing(t *testing.T) {
+func TestSession_WritesWithSessionsAllocateNothing(t *testing.T) {
 	value := make([]byte, 64)
 	s := newFakeServer(t)
 	s.hello = func(h wire.ClientHello) wire.ServerHello {

@@ -31,7 +31,7 @@ func startPuts(ctx context.Context, c *Client, n int) <-chan error {
 	return errs
 }
 
-func TestTheEndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) {
+func TestSharedContext_EndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) {
 	const sent, unsent = 2 * sharedAfter, 10
 	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
 		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
@@ -71,7 +71,7 @@ func TestTheEndOfASharedContextEndsItsCallsAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestASharedContextIsWatchedOnlyWhileCallsUseIt(t *testing.T) {
+func TestSharedContext_IsWatchedOnlyWhileCallsUseIt(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for range 2 {
 			ctx, cancel := context.WithCancel(t.Context())

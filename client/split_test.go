@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestBatchIsSplitAndItsResultsAreInOrder(t *testing.T) {
+func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		frames := map[wire.Op]int{}
@@ -67,7 +67,7 @@ func TestBatchIsSplitAndItsResultsAreInOrder(t *testing.T) {
 	})
 }
 
-func TestGetBatchIntoReusesItsBufferAndShowsNothingOld(t *testing.T) {
+func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		fc.pushing = false
@@ -108,7 +108,7 @@ func TestGetBatchIntoReusesItsBufferAndShowsNothingOld(t *testing.T) {
 	})
 }
 
-func TestItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
+func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		fc.pushing = false
@@ -146,7 +146,7 @@ func TestItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 	})
 }
 
-func TestBatchWaitsForTheNewLeaderOfAPart(t *testing.T) {
+func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 	for _, hang := range []bool{true, false} {
 		clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 			if hang {
@@ -185,7 +185,7 @@ func TestBatchWaitsForTheNewLeaderOfAPart(t *testing.T) {
 	}
 }
 
-func TestBatchOfWhichAPartFailedSaysWhich(t *testing.T) {
+func TestBatch_OfWhichAPartFailedSaysWhich(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -224,7 +224,7 @@ func TestBatchOfWhichAPartFailedSaysWhich(t *testing.T) {
 	})
 }
 
-func TestBatchesRefuseWhatDoesNotApply(t *testing.T) {
+func TestBatches_RefuseWhatDoesNotApply(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		_, err := c.GetBatch(context.Background(), []string{"a", "b"}, WithTTL(time.Second))
 		wantErr(t, err, ErrInvalidArgument)
@@ -240,7 +240,7 @@ func TestBatchesRefuseWhatDoesNotApply(t *testing.T) {
 	})
 }
 
-func TestScanWalksAllPartitions(t *testing.T) {
+func TestScan_WalksAllPartitions(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		var want []string
@@ -267,7 +267,7 @@ func TestScanWalksAllPartitions(t *testing.T) {
 	})
 }
 
-func TestScanKeepsToOneOfSeveralConnections(t *testing.T) {
+func TestScan_KeepsToOneOfSeveralConnections(t *testing.T) {
 	clusterBubble(t, 2, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		var wg sync.WaitGroup
@@ -293,7 +293,7 @@ func TestScanKeepsToOneOfSeveralConnections(t *testing.T) {
 	}, func(o *Options) { o.Connections = 4 })
 }
 
-func TestScanStartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
+func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 	for name, disturb := range map[string]func(fc *fakeCluster, node int){
 		"leader changes":     func(fc *fakeCluster, node int) { fc.lead((node+1)%3, node) },
 		"connection is lost": func(fc *fakeCluster, node int) { fc.nodes[node].dropConnections(); synctest.Wait() },
@@ -331,7 +331,7 @@ func TestScanStartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 	}
 }
 
-func TestScanDoesNotStartOverForEver(t *testing.T) {
+func TestScan_DoesNotStartOverForEver(t *testing.T) {
 	clusterBubble(t, 1, 2, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		for i := range 40 {

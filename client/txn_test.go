@@ -23,7 +23,7 @@ func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 	})
 }
 
-func TestATransactionReadsAndWritesAllTypes(t *testing.T) {
+func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx, s := t.Context(), new(steps)
 		s.say(c.Hash("{a}h").Set(ctx, "tea", "2"))
@@ -59,7 +59,7 @@ func TestATransactionReadsAndWritesAllTypes(t *testing.T) {
 	})
 }
 
-func TestATransactionIsAllOrNothing(t *testing.T) {
+func TestTransaction_IsAllOrNothing(t *testing.T) {
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
 		version, err := c.Put(ctx, "{a}text", []byte("x"))
@@ -109,7 +109,7 @@ func TestATransactionIsAllOrNothing(t *testing.T) {
 }
 
 // Money moves between accounts while others add them up. Nobody may ever see another sum.
-func TestTransactionsAreSerializable(t *testing.T) {
+func TestTransactions_AreSerializable(t *testing.T) {
 	eachTopology(t, func(t *testing.T, c *Client) {
 		const accounts, workers, moves = 3, 4, 30
 		key := func(i int) string { return fmt.Sprint("{bank}", i%accounts) }
@@ -170,7 +170,7 @@ func TestTransactionsAreSerializable(t *testing.T) {
 	})
 }
 
-func TestATransactionGivesUpAtItsDeadline(t *testing.T) {
+func TestTransaction_GivesUpAtItsDeadline(t *testing.T) {
 	c := openReal(t)
 	timesOut(t, func(ctx context.Context) error {
 		return c.Transact(ctx, func(tx *Txn) error {

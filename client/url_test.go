@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestParseURL(t *testing.T) {
+func TestParseURL_ReturnsTheOptions(t *testing.T) {
 	o, err := ParseURL("vega://ann:p%40ss%2Fword@10.0.0.1,db.example:9000,[::1],[::2]:7/?timeout=500ms&dial_timeout=2s&connections=3&client_name=shop" +
 		"&zone=a&max_in_flight=10&max_in_flight_bytes=1000&no_sessions=true&tls=true&tls_server_name=db&skip_verify=1")
 	if err != nil {
@@ -27,7 +27,7 @@ func TestParseURL(t *testing.T) {
 	}
 }
 
-func TestErrorsOfParseURLSayWhatIsWrongAndHideThePassword(t *testing.T) {
+func TestParseURL_ErrorsSayWhatIsWrongAndHideThePassword(t *testing.T) {
 	const secret = "s3cr3t"
 	for url, want := range map[string]string{
 		"redis://ann:s3cr3t@db":                            "vega://",

@@ -40,7 +40,7 @@ func expectChanges(t *testing.T, w *Watcher, want ...string) {
 	}
 }
 
-func TestAWatcherSeesEveryChangeOnce(t *testing.T) {
+func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
 	defer c.Close()
@@ -79,7 +79,7 @@ func TestAWatcherSeesEveryChangeOnce(t *testing.T) {
 }
 
 // The same at the data port and through a node that forwards to the others, while a node stops.
-func TestAWatcherOfAPrefixFollowsAllPartitions(t *testing.T) {
+func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 	cluster := vegadbtest.StartCluster(t, 3)
 	proxied := vegadbtest.StartCluster(t, 3)
 	for name, test := range map[string]struct {
@@ -128,7 +128,7 @@ func TestAWatcherOfAPrefixFollowsAllPartitions(t *testing.T) {
 	}
 }
 
-func TestAWatcherContinuesAfterARestart(t *testing.T) {
+func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 	dir, address := t.TempDir(), "127.0.0.1:0"
 	start := func() *vegadb.Node {
 		node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Addr = false, dir, address })
@@ -154,7 +154,7 @@ func TestAWatcherContinuesAfterARestart(t *testing.T) {
 	expectChanges(t, w, "created k 1", "modified k 2 was 1", "modified k 3 was 2")
 }
 
-func TestAWatcherThatDoesNotReadIsTold(t *testing.T) {
+func TestWatcher_ThatDoesNotReadIsTold(t *testing.T) {
 	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
 	defer c.Close()
@@ -172,7 +172,7 @@ func TestAWatcherThatDoesNotReadIsTold(t *testing.T) {
 	}
 }
 
-func TestAWatcherNeedsTheRightToAllItsKeys(t *testing.T) {
+func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.toml")

@@ -27,7 +27,7 @@ func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int,
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-func TestABuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.T) {
+func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.T) {
 	t.Parallel()
 	from, into := clustertest.Start(t, clustertest.Options{Nodes: 3}), clustertest.Start(t, clustertest.Options{Partitions: 4})
 	all := fill(within(t), t, from.Client(t), 200, 100)

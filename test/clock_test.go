@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/faultfs"
 )
 
-func TestAClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {
+func TestClock_ClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Faulty = true
@@ -50,7 +50,7 @@ func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 	return time.Since(began)
 }
 
-func TestABuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) {
+func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n, cl := c.Node(1), c.Client(t)
@@ -95,7 +95,7 @@ func TestABuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) 
 }
 
 // While one of three clocks is a year ahead, keys expire by it. As soon as it is right, a key lives until the time that was asked for.
-func TestWritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
+func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Faulty: true})

@@ -16,7 +16,7 @@ var three = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 // allLevels are the reads that a cluster offers.
 var allLevels = []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local}
 
-func TestAClusterWhoseNodesAreKilledKeepsItsPromises(t *testing.T) {
+func TestCluster_WhoseNodesAreKilledKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -30,7 +30,7 @@ func TestAClusterWhoseNodesAreKilledKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestAClusterWithABadNetworkKeepsItsPromises(t *testing.T) {
+func TestCluster_WithABadNetworkKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -46,7 +46,7 @@ func TestAClusterWithABadNetworkKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestAClusterWhoseNodesPauseKeepsItsPromises(t *testing.T) {
+func TestCluster_WhoseNodesPauseKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -58,7 +58,7 @@ func TestAClusterWhoseNodesPauseKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestWritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
+func TestSession_WritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions, options.LossyClients = true, 300*time.Millisecond
@@ -78,7 +78,7 @@ func TestWritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
 	}
 }
 
-func TestLeadershipMovedUnderLoadLosesNothing(t *testing.T) {
+func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -87,7 +87,7 @@ func TestLeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 	}.run(t)
 }
 
-func TestARollingRestartUnderLoadRefusesNothing(t *testing.T) {
+func TestRollingRestart_UnderLoadRefusesNothing(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions = true
@@ -101,7 +101,7 @@ func TestARollingRestartUnderLoadRefusesNothing(t *testing.T) {
 	}
 }
 
-func TestNodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
+func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: three, workload: history.Workload{Levels: allLevels},
@@ -111,7 +111,7 @@ func TestNodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 	}.run(t)
 }
 
-func TestFiveNodesSplitAndReplacedKeepTheirPromises(t *testing.T) {
+func TestCluster_FiveNodesSplitAndReplacedKeepTheirPromises(t *testing.T) {
 	longForm(t)
 	t.Parallel()
 	scenario{

@@ -149,7 +149,7 @@ func (c *crasher) cutOrNot() (what string) {
 	return fmt.Sprintf(", power cut, with luck: %v", keep != nil)
 }
 
-func TestABuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
+func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
 	_, ops := c.run()
@@ -180,7 +180,7 @@ func TestABuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
 	}
 }
 
-func TestABuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing.T) {
+func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
 	steps := []faultfs.Rule{
@@ -211,7 +211,7 @@ func TestABuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing.T) {
 
 // Clients count up and know what each reply must be, so that an increment that was skipped or applied twice shows at once. The
 // node is killed when records are durable and their replies have not left, and in the middle of the replay that follows.
-func TestABuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
+func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)
 	options := smallFiles
@@ -286,7 +286,7 @@ func endsWithReason(t *testing.T, n *clustertest.Node) {
 	}
 }
 
-func TestABuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
+func TestCrash_BuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n := c.Node(1)
@@ -309,7 +309,7 @@ func TestABuiltServerEndsWhenAnFsyncFailsOnce(t *testing.T) {
 	puts(t, n, "after", "taken")
 }
 
-func TestAClusterGoesOnWhenAnFsyncOfItsLeaderFails(t *testing.T) {
+func TestCrash_ClusterGoesOnWhenAnFsyncOfItsLeaderFails(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Faulty = true

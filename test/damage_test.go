@@ -202,7 +202,7 @@ func batchWith(t *testing.T, segment, text string) (begin, end int) {
 	return at - int(recordBytes), at + commitBytes
 }
 
-func TestABuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
+func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)
 	n := lone(t, clustertest.Options{})
@@ -259,7 +259,7 @@ func filled(t *testing.T, n *clustertest.Node) (all files, one, two [2]int, valu
 	return all, one, two, values
 }
 
-func TestABuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
+func TestDamage_BuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)
 	n := lone(t, clustertest.Options{})

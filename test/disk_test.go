@@ -18,7 +18,7 @@ import (
 // diskBytes is enough for the log's segments and little more.
 const diskBytes = 48 << 20
 
-func TestANodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testing.T) {
+func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
 	cl := c.Client(t)
@@ -61,7 +61,7 @@ func TestANodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testing.T) {
 	}
 }
 
-func TestANodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *testing.T) {
+func TestStalledDisk_NodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
 	cl := c.Client(t)
@@ -94,7 +94,7 @@ func TestANodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *testing.T) {
 	}
 }
 
-func TestFullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {
+func TestDisk_FullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options:  clustertest.Options{DiskBytes: diskBytes},
@@ -107,7 +107,7 @@ func TestFullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {
 	}.run(t)
 }
 
-func TestALeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *testing.T) {
+func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *testing.T) {
 	longForm(t)
 	t.Parallel()
 	options := three
@@ -136,7 +136,7 @@ func TestALeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *testing.T) {
 	follows(t, leader, "k", "after")
 }
 
-func TestAClusterWithFullAndStalledDisksKeepsItsPromises(t *testing.T) {
+func TestDisk_ClusterWithFullAndStalledDisksKeepsItsPromises(t *testing.T) {
 	longForm(t)
 	t.Parallel()
 	options := three

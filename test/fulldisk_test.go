@@ -14,9 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
-// TestFullDisksOfAClusterStopWritesAndNothingElse fills the disk of a leader, then those of all nodes, restarts one of
+// TestFullDisks_OfAClusterStopWritesAndNothingElse fills the disk of a leader, then those of all nodes, restarts one of
 // them, and gives the space back.
-func TestFullDisksOfAClusterStopWritesAndNothingElse(t *testing.T) {
+func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.DiskBytes = diskBytes
@@ -118,9 +118,9 @@ func TestFullDisksOfAClusterStopWritesAndNothingElse(t *testing.T) {
 	c.Event("the end")
 }
 
-// TestLogsThatFillTheirDisksAreShortened writes several times what the disks hold, with snapshots that are not due for
+// TestFullDisk_LogsThatFillTheirDisksAreShortened writes several times what the disks hold, with snapshots that are not due for
 // the log's size.
-func TestLogsThatFillTheirDisksAreShortened(t *testing.T) {
+func TestFullDisk_LogsThatFillTheirDisksAreShortened(t *testing.T) {
 	longForm(t)
 	t.Parallel()
 	options := three

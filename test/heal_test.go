@@ -66,7 +66,7 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 }
 
 // Nodes lose all snapshots of some of their partitions, one node after the other, while clients write and read.
-func TestDamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
+func TestHeal_DamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{
 		options: three, workload: history.Workload{Levels: allLevels},

@@ -102,7 +102,7 @@ func laggard(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map
 	return c, n, all
 }
 
-func TestALaggardBehindTheLogIsCaughtUpThroughKills(t *testing.T) {
+func TestLaggard_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	t.Parallel()
 	c, n, all := laggard(t)
 	rng := rand.New(rand.NewPCG(23, 1))
@@ -125,7 +125,7 @@ func TestALaggardBehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 	}
 }
 
-func TestSnapshotsCloseTogetherHarmNobody(t *testing.T) {
+func TestLaggard_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
 	longForm(t)
 	t.Parallel()
 	c, n, all := laggard(t)

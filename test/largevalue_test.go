@@ -11,7 +11,7 @@ import (
 )
 
 // Each value takes six seconds to reach a follower, longer than any time-out between nodes. Heartbeats must not wait for it.
-func TestALargeValueOnASlowNetworkCostsNoElection(t *testing.T) {
+func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 	t.Parallel()
 	const (
 		values         = 2

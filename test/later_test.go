@@ -53,7 +53,7 @@ func appended(t *testing.T, n *clustertest.Node, payload string) {
 	}
 }
 
-func TestABuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
+func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})
 	n := c.Node(1)

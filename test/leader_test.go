@@ -66,7 +66,7 @@ func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal fu
 	}
 }
 
-func TestALeaderCutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
+func TestLeader_CutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -119,7 +119,7 @@ func follows(t *testing.T, n *clustertest.Node, key, value string) {
 	}
 }
 
-func TestAPausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
+func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -172,7 +172,7 @@ func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string)
 	return of, leaders
 }
 
-func TestANodeThatIsCutOffOrFlapsDisturbsNoGroupThatOthersLead(t *testing.T) {
+func TestLeader_NodeThatIsCutOffOrFlapsDisturbsNoGroupThatOthersLead(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	victim := c.Node(3)
@@ -225,7 +225,7 @@ func elapse(t *testing.T, d time.Duration) {
 	}
 }
 
-func TestServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
+func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
-func TestABuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
+func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	t.Parallel()
 	const limit = 1 << 20 // of a value, in clusters of this package
 	c := clustertest.Start(t, clustertest.Options{})

@@ -127,7 +127,7 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders
 }
 
 // The holder is stopped past its lease, another takes the lock and writes, and the first goes on where it was.
-func TestALockHolderPausedPastItsLeaseIsRefused(t *testing.T) {
+func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -159,7 +159,7 @@ func TestALockHolderPausedPastItsLeaseIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheLockOfAKilledHolderIsFreeSoon(t *testing.T) {
+func TestLock_OfAKilledHolderIsFreeSoon(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)

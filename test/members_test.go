@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
-func TestAWipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
+func TestMembers_WipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -48,7 +48,7 @@ func TestAWipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
 	follows(t, n, "k", "meanwhile")
 }
 
-func TestANodeThatLostItsLogRefusesToStart(t *testing.T) {
+func TestMembers_NodeThatLostItsLogRefusesToStart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)
@@ -68,7 +68,7 @@ func TestANodeThatLostItsLogRefusesToStart(t *testing.T) {
 	mustPut(t, cl, "k", "after")
 }
 
-func TestARemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
+func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Nodes = 4

@@ -13,7 +13,7 @@ import (
 )
 
 // A wrong MTU somewhere: heartbeats pass, entries do not.
-func TestANodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
+func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	t.Parallel()
 	const largest, valueBytes = 4 << 10, 16 << 10
 	options := three

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
-func TestAClusterWhosePacketsAreDroppedKeepsItsPromises(t *testing.T) {
+func TestNamespaces_ClusterWhosePacketsAreDroppedKeepsItsPromises(t *testing.T) {
 	longForm(t)
 	t.Parallel()
 	options := three

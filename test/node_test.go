@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
-func TestANodeKilledAndRestartedUnderLoadKeepsItsPromises(t *testing.T) {
+func TestNode_KilledAndRestartedUnderLoadKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	scenario{
 		faults: []clustertest.Fault{
@@ -21,7 +21,7 @@ func TestANodeKilledAndRestartedUnderLoadKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestANodePausedUnderLoadKeepsItsPromises(t *testing.T) {
+func TestNode_PausedUnderLoadKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	scenario{
 		workload: history.Workload{Levels: []history.Level{history.Linearizable, history.Session, history.Bounded, history.Local, history.Lease}},

@@ -101,6 +101,6 @@ func overloaded(t *testing.T, nodes int) {
 	}
 }
 
-func TestABuiltServerUnderTenTimesItsLoadRefusesAndRecovers(t *testing.T) { overloaded(t, 1) }
+func TestOverload_BuiltServerUnderTenTimesItsLoadRefusesAndRecovers(t *testing.T) { overloaded(t, 1) }
 
-func TestAClusterUnderTenTimesItsLoadRefusesAndRecovers(t *testing.T) { overloaded(t, 3) }
+func TestOverload_ClusterUnderTenTimesItsLoadRefusesAndRecovers(t *testing.T) { overloaded(t, 3) }

@@ -12,7 +12,7 @@ import (
 
 // A power cut takes what was not synced, and random sectors and names of it stay: see package faultfs.
 
-func TestANodeWhosePowerIsCutUnderLoadKeepsItsPromises(t *testing.T) {
+func TestPowerCut_NodeWhosePowerIsCutUnderLoadKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: clustertest.Options{Faulty: true},
@@ -23,7 +23,7 @@ func TestANodeWhosePowerIsCutUnderLoadKeepsItsPromises(t *testing.T) {
 	}.run(t)
 }
 
-func TestAClusterWhosePowerIsCutKeepsItsPromises(t *testing.T) {
+func TestPowerCut_ClusterWhosePowerIsCutKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Faulty = true

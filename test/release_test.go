@@ -14,7 +14,7 @@ import (
 )
 
 // What makes disks and clocks fail is in no server that is released; one that was built for tests says so.
-func TestAReleasedServerCannotBeMadeToFail(t *testing.T) {
+func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
 	t.Parallel()
 	for _, server := range []struct {
 		path  string

@@ -88,7 +88,7 @@ func countUp(t *testing.T, counters []*counter) (stop func()) {
 
 // Through two routers: a write that was repeated, by whichever
 // router, under whichever leader, counts once. So does a transaction of the Go client, also without a router.
-func TestThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing.T) {
+func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	routers := []*router.Router{startRouter(t, c), startRouter(t, c)}

@@ -59,7 +59,7 @@ func randomScript(r *rand.Rand, tag int) string {
 var scripts = flag.Int64("scripts", 0, "how many random scripts the test of replicas executes at least")
 
 // Scripts run on the leader, and the other replicas get their effects. Whoever is killed, all replicas must have the same data at the end.
-func TestReplicasAreEqualAfterRandomScripts(t *testing.T) {
+func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	t.Parallel()
 	seed := *seedSet
 	if seed == 0 {

@@ -12,7 +12,7 @@ import (
 
 // What nodes send each other comes twice, or behind what was sent later: whole frames, which TCP itself never does. Leaders
 // change meanwhile, so that some of it is of an earlier term.
-func TestAClusterWhoseFramesAreDoubledAndReorderedKeepsItsPromises(t *testing.T) {
+func TestShuffle_ClusterWhoseFramesAreDoubledAndReorderedKeepsItsPromises(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions = true

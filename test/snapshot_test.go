@@ -46,7 +46,7 @@ func (f files) newest() []string {
 // damaged is text with a bit flipped in the middle.
 func damaged(text string) string { return flipped(text, len(text)/2, 3) }
 
-func TestABuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
+func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
 	n := c.Node(1)
@@ -73,7 +73,7 @@ func TestABuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
 	}
 }
 
-func TestABuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) {
+func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
 	n := c.Node(1)
@@ -110,7 +110,7 @@ func TestABuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) {
 
 // One node of a cluster is damaged while it is down: in a newest snapshot, then in the middle of its log. It comes back
 // with what all hold or ends and says why, and the others go on.
-func TestAClusterGoesOnWithADamagedNode(t *testing.T) {
+func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
 	cl := c.Client(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // The clients and the judgement are those of `vega-client check`.
-func TestARollingUpgradeUnderLoadRefusesNothing(t *testing.T) {
+func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 	if *older == "" {
 		t.Skip("only with -older: see make test-upgrade")
 	}

@@ -47,7 +47,7 @@ func saveAll(cl *client.Client) clustertest.Fault {
 
 // Counters are counted up while leaders are killed, restarted and changed. Their watchers see every number once and in order, also one that
 // starts anew from its last position again and again.
-func TestAWatcherMissesNothingWhileNodesAreKilled(t *testing.T) {
+func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	options := three
 	options.Sessions = true

@@ -28,7 +28,7 @@ func connect(t testing.TB, addr string) *client.Client {
 
 var long = recipes.Options{TTL: time.Minute}
 
-func TestALockHasOneHolderAtATime(t *testing.T) {
+func TestLock_HasOneHolderAtATime(t *testing.T) {
 	db := open(t)
 	var holders, last atomic.Int64
 	var all sync.WaitGroup
@@ -54,7 +54,7 @@ func TestALockHasOneHolderAtATime(t *testing.T) {
 	all.Wait()
 }
 
-func TestALockIsRenewedWhileItsHolderWorks(t *testing.T) {
+func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 	db := open(t)
 	l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 6 * time.Second, Owner: "ann"})
 	if err != nil {
@@ -80,7 +80,7 @@ func TestALockIsRenewedWhileItsHolderWorks(t *testing.T) {
 	}
 }
 
-func TestAHolderLearnsThatItsLockIsLost(t *testing.T) {
+func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
 	db := open(t)
 	l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 300 * time.Millisecond})
 	if err != nil {
@@ -99,7 +99,7 @@ func TestAHolderLearnsThatItsLockIsLost(t *testing.T) {
 	}
 }
 
-func TestASemaphoreHasSoManyPlaces(t *testing.T) {
+func TestSemaphore_HasSoManyPlaces(t *testing.T) {
 	db := open(t)
 	const places = 3
 	var holders atomic.Int64
@@ -123,7 +123,7 @@ func TestASemaphoreHasSoManyPlaces(t *testing.T) {
 	all.Wait()
 }
 
-func TestTheNextLeaderFollows(t *testing.T) {
+func TestElection_NextLeaderFollows(t *testing.T) {
 	db := open(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan uint64)
@@ -156,7 +156,7 @@ func TestTheNextLeaderFollows(t *testing.T) {
 }
 
 // A holder that was killed, or paused for longer than its time to live, renews nothing. Without its client it does not either.
-func TestPlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
+func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	dying, db := connect(t, addr), connect(t, addr)
 	short := recipes.Options{TTL: 500 * time.Millisecond}
@@ -191,7 +191,7 @@ func TestPlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	}
 }
 
-func TestALimiterAllowsABurstAndThenTheRate(t *testing.T) {
+func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
 	db := open(t)
 	l := recipes.Limiter{DB: db, Rate: 1, Per: time.Hour, Burst: 5}
 	for i := range 5 {

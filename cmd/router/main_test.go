@@ -23,7 +23,7 @@ const patience = 30 * time.Second
 
 // The built program as people run it: it starts before the cluster, answers, reloads and
 // ends in an orderly way.
-func TestTheBuiltRouter(t *testing.T) {
+func TestRouter_RunsAsAProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "vega-router")
 	build := exec.Command("go", "build", "-o", path, "./cmd/router/main.go") // the line that the README gives
 	build.Dir = filepath.Join("..", "..")

@@ -165,7 +165,7 @@ func tree(t *testing.T, dir string) string {
 	return b.String()
 }
 
-func TestTheServerAsAProcess(t *testing.T) {
+func TestServer_RunsAsAProcess(t *testing.T) {
 	path := binary(t)
 	t.Run("stops with exit code 0 and keeps what it was given", func(t *testing.T) { testStopAndRestart(t, path) })
 	t.Run("refuses to start without touching anything", func(t *testing.T) { testRefusals(t, path) })

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestEachRequestIsASpanOfItsCaller(t *testing.T) {
+func TestObserver_EachRequestIsASpanOfItsCaller(t *testing.T) {
 	spans, metrics := tracetest.NewSpanRecorder(), metric.NewManualReader()
 	traces := trace.NewTracerProvider(trace.WithSpanProcessor(spans))
 	observer, err := opentelemetry.New(traces, metric.NewMeterProvider(metric.WithReader(metrics)))

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-func TestLogRecordsHoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
+func TestLogRecords_HoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 	for _, tc := range []struct{ segment, value int64 }{
 		{1 << 20, 1 << 10}, {64 << 20, 64 << 20}, {1 << 20, 512 << 20}, {4 << 30, 1 << 20}, {4 << 30, 512 << 20},
 	} {
@@ -22,7 +22,7 @@ func TestLogRecordsHoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 }
 
 // The description of a setting tells what 0 stands for; package datadir has the values.
-func TestTheHelpTellsHowManyPartitionsANewDirectoryHas(t *testing.T) {
+func TestHelp_TellsHowManyPartitionsANewDirectoryHas(t *testing.T) {
 	want := fmt.Sprintf("%d on a machine with up to 8 CPUs, %d with up to 16, %d with more",
 		datadir.DefaultPartitions(8), datadir.DefaultPartitions(16), datadir.DefaultPartitions(17))
 	for _, s := range config.Settings() {

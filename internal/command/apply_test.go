@@ -34,7 +34,7 @@ func mustApply(t testing.TB, table *store.Table, index uint64, stamp int64, ops 
 	return results
 }
 
-func TestExpiredEntryIsReplacedNotExtended(t *testing.T) {
+func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 	key := []byte("k")
 	dead := AppendPut(nil, key, []byte("old"), PutOp{ExpireAt: 100})
 	for name, c := range map[string]struct {
@@ -74,7 +74,7 @@ func TestExpiredEntryIsReplacedNotExtended(t *testing.T) {
 
 // The entry's stamp decides, not how late it is applied: a follower that lags
 // must not see other expiries than its leader.
-func TestExpiryIsJudgedByTheStamp(t *testing.T) {
+func TestApply_ExpiryIsJudgedByTheStamp(t *testing.T) {
 	x := newExecutor(t, 2)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
 	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, IncrOp{}))[0]; r.n != 2 || r.expireAt != 100 {
@@ -85,7 +85,7 @@ func TestExpiryIsJudgedByTheStamp(t *testing.T) {
 	}
 }
 
-func TestOldValueIsToldBeforeItIsOverwritten(t *testing.T) {
+func TestApply_OldValueIsToldBeforeItIsOverwritten(t *testing.T) {
 	x := newExecutor(t, 2)
 	key := []byte("k")
 	results := mustApply(t, x.table, 1, 0,
@@ -102,7 +102,7 @@ func TestOldValueIsToldBeforeItIsOverwritten(t *testing.T) {
 	}
 }
 
-func TestOtherKindsAreLeftAlone(t *testing.T) {
+func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 	const otherKind = 7
 	key := []byte("k")
 	for name, c := range map[string]struct {
@@ -135,7 +135,7 @@ func TestOtherKindsAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestFlushEmptiesAndSaysSo(t *testing.T) {
+func TestFlush_EmptiesAndSaysSo(t *testing.T) {
 	x := newExecutor(t, 2)
 	mustApply(t, x.table, 1, 0, AppendPut(nil, []byte("a"), nil, PutOp{}), AppendPut(nil, []byte("b"), nil, PutOp{}))
 	if r := mustApply(t, x.table, 2, 0, AppendFlush(nil, database.All)); len(r) != 1 || r[0].status != wire.OK {
@@ -147,7 +147,7 @@ func TestFlushEmptiesAndSaysSo(t *testing.T) {
 }
 
 // A reader that locks both keys' stripes finds both of a batch or none.
-func TestBatchIsSeenWholeOrNotAtAll(t *testing.T) {
+func TestBatch_IsSeenWholeOrNotAtAll(t *testing.T) {
 	x := newExecutor(t, 2)
 	keys := [][]byte{[]byte("first"), []byte("second"), []byte("third")}
 	var mask uint64
@@ -191,7 +191,7 @@ type countSink struct{ n int }
 
 func (c *countSink) Result(int, *Result) { c.n++ }
 
-func TestApplierDoesNotAllocate(t *testing.T) {
+func TestApplier_DoesNotAllocate(t *testing.T) {
 	x := newExecutor(t, 2)
 	key := []byte("key:000000000001")
 	entries := [][]byte{
@@ -215,7 +215,7 @@ func TestApplierDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestEncodeDoesNotAllocate(t *testing.T) {
+func TestEncode_DoesNotAllocate(t *testing.T) {
 	requests := [][][]byte{
 		{[]byte("SET"), []byte("key"), []byte("value")},
 		{[]byte("SET"), []byte("key"), []byte("value"), []byte("EX"), []byte("10"), []byte("NX")},
@@ -312,7 +312,7 @@ func BenchmarkResolveAndEncodeSET(b *testing.B) {
 	}
 }
 
-func TestEntryBornExpiredTakesNoRoom(t *testing.T) {
+func TestApply_EntryBornExpiredTakesNoRoom(t *testing.T) {
 	x := newExecutor(t, 2)
 	key := []byte("k")
 	for name, op := range map[string][]byte{
@@ -352,7 +352,7 @@ func (l *locks) Result(int, *Result) {
 	l.taken = append(l.taken, !free)
 }
 
-func TestNobodyGetsAtABatchBeforeAllOfItIsDone(t *testing.T) {
+func TestBatch_IsInvisibleUntilAllOfItIsDone(t *testing.T) {
 	table := store.New(store.Options{Stripes: 4})
 	defer table.Close()
 	e := Begin(nil)

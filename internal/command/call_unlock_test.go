@@ -65,7 +65,7 @@ func (d *overwritten) fill(word string) {
 	}
 }
 
-func TestLongReadsHoldNoLocks(t *testing.T) {
+func TestLongReads_HoldNoLocks(t *testing.T) {
 	for _, line := range []string{
 		"HGETALL hash", "HKEYS hash", "SMEMBERS set", "SUNION set set", "SINTER set set", "LRANGE list 0 -1", "ZRANGE sorted 0 -1", "ZREVRANGE sorted 0 -1", "ZUNION 1 sorted",
 		"XRANGE stream - +", "XREAD STREAMS none stream 0 0", "HRANDFIELD hash -3000", "SRANDMEMBER set -3000", "ZRANDMEMBER sorted -3000", "ZRANDMEMBER sorted 3000",

@@ -42,7 +42,7 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 	return all
 }
 
-func TestTheListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
+func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	all := redisCommands(t)
 	if len(all) < 350 {
 		t.Fatalf("only %d commands", len(all))
@@ -65,7 +65,7 @@ const (
 	commandsEnd       = "<!-- commands:end -->\n"
 )
 
-func TestTheTableOfDifferencesIsThatOfTheList(t *testing.T) {
+func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 	page, err := os.ReadFile(compatibilityPath)
 	if err != nil {
 		t.Fatal(err)

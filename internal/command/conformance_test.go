@@ -37,7 +37,7 @@ func (x *executor) advance(d time.Duration) { x.now += d.Milliseconds() }
 //	          output line is its reply, and behind " | " the reply in RESP3
 //	          where that differs
 //	advance   the argument is a duration by which both clocks go on
-func TestRepliesAreRedissToTheLetter(t *testing.T) {
+func TestConformance_RepliesAreExactlyThoseOfRedis(t *testing.T) {
 	datadriven.Walk(t, "testdata/conformance", func(t *testing.T, path string) {
 		conns := [2]conn{newExecutor(t, 2), newExecutor(t, 3)}
 		if *redisAddr != "" {

@@ -9,7 +9,7 @@ import (
 
 var update = flag.Bool("update", false, "write docs/commands.md")
 
-func TestDocumentationIsThatOfTheTable(t *testing.T) {
+func TestTable_MatchesTheDocumentation(t *testing.T) {
 	const path = "../../docs/commands.md"
 	var want bytes.Buffer
 	if err := WriteMarkdown(&want); err != nil {
@@ -29,7 +29,7 @@ func TestDocumentationIsThatOfTheTable(t *testing.T) {
 	}
 }
 
-func TestEveryCommandIsDescribed(t *testing.T) {
+func TestTable_EveryCommandIsDescribed(t *testing.T) {
 	documented := map[string]bool{}
 	for _, g := range groups {
 		documented[g.name] = true
@@ -49,7 +49,7 @@ func TestEveryCommandIsDescribed(t *testing.T) {
 }
 
 // Least arguments by the syntax are least arguments by the arity.
-func TestArityAgreesWithSyntax(t *testing.T) {
+func TestTable_ArityAgreesWithSyntax(t *testing.T) {
 	for id := range MaxID() + 1 {
 		s := ByID(uint16(id))
 		if len(s.Subs) > 0 || s.Name == "quit" {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestEveryTypeSurvivesDumpAndRestore(t *testing.T) {
+func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 	x := newExecutor(t, 4)
 	run := func(words ...string) string {
 		args := make([][]byte, len(words))

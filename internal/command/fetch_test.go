@@ -11,7 +11,7 @@ import (
 
 // Whatever the entries are, more than it takes and such as nobody understands included,
 // fetching changes nothing and needs no memory.
-func TestFetchIsHarmless(t *testing.T) {
+func TestFetch_IsHarmless(t *testing.T) {
 	x := newExecutor(t, 2)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("here"), []byte("v"), PutOp{}))
 	var many [][]byte
@@ -87,7 +87,7 @@ func BenchmarkFetch(b *testing.B) {
 	}
 }
 
-func TestEachKeyNamesTheKeysOfAnEntryInOrder(t *testing.T) {
+func TestEachKey_NamesTheKeysOfAnEntryInOrder(t *testing.T) {
 	e := AppendPut(BeginSession(nil, Session{Seq: 1}), []byte("a"), []byte("1"), PutOp{ExpireAt: 5})
 	e = AppendDelete(e, []byte("b"), DeleteOp{})
 	e = AppendClock(e)

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestPatternsMatchAsInRedis(t *testing.T) {
+func TestGlob_PatternsMatchAsInRedis(t *testing.T) {
 	for _, c := range []struct {
 		pattern, s string
 		want       bool
@@ -90,7 +90,7 @@ func recursive(pattern, s []byte) bool {
 	return ok && recursive(pattern[n:], s[1:])
 }
 
-func TestWideningTheLastStarIsEnough(t *testing.T) {
+func TestGlob_WideningTheLastStarIsEnough(t *testing.T) {
 	alphabet := rapid.SliceOfN(rapid.SampledFrom([]byte("ab")), 0, 10)
 	patterns := rapid.SliceOfN(rapid.SampledFrom([]byte(`ab*?[]^-\`)), 0, 10)
 	rapid.Check(t, func(t *rapid.T) {
@@ -102,7 +102,7 @@ func TestWideningTheLastStarIsEnough(t *testing.T) {
 }
 
 // Patterns that make a matcher start over at each byte take time in proportion to the key's length all the same.
-func TestTheTimeToMatchDoesNotDependOnThePattern(t *testing.T) {
+func TestGlob_TimeToMatchDoesNotDependOnThePattern(t *testing.T) {
 	const length, keys = 60_000, 200
 	s := []byte(strings.Repeat("a", length))
 	for _, pattern := range []string{

@@ -7,7 +7,7 @@ import (
 )
 
 // A write removes a limited number of expired fields. The others must not be seen either.
-func TestManyExpiredFieldsAreAbsent(t *testing.T) {
+func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 	const fields = 2*ExpiredAtOnce + 10
 	x := newExecutor(t, 2)
 	fill := func() {
@@ -55,7 +55,7 @@ func TestManyExpiredFieldsAreAbsent(t *testing.T) {
 }
 
 // The writes of package node remove all expired fields in the end, and the hash with its last one.
-func TestExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
+func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 	x := newExecutor(t, 2)
 	for i := range 3 * ExpiredAtOnce {
 		x.line(fmt.Sprintf("HSETEX h%d PX %d FIELDS 1 f%d 1", i%2, 10+i, i))

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestEveryCommandIsFoundInAnyCase(t *testing.T) {
+func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SampledFrom(All()).Draw(t, "command")
 		name := []byte(want.Name)
@@ -23,7 +23,7 @@ func TestEveryCommandIsFoundInAnyCase(t *testing.T) {
 	})
 }
 
-func TestOnlyCommandsAreFound(t *testing.T) {
+func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 	names := map[string]bool{}
 	for _, s := range All() {
 		names[s.Name] = true
@@ -49,7 +49,7 @@ func TestOnlyCommandsAreFound(t *testing.T) {
 
 func isASCII(b []byte) bool { return bytes.IndexFunc(b, func(r rune) bool { return r >= 0x80 }) < 0 }
 
-func TestIDsAreDense(t *testing.T) {
+func TestLookup_IDsAreDense(t *testing.T) {
 	seen := 0
 	for id := range MaxID() + 1 {
 		s := ByID(uint16(id))
@@ -65,7 +65,7 @@ func TestIDsAreDense(t *testing.T) {
 	}
 }
 
-func TestLookupDoesNotAllocate(t *testing.T) {
+func TestLookup_DoesNotAllocate(t *testing.T) {
 	names := [][]byte{[]byte("GET"), []byte("pExpireTime"), []byte("nosuch"), nil, []byte("averylongnamethatisnocommand")}
 	if allocs := testing.AllocsPerRun(100, func() {
 		for _, name := range names {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAnUnknownCommandOfRedisIsExplained(t *testing.T) {
+func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 	for request, want := range map[string]string{
 		"FAILOVER a b": "unknown command 'FAILOVER', with args beginning with: 'a' 'b' (VegaDB does not have this command)",
 		"psync":        "unknown command 'psync', with args beginning with: (VegaDB does not have this command)",
@@ -21,7 +21,7 @@ func TestAnUnknownCommandOfRedisIsExplained(t *testing.T) {
 	}
 }
 
-func TestNoCommandOfTheTableIsListedAsMissing(t *testing.T) {
+func TestMissing_NoCommandOfTheTableIsListedAsMissing(t *testing.T) {
 	for _, m := range missing {
 		for name := range strings.FieldsSeq(m.names) {
 			if Lookup([]byte(name)) != nil {

@@ -271,7 +271,7 @@ func keepOutcomes(into *[]outcomeOf) Sink {
 	})
 }
 
-func TestApplyDoesWhatTheModelSays(t *testing.T) {
+func TestApply_DoesWhatTheModelSays(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		table, replica := store.New(store.Options{}), store.New(store.Options{Stripes: 1})
 		defer table.Close()
@@ -352,7 +352,7 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 	}
 }
 
-func TestFingerprintSeesEveryDifference(t *testing.T) {
+func TestFingerprint_SeesEveryDifference(t *testing.T) {
 	base := []byte(nil)
 	base = AppendPut(base, []byte("a"), []byte("1"), PutOp{})
 	base = AppendPut(base, []byte("b"), []byte("2"), PutOp{ExpireAt: 100})

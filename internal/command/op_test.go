@@ -14,7 +14,7 @@ import (
 
 // The bytes are those of the package comment's drawing. They are in logs on
 // disks: a change here needs a new EncodingVersion.
-func TestEncodingIsWhatTheFormatSays(t *testing.T) {
+func TestEntry_EncodingIsWhatTheFormatSays(t *testing.T) {
 	key, value := []byte("key"), []byte("va")
 	long := []byte(strings.Repeat("x", 200))
 	for _, c := range []struct {
@@ -49,7 +49,7 @@ func TestEncodingIsWhatTheFormatSays(t *testing.T) {
 	}
 }
 
-func TestHeaderFieldsReadBack(t *testing.T) {
+func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
 		with := rapid.Bool().Draw(t, "with session")
@@ -82,7 +82,7 @@ func drawSession(t *rapid.T) (s Session) {
 	return s
 }
 
-func TestAnEntryCanBeGivenASession(t *testing.T) {
+func TestEntry_CanBeGivenASession(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
 		plain, with := Begin(nil), BeginSession(nil, drawSession(t))
@@ -104,7 +104,7 @@ func TestAnEntryCanBeGivenASession(t *testing.T) {
 	})
 }
 
-func TestASessionTellsWhenItWasCreated(t *testing.T) {
+func TestEntry_SessionTellsWhenItWasCreated(t *testing.T) {
 	s := Session{ID: [16]byte{6: 1, 7: 2, 15: 9}}
 	if got := s.CreatedAt(); got != 0x0102 {
 		t.Errorf("created at %d", got)
@@ -135,7 +135,7 @@ func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 	})
 }
 
-func TestWhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
+func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 	sound := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
 	changed := func(at int, b byte) []byte {
 		entry := append([]byte(nil), sound...)

@@ -19,7 +19,7 @@ func members(reply string) (words []string) {
 	return words
 }
 
-func TestRandomMembersAreDifferentAndComeFromTheSet(t *testing.T) {
+func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
 	x := newExecutor(t, 2)
 	var all []string
 	for i := range 50 {
@@ -45,7 +45,7 @@ func TestRandomMembersAreDifferentAndComeFromTheSet(t *testing.T) {
 	}
 }
 
-func TestEveryMemberIsEquallyLikely(t *testing.T) {
+func TestSRandMember_EveryMemberIsEquallyLikely(t *testing.T) {
 	const draws, size = 20_000, 5
 	c := Call{seed: 1}
 	var seen [size]int
@@ -59,7 +59,7 @@ func TestEveryMemberIsEquallyLikely(t *testing.T) {
 	}
 }
 
-func TestRepeatedMembersHaveALimit(t *testing.T) {
+func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
 	x := newExecutor(t, 2)
 	x.run([][]byte{[]byte("SADD"), []byte("s"), make([]byte, 16<<20)})
 	x.w.Buf = make([]byte, 0, 2*maxRepeated) // growing would take most of the test's time
@@ -69,7 +69,7 @@ func TestRepeatedMembersHaveALimit(t *testing.T) {
 }
 
 // WATCH and compare-and-set rely on it.
-func TestAddingWhatASetHasIsNoChange(t *testing.T) {
+func TestSAdd_AddingWhatASetHasIsNoChange(t *testing.T) {
 	x := newExecutor(t, 2)
 	version := func() (v uint64) {
 		x.readKey([]byte("s"), func(e *store.Entry) { v = e.Version })

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-func TestKeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
+func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "number") }
 		s := stream{entryFormat: entryFormat{compact: true, base: number()}}
@@ -26,7 +26,7 @@ func TestKeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 	})
 }
 
-func TestEntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
+func TestStreamEntry_EntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 	word := rapid.SampledFrom([]string{"", "a", "0", "007", "-0", "-5", "+5", "12", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 130)})
 	rapid.Check(t, func(t *rapid.T) {
 		f := entryFormat{compact: true}
@@ -46,7 +46,7 @@ func TestEntriesKeepTheirStringsWhateverTheirShapes(t *testing.T) {
 }
 
 // The streams have the entry 5-1 with the field a and the value 7.
-func TestBothFormatsOfStreamsCanBeReadAndContinued(t *testing.T) {
+func TestStreamEntry_BothFormatsOfStreamsCanBeReadAndContinued(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
 	numbers := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
 	for _, value := range []string{
@@ -65,7 +65,7 @@ func TestBothFormatsOfStreamsCanBeReadAndContinued(t *testing.T) {
 	}
 }
 
-func TestMemoryUsageCountsPendingEntries(t *testing.T) {
+func TestMemoryUsage_CountsPendingEntries(t *testing.T) {
 	x := newExecutor(t, 2)
 	x.line("XGROUP CREATE s g 0 MKSTREAM")
 	x.line("XADD s * a b")

@@ -9,7 +9,7 @@ import (
 )
 
 // Whatever happens to a stream, its Side stays consistent: see checkSide. Large streams are trees, small ones packed values.
-func TestGroupsStayConsistent(t *testing.T) {
+func TestXGroup_GroupsStayConsistent(t *testing.T) {
 	for seed := range uint64(6) {
 		x := newExecutor(t, 2)
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -112,7 +112,7 @@ func checkSide(t *testing.T, x *executor, after string) {
 }
 
 // The replies are those of Redis, whose nodes have 100 entries.
-func TestRoughTrimmingRemovesWholeNodes(t *testing.T) {
+func TestXTrim_RoughTrimmingRemovesWholeNodes(t *testing.T) {
 	x := newExecutor(t, 2)
 	for range 330 {
 		x.line("XADD s * a b")

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestSyntaxBecomesArguments(t *testing.T) {
+func TestSyntax_BecomesArguments(t *testing.T) {
 	token := func(word string) ArgDoc {
 		return ArgDoc{Name: strings.ToLower(word), Type: ArgToken, Token: word}
 	}
@@ -41,7 +41,7 @@ func TestSyntaxBecomesArguments(t *testing.T) {
 	}
 }
 
-func TestFaultySyntaxIsRefused(t *testing.T) {
+func TestSyntax_FaultySyntaxIsRefused(t *testing.T) {
 	for _, syntax := range []string{"[key", "key]", "(a", "a | b", "[]", "[a |]", "[a | ]", "()", ":", "key :", ")"} {
 		if args, err := parseSyntax(syntax); err == nil {
 			t.Errorf("%q: %+v", syntax, args)
@@ -50,7 +50,7 @@ func TestFaultySyntaxIsRefused(t *testing.T) {
 }
 
 // redis-cli prints a warning at its start for each other type.
-func TestArgumentsHaveTypesThatRedisKnows(t *testing.T) {
+func TestSyntax_ArgumentsHaveTypesThatRedisKnows(t *testing.T) {
 	var check func(command string, args []ArgDoc)
 	check = func(command string, args []ArgDoc) {
 		for _, arg := range args {

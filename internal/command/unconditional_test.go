@@ -2,7 +2,7 @@ package command
 
 import "testing"
 
-func TestOnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing.T) {
+func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing.T) {
 	key, value := []byte("k"), []byte("v")
 	two := AppendPut(AppendPut(Begin(nil), key, value, PutOp{}), key, value, PutOp{})
 	SetCount(two, 2)

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-func TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
+func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 	c := &peers{t: t, version: 1}
 	for range 3 {
 		c.add(wal.Always)
@@ -42,7 +42,7 @@ func TestNodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 }
 
 // The second node comes before the first one's controller has run.
-func TestANewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
+func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
 	view := startPeers(t, 2, wal.Always).nodes[0].meta.view.Load()
 	if v := agreedVersion(view); v != transport.NewestVersion {
 		t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)

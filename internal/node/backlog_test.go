@@ -48,9 +48,9 @@ func (c *peers) holdRecords(i int) (release func()) {
 	}
 }
 
-// TestNoSnapshotIsPublishedWhileRecordsWaitForRoom: the hard state of the replica that it is for may be among them. A start
+// TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom: the hard state of the replica that it is for may be among them. A start
 // that found the snapshot and not the hard state would refuse.
-func TestNoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
+func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -73,9 +73,9 @@ func TestNoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 	eventually(t, "there is room, and the snapshot is taken", func() bool { return s.to(t.Context(), n) == nil })
 }
 
-// TestNobodyReliesOnANodeWhoseRecordsWaitForRoom: that others rely on it must not be durable before the hard state on which
+// TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom: that others rely on it must not be durable before the hard state on which
 // they do.
-func TestNobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
+func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.Always)
 	n := c.nodes[0]
@@ -96,8 +96,8 @@ func TestNobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 	}
 }
 
-// TestMoreRecordsThanALogSegmentHoldsAreAppended: a follower that has much to make up for gets them at once.
-func TestMoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
+// TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended: a follower that has much to make up for gets them at once.
+func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.Always)
 	n := c.nodes[0]

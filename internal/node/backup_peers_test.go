@@ -33,7 +33,7 @@ func (c *peers) backUp() map[string]string {
 	return all
 }
 
-func TestABackupOfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) {
+func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
@@ -61,7 +61,7 @@ func TestABackupOfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) 
 	}
 }
 
-func TestOnlyTheLeaderBeginsABackup(t *testing.T) {
+func TestBackup_OnlyTheLeaderBeginsABackup(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

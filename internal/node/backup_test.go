@@ -78,7 +78,7 @@ func backUp(t testing.TB, n *Node) map[string]string {
 	return all
 }
 
-func TestABackupHoldsEveryAcknowledgedWrite(t *testing.T) {
+func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 	for name, o := range map[string]Options{
 		"always": smallOptions(vfs.NewMem(), wal.Always), "never": smallOptions(vfs.NewMem(), wal.Never), "in memory": {Partitions: 4},
 	} {
@@ -99,9 +99,9 @@ func TestABackupHoldsEveryAcknowledgedWrite(t *testing.T) {
 	}
 }
 
-// TestABackupOfABusyNodeIsOfOneMoment writes a = i, then b = i, to one partition: no
+// TestBackup_OfABusyNodeIsOfOneMoment writes a = i, then b = i, to one partition: no
 // image may show b ahead of a, nor what was acknowledged before as missing.
-func TestABackupOfABusyNodeIsOfOneMoment(t *testing.T) {
+func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
 	p := n.Partition([]byte("{t}a"))
@@ -143,7 +143,7 @@ func TestABackupOfABusyNodeIsOfOneMoment(t *testing.T) {
 	wg.Wait()
 }
 
-func TestABackupTakesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
+func TestBackup_TakesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
@@ -160,7 +160,7 @@ func TestABackupTakesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
 	}
 }
 
-func TestAnOpenBackupOutlivesItsFilesName(t *testing.T) {
+func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 	disk := vfs.NewMem()
 	o := smallOptions(disk, wal.Always)
 	o.SnapshotKeep = 1
@@ -188,7 +188,7 @@ func TestAnOpenBackupOutlivesItsFilesName(t *testing.T) {
 	}
 }
 
-func TestOpenBackupsAreBounded(t *testing.T) {
+func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 	o := smallOptions(vfs.NewMem(), wal.Always)
 	var ahead atomic.Int64 // of the clock
 	o.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
@@ -231,7 +231,7 @@ func TestOpenBackupsAreBounded(t *testing.T) {
 	}
 }
 
-func TestABackupThatNobodyReadsIsLetGo(t *testing.T) {
+func TestBackup_ThatNobodyReadsIsLetGo(t *testing.T) {
 	n := open(t, Options{Partitions: 4})
 	defer n.Close()
 	now := time.Now()
@@ -257,7 +257,7 @@ func TestABackupThatNobodyReadsIsLetGo(t *testing.T) {
 	}
 }
 
-func TestANodeClosesWithOpenBackups(t *testing.T) {
+func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	info, err := n.BeginBackup(t.Context(), n.partitions[0])
 	if err != nil {

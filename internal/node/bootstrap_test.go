@@ -36,12 +36,12 @@ func seeded(addr string, seeds []string) Options {
 }
 
 // The machines have different numbers of CPUs, and so would choose different numbers of partitions. The first node decides.
-func TestNodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
+func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 	beginTogether(t, []int{2, 16, 64}, 12)
 }
 
 // A single node with 64 CPUs gets 64 partitions.
-func TestAClusterOfLargeMachinesHasFewPartitions(t *testing.T) {
+func TestBootstrap_ClusterOfLargeMachinesHasFewPartitions(t *testing.T) {
 	beginTogether(t, []int{64, 2}, 24)
 }
 
@@ -95,7 +95,7 @@ func startSearch(t *testing.T, addr string, seeds []string) *search {
 	return s
 }
 
-func TestWhatKeepsANodeFromBeginningACluster(t *testing.T) {
+func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
 	addrs := freeAddrs(t, 2)
 	first := startSearch(t, addrs[0], addrs)
 	mustWait := func(when, why string) {
@@ -132,7 +132,7 @@ func TestWhatKeepsANodeFromBeginningACluster(t *testing.T) {
 	}
 }
 
-func TestANameForSeveralNodesIsNoSeed(t *testing.T) {
+func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
 	addrs := freeAddrs(t, 2)
 	_, port, _ := net.SplitHostPort(addrs[1])
 	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
@@ -144,7 +144,7 @@ func TestANameForSeveralNodesIsNoSeed(t *testing.T) {
 }
 
 // Issue: the first node, started without seeds, came back with an empty disk and served a second cluster.
-func TestALoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
+func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -165,7 +165,7 @@ func TestALoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
 	eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.Detached() == "" })
 }
 
-func TestANodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
+func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	member := startPeers(t, 1, wal.Always).nodes[0]
 	addrs := freeAddrs(t, 2)
 	seeds := append(addrs, member.PeerAddr())
@@ -181,7 +181,7 @@ func TestANodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	}
 }
 
-func TestANodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
+func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 	c := startPeers(t, 2, wal.Always)
 	joiner := c.nodes[1].cluster
 	ask := func(s *membership, addr string) error {
@@ -203,7 +203,7 @@ func TestANodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 	}
 }
 
-func TestANodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testing.T) {
+func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testing.T) {
 	c := startPeers(t, 2, wal.Always)
 	addr := c.nodes[1].PeerAddr()
 	c.stop(1)

@@ -74,10 +74,10 @@ func sweepAll(n *Node) {
 	}
 }
 
-// TestAClockSetBackALittleLosesNothing sets the clock back by five seconds: stamps do not
+// TestClock_SetBackALittleLosesNothing sets the clock back by five seconds: stamps do not
 // follow, a key that is set with a time to live then stays for that time, for
 // writes, for the sweeper and after a restart (fault 20).
-func TestAClockSetBackALittleLosesNothing(t *testing.T) {
+func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 	for _, policy := range policies {
 		clock, disk := newFakeClock(), vfs.NewMem()
 		n := open(t, clockedOptions(clock, disk, policy))
@@ -123,8 +123,8 @@ func TestAClockSetBackALittleLosesNothing(t *testing.T) {
 	}
 }
 
-// TestAClockSetForwardExpiresOnlyWhatExpires (fault 20).
-func TestAClockSetForwardExpiresOnlyWhatExpires(t *testing.T) {
+// TestClock_SetForwardExpiresOnlyWhatExpires (fault 20).
+func TestClock_SetForwardExpiresOnlyWhatExpires(t *testing.T) {
 	clock, disk := newFakeClock(), vfs.NewMem()
 	n := open(t, clockedOptions(clock, disk, wal.Always))
 	if err := write(t, n, put(n, "minute", "1", command.PutOp{ExpireAt: n.Now() + 60_000})); err != nil {
@@ -152,7 +152,7 @@ func TestAClockSetForwardExpiresOnlyWhatExpires(t *testing.T) {
 
 // A clock that is a year ahead expires what has a time to live, and nothing of it is left once the clock is right: not for keys
 // that are written then, nor after a restart.
-func TestAWrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
+func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	for _, policy := range policies {
 		for _, restart := range []bool{false, true} {
@@ -212,10 +212,10 @@ func (n *Node) mustSync(t *testing.T) {
 	}
 }
 
-// TestTheSweeperMovesLogTimeOnWhenNobodyWrites: an expired entry of a partition
+// TestSweeper_MovesLogTimeOnWhenNobodyWrites: an expired entry of a partition
 // that is not written to goes by an entry without effect, and after a second at the
 // earliest by another.
-func TestTheSweeperMovesLogTimeOnWhenNobodyWrites(t *testing.T) {
+func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
 	clock := newFakeClock()
 	n := open(t, clockedOptions(clock, vfs.NewMem(), wal.EverySec))
 	defer n.Close()
@@ -248,7 +248,7 @@ func TestTheSweeperMovesLogTimeOnWhenNobodyWrites(t *testing.T) {
 }
 
 // Expired fields of a hash are removed although nobody writes to it, and the hash with its last field.
-func TestTheSweeperRemovesExpiredFields(t *testing.T) {
+func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	clock := newFakeClock()
 	n := open(t, clockedOptions(clock, vfs.NewMem(), wal.EverySec))
 	defer n.Close()
@@ -277,9 +277,9 @@ func TestTheSweeperRemovesExpiredFields(t *testing.T) {
 	}
 }
 
-// TestTheSweeperGivesMemoryBackWithoutAnythingExpiring: housekeeping does not
+// TestSweeper_GivesMemoryBackWithoutAnythingExpiring: housekeeping does not
 // depend on keys with a time to live.
-func TestTheSweeperGivesMemoryBackWithoutAnythingExpiring(t *testing.T) {
+func TestSweeper_GivesMemoryBackWithoutAnythingExpiring(t *testing.T) {
 	o := smallOptions(vfs.NewMem(), wal.Never)
 	o.Partitions = 1
 	n := open(t, o)

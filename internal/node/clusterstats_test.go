@@ -12,7 +12,7 @@ import (
 )
 
 // What nodes say of themselves adds up to the cluster that there is.
-func TestFiguresOfAClusterAreWhatHasHappened(t *testing.T) {
+func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -56,7 +56,7 @@ func TestFiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 }
 
 // A node that hears nothing of who leads the meta group says so; that it was removed, too.
-func TestANodeOutOfTouchIsDetached(t *testing.T) {
+func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -97,7 +97,7 @@ func TestANodeOutOfTouchIsDetached(t *testing.T) {
 
 // A node that has no replica of anything says so from its first moment on: it must not be
 // taken for a lone node, whose empty tables are the truth.
-func TestANodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T) {
+func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

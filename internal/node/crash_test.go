@@ -46,12 +46,12 @@ func (c *crasher) hook(op vfs.Op) error {
 	return nil
 }
 
-// TestPowerCutAtAnyBoundaryLosesNothingAcknowledged runs a random workload with
+// TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged runs a random workload with
 // snapshots, cuts the power at random boundaries between file operations, and
 // compares what a start finds with what may be there: with always, what was
 // acknowledged and at most the write in flight, each whole or not at all; with
 // everysec and never, a state that once was, no older than the last sync.
-func TestPowerCutAtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
+func TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
 	seeds := 1
 	if invariants.Enabled { // in make check
 		seeds = 3
@@ -139,9 +139,9 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 		seed, i, c.at, first, c.to-c.from+1, states[c.from], texts[c.to])
 }
 
-// TestWritesGoOnAfterACrash makes sure that a node which recovered from a torn
+// TestCrash_WritesGoOnAfterACrash makes sure that a node which recovered from a torn
 // log can be written to and restarted: what recovery cut must not come back.
-func TestWritesGoOnAfterACrash(t *testing.T) {
+func TestCrash_WritesGoOnAfterACrash(t *testing.T) {
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 3))
 	cuts := mathrand.New(mathrand.NewSource(int64(seed)))

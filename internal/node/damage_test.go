@@ -21,9 +21,9 @@ func newRand(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// TestATornLastRecordIsCutAndNothingElse tears the last write at every byte
+// TestDamage_TornLastRecordIsCutAndNothingElse tears the last write at every byte
 // (fault 4).
-func TestATornLastRecordIsCutAndNothingElse(t *testing.T) {
+func TestDamage_TornLastRecordIsCutAndNothingElse(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
@@ -55,10 +55,10 @@ func differ(a, b []byte) (begin, end int) {
 	return begin, end
 }
 
-// TestAFlippedBitInTheLogIsRefusedAndNamed damages what had been durable in the
+// TestDamage_FlippedBitInTheLogIsRefusedAndNamed damages what had been durable in the
 // middle of the log: the node does not start, says where, and changes nothing;
 // a check says the same (fault 5).
-func TestAFlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
+func TestDamage_FlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -87,9 +87,9 @@ func TestAFlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
 	}
 }
 
-// TestABlockInTheWrongPlaceIsNoticed writes one durable batch over another of the
+// TestDamage_BlockInTheWrongPlaceIsNoticed writes one durable batch over another of the
 // same length, and one file over another (fault 10).
-func TestABlockInTheWrongPlaceIsNoticed(t *testing.T) {
+func TestDamage_BlockInTheWrongPlaceIsNoticed(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	segment := files(t, disk, "log", ".wal")[0]
@@ -117,10 +117,10 @@ func TestABlockInTheWrongPlaceIsNoticed(t *testing.T) {
 	}
 }
 
-// TestAnyOneSnapshotMayBeDamaged damages each snapshot file in turn, after one
+// TestDamage_AnyOneSnapshotMayBeDamaged damages each snapshot file in turn, after one
 // round of snapshots and after many: the one before it and the log make up for it
 // (fault 6).
-func TestAnyOneSnapshotMayBeDamaged(t *testing.T) {
+func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -159,10 +159,10 @@ func isNewest(t *testing.T, disk vfs.FS, path string) bool {
 	return false
 }
 
-// TestWithoutAnyGoodSnapshotTheNodeRefusesToStart damages every snapshot after
+// TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart damages every snapshot after
 // the log before them has gone: the node says what is missing, at every start, and
 // never comes up empty (fault 6).
-func TestWithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
+func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -186,9 +186,9 @@ func TestWithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	}
 }
 
-// TestACrashAtAnyPointOfASnapshotLeavesNoGap cuts the power at every boundary of
+// TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap cuts the power at every boundary of
 // a round that publishes snapshots and truncates the log (faults 3 and 12).
-func TestACrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
+func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 	rng := newRand(t)
 	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
 	disk := vfs.NewMem()
@@ -225,10 +225,10 @@ func snapshotTruncates(t *testing.T, n *Node) bool {
 	return n.log.Stats().Truncated > before
 }
 
-// TestACrashDuringRecoveryChangesNothing cuts the power at every boundary of a
+// TestDamage_CrashDuringRecoveryChangesNothing cuts the power at every boundary of a
 // start that has a torn log and unfinished files to tidy up, and starts again
 // (fault 13).
-func TestACrashDuringRecoveryChangesNothing(t *testing.T) {
+func TestDamage_CrashDuringRecoveryChangesNothing(t *testing.T) {
 	rng := newRand(t)
 	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
 	disk := vfs.NewMem()
@@ -249,9 +249,9 @@ func TestACrashDuringRecoveryChangesNothing(t *testing.T) {
 	}
 }
 
-// TestWhatIsAcknowledgedIsOnDisk cuts the power right after each acknowledgement
+// TestDamage_WhatIsAcknowledgedIsOnDisk cuts the power right after each acknowledgement
 // and keeps only what was synced (fault 14).
-func TestWhatIsAcknowledgedIsOnDisk(t *testing.T) {
+func TestDamage_WhatIsAcknowledgedIsOnDisk(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -263,9 +263,9 @@ func TestWhatIsAcknowledgedIsOnDisk(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestAnEntryFromTheFutureIsRefused makes sure that a log record which this
+// TestDamage_EntryFromTheFutureIsRefused makes sure that a log record which this
 // version cannot apply ends the start, before anything is served.
-func TestAnEntryFromTheFutureIsRefused(t *testing.T) {
+func TestDamage_EntryFromTheFutureIsRefused(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	mustPut(t, n, "key", "value")

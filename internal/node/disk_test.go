@@ -50,10 +50,10 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 	return pos, err
 }
 
-// TestAFailedFsyncEndsTheNode lets one fsync of the log fail and every later one
+// TestDisk_FailedFsyncEndsTheNode lets one fsync of the log fail and every later one
 // succeed: the node says so once, acknowledges nothing any more, and a start finds
 // what had been acknowledged (fault 7).
-func TestAFailedFsyncEndsTheNode(t *testing.T) {
+func TestDisk_FailedFsyncEndsTheNode(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { failedFsync(t, policy) }) })
 	}
@@ -101,8 +101,8 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk.CrashClone(nil), policy, want)
 }
 
-// TestAFailedWriteIsNotSettled: without fsync, a reply depends on write(2).
-func TestAFailedWriteIsNotSettled(t *testing.T) {
+// TestDisk_FailedWriteIsNotSettled: without fsync, a reply depends on write(2).
+func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
 	var s switchable
 	o := smallOptions(s.on(vfs.NewMem()), wal.EverySec)
 	var reports atomic.Int32
@@ -122,10 +122,10 @@ func TestAFailedWriteIsNotSettled(t *testing.T) {
 	}
 }
 
-// TestAFullDiskRefusesWritesAndGoesOn fills the disk under the log: writes are
+// TestDisk_FullDiskRefusesWritesAndGoesOn fills the disk under the log: writes are
 // refused, reads go on, a start on the full disk works, and writes do again when
 // space returns (fault 8).
-func TestAFullDiskRefusesWritesAndGoesOn(t *testing.T) {
+func TestDisk_FullDiskRefusesWritesAndGoesOn(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fullDisk(t, policy) }) })
 	}
@@ -184,8 +184,8 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestANewNodeOnAFullDiskSaysSo, and starts when there is space.
-func TestANewNodeOnAFullDiskSaysSo(t *testing.T) {
+// TestDisk_NewNodeOnAFullDiskSaysSo, and starts when there is space.
+func TestDisk_NewNodeOnAFullDiskSaysSo(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(1000)
 	if err := refused(t, disk); !errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "space") {
@@ -195,10 +195,10 @@ func TestANewNodeOnAFullDiskSaysSo(t *testing.T) {
 	holds(t, disk, wal.Always, "")
 }
 
-// TestAFailedSnapshotKeepsTheLog fails each kind of step of a round once, by a
+// TestDisk_FailedSnapshotKeepsTheLog fails each kind of step of a round once, by a
 // full disk and by an error: the round fails with that, writes and reads go on, no
 // unfinished file stays, and a later round succeeds (fault 8).
-func TestAFailedSnapshotKeepsTheLog(t *testing.T) {
+func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	rng := newRand(t)
 	for _, kind := range []vfs.Kind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpRemove} {
 		for _, in := range []string{"data/snapshots", "data/FLOORS"} {
@@ -246,10 +246,10 @@ func TestAFailedSnapshotKeepsTheLog(t *testing.T) {
 	}
 }
 
-// TestAStalledDiskAcknowledgesNothing holds an fsync back: no write is acknowledged meanwhile, nor a read that sees
+// TestDisk_StalledDiskAcknowledgesNothing holds an fsync back: no write is acknowledged meanwhile, nor a read that sees
 // it, other reads go on, what waits is bounded, and all of it is acknowledged when the disk goes on (the part of
 // fault 9 that concerns one node, and fault 33).
-func TestAStalledDiskAcknowledgesNothing(t *testing.T) {
+func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
 	n := open(t, smallOptions(s.on(disk), wal.Always))
@@ -312,9 +312,9 @@ func dependsOn(n *Node, key string) uint64 {
 	return p.Missing()
 }
 
-// TestWhatGathersBehindAnFsyncIsNotAcknowledgedWithIt: the report of one fsync
+// TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt: the report of one fsync
 // says nothing about the writes that came after it began (fault 14).
-func TestWhatGathersBehindAnFsyncIsNotAcknowledgedWithIt(t *testing.T) {
+func TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s switchable
 		n := open(t, smallOptions(s.on(vfs.NewMem()), wal.Always))
@@ -362,9 +362,9 @@ func until(t *testing.T, condition func() bool) {
 	}
 }
 
-// TestTenTimesTheLoadIsRefusedAndPasses has many writers, each as fast as it can,
+// TestDisk_TenTimesTheLoadIsRefusedAndPasses has many writers, each as fast as it can,
 // on a disk that is slow (fault 33).
-func TestTenTimesTheLoadIsRefusedAndPasses(t *testing.T) {
+func TestDisk_TenTimesTheLoadIsRefusedAndPasses(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
 	n := open(t, smallOptions(s.on(disk), wal.Always))
@@ -414,9 +414,9 @@ func TestTenTimesTheLoadIsRefusedAndPasses(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestWhatTheLogCannotTakeIsRefusedWithoutATrace: a write that would fail later is
+// TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace: a write that would fail later is
 // refused before it has an index (fault 31).
-func TestWhatTheLogCannotTakeIsRefusedWithoutATrace(t *testing.T) {
+func TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace(t *testing.T) {
 	for _, policy := range policies {
 		disk := vfs.NewMem()
 		n := open(t, smallOptions(disk, policy))

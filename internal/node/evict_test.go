@@ -21,7 +21,7 @@ func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 	return err
 }
 
-func TestEvictionMakesRoomAndKeepsWhatIsRead(t *testing.T) {
+func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	n := open(t, Options{Partitions: 4, MemoryLimit: 2 << 20})
 	n.SetEviction("allkeys-lru")
 	value := make([]byte, 100)
@@ -65,7 +65,7 @@ func TestEvictionMakesRoomAndKeepsWhatIsRead(t *testing.T) {
 }
 
 // A write does not fail because the evictor is slower than the clients, whatever the size of the values.
-func TestEvictionIsAsFastAsWrites(t *testing.T) {
+func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	for _, size := range []int{1 << 10, 200 << 10} {
 		n := open(t, Options{Partitions: 4, MemoryLimit: 4 << 20})
 		n.SetEviction("allkeys-lru")
@@ -84,7 +84,7 @@ func TestEvictionIsAsFastAsWrites(t *testing.T) {
 }
 
 // The last thing that a node says before it dies may be that its memory is full.
-func TestADeadNodeEvictsNothing(t *testing.T) {
+func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	c := startPeers(t, 3, wal.EverySec)
 	c.settled(3)
 	for i := range 100 {
@@ -120,7 +120,7 @@ func (e *evictions) KeyChanged(c *store.Change) {
 	e.events[string(c.Class)+c.Event]++
 }
 
-func TestEvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
+func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	n := open(t, Options{Partitions: 1, MemoryLimit: 1 << 20})
 	seen := &evictions{events: map[string]int{}}
 	n.Observation().Begin(seen)

@@ -12,7 +12,7 @@ import (
 )
 
 // Every key is in one of the two tables afterwards, with its version, whatever happens to the parent meanwhile.
-func TestASplitDividesTheEntries(t *testing.T) {
+func TestSplit_DividesTheEntries(t *testing.T) {
 	const at = ring.Slots / 2
 	parent, child := store.New(store.Options{}), store.New(store.Options{})
 	defer parent.Close()
@@ -68,7 +68,7 @@ func TestASplitDividesTheEntries(t *testing.T) {
 	}
 }
 
-func TestFillAndDropEndWithTheErrorOfPause(t *testing.T) {
+func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	table, stop := store.New(store.Options{}), errors.New("stop")
 	defer table.Close()
 	h := table.Hash([]byte("k"))

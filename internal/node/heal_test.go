@@ -86,8 +86,8 @@ func (c *peers) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 	panic("no node runs")
 }
 
-// TestADamagedPartitionIsFilledByItsPeers: faults 5 and 6 in a cluster.
-func TestADamagedPartitionIsFilledByItsPeers(t *testing.T) {
+// TestHeal_DamagedPartitionIsFilledByItsPeers: faults 5 and 6 in a cluster.
+func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
 	c, want := written(t)
 	for _, i := range []int{0, 2} { // the founder, and one that has joined
 		group := uint64(1 + i)
@@ -127,10 +127,10 @@ func (c *peers) healed(i int, group, id uint64) {
 	})
 }
 
-// TestAPowerCutAtAnyBoundaryOfHealingLosesNoEvidence cuts the power of a node that heals at every
+// TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence cuts the power of a node that heals at every
 // boundary of its file operations. Whatever is left, it starts: either the damaged replica is set apart
 // once more, or it is gone for good. It never comes back, and its bad files are there.
-func TestAPowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
+func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 	c, want := written(t)
 	const i, group = 2, 1
 	before, _ := c.replicaOn(i, group)
@@ -204,9 +204,9 @@ func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 	return false
 }
 
-// TestAnInterruptedHealingIsTakenUpAgain cuts the power of the node in the middle of giving up its damaged
+// TestHeal_InterruptedHealingIsTakenUpAgain cuts the power of the node in the middle of giving up its damaged
 // replica, and starts it again.
-func TestAnInterruptedHealingIsTakenUpAgain(t *testing.T) {
+func TestHeal_InterruptedHealingIsTakenUpAgain(t *testing.T) {
 	for what, at := range map[string]func(vfs.Op) bool{
 		"a bad file in damaged/ is made durable": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
 		"the floor goes":                         func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
@@ -255,10 +255,10 @@ func (c *peers) keyOf(partition int) string {
 	}
 }
 
-// TestADamageThatMostReplicasHaveGivesNothingUp: two of three nodes have lost the same partition. Nobody gives
+// TestHeal_DamageThatMostReplicasHaveGivesNothingUp: two of three nodes have lost the same partition. Nobody gives
 // up what he had promised, whatever the log is shortened by meanwhile; the other partitions are served; and with the
 // files of one of them put right everything is there again.
-func TestADamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
+func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 	c, want := written(t)
 	const group = 1
 	other := c.keyOf(1)
@@ -340,7 +340,7 @@ func TestADamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 
 // A leader whose other voters have just gone does not know that yet. What it proposed would stay in its log, and remove a
 // replica after its files have been put right.
-func TestADamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
+func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.Always)
 	n, peer := c.nodes[0], ring.NodeID{9}
@@ -364,8 +364,8 @@ func TestADamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
 	}
 }
 
-// TestWithoutAMajorityOfOthersADamagedNodeRefusesToStart: one of two.
-func TestWithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
+// TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart: one of two.
+func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -391,9 +391,9 @@ func TestWithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 	}
 }
 
-// TestASnapshotThatCannotBeReadIsReplacedToo: nothing is wrong with what the disk gives, it gives nothing. Until the
+// TestHeal_SnapshotThatCannotBeReadIsReplacedToo: nothing is wrong with what the disk gives, it gives nothing. Until the
 // replica is given up, the file keeps its name: the next start may find it readable.
-func TestASnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
+func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 	c, want := written(t)
 	const i, group = 2, 3
 	before, _ := c.replicaOn(i, group)
@@ -415,7 +415,7 @@ func TestASnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 	}
 }
 
-func TestADamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason(t *testing.T) {
+func TestHeal_DamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)

@@ -65,7 +65,7 @@ func load(t *testing.T, o Options) (got string, err error) {
 	return got, errors.Join(err, n.Close())
 }
 
-func TestAnInterruptedImportIsNeverTakenForTheData(t *testing.T) {
+func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
 	file, rng := snapshotOfRedis(t, 200), mathrand.New(mathrand.NewSource(newRand(t).Int64()))
 	mem := vfs.NewMem()
 	var crashes []*vfs.Mem
@@ -100,7 +100,7 @@ func TestAnInterruptedImportIsNeverTakenForTheData(t *testing.T) {
 	}
 }
 
-func TestAnImportNeedsANewDirectoryAndAWholeFile(t *testing.T) {
+func TestImport_NeedsANewDirectoryAndAWholeFile(t *testing.T) {
 	file, disk := snapshotOfRedis(t, 50), vfs.NewMem()
 	whole, err := os.ReadFile(file)
 	if err != nil {
@@ -146,7 +146,7 @@ func TestAnImportNeedsANewDirectoryAndAWholeFile(t *testing.T) {
 }
 
 // The places for partitions that only splits make stay empty.
-func TestAnImportLeavesANodeAlone(t *testing.T) {
+func TestImport_LeavesANodeAlone(t *testing.T) {
 	o := peerOptions(vfs.NewMem(), wal.Always)
 	o.Import = snapshotOfRedis(t, 50)
 	for _, o.Import = range []string{o.Import, ""} {

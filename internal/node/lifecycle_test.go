@@ -12,10 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestCloseBreaksOffALoad closes a node while Load reads snapshots, while it reads
+// TestClose_BreaksOffALoad closes a node while Load reads snapshots, while it reads
 // the log, and when it is nearly through: Load ends with an error, Close waits for it, and the directory can
 // be opened again.
-func TestCloseBreaksOffALoad(t *testing.T) {
+func TestClose_BreaksOffALoad(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -63,7 +63,7 @@ func TestCloseBreaksOffALoad(t *testing.T) {
 	}
 }
 
-func TestAClosedNodeTakesNothing(t *testing.T) {
+func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
 	for _, dir := range []string{"", "data"} {
 		o := smallOptions(vfs.NewMem(), wal.Always)
 		o.Dir = dir
@@ -98,7 +98,7 @@ func TestAClosedNodeTakesNothing(t *testing.T) {
 	}
 }
 
-func TestANodeIsLoadedOnce(t *testing.T) {
+func TestLifecycle_NodeIsLoadedOnce(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	if err := n.Load(t.Context()); err == nil {
 		t.Error("a second Load was taken")
@@ -107,8 +107,8 @@ func TestANodeIsLoadedOnce(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestBeforeLoadNothingIsTaken: a write would not be logged.
-func TestBeforeLoadNothingIsTaken(t *testing.T) {
+// TestLifecycle_BeforeLoadNothingIsTaken: a write would not be logged.
+func TestLifecycle_BeforeLoadNothingIsTaken(t *testing.T) {
 	for _, policy := range policies {
 		n, err := Open(smallOptions(vfs.NewMem(), policy))
 		if err != nil {
@@ -128,9 +128,9 @@ func TestBeforeLoadNothingIsTaken(t *testing.T) {
 	}
 }
 
-// TestCloseBreaksOffASnapshot closes a node while a snapshot is being written: who
+// TestClose_BreaksOffASnapshot closes a node while a snapshot is being written: who
 // waits is told, nothing unfinished counts, and nothing is lost.
-func TestCloseBreaksOffASnapshot(t *testing.T) {
+func TestClose_BreaksOffASnapshot(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	var s switchable
@@ -176,7 +176,7 @@ func TestCloseBreaksOffASnapshot(t *testing.T) {
 	holds(t, disk, wal.Always, canonical(model))
 }
 
-func TestTheDirectoryDecidesAboutPartitions(t *testing.T) {
+func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
 	disk := vfs.NewMem()
 	for _, tc := range []struct {
 		dir        string

@@ -9,7 +9,7 @@ import (
 
 // While max-value-bytes is changed node by node, one node allows larger writes than the others. The others replicate these
 // writes, and start again with them in their logs.
-func TestNodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
+func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestATargetWithAReplicaThatItsNodeHasDroppedResolves: the node has dropped the very id
+// TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves: the node has dropped the very id
 // that the target asks it for, and takes it for nobody's.
-func TestATargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
+func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

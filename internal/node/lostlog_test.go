@@ -15,9 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestANodeThatHasLostItsLogDoesNotStart: neither as if it were new, nor with what
+// TestLostLog_NodeThatHasLostItsLogDoesNotStart: neither as if it were new, nor with what
 // its snapshots say (fault 11).
-func TestANodeThatHasLostItsLogDoesNotStart(t *testing.T) {
+func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 	for _, snapshots := range []bool{false, true} {
 		disk := vfs.NewMem()
 		n := open(t, smallOptions(disk, wal.Always))
@@ -40,9 +40,9 @@ func TestANodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 	}
 }
 
-// TestAFullDiskDoesNotKeepALoneNodeFromStarting: a directory of a version that did
+// TestLostLog_FullDiskDoesNotKeepALoneNodeFromStarting: a directory of a version that did
 // not note that its log is in use must not need space for that.
-func TestAFullDiskDoesNotKeepALoneNodeFromStarting(t *testing.T) {
+func TestLostLog_FullDiskDoesNotKeepALoneNodeFromStarting(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	mustPut(t, n, "key", "value")
@@ -112,10 +112,10 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	return alone, nil
 }
 
-// TestAFounderThatHasLostRecordsDoesNotServeAlone takes away files of the log, and of the
+// TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone takes away files of the log, and of the
 // rest, in every way that a person could. Whatever is left, the node must not come up as
 // the lone one that it once was.
-func TestAFounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
+func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 	for _, rounds := range []int{0, 3} {
 		t.Run(fmt.Sprint(rounds, " rounds of snapshots"), func(t *testing.T) { loseRecords(t, rounds) })
 	}
@@ -179,9 +179,9 @@ func loseRecords(t *testing.T, rounds int) {
 	}
 }
 
-// TestAMemberThatHasLostEverythingIsNotTakenBack: of its directory only the manifest is
+// TestLostLog_MemberThatHasLostEverythingIsNotTakenBack: of its directory only the manifest is
 // left, which is what the directory of a node looks like that has not joined yet.
-func TestAMemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
+func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -210,7 +210,7 @@ func TestAMemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 }
 
 // A node may catch up and get its vote while its request to join waits for a slow seed. The next seed then takes it for one that has lost everything.
-func TestANodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
+func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

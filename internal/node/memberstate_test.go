@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestAMemberSStateIsToldWithTheTimeAtWhichItBegan(t *testing.T) {
+func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
 	status := &statusCollector{cluster: &cluster{self: ring.NodeID{9}}}
 	const joined, since, down = 1_000, 50_000, 90_000
 	for _, c := range []struct {

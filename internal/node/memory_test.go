@@ -11,7 +11,7 @@ import (
 )
 
 // A leader with memory to spare refuses what would take a follower far above its limit, and takes writes again once there is room.
-func TestALeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
+func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 	const limit = 16 << 20
 	c := startPeers(t, 3, wal.EverySec)
 	c.settled(3)

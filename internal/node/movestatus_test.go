@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestAMoveIsAsFarAsItsLeaderHasSent(t *testing.T) {
+func TestMove_IsAsFarAsItsLeaderHasSent(t *testing.T) {
 	to, other := ring.NodeID{4}, ring.NodeID{5}
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
 	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}

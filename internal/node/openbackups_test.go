@@ -35,7 +35,7 @@ func addImage(t *testing.T, d *openBackups, token uint64, at time.Time) *counted
 	return f
 }
 
-func TestWhatIsIdleForLongestMakesRoomAndWhatIsReadDoesNot(t *testing.T) {
+func TestOpenBackups_WhatIsIdleForLongestMakesRoomAndWhatIsReadDoesNot(t *testing.T) {
 	var d openBackups
 	first, second := addImage(t, &d, 1, firstRead), addImage(t, &d, 2, firstRead.Add(time.Second))
 	if err := d.Reserve(2, firstRead.Add(backupIdle)); !errors.Is(err, ErrBackupBusy) {
@@ -57,7 +57,7 @@ func TestWhatIsIdleForLongestMakesRoomAndWhatIsReadDoesNot(t *testing.T) {
 	}
 }
 
-func TestAFileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
+func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 	var d openBackups
 	f := addImage(t, &d, 1, firstRead)
 	b := d.Take(1)
@@ -78,7 +78,7 @@ func TestAFileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 	}
 }
 
-func TestAPlaceIsGivenUpWhenNothingComesOfIt(t *testing.T) {
+func TestOpenBackups_PlaceIsGivenUpWhenNothingComesOfIt(t *testing.T) {
 	var d openBackups
 	failed := errors.New("no space")
 	for range 5 {
@@ -92,8 +92,8 @@ func TestAPlaceIsGivenUpWhenNothingComesOfIt(t *testing.T) {
 	}
 }
 
-// TestAnImageForABackupIsNotOlderThanItsBeginning: see the invariants.
-func TestAnImageForABackupIsNotOlderThanItsBeginning(t *testing.T) {
+// TestOpenBackups_ImageForABackupIsNotOlderThanItsBeginning: see the invariants.
+func TestOpenBackups_ImageForABackupIsNotOlderThanItsBeginning(t *testing.T) {
 	for newest := range uint64(5) {
 		for applied := uint64(1); applied < 5; applied++ {
 			if !staleForBackup(newest, applied) && !recentForBackup(newest, applied) || recentForBackup(newest, applied) && newest < applied {

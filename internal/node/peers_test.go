@@ -258,7 +258,7 @@ func (c *peers) holdEverywhere(want map[string]string) {
 	_ = why
 }
 
-func TestNodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
+func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
 			c := startPeers(t, 1, policy)
@@ -286,7 +286,7 @@ func TestNodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 	}
 }
 
-func TestAKilledLeaderIsReplacedAndComesBack(t *testing.T) {
+func TestPeers_KilledLeaderIsReplacedAndComesBack(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -310,7 +310,7 @@ func TestAKilledLeaderIsReplacedAndComesBack(t *testing.T) {
 	c.holdEverywhere(want)
 }
 
-func TestAFollowerSaysWhoLeads(t *testing.T) {
+func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -328,7 +328,7 @@ func TestAFollowerSaysWhoLeads(t *testing.T) {
 	}
 }
 
-func TestFlushAllRemovesTheKeysOfAllNodes(t *testing.T) {
+func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -350,7 +350,7 @@ func TestFlushAllRemovesTheKeysOfAllNodes(t *testing.T) {
 	}
 }
 
-func TestWritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T) {
+func TestPeers_WritesOfTheMetaGroupOutliveAPowerCutWithEveryPolicy(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.Never)
 	eventually(t, "the setting is stored", func() bool {

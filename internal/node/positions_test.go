@@ -24,9 +24,9 @@ func (s *switchable) hangLog() (release func()) {
 	return func() { s.clear(); close(released) }
 }
 
-// TestEachReadDependsOnTheWriteThatItSees compares the positions of a partition with those of all its entries: a reply
+// TestPositions_EachReadDependsOnTheWriteThatItSees compares the positions of a partition with those of all its entries: a reply
 // may wait for a later entry than necessary, but never for an earlier one.
-func TestEachReadDependsOnTheWriteThatItSees(t *testing.T) {
+func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	var p Partition
 	entry := map[bool][]byte{
 		false: command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}),
@@ -58,9 +58,9 @@ func TestEachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	}
 }
 
-// TestASnapshotWaitsForItsEntries: the image contains entries that are not durable yet. A snapshot that is newer than
+// TestPositions_SnapshotWaitsForItsEntries: the image contains entries that are not durable yet. A snapshot that is newer than
 // the log would leave a gap in it after a power cut.
-func TestASnapshotWaitsForItsEntries(t *testing.T) {
+func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		var s switchable
@@ -89,8 +89,8 @@ func TestASnapshotWaitsForItsEntries(t *testing.T) {
 	})
 }
 
-// TestAPartitionGetsNoPeerBeforeItsEntriesAreDurable: the peer would keep an entry that this node can still lose.
-func TestAPartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
+// TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable: the peer would keep an entry that this node can still lose.
+func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.Always)
 	n := c.nodes[0]
@@ -118,9 +118,9 @@ func TestAPartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 	}
 }
 
-// TestTheSweeperLeavesWhatIsNotDurable: a read that misses the swept entry would depend on nothing, and after a power
+// TestPositions_SweeperLeavesWhatIsNotDurable: a read that misses the swept entry would depend on nothing, and after a power
 // cut the value before it would be back.
-func TestTheSweeperLeavesWhatIsNotDurable(t *testing.T) {
+func TestPositions_SweeperLeavesWhatIsNotDurable(t *testing.T) {
 	clock, disk := newFakeClock(), vfs.NewMem()
 	var s switchable
 	n := open(t, clockedOptions(clock, s.on(disk), wal.Always))

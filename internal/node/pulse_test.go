@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestPeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
+func TestPulse_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := pulse(new(Machine).stopwatch())
 		for _, c := range []struct{ busy, period, want time.Duration }{

@@ -11,7 +11,7 @@ import (
 
 // Between the grant and the look a reader may stand still for as long as it takes others to elect a leader, and to
 // begin to replace what is here.
-func TestALeaseIsCheckedAfterTheValueIsRead(t *testing.T) {
+func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 	conf := replica.Alone(ring.NodeID{1})
 	for _, c := range []struct {
 		meanwhile string

@@ -26,7 +26,7 @@ var (
 	emptyStatus    = &replica.Status{Term: 3, Conf: replica.Among()}
 )
 
-func TestWhatEachLevelNeeds(t *testing.T) {
+func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		is     func(r *readState)
@@ -69,7 +69,7 @@ func TestWhatEachLevelNeeds(t *testing.T) {
 	}
 }
 
-func TestWhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
+func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 	for _, c := range []struct {
 		level   wire.Consistency
 		name    string
@@ -102,7 +102,7 @@ func TestWhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 	}
 }
 
-func TestTheChecksOfAReadAllocateNothing(t *testing.T) {
+func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 	var r readState
 	r.Init(atReadTime, unled)
 	r.Changed(leaderStatus)

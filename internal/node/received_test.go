@@ -79,10 +79,10 @@ func (c *peers) follower(partition int) (*Node, *Partition, *switchable) {
 	return nil, nil, nil
 }
 
-// TestOfTwoSnapshotsThatArriveAtOnceOneIsInstalled: a leader that has lost its office
+// TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled: a leader that has lost its office
 // and does not know it sends one, and its successor another. Both are published before
 // the worker hears of either.
-func TestOfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
+func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -124,7 +124,7 @@ func TestOfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
 }
 
 // A replica that has accepted a snapshot cannot refuse it any more.
-func TestASnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) {
+func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -150,9 +150,9 @@ func TestASnapshotIsInstalledAlthoughDescriptorsAreShortForAWhile(t *testing.T) 
 	}
 }
 
-// TestARefusedSnapshotLeavesNoFile: what is of no use any more when it is complete is
+// TestReceivedSnapshot_RefusedSnapshotLeavesNoFile: what is of no use any more when it is complete is
 // not kept on disk.
-func TestARefusedSnapshotLeavesNoFile(t *testing.T) {
+func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -180,9 +180,9 @@ func TestARefusedSnapshotLeavesNoFile(t *testing.T) {
 	}
 }
 
-// TestASnapshotThatTheReplicaHasIsNoFailure: a replica that was killed may have more than
+// TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure: a replica that was killed may have more than
 // its leader remembers. A leader that is refused sends the same snapshot for ever.
-func TestASnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
+func TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -198,9 +198,9 @@ func TestASnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
 	}
 }
 
-// TestASnapshotDoesNotOutliveItsReplica drops a replica at the very moment when a
+// TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica drops a replica at the very moment when a
 // snapshot of it, received or its own, is to be published.
-func TestASnapshotDoesNotOutliveItsReplica(t *testing.T) {
+func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -250,9 +250,9 @@ func TestASnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	}
 }
 
-// TestADropThatTheDiskRefusesIsTriedAgain: the partition could not come back to the node
+// TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain: the partition could not come back to the node
 // before its next start.
-func TestADropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
+func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -277,9 +277,9 @@ func TestADropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	}
 }
 
-// TestTheMetaGroupsSnapshotIsWrittenByOneAtATime: the snapshotter and those who send
+// TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime: the snapshotter and those who send
 // it to laggards would use the same temporary file.
-func TestTheMetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) {
+func TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.Always)
 	n := c.nodes[0]

@@ -38,7 +38,7 @@ func reportedView() *meta.State {
 	return st
 }
 
-func TestALogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
+func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
 		name    string
@@ -78,7 +78,7 @@ func TestALogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 	}
 }
 
-func TestARemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
+func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
 	var events []string
 	g := newRecoveringGroup(&snapshot.Loaded{Group: 1}, 0, false)
 	g.Void = func() { events = append(events, "void") }
@@ -93,7 +93,7 @@ func TestARemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
 	}
 }
 
-func TestWhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
+func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 	for _, c := range []struct {
 		loaded snapshot.Loaded
 		floor  uint64
@@ -117,7 +117,7 @@ func TestWhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 	}
 }
 
-func TestAPartitionIsSetApartOnlyIfTheMetaGroupIsWhole(t *testing.T) {
+func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsWhole(t *testing.T) {
 	incomplete := func(number uint32) *recoveringGroup {
 		return newRecoveringGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}

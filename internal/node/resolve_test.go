@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestAPeerIsLookedForWhereItsLaterRunIs: two nodes have moved one after the other, and this one knows of the later
+// TestResolve_PeerIsLookedForWhereItsLaterRunIs: two nodes have moved one after the other, and this one knows of the later
 // run of the other only by the meta state. It has heard an earlier run, at another address.
-func TestAPeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
+func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
@@ -34,7 +34,7 @@ func TestAPeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	})
 }
 
-func TestANodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
+func TestResolve_NodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
 	var s peerStates
 	s.init()
 	peer := ring.NodeID{7}

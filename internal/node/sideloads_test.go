@@ -100,7 +100,7 @@ func refuseSideloaded(op vfs.Op) error {
 }
 
 // Lists move between partitions while single partitions get snapshots and the log is truncated. At times, their files cannot be written.
-func TestPowerCutsLoseNoSideloadedValue(t *testing.T) {
+func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rng, mem := rand.New(rand.NewPCG(seed, 1)), vfs.NewMem()
@@ -148,7 +148,7 @@ func TestPowerCutsLoseNoSideloadedValue(t *testing.T) {
 	}
 }
 
-func TestASideloadedFileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
+func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	defer closeNode(t, n)
@@ -182,7 +182,7 @@ func TestASideloadedFileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	}
 }
 
-func TestPeersThatJoinGetSideloadedValues(t *testing.T) {
+func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
 	c := startPeers(t, 1, wal.Always)
 	n := c.nodes[0]
 	c.hooks[0].set(refuseSideloaded)

@@ -13,9 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestAnIdlePartitionDoesNotPinTheLog writes to every partition, then to one
+// TestSnapshot_IdlePartitionDoesNotPinTheLog writes to every partition, then to one
 // alone: the log must stay bounded although the others never get a new write.
-func TestAnIdlePartitionDoesNotPinTheLog(t *testing.T) {
+func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 0))
 	disk := vfs.NewMem()
@@ -58,10 +58,10 @@ func TestAnIdlePartitionDoesNotPinTheLog(t *testing.T) {
 	}
 }
 
-// TestIdleRoundsWriteNothing asks for snapshots of a node that nobody writes to:
+// TestSnapshot_IdleRoundsWriteNothing asks for snapshots of a node that nobody writes to:
 // the first few let the log shrink as far as it can, and then nothing is written
 // any more.
-func TestIdleRoundsWriteNothing(t *testing.T) {
+func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 	for _, keep := range []int{1, 2, 3} {
 		rng := newRand(t)
 		disk := vfs.NewMem()
@@ -102,11 +102,11 @@ func TestIdleRoundsWriteNothing(t *testing.T) {
 	}
 }
 
-// TestTheLogsGrowthAsksForASnapshot follows what counts as grown: records since
+// TestSnapshot_LogsGrowthAsksForASnapshot follows what counts as grown: records since
 // the last snapshot that succeeded, those replayed at a start included, and not
 // the log that is kept to fall back on; against the larger of the setting and the
 // data's size.
-func TestTheLogsGrowthAsksForASnapshot(t *testing.T) {
+func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
 	o := smallOptions(s.on(disk), wal.Always)
@@ -171,9 +171,9 @@ func TestTheLogsGrowthAsksForASnapshot(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestAnIdleMetaGroupDoesNotPinTheLog: what a cluster has agreed on about itself changes
+// TestSnapshot_IdleMetaGroupDoesNotPinTheLog: what a cluster has agreed on about itself changes
 // rarely, and its records lie where the log begins.
-func TestAnIdleMetaGroupDoesNotPinTheLog(t *testing.T) {
+func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		c := startPeers(t, nodes, wal.Always)
 		c.settled(nodes)

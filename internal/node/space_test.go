@@ -109,9 +109,9 @@ func (c *peers) read(key string, level wire.Consistency) (string, error) {
 	return got, n.EndRead(p, g)
 }
 
-// TestAClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites: writes are refused at once, reads of all levels go on, also after a leader
+// TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites: writes are refused at once, reads of all levels go on, also after a leader
 // has died, and writes are taken again when there is space.
-func TestAClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
+func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		t.Run(policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
@@ -161,8 +161,8 @@ func TestAClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) 
 // unknownGroup is of records that only take room. No start must find them.
 const unknownGroup = 1 << 9
 
-// TestALogWithoutAnyRoomLeftStopsNoReads has not even the reserve: what groups have to write down waits in memory, and reads go on.
-func TestALogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
+// TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads has not even the reserve: what groups have to write down waits in memory, and reads go on.
+func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -236,9 +236,9 @@ func TestALogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	c.holdEverywhere(want)
 }
 
-// TestANodeWhoseDiskIsFullGivesUpItsLeaderships has others lead what it led; no write is refused for good, and it leads again when there is
+// TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships has others lead what it led; no write is refused for good, and it leads again when there is
 // space.
-func TestANodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
+func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -276,9 +276,9 @@ func TestANodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	c.holdEverywhere(want)
 }
 
-// TestAFollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain: its worker was busy while the leader sent more than its log has room for. Only
+// TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain: its worker was busy while the leader sent more than its log has room for. Only
 // a shorter log can make room on its disk, and for that the node must append a few records of its own.
-func TestAFollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain(t *testing.T) {
+func TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

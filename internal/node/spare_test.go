@@ -18,9 +18,9 @@ import (
 // snapshot is due for the log's size.
 const smallDisk = 12 * 32 << 10
 
-// TestALogThatFillsItsDiskIsShortenedByItself writes much more than the disk holds over a few keys: the log leaves room
+// TestSpareRoom_LogThatFillsItsDiskIsShortenedByItself writes much more than the disk holds over a few keys: the log leaves room
 // for snapshots, and they let it become shorter. A write may be refused meanwhile, but not for good.
-func TestALogThatFillsItsDiskIsShortenedByItself(t *testing.T) {
+func TestSpareRoom_LogThatFillsItsDiskIsShortenedByItself(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillByItself(t, policy) }) })
 	}
@@ -56,9 +56,9 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestAFullLogIsShortenedOnceThereIsRoomForSnapshots fills the log to its reserve while no snapshot can be written, with
+// TestSpareRoom_FullLogIsShortenedOnceThereIsRoomForSnapshots fills the log to its reserve while no snapshot can be written, with
 // a partition in it that is not written to any more. Then there is room for snapshots and for nothing else.
-func TestAFullLogIsShortenedOnceThereIsRoomForSnapshots(t *testing.T) {
+func TestSpareRoom_FullLogIsShortenedOnceThereIsRoomForSnapshots(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillThenSnapshot(t, policy) }) })
 	}
@@ -109,8 +109,8 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestTheLogsOfAClusterThatFillTheirDisksAreShortened is the same for a cluster.
-func TestTheLogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
+// TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened is the same for a cluster.
+func TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -131,8 +131,8 @@ func TestTheLogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 	c.holdEverywhere(want)
 }
 
-// TestWhatTheLogLeavesFree is as much as the snapshots take that are not there yet.
-func TestWhatTheLogLeavesFree(t *testing.T) {
+// TestSpareRoom_IsLeftFreeByTheLog is as much as the snapshots take that are not there yet.
+func TestSpareRoom_IsLeftFreeByTheLog(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	for i := range 200 {
 		mustPut(t, n, fmt.Sprint("key-", i), strings.Repeat("x", 1000))

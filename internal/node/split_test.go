@@ -47,7 +47,7 @@ func (c *peers) divided(parent, into int) {
 	})
 }
 
-func TestAPartitionIsSplitWhileClientsWrite(t *testing.T) {
+func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
 	into := c.nodes[0].slots.Load().Len()
@@ -106,7 +106,7 @@ func TestAPartitionIsSplitWhileClientsWrite(t *testing.T) {
 }
 
 // Nodes lose their power at any moment of a split: one, or all.
-func TestNodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
+func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	for round := range 8 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			t.Parallel()
@@ -161,7 +161,7 @@ func TestNodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 }
 
 // The way from a request to the meta group to a partition that clients use.
-func TestTheMetaGroupOrdersASplit(t *testing.T) {
+func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -199,7 +199,7 @@ func TestTheMetaGroupOrdersASplit(t *testing.T) {
 }
 
 // A node that has not heard of a split would leave the entries of the new partition.
-func TestAFlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
+func TestSplit_FlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
@@ -221,7 +221,7 @@ func TestAFlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
 }
 
 // A cluster that has lost all nodes but one goes on from what that node has, also after a split.
-func TestTheLastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
+func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
 	t.Parallel()
 	for _, complete := range []bool{true, false} {
 		c := startPeers(t, 3, wal.Always)
@@ -259,7 +259,7 @@ func TestTheLastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
 }
 
 // An offered snapshot is on the disk before the log has a hard state of the replica.
-func TestANodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.T) {
+func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

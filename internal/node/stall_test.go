@@ -11,7 +11,7 @@ import (
 )
 
 // A leader whose disk hangs still gives signs of life, so nobody would take over by itself.
-func TestANodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *testing.T) {
+func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

@@ -21,9 +21,9 @@ func (a *asking) Later() bool                 { return true }
 func (a *asking) Done()                       { a.told <- a.n.Applied(a.p) }
 func (a *asking) Failed(error)                { a.told <- 0 }
 
-// TestWaitersAreToldWithoutLocks: of a partition that has no peers yet, on a node that has,
+// TestNotification_WaitersAreToldWithoutLocks: of a partition that has no peers yet, on a node that has,
 // the outcome is known at once.
-func TestWaitersAreToldWithoutLocks(t *testing.T) {
+func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.EverySec)
 	n := c.nodes[0]
@@ -54,9 +54,9 @@ func TestWaitersAreToldWithoutLocks(t *testing.T) {
 	}
 }
 
-// TestALeaderLearnsThatFramesWereLost: what it has sent to a node that is gone, it must not
+// TestNotification_LeaderLearnsThatFramesWereLost: what it has sent to a node that is gone, it must not
 // take for received.
-func TestALeaderLearnsThatFramesWereLost(t *testing.T) {
+func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)

@@ -28,7 +28,7 @@ func (c *peers) transfer(asked *Node, partition int, to *Node) (reply wire.Admin
 
 // That it does not stay once may be an election, on a machine that is starved; a partition
 // that is handed back is so every time.
-func TestATransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
+func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 	t.Parallel()
 	const attempts = 10 // on a busy machine, a leader is sometimes replaced meanwhile
 	c := startPeers(t, 3, wal.Always)
@@ -72,7 +72,7 @@ func (c *peers) staysAt(partition int, asked, to *Node) bool {
 }
 
 // Nodes that stop at the same time must not wait for each other to take over.
-func TestNothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
+func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 3, wal.Never)
 	c.settled(3)

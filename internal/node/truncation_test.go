@@ -76,7 +76,7 @@ func snapshotInfos(group uint32, index uint64, count int) (infos []snapshot.Info
 	return infos
 }
 
-func TestTheLogGoesAfterItIsDurableThatItMayAndWhatMustStayIsThereAgain(t *testing.T) {
+func TestTruncation_LogGoesAfterItIsDurableThatItMayAndWhatMustStayIsThereAgain(t *testing.T) {
 	w := &notedNode{truncatable: true, infos: slices.Concat(snapshotInfos(0, 10, 2), snapshotInfos(1, 20, 3), snapshotInfos(2, 30, 1))}
 	if err := w.keeper(truncationOptions{Keep: 2}).Truncate(); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestTheLogGoesAfterItIsDurableThatItMayAndWhatMustStayIsThereAgain(t *testi
 	}
 }
 
-func TestNothingOfTheLogGoesAfterAFailure(t *testing.T) {
+func TestTruncation_NothingOfTheLogGoesAfterAFailure(t *testing.T) {
 	for _, step := range []string{"floors map[1:15]", "record"} {
 		w := &notedNode{truncatable: true, infos: snapshotInfos(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
 		if err := w.keeper(truncationOptions{Keep: 2}).Truncate(); err == nil {
@@ -100,14 +100,14 @@ func TestNothingOfTheLogGoesAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestNothingIsWrittenForALogThatCannotBecomeShorter(t *testing.T) {
+func TestTruncation_NothingIsWrittenForALogThatCannotBecomeShorter(t *testing.T) {
 	w := &notedNode{infos: snapshotInfos(1, 20, 2)}
 	if err := w.keeper(truncationOptions{Keep: 2}).Truncate(); err != nil || slices.Contains(w.events, "record") {
 		t.Errorf("%q, %v", w.events, err)
 	}
 }
 
-func TestARoundWritesThenShortensThenMovesOnWhoeverIsIdleAndPinsTheLog(t *testing.T) {
+func TestTruncation_RoundWritesThenShortensThenMovesOnWhoeverIsIdleAndPinsTheLog(t *testing.T) {
 	w := &notedNode{idle: map[uint32]bool{0: true, 2: true}, laggards: [][]uint32{{0, 2}, {0}}}
 	bytes, err := w.keeper(truncationOptions{Keep: 2}).Round()
 	want := []string{
@@ -121,14 +121,14 @@ func TestARoundWritesThenShortensThenMovesOnWhoeverIsIdleAndPinsTheLog(t *testin
 	}
 }
 
-func TestIdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T) {
+func TestTruncation_IdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T) {
 	w := &notedNode{idle: map[uint32]bool{2: true}, laggards: [][]uint32{{1, 2}}}
 	if _, err := w.keeper(truncationOptions{Keep: 2}).Round(); err != nil || slices.Contains(w.events, "move 2") {
 		t.Errorf("%v, %q", err, w.events)
 	}
 }
 
-func TestAGroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
+func TestTruncation_GroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
 	for _, why := range []error{errCannotAppend, wal.ErrNoSpace} {
 		w := &notedNode{idle: map[uint32]bool{0: true}, laggards: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
 		if _, err := w.keeper(truncationOptions{Keep: 2}).Round(); err != nil {
@@ -141,7 +141,7 @@ func TestAGroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
 	}
 }
 
-func TestOnlyARoundThatEndsWellCountsAsSuch(t *testing.T) {
+func TestTruncation_OnlyARoundThatEndsWellCountsAsSuch(t *testing.T) {
 	w := &notedNode{fails: map[string]error{}}
 	k := newTruncator(w, truncationOptions{Keep: 2, LogBytes: 1000})
 	k.Begin(w, 600) // replayed
@@ -172,7 +172,7 @@ func TestOnlyARoundThatEndsWellCountsAsSuch(t *testing.T) {
 	grown(true)
 }
 
-func TestWhenARoundIsDue(t *testing.T) {
+func TestTruncation_KnowsWhenARoundIsDue(t *testing.T) {
 	const free = 10 << 20
 	disk := func(cramped bool, bytes uint64) diskSpace {
 		return diskSpace{Cramped: cramped, Free: func() (uint64, error) { return bytes, nil }}

@@ -15,9 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestAfterTheWorkersEndNobodyWaitsForIt: the node cannot go on, its process is about to
+// TestWorker_AfterTheWorkersEndNobodyWaitsForIt: the node cannot go on, its process is about to
 // end, and what was asked of it before and is asked now is answered at once.
-func TestAfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
+func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)

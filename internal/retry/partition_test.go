@@ -38,7 +38,7 @@ func random(numbers ...uint64) func() uint64 {
 	}
 }
 
-func TestWhomToAsk(t *testing.T) {
+func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		a, b, c Health
@@ -85,7 +85,7 @@ func TestWhomToAsk(t *testing.T) {
 	}
 }
 
-func TestReplicasAreAskedInTurnWhileNobodyLeads(t *testing.T) {
+func TestPick_ReplicasAreAskedInTurnWhileNobodyLeads(t *testing.T) {
 	a, b, c := peers()
 	var p Partition[peer]
 	p.Set(nil, 0, []*peer{a, b, c}, nil)
@@ -99,7 +99,7 @@ func TestReplicasAreAskedInTurnWhileNobodyLeads(t *testing.T) {
 	}
 }
 
-func TestAnyIsOneThatIsWellOrElseOneThatIsThere(t *testing.T) {
+func TestPick_AnyIsOneThatIsWellOrElseOneThatIsThere(t *testing.T) {
 	a, b, c := peers()
 	a.health, b.health = Down, Silent
 	for i := range uint64(8) {
@@ -115,7 +115,7 @@ func TestAnyIsOneThatIsWellOrElseOneThatIsThere(t *testing.T) {
 	}
 }
 
-func TestWhatARefusalSaysOfTheLeader(t *testing.T) {
+func TestRefusal_NamesTheLeader(t *testing.T) {
 	a, b, c := peers()
 	for _, x := range []struct {
 		name               string
@@ -141,7 +141,7 @@ func TestWhatARefusalSaysOfTheLeader(t *testing.T) {
 	}
 }
 
-func TestATopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
+func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 	a, b, _ := peers()
 	gone, dead, silent := &peer{"gone", Well, false}, &peer{"dead", Down, true}, &peer{"silent", Silent, true}
 	for _, x := range []struct {
@@ -178,7 +178,7 @@ func TestATopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 	}
 }
 
-func TestASilentNodeIsLeftOnlyForOneThatServes(t *testing.T) {
+func TestPick_SilentNodeIsLeftOnlyForOneThatServes(t *testing.T) {
 	a, b, c := peers()
 	a.health = Silent
 	var p Partition[peer]
@@ -201,7 +201,7 @@ func TestASilentNodeIsLeftOnlyForOneThatServes(t *testing.T) {
 	}
 }
 
-func TestPickAsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
+func TestPick_AsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 	a, b, _ := peers()
 	var p Partition[peer]
 	p.Set(a, 1, []*peer{a, b}, nil)
@@ -215,9 +215,9 @@ func TestPickAsksForNothingButTheLeaderOnTheHotPath(t *testing.T) {
 	}
 }
 
-// TestALeaderIsFollowed: nodes of a cluster in which leadership moves, some of which are behind, answer and are asked for the
+// TestPick_LeaderIsFollowed: nodes of a cluster in which leadership moves, some of which are behind, answer and are asked for the
 // topology. Once they have stopped changing, a client arrives at the leader.
-func TestALeaderIsFollowed(t *testing.T) {
+func TestPick_LeaderIsFollowed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b, c := peers()
 		all := []*peer{a, b, c}

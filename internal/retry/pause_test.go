@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestPausesDoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
+func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
 	b := DialPauses()
 	var p Pause
 	for want := b.First; ; want *= 2 {
@@ -28,7 +28,7 @@ func TestPausesDoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
 	}
 }
 
-func TestAPauseGoesOnFromWhereItIsWithOtherBounds(t *testing.T) {
+func TestPause_GoesOnFromWhereItIsWithOtherBounds(t *testing.T) {
 	var p Pause
 	for range 20 {
 		p.Take(RetryPauses(), 0)
@@ -38,7 +38,7 @@ func TestAPauseGoesOnFromWhereItIsWithOtherBounds(t *testing.T) {
 	}
 }
 
-func TestJitterIsSpreadOverTheUpperHalf(t *testing.T) {
+func TestPause_JitterIsSpreadOverTheUpperHalf(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "d"))
 		random := rapid.Uint64().Draw(t, "random")

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
+func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, last := &Session{}, uint64(0)
 		var outstanding []uint64
@@ -53,7 +53,7 @@ func TestAcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
 	})
 }
 
-func TestASessionIsAsOldAsTheServersClockSays(t *testing.T) {
+func TestSession_IsAsOldAsTheServersClockSays(t *testing.T) {
 	told := time.Unix(5000, 0)
 	now := told.Add(1500 * time.Millisecond)
 	for _, c := range []struct {
@@ -74,7 +74,7 @@ func TestASessionIsAsOldAsTheServersClockSays(t *testing.T) {
 	}
 }
 
-func TestWritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
+func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 	ages, born := DefaultAges(), time.Unix(5000, 0)
 	s := &Session{Born: born}
 	const servers = 10 * time.Minute
@@ -90,7 +90,7 @@ func TestWritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 	}
 }
 
-func TestAClockIsDoubtedWhenAYoungSessionIsRefusedAndTheNewsIsOld(t *testing.T) {
+func TestSession_ClockIsDoubtedWhenAYoungSessionIsRefusedAndTheNewsIsOld(t *testing.T) {
 	ages, born := DefaultAges(), time.Unix(5000, 0)
 	s := &Session{Born: born}
 	for _, c := range []struct {

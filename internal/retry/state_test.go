@@ -18,7 +18,7 @@ var (
 	whole    = Request{Stays: true}                             // a batch that has its parts in several places
 )
 
-func TestWhatMayBeTriedAgain(t *testing.T) {
+func TestRetry_KnowsWhatMayBeTriedAgain(t *testing.T) {
 	type row struct {
 		name    string
 		outcome Outcome
@@ -68,7 +68,7 @@ func TestWhatMayBeTriedAgain(t *testing.T) {
 	}
 }
 
-func TestASessionThatHasExpiredAfterADoubtIsNotReplaced(t *testing.T) {
+func TestRetry_SessionThatHasExpiredAfterADoubtIsNotReplaced(t *testing.T) {
 	s := State{Outcome: LostSent}
 	if !s.Retriable(numbered, true) {
 		t.Fatal("a write of a session is repeated")
@@ -79,7 +79,7 @@ func TestASessionThatHasExpiredAfterADoubtIsNotReplaced(t *testing.T) {
 	}
 }
 
-func TestWhatIsKnownOfARequestThatHasFailed(t *testing.T) {
+func TestRetry_KnowsTheOutcomeOfAFailedRequest(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		state   State
@@ -113,7 +113,7 @@ func TestWhatIsKnownOfARequestThatHasFailed(t *testing.T) {
 	}
 }
 
-func TestLessons(t *testing.T) {
+func TestRetry_LearnsFromRefusals(t *testing.T) {
 	reply := func(status wire.Status) State { return State{Outcome: Replied, Status: status} }
 	ms := time.Millisecond
 	for _, c := range []struct {
@@ -150,7 +150,7 @@ func TestLessons(t *testing.T) {
 	}
 }
 
-func TestRedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
+func TestRetry_RedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.NotLeader}
 	learn := func() time.Duration { return s.Next(true, 0, 1<<63).Wait }
 	if learn() != 0 {
@@ -178,7 +178,7 @@ func TestRedirectsOneAfterTheOtherArePausedFromTheSecondOn(t *testing.T) {
 	}
 }
 
-func TestUnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
+func TestRetry_UnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.UnknownOutcome}
 	for i := range MaxDoubts {
 		if !s.Next(false, 0, 0).Again {
@@ -199,7 +199,7 @@ func TestUnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
 	}
 }
 
-func TestPausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.T) {
+func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.T) {
 	longest := func(status wire.Status) (d time.Duration) {
 		s := State{Outcome: Replied, Status: status}
 		for range 20 {
@@ -215,7 +215,7 @@ func TestPausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.T) {
 	}
 }
 
-func TestWhereARequestMayGo(t *testing.T) {
+func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
 	ages, now := DefaultAges(), time.Unix(1_000_000, 0)
 	young, old := &Session{Born: now.Add(-ages.Repeat + 1)}, &Session{Born: now.Add(-ages.Repeat)}
 	doubt := State{Doubt: true}
@@ -245,9 +245,9 @@ func TestWhereARequestMayGo(t *testing.T) {
 	}
 }
 
-// TestNothingIsExecutedTwice plays requests against servers that execute what they get, answer or not, and remember sessions
+// TestRetry_NothingIsExecutedTwice plays requests against servers that execute what they get, answer or not, and remember sessions
 // or not: whatever happens, a write takes effect once at most, and what its caller is told is so.
-func TestNothingIsExecutedTwice(t *testing.T) {
+func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var (
 			s        State

@@ -22,7 +22,7 @@ func load(t testing.TB, e *Engine, source string) *Script {
 	return s
 }
 
-func TestNothingRemainsOfARun(t *testing.T) {
+func TestRun_NothingRemainsOfARun(t *testing.T) {
 	e := New(Options{})
 	for _, c := range []struct{ source, want string }{
 		{"KEYS.x = 1 ARGV[1] = 'a' redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(7) return 1", ":1\r\n"},
@@ -38,7 +38,7 @@ func TestNothingRemainsOfARun(t *testing.T) {
 	}
 }
 
-func TestEqualRunsGiveEqualResults(t *testing.T) {
+func TestRun_EqualRunsGiveEqualResults(t *testing.T) {
 	source := `local r, t = {}, {}
 		for _, word in ipairs({"z", "a", "m", 5, 1, true, "b"}) do t[word] = math.random() end
 		for k, v in pairs(t) do r[#r + 1] = tostring(k) .. v end
@@ -52,7 +52,7 @@ func TestEqualRunsGiveEqualResults(t *testing.T) {
 	}
 }
 
-func TestCommandsRepliesBecomeLuaValues(t *testing.T) {
+func TestRun_CommandsRepliesBecomeLuaValues(t *testing.T) {
 	show := `local function show(v)
 		if type(v) ~= 'table' then return type(v) .. ' ' .. tostring(v) end
 		local r = {}
@@ -94,7 +94,7 @@ func TestCommandsRepliesBecomeLuaValues(t *testing.T) {
 	}
 }
 
-func TestAKilledScriptEndsWhateverItDoes(t *testing.T) {
+func TestRun_KilledScriptEndsWhateverItDoes(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
 		"while true do end",
@@ -126,7 +126,7 @@ func TestAKilledScriptEndsWhateverItDoes(t *testing.T) {
 	}
 }
 
-func TestAScriptThatHasWrittenIsNotKilled(t *testing.T) {
+func TestRun_ScriptThatHasWrittenIsNotKilled(t *testing.T) {
 	var c Control
 	for range 2 {
 		if !c.BeginWrite() {
@@ -151,7 +151,7 @@ func TestAScriptThatHasWrittenIsNotKilled(t *testing.T) {
 	}
 }
 
-func TestMemoryIsBounded(t *testing.T) {
+func TestMemory_IsBounded(t *testing.T) {
 	e := New(Options{MaxMemory: 16 << 20})
 	for _, source := range []string{
 		"return ('x'):rep(1e9)",
@@ -177,7 +177,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-func TestEveryKindOfMemoryIsCounted(t *testing.T) {
+func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	vm := newVM(Options{MaxMemory: 1 << 30, Version: "7.2.0"})
 	vm.begin(&Script{chunk: &chunk{}}, &Input{})
 	empty := vm.reachable(1 << 30)
@@ -200,7 +200,7 @@ func fill(t *lua.LTable) {
 	}
 }
 
-func TestLongArraysKeepTheirLength(t *testing.T) {
+func TestRun_LongArraysKeepTheirLength(t *testing.T) {
 	source := `local t = {} for i = 1, 200000 do t[#t + 1] = i end
 		table.insert(t, 'x') table.insert(t, 1, 'first') local last = table.remove(t) table.remove(t, 1) t[#t] = nil
 		local n = 0 for i, v in ipairs(t) do n = n + 1 end
@@ -214,7 +214,7 @@ func TestLongArraysKeepTheirLength(t *testing.T) {
 	}
 }
 
-func TestDeepSourceIsRefused(t *testing.T) {
+func TestRun_DeepSourceIsRefused(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
 		"return " + strings.Repeat("not ", 1e5) + "1",
@@ -228,7 +228,7 @@ func TestDeepSourceIsRefused(t *testing.T) {
 	}
 }
 
-func TestTheCacheIsBounded(t *testing.T) {
+func TestCache_IsBounded(t *testing.T) {
 	e := New(Options{CacheBytes: func() int { return 100 << 10 }})
 	first := load(t, e, "return 0")
 	if e.Find(strings.ToUpper(first.Digest())) != first {
@@ -253,7 +253,7 @@ func TestTheCacheIsBounded(t *testing.T) {
 	}
 }
 
-func TestScriptsRunAtTheSameTime(t *testing.T) {
+func TestRun_ScriptsRunAtTheSameTime(t *testing.T) {
 	e := New(Options{IdleVMs: 2})
 	var wg sync.WaitGroup
 	for i := range 8 {
@@ -269,7 +269,7 @@ func TestScriptsRunAtTheSameTime(t *testing.T) {
 	wg.Wait()
 }
 
-func TestCallsBackOfTheScript(t *testing.T) {
+func TestRun_CallsBackIntoTheScript(t *testing.T) {
 	e := New(Options{Version: "7.2.5"})
 	var logged []string
 	w := resp.Writer{Proto: 2}
@@ -348,7 +348,7 @@ func BenchmarkLoop(b *testing.B) {
 }
 
 // Each piece of a long string counts once. Otherwise the time for a table grows with the square of its size.
-func TestTheMemoryOfALongStringIsCountedOnce(t *testing.T) {
+func TestMemory_OfALongStringIsCountedOnce(t *testing.T) {
 	for _, build := range []string{"cmsgpack.pack(t)", "cjson.encode(t)", "table.concat(t)", "(table.concat(t):gsub('x', 'yy'))"} {
 		e := New(Options{MaxMemory: 1 << 20})
 		got := evaluate(e, "local t = {} for i = 1, 5000 do t[i] = 'xxxx' end return #"+build)

@@ -17,7 +17,7 @@ func loadFunction(t *testing.T, e *Engine, code string) *Function {
 	return l.Functions[0]
 }
 
-func TestLibrariesThatAreRefused(t *testing.T) {
+func TestLibrary_IsRefusedIfItBreaksARule(t *testing.T) {
 	const register = "redis.register_function('f', function() return 1 end)"
 	e := New(Options{})
 	for _, c := range []struct{ source, want string }{ // as Redis 7.2 replies
@@ -57,7 +57,7 @@ func TestLibrariesThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestFunctionsAreCalledWithTheirKeysAndArguments(t *testing.T) {
+func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 	e := New(Options{})
 	for _, c := range []struct{ body, want string }{
 		{"return keys", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
@@ -82,7 +82,7 @@ func TestFunctionsAreCalledWithTheirKeysAndArguments(t *testing.T) {
 	}
 }
 
-func TestNothingOfACallIsVisibleToTheNext(t *testing.T) {
+func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
 	e := New(Options{})
 	f := loadFunction(t, e, "local n = 0 redis.register_function('f', function() n = n + 1 return n end)")
 	for range 3 {
@@ -94,7 +94,7 @@ func TestNothingOfACallIsVisibleToTheNext(t *testing.T) {
 	}
 }
 
-func TestFunctionsHaveAttributes(t *testing.T) {
+func TestFunctions_HaveAttributes(t *testing.T) {
 	e := New(Options{})
 	f := loadFunction(t, e, "redis.register_function{function_name='f', description='d', flags={'allow-oom', 'no-writes'}, callback=function() end}")
 	flags := f.Flags()
@@ -103,7 +103,7 @@ func TestFunctionsHaveAttributes(t *testing.T) {
 	}
 }
 
-func TestALibraryThatNeverEndsIsStopped(t *testing.T) {
+func TestLibrary_ThatNeverEndsIsStopped(t *testing.T) {
 	_, err := New(Options{}).LoadLibrary("#!lua name=a\nwhile true do end")
 	if err == nil || err.Error() != "ERR Error registering functions: ERR FUNCTION LOAD timeout" {
 		t.Fatal(err)

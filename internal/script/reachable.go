@@ -106,7 +106,7 @@ func (w *walk) contents(v lua.LValue) {
 }
 
 // gopher-lua does not tell how large a table or a stack is, so its unexported fields are read.
-// TestEveryKindOfMemoryIsCounted fails if a new version has changed them.
+// TestMemory_EveryKindOfMemoryIsCounted fails if a new version has changed them.
 var arrayOffset, keysOffset = tableField("array"), tableField("keys")
 
 func tableField(name string) uintptr {

@@ -85,8 +85,8 @@ func asBytes(list []string) [][]byte {
 
 var update = flag.Bool("update", false, "write the server's replies to testdata/recorded.tsv")
 
-// TestRecordsAreTrue keeps testdata/recorded.tsv honest.
-func TestRecordsAreTrue(t *testing.T) {
+// TestRecords_AreTrue keeps testdata/recorded.tsv honest.
+func TestRecords_AreTrue(t *testing.T) {
 	b := newBench(t, 2)
 	if version := b.redis.Do("EVAL", "return redis.REDIS_VERSION", "0"); !strings.Contains(version, "7.2.") {
 		t.Skipf("the records are of Redis 7.2, this is %q", version)
@@ -124,8 +124,8 @@ func equivalent(redis, ours string) bool {
 
 var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 
-// TestExpressions compares generated expressions:  go test -tags redis -run Expressions -rapid.checks 10000
-func TestExpressions(t *testing.T) {
+// TestExpressions_GiveTheResultsOfRedis compares generated expressions:  go test -tags redis -run Expressions -rapid.checks 10000
+func TestExpressions_GiveTheResultsOfRedis(t *testing.T) {
 	b := newBench(t, 2)
 	for _, name := range sortedKeys(kinds) {
 		t.Run(name, func(t *testing.T) {
@@ -144,8 +144,8 @@ func TestExpressions(t *testing.T) {
 	}
 }
 
-// TestPrograms compares generated scripts that use commands, and the data that they leave.
-func TestPrograms(t *testing.T) {
+// TestPrograms_GiveTheResultsOfRedis compares generated scripts that use commands, and the data that they leave.
+func TestPrograms_GiveTheResultsOfRedis(t *testing.T) {
 	for version := 2; version <= 3; version++ {
 		b := newBench(t, version)
 		rapid.Check(t, func(t *rapid.T) {

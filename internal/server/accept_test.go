@@ -13,7 +13,7 @@ import (
 
 var here, there = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 
-func TestTheDoorKeepsToItsLimits(t *testing.T) {
+func TestAccept_KeepsToItsLimits(t *testing.T) {
 	var d door[int]
 	enter := func(from netip.Addr, id int, want CloseReason) {
 		t.Helper()
@@ -56,7 +56,7 @@ func TestTheDoorKeepsToItsLimits(t *testing.T) {
 	}
 }
 
-func TestADoorWithoutLimitsAdmitsEverybody(t *testing.T) {
+func TestAccept_AdmitsEverybodyWithoutLimits(t *testing.T) {
 	var d door[int]
 	for i := range 1000 {
 		if _, refused := d.Admit(here, 0, 0, func() int { return i }); refused != ClosedNot {
@@ -65,7 +65,7 @@ func TestADoorWithoutLimitsAdmitsEverybody(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreLoggedOncePerSecond(t *testing.T) {
+func TestAccept_RefusalsAreLoggedOncePerSecond(t *testing.T) {
 	var d door[int]
 	logged := 0
 	for now := int64(5000); now < 7500; now += 10 {
@@ -108,7 +108,7 @@ func (a *addressed) LocalAddr() net.Addr  { return a.local }
 func (a *addressed) RemoteAddr() net.Addr { return a.remote }
 func (a *addressed) Close() error         { a.closed = true; return nil }
 
-func TestAcceptGoesOnAfterAFailure(t *testing.T) {
+func TestAccept_GoesOnAfterAFailure(t *testing.T) {
 	conn := &addressed{local: &net.TCPAddr{IP: net.ParseIP("::ffff:10.0.0.1"), Port: 1}, remote: &net.TCPAddr{IP: net.ParseIP("10.0.0.2"), Port: 2}}
 	served := 0
 	acceptAll(context.Background(), &listener{failures: 2, conn: conn}, slog.New(slog.DiscardHandler), func(raw net.Conn, remote, local netip.AddrPort) {
@@ -127,7 +127,7 @@ func TestAcceptGoesOnAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestAStoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
+func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	ln := &listener{failures: 1000}
@@ -136,7 +136,7 @@ func TestAStoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	}
 }
 
-func TestWhatStopsIsHurriedThenCutOff(t *testing.T) {
+func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
 	var none sync.WaitGroup
 	fail := func() { t.Error("nobody was there to hurry or to cut off") }
 	if err := waitEnded(context.Background(), &none, fail, fail); err != nil {

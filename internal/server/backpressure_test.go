@@ -21,7 +21,7 @@ func (c *testConn) setLarge(key string, size int) {
 
 // A few bytes of input ask for gigabytes of output: the session stops and goes on
 // as its output is taken.
-func TestLittleInputCannotAskForUnboundedOutput(t *testing.T) {
+func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 2000
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestLittleInputCannotAskForUnboundedOutput(t *testing.T) {
 	}
 }
 
-func TestOneReplyCannotExceedTheOutputLimit(t *testing.T) {
+func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	const size = 100 << 10
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }})
 	c := h.connect()
@@ -89,7 +89,7 @@ func TestOneReplyCannotExceedTheOutputLimit(t *testing.T) {
 }
 
 // In a cluster, the replies of many writes may exist before the first is sent.
-func TestOldValuesOfWaitingWritesAreBounded(t *testing.T) {
+func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	const size, total = 200 << 10, 1 << 20
 	h, p := clustered(t, harnessOptions{settings: func(c *config.Server) { c.BufferLimit = total }})
 	c, n := h.connect(), h.connectNative()
@@ -119,7 +119,7 @@ func TestOldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	}
 }
 
-func TestScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
+func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	const keys, size = 60, 300 << 10
 	h := newHarness(t, harnessOptions{})
 	h.srv.limits.MaxFrame = 2 << 20
@@ -150,7 +150,7 @@ func TestScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 
 // A stream whose reads always end within a command is not a command that never
 // ends.
-func TestAStreamThatNeverPausesIsNotCutOff(t *testing.T) {
+func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.FrameTimeout = 30 * time.Second }})
 	c := h.connect()
 	c.send("PI")
@@ -172,7 +172,7 @@ func TestAStreamThatNeverPausesIsNotCutOff(t *testing.T) {
 
 // The applier brings waits back in its own order. A wait that it has rendered and
 // not brought back yet is still its own.
-func TestAWaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
+func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.input("SET a 1\r\nSET b 2\r\nSET c 3\r\n")
@@ -194,7 +194,7 @@ func TestAWaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 }
 
 // A session that is over waits for what it has begun, and takes nothing more.
-func TestGarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
+func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	c := h.connect()
 	if got := c.send("AUTH root root\r\n*1\r\nx"); got != "+OK\r\n-ERR Protocol error: expected '$', got 'x'\r\n" {

@@ -72,7 +72,7 @@ func onServers(t *testing.T, test func(t *testing.T, h *harness)) {
 	})
 }
 
-func TestBlockingCommandsWaitForAnElement(t *testing.T) {
+func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		other := h.talker(t)
 		for _, test := range []struct{ request, push, want string }{
@@ -107,7 +107,7 @@ func TestBlockingCommandsWaitForAnElement(t *testing.T) {
 	})
 }
 
-func TestBlockingCommandsThatNeedNotWait(t *testing.T) {
+func TestBlockingCommands_AnswerAtOnceIfTheyCan(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c := h.talker(t)
 		c.asks("RPUSH a 1 2 3 4 5\r\nSET s x\r\n", ":5", "+OK")
@@ -120,7 +120,7 @@ func TestBlockingCommandsThatNeedNotWait(t *testing.T) {
 	})
 }
 
-func TestABlockedClientIsReleased(t *testing.T) {
+func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		other := h.talker(t)
 		c := h.talker(t)
@@ -140,7 +140,7 @@ func TestABlockedClientIsReleased(t *testing.T) {
 }
 
 // Whoever has disconnected takes nothing, and the next client gets the element.
-func TestAnElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
+func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		gone, next, other := h.talker(t), h.talker(t), h.talker(t)
 		gone.say("BLPOP a 0\r\n")
@@ -154,7 +154,7 @@ func TestAnElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 	})
 }
 
-func TestBlockedClientsAreServedInTheOrderOfTheirArrival(t *testing.T) {
+func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		const n = 20
 		other := h.talker(t)
@@ -179,7 +179,7 @@ func TestBlockedClientsAreServedInTheOrderOfTheirArrival(t *testing.T) {
 }
 
 // Each element is handed out once, whatever clients do at the same time.
-func TestEveryElementIsHandedOutOnce(t *testing.T) {
+func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		const workers, jobs = 8, 2000
 		done := make(chan string, jobs)
@@ -224,7 +224,7 @@ func TestEveryElementIsHandedOutOnce(t *testing.T) {
 	})
 }
 
-func TestAServerThatStopsReleasesBlockedClients(t *testing.T) {
+func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -238,7 +238,7 @@ func TestAServerThatStopsReleasesBlockedClients(t *testing.T) {
 	})
 }
 
-func TestABlockedClientFollowsTheLeader(t *testing.T) {
+func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c, other := h.connect(), h.connect()
 	wait := func() {
@@ -295,7 +295,7 @@ func TestABlockedClientFollowsTheLeader(t *testing.T) {
 	}
 }
 
-func TestConsumersWaitForEntries(t *testing.T) {
+func TestXRead_ConsumersWaitForEntries(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		other := h.talker(t)
 		other.asks("XGROUP CREATE s g $ MKSTREAM\r\n", "+OK")

@@ -3,7 +3,7 @@ package server
 import "testing"
 
 // A data type works in every way in which a client can use it.
-func TestCollectionsWorkEverywhere(t *testing.T) {
+func TestCollections_WorkEverywhere(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range policies() {
 			t.Run(name, func(t *testing.T) {

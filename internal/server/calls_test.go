@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestBucketsHoldWhatTheirBoundsSay(t *testing.T) {
+func TestCallStats_BucketsHoldWhatTheirBoundsSay(t *testing.T) {
 	bounds := LatencyBounds()
 	if len(bounds) != latencyBuckets-1 {
 		t.Fatalf("%d bounds for %d buckets", len(bounds), latencyBuckets)
@@ -25,7 +25,7 @@ func TestBucketsHoldWhatTheirBoundsSay(t *testing.T) {
 	}
 }
 
-func TestCallsAreCounted(t *testing.T) {
+func TestCallStats_CallsAreCounted(t *testing.T) {
 	var c callStats
 	if _, called := c.Figures(); called {
 		t.Error("calls before the first")
@@ -55,7 +55,7 @@ func TestCallsAreCounted(t *testing.T) {
 	}
 }
 
-func TestEveryReasonAndProtocolHasAName(t *testing.T) {
+func TestCallStats_EveryReasonAndProtocolHasAName(t *testing.T) {
 	seen := map[string]bool{}
 	for r := ClosedByPeer; r < CloseReasons; r++ {
 		if r.String() == "" || seen[r.String()] {

@@ -30,7 +30,7 @@ func reply(write func(w *resp.Writer)) string {
 	return string(w.Buf)
 }
 
-func TestHelloSaysWhatItAsksFor(t *testing.T) {
+func TestHello_SaysWhatItAsksFor(t *testing.T) {
 	for line, want := range map[string]string{
 		"HELLO":                         "2 user= name=",
 		"HELLO 3":                       "3 user= name=",
@@ -53,7 +53,7 @@ func TestHelloSaysWhatItAsksFor(t *testing.T) {
 	}
 }
 
-func TestAuthIsAnsweredWithoutUsersAsByRedis(t *testing.T) {
+func TestAuth_IsAnsweredWithoutUsersAsByRedis(t *testing.T) {
 	for line, want := range map[string]string{
 		"AUTH pw":         "-" + errNoPassword.Error() + "\r\n",
 		"AUTH default pw": "+OK\r\n",
@@ -73,7 +73,7 @@ func TestAuthIsAnsweredWithoutUsersAsByRedis(t *testing.T) {
 	}
 }
 
-func TestALimitedLoginIsToldWhenToTryAgain(t *testing.T) {
+func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
 	limited := fmt.Errorf("login: %w", &auth.LimitedError{RetryAfter: 1500 * time.Millisecond})
 	if got := loginError(limited).Error(); !strings.HasSuffix(got, "try again in 2 s") {
 		t.Errorf("got %q", got)
@@ -83,7 +83,7 @@ func TestALimitedLoginIsToldWhenToTryAgain(t *testing.T) {
 	}
 }
 
-func TestClientsAreListedInTheOrderOfTheirIDs(t *testing.T) {
+func TestClientList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
 	at := netip.MustParseAddrPort("127.0.0.1:9")
 	var names clientNames
 	if err := names.SetName(argsOf("CLIENT SETNAME me")); err != nil {
@@ -139,7 +139,7 @@ func TestClientsAreListedInTheOrderOfTheirIDs(t *testing.T) {
 	}
 }
 
-func TestNamesAreVisibleASCII(t *testing.T) {
+func TestClientSetName_NamesAreVisibleASCII(t *testing.T) {
 	var n clientNames
 	for _, name := range []string{"a b", "a\n", "é", "\x7f"} {
 		if err := n.SetName([][]byte{nil, nil, []byte(name)}); err != errClientName {
@@ -154,7 +154,7 @@ func TestNamesAreVisibleASCII(t *testing.T) {
 	}
 }
 
-func TestScanArguments(t *testing.T) {
+func TestScan_ChecksItsArguments(t *testing.T) {
 	for line, want := range map[string]string{
 		"SCAN 0":                               "0 10  ",
 		"SCAN 9007199254740991 COUNT 1":        "18014398509481982 1  ",
@@ -182,7 +182,7 @@ func TestScanArguments(t *testing.T) {
 	}
 }
 
-func TestReadLevelsAreNamedByTheWordsThatChooseThem(t *testing.T) {
+func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 	for level := wire.ConsistencyDefault; level <= wire.Local; level++ {
 		line := "VEGA CONSISTENCY " + LevelName(level)
 		if level == wire.Bounded {
@@ -203,7 +203,7 @@ func TestReadLevelsAreNamedByTheWordsThatChooseThem(t *testing.T) {
 	}
 }
 
-func TestInfoHasTheSectionsThatWereAskedFor(t *testing.T) {
+func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
 	write := func(of string, b *infoText) { b.Field("of", of) }
 	sections := []infoSection[string]{{Name: "One", Write: write}, {Name: "Two", Write: write}, {Name: "More", Write: write, Extra: true}}
 	text := func(names ...string) string {
@@ -231,7 +231,7 @@ func TestInfoHasTheSectionsThatWereAskedFor(t *testing.T) {
 	}
 }
 
-func TestConfigGetMatchesInAnyCase(t *testing.T) {
+func TestConfigGet_MatchesInAnyCase(t *testing.T) {
 	parameters := func(match func(string) bool) (pairs []config.Pair) {
 		for _, name := range []string{"addr", "admin-addr", "fsync"} {
 			if match(name) {
@@ -246,7 +246,7 @@ func TestConfigGetMatchesInAnyCase(t *testing.T) {
 	}
 }
 
-func TestEveryKeyOfACommandMustBePermitted(t *testing.T) {
+func TestRights_EveryKeyOfACommandMustBePermitted(t *testing.T) {
 	spec := func(line string) (*command.Spec, [][]byte) {
 		args := argsOf(line)
 		spec, err := command.Resolve(args)

@@ -8,7 +8,7 @@ import (
 )
 
 // The texts are those of Redis 7.4.
-func TestClientControlAnswersAsRedisDoes(t *testing.T) {
+func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	for _, test := range []struct{ request, want string }{
 		{"CLIENT KILL 1.1.1.1:1", "-ERR No such client\r\n"},
@@ -38,7 +38,7 @@ func TestClientControlAnswersAsRedisDoes(t *testing.T) {
 	}
 }
 
-func TestAKilledClientIsDisconnected(t *testing.T) {
+func TestClientKill_DisconnectsTheClient(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -55,7 +55,7 @@ func TestAKilledClientIsDisconnected(t *testing.T) {
 	})
 }
 
-func TestMonitorShowsTheCommandsOfOthers(t *testing.T) {
+func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	watching, other := h.connect(), h.connect()
 	if got := watching.send("MONITOR\r\n"); got != "+OK\r\n" {
@@ -86,7 +86,7 @@ func TestMonitorShowsTheCommandsOfOthers(t *testing.T) {
 	}
 }
 
-func TestPausedClientsWait(t *testing.T) {
+func TestClientPause_MakesClientsWait(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)

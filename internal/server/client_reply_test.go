@@ -2,7 +2,7 @@ package server
 
 import "testing"
 
-func TestClientsThatWantNoReplies(t *testing.T) {
+func TestClientReply_TurnsRepliesOffAndOn(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	for _, c := range []struct{ input, want string }{
 		{"CLIENT REPLY OFF\r\nSET k v\r\nGET k\r\nNOSUCH\r\nMSET a 1 b 2\r\nCLIENT REPLY ON\r\nGET k\r\n", "+OK\r\n" + bulk("v")},

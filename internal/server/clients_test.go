@@ -94,7 +94,7 @@ func (f *fakeCluster) calls() (all, failed uint64) {
 	return all, failed
 }
 
-func TestClusterClientsFindTheLeaders(t *testing.T) {
+func TestClusterClients_FindTheLeaders(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	run := func(name string, open func(t *testing.T, f *fakeCluster) (set func(key, value string) error, get func(key string) (string, error))) {
@@ -145,7 +145,7 @@ func TestClusterClientsFindTheLeaders(t *testing.T) {
 }
 
 // What clients make of CLUSTER's replies is what the topology says.
-func TestClientsReadClusterReplies(t *testing.T) {
+func TestClusterClients_ReadClusterReplies(t *testing.T) {
 	f := newFakeCluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -167,7 +167,7 @@ func TestClientsReadClusterReplies(t *testing.T) {
 }
 
 // A cluster client's scan walks the nodes that it takes for masters.
-func TestClusterClientsScanEveryKey(t *testing.T) {
+func TestClusterClients_ScanEveryKey(t *testing.T) {
 	f := newFakeCluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -219,7 +219,7 @@ func TestClusterClientsScanEveryKey(t *testing.T) {
 }
 
 // Clients that read from replicas say READONLY. A node that leads nothing is a replica.
-func TestClusterClientsMayReadFromReplicas(t *testing.T) {
+func TestClusterClients_MayReadFromReplicas(t *testing.T) {
 	f := newFakeCluster(t)
 	for p := range f.topology.Partitions {
 		f.topology.Partitions[p].Leader = 0

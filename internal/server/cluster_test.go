@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestAPipelineOfReadsWaitsTogether(t *testing.T) {
+func TestCluster_PipelineOfReadsWaitsTogether(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	if got := c.input("GET a\r\nGET b\r\nMGET {a}1 {a}2\r\nEXISTS c\r\nGET d e\r\nTTL a\r\n"); got != "" {
@@ -39,7 +39,7 @@ func TestAPipelineOfReadsWaitsTogether(t *testing.T) {
 	}
 }
 
-func TestReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
+func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.input("SET a 1\r\nSET b 1\r\nGET a\r\nGET b\r\nSET a 2\r\nGET a\r\n")
@@ -66,9 +66,9 @@ func TestReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestPipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne is the test without "on a node
+// TestCluster_PipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne is the test without "on a node
 // with peers", where writes are committed and reads get leave at random moments.
-func TestPipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne(t *testing.T) {
+func TestCluster_PipelinesOnANodeWithPeersAreAnsweredAsIfOneByOne(t *testing.T) {
 	for _, ballast := range []int{0, aheadFrom} { // with it, reads are looked at ahead
 		t.Run(fmt.Sprint("ballast=", ballast), func(t *testing.T) { pipelinesWithPeers(t, ballast) })
 	}
@@ -131,7 +131,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 
 // Reads that wait together are executed one by one, as there is room for their
 // replies.
-func TestReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
+func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 	const size, gets = 512 << 10, 500
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
@@ -173,7 +173,7 @@ func TestReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 }
 
 // Copies of what was asked are bounded as well.
-func TestReadsThatWaitHoldABoundedAmount(t *testing.T) {
+func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	key := strings.Repeat("k", 60<<10)
 	for name, conn := range map[string]*testConn{"resp": h.connect(), "native": h.connectNative()} {
@@ -199,7 +199,7 @@ func TestReadsThatWaitHoldABoundedAmount(t *testing.T) {
 	}
 }
 
-func TestRedirectionsAreThoseOfRedis(t *testing.T) {
+func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	here, there, nowhere, unknown := h.keyIn(0), h.keyIn(1), h.keyIn(2), h.keyIn(3)
@@ -237,7 +237,7 @@ func TestRedirectionsAreThoseOfRedis(t *testing.T) {
 
 // A node that does not lead the key's partition must not refuse for want of memory
 // what the leader has room for.
-func TestAFullNodeSendsWritesToTheLeader(t *testing.T) {
+func TestCluster_FullNodeSendsWritesToTheLeader(t *testing.T) {
 	h, p := clustered(t, harnessOptions{settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	h.preload("much", 2<<20)
 	c, n := h.connect(), h.connectNative()
@@ -253,7 +253,7 @@ func TestAFullNodeSendsWritesToTheLeader(t *testing.T) {
 	expect(t, "here", n.put(here, "v"), wire.MemoryLimit, "")
 }
 
-func TestWritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
+func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	elsewhere := &node.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
@@ -287,7 +287,7 @@ func TestWritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 
 // A write of several partitions on a node that gets its first peer meanwhile may be
 // executed in part. That must not look like success, nor like a refusal.
-func TestAWriteThatIsExecutedInPartIsUnknown(t *testing.T) {
+func TestCluster_WriteThatIsExecutedInPartIsUnknown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	input := func(command string) {
@@ -319,7 +319,7 @@ func TestAWriteThatIsExecutedInPartIsUnknown(t *testing.T) {
 
 // A replica that has got leave for a read may be replaced, or go, before the read's
 // turn comes.
-func TestAReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
+func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c, n := h.connect(), h.connectNative()
 	h.preload("k", 3)
@@ -354,7 +354,7 @@ func TestAReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
 }
 
 // Between the look at the node and the write the node may have got its first peer.
-func TestAWriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
+func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.lone = true
 	c, n := h.connect(), h.connectNative()
@@ -390,7 +390,7 @@ func TestAWriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 	}
 }
 
-func TestAReadAsksForTheLevelOfItsConnection(t *testing.T) {
+func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.elsewhere("10.0.0.2:7000", 1)
 	p.missing[2] = true
@@ -437,7 +437,7 @@ func TestAReadAsksForTheLevelOfItsConnection(t *testing.T) {
 	}
 }
 
-func TestALeaseThatEndsMeanwhileIsNotShown(t *testing.T) {
+func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c, n := h.connect(), h.connectNative()
 	c.input("SET k secret\r\n")
@@ -471,7 +471,7 @@ func keysBody(keys ...string) []byte {
 
 // At level session a connection sees what it has written and seen before, on a
 // replica that is behind as well.
-func TestASessionRemembersWhatItHasSeen(t *testing.T) {
+func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	key := h.keyIn(3)
@@ -499,7 +499,7 @@ func TestASessionRemembersWhatItHasSeen(t *testing.T) {
 	}
 }
 
-func TestScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
+func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	for i := range 8 {
 		for j := range 10 {

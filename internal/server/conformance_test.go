@@ -12,9 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestSessionsAnswerAsRedisDoes puts the conformance cases of package command to
+// TestConformance_SessionsAnswerAsRedisDoes puts the conformance cases of package command to
 // sessions of nodes that keep their data in each way.
-func TestSessionsAnswerAsRedisDoes(t *testing.T) {
+func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
 			datadriven.Walk(t, "../command/testdata/conformance", func(t *testing.T, path string) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestDatabasesAreSeparate(t *testing.T) {
+func TestDatabases_AreSeparate(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -52,7 +52,7 @@ func TestDatabasesAreSeparate(t *testing.T) {
 }
 
 // Keys that look like stored keys of another database are ordinary keys of their own.
-func TestKeysThatLikeStoredKeysBegin(t *testing.T) {
+func TestDatabases_KeepKeysThatBeginLikeStoredKeys(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	if got := c.send("SELECT 1\r\nSET k one\r\nSELECT 0\r\n"); got != "+OK\r\n+OK\r\n+OK\r\n" {
 		t.Fatal(got)
@@ -70,14 +70,14 @@ func TestKeysThatLikeStoredKeysBegin(t *testing.T) {
 	}
 }
 
-func TestUsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
+func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
 	c := guarded(t, harnessOptions{}).connect()
 	if got := c.send("AUTH shop shop\r\nSELECT 1\r\nSET shop:1 x\r\nSET other x\r\nKEYS *\r\nEXISTS shop:1\r\n"); !strings.HasPrefix(got, "+OK\r\n+OK\r\n+OK\r\n-NOPERM") || !strings.HasSuffix(got, "*1\r\n$6\r\nshop:1\r\n:1\r\n") {
 		t.Errorf("%q", got)
 	}
 }
 
-func TestDatabasesOfACluster(t *testing.T) {
+func TestDatabases_WorkInACluster(t *testing.T) {
 	c := newForwardingHarness(t, func(*Options) {}).connect()
 	c.ses.serveCluster()
 	for _, test := range []struct{ requests, want string }{
@@ -94,7 +94,7 @@ func TestDatabasesOfACluster(t *testing.T) {
 }
 
 // Readers of several partitions see either the databases before SWAPDB or those after it.
-func TestDatabasesAreExchangedAtOneMoment(t *testing.T) {
+func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	const keys = 64
 	load, get := "", "MGET"

@@ -2,7 +2,7 @@ package server
 
 import "testing"
 
-func TestClientsLeaveDescriptorsToTheRestOfTheProcess(t *testing.T) {
+func TestClients_LeaveDescriptorsToTheRestOfTheProcess(t *testing.T) {
 	for limit, want := range map[int]descriptors{
 		0:         {lingering: maxFarewells},
 		20:        {20, 10, 2},

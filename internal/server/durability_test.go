@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestAWriteMayAskForMoreDurabilityThanTheNodeHas cuts the power right after the
+// TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas cuts the power right after the
 // reply: what asked for always must be there, whatever the node's policy is.
-func TestAWriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
+func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
 	batch := wire.BeginBatch(nil)
 	for _, key := range []string{"batched-1", "batched-2"} {
 		start := len(batch)

@@ -30,8 +30,8 @@ func openDescriptors(t *testing.T) (n int, what []string) {
 	return len(entries), what
 }
 
-// TestNoDescriptorIsLeaked leaves connections in every state when the server stops.
-func TestNoDescriptorIsLeaked(t *testing.T) {
+// TestEventLoop_NoDescriptorIsLeaked leaves connections in every state when the server stops.
+func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
 		h.connect().send(fmt.Sprintf("SET big %s\r\n", strings.Repeat("x", 60<<10)))
@@ -66,9 +66,9 @@ func TestNoDescriptorIsLeaked(t *testing.T) {
 	})
 }
 
-// TestAnIdleConnectionIsCheap measures what connections hold that have worked and
+// TestEventLoop_IdleConnectionIsCheap measures what connections hold that have worked and
 // now rest. The clients are bare descriptors, so the process's memory is the server's.
-func TestAnIdleConnectionIsCheap(t *testing.T) {
+func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	const each = 8 << 10
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -126,7 +126,7 @@ func TestAnIdleConnectionIsCheap(t *testing.T) {
 }
 
 // That happens when the loop wants to sync, finds the log's goroutine at work, and has sent all held replies meanwhile.
-func TestALoopThatHasNoRepliesToHoldStillAnswersLaterWrites(t *testing.T) {
+func TestEventLoop_LoopThatHasNoRepliesToHoldStillAnswersLaterWrites(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
 	h.listen("loops")
 	conn := h.dial()
@@ -162,7 +162,7 @@ func memoryInUse() int64 {
 }
 
 // Out of descriptors, the server waits and goes on, and does not spin meanwhile.
-func TestRunningOutOfDescriptorsPausesAccepting(t *testing.T) {
+func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.listen("loops")
 	l := h.srv.driver.(*loopDriver).loops[0]
@@ -181,7 +181,7 @@ func TestRunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 }
 
 // Whoever is late must not reach a descriptor that is another file's by now.
-func TestAnEndedLoopTakesNoMail(t *testing.T) {
+func TestEventLoop_EndedLoopTakesNoMail(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.listen("loops")
 	h.dial()

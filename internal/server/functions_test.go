@@ -13,7 +13,7 @@ redis.register_function('raise', function(keys, args) return redis.call('INCRBY'
 redis.register_function{function_name='read', flags={'no-writes'}, callback=function(keys) return redis.call('GET', keys[1]) end}
 redis.register_function('endless', function(keys) redis.call('SET', keys[1], 1) while true do end end)`
 
-func TestFunctions(t *testing.T) {
+func TestFCall_RunsTheFunctionsOfALibrary(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	if name, err := c.FunctionLoad(ctx, counters).Result(); name != "counters" || err != nil {
@@ -50,7 +50,7 @@ func TestFunctions(t *testing.T) {
 	}
 }
 
-func TestLibrariesAreRestored(t *testing.T) {
+func TestFunctionRestore_RestoresLibraries(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	one := func(n int) string {
@@ -91,7 +91,7 @@ func TestLibrariesAreRestored(t *testing.T) {
 	}
 }
 
-func TestAKilledFunctionHasWrittenNothing(t *testing.T) {
+func TestFunctionKill_KilledFunctionHasWrittenNothing(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	c.FunctionLoad(ctx, counters)
@@ -116,7 +116,7 @@ func TestAKilledFunctionHasWrittenNothing(t *testing.T) {
 	}
 }
 
-func TestAReadOnlyScriptDoesNotBindTheRestOfItsTransaction(t *testing.T) {
+func TestExec_ReadOnlyScriptDoesNotBindTheRestOfItsTransaction(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{})
 	replies, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
 		p.EvalRO(t.Context(), "return 1", nil)

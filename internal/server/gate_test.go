@@ -24,9 +24,9 @@ func (c *testConn) early(input string) string {
 	return c.take()
 }
 
-// TestNoReplyShowsAWriteBeforeItIsDurable hangs an fsync. Until it ends, no kind of read over either protocol may show
+// TestDurability_NoReplyShowsAWriteBeforeItIsDurable hangs an fsync. Until it ends, no kind of read over either protocol may show
 // that a key was set, created, deleted or replaced by one that has expired. Other keys are served meanwhile.
-func TestNoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
+func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 	setup := h.connect()
@@ -121,9 +121,9 @@ func (h *harness) sibling(key string) string {
 	}
 }
 
-// TestClientsAreServedWhileAnFsyncHangs is the same over sockets: replies that wait are counted as output, and a client
+// TestDurability_ClientsAreServedWhileAnFsyncHangs is the same over sockets: replies that wait are counted as output, and a client
 // for which too much of it waits is not read from.
-func TestClientsAreServedWhileAnFsyncHangs(t *testing.T) {
+func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 	const size, gets = 100 << 10, 200
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := newStallingDisk()
@@ -156,7 +156,7 @@ func TestClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 }
 
 // Large writes fill the log's queue. Both protocols then empty it and go on, instead of refusing a write.
-func TestAFullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
+func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.EverySec, segment: 64 << 20}) // a new segment could be late
 	c := h.connectNative()
 	var requests string
@@ -178,7 +178,7 @@ func TestAFullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 }
 
 // The client has lost its connection while the reply to its first attempt waited for the disk.
-func TestARepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
+func TestDurability_RepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 	first, second := h.connectNative(), h.connectNative()

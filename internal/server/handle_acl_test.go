@@ -6,7 +6,7 @@ import (
 )
 
 // The texts are those of Redis 7.4.
-func TestACLCommands(t *testing.T) {
+func TestACL_AnswersItsSubcommands(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	shop, c := h.connect(), h.connect()
 	if got := shop.send("AUTH shop wrong\r\nAUTH shop shop\r\nGET other\r\nCONFIG GET save\r\nACL WHOAMI\r\nACL USERS\r\n"); !strings.Contains(got, "$4\r\nshop\r\n") || strings.Count(got, "-NOPERM") != 3 {
@@ -47,7 +47,7 @@ func TestACLCommands(t *testing.T) {
 	}
 }
 
-func TestUsersAreChangedWithACLCommands(t *testing.T) {
+func TestACL_ChangesUsers(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	c, bob := h.connect(), h.connect()
 	c.send("AUTH root root\r\n")

@@ -64,7 +64,7 @@ func guarded(t *testing.T, o harnessOptions) *harness {
 	return h
 }
 
-func TestOnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
+func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	for _, command := range []string{"GET a", "SET a 1", "INFO", "CONFIG GET *", "CLIENT LIST", "COMMAND", "KEYS *", "SHUTDOWN", "PING", "CLUSTER SLOTS", "FLUSHALL", "HELLO 3"} {
 		if got := h.connect().send(command + "\r\n"); !strings.HasPrefix(got, "-NOAUTH ") {
@@ -76,7 +76,7 @@ func TestOnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
 	}
 }
 
-func TestLimitsBeforeAuthenticationAreTight(t *testing.T) {
+func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	for name, input := range map[string]string{
 		"11 arguments":      "*11\r\n",
@@ -100,7 +100,7 @@ func TestLimitsBeforeAuthenticationAreTight(t *testing.T) {
 	}
 }
 
-func TestAuthenticationOpensWhatTheRoleAllows(t *testing.T) {
+func TestAuth_OpensWhatTheRoleAllows(t *testing.T) {
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
 			h := guarded(t, o)
@@ -139,7 +139,7 @@ func TestAuthenticationOpensWhatTheRoleAllows(t *testing.T) {
 	}
 }
 
-func TestWrongPasswordsAreRefusedAndLimited(t *testing.T) {
+func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.AuthFailuresPerMinute = 5 }})
 	limited := 0
 	for i := range 10 {
@@ -162,7 +162,7 @@ func TestWrongPasswordsAreRefusedAndLimited(t *testing.T) {
 	}
 }
 
-func TestNativeHandshakeChecksCredentials(t *testing.T) {
+func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	for password, want := range map[string]wire.Status{"root": wire.OK, "wrong": wire.Unauthenticated} {
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: password}
@@ -207,7 +207,7 @@ func (h *harness) reaped(c *testConn, after time.Duration) string {
 	return ""
 }
 
-func TestSlowPeersAreCutOff(t *testing.T) {
+func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
 	silent := h.connect()
 	if got := h.reaped(silent, 4*time.Second); got != "" {
@@ -237,7 +237,7 @@ func TestSlowPeersAreCutOff(t *testing.T) {
 	}
 }
 
-func TestRepliesThatNobodyReadsAreBounded(t *testing.T) {
+func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	const mib = 1 << 20
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
 	a, b, small := h.connect(), h.connect(), h.connect()
@@ -273,7 +273,7 @@ func TestRepliesThatNobodyReadsAreBounded(t *testing.T) {
 	}
 }
 
-func TestConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
+func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxConnections, c.MaxConnectionsPerAddress = 5, 3 }})
 	var open []*testConn
 	for range 3 {
@@ -289,7 +289,7 @@ func TestConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 	}
 }
 
-func TestNativeFramesPastTheLimitEndTheConnection(t *testing.T) {
+func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	c.send(string(hello.Append(nil)))
@@ -307,7 +307,7 @@ func TestNativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestKeysDoesNotHoldUpOtherClients(t *testing.T) {
+func TestKeys_DoesNotHoldUpOtherClients(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	busy, other := h.connect(), h.connect()
 	for i := range 5000 {
@@ -326,7 +326,7 @@ func TestKeysDoesNotHoldUpOtherClients(t *testing.T) {
 	}
 }
 
-func TestValuesUpToTheLimitAndNotBeyond(t *testing.T) {
+func TestValueLimit_AdmitsValuesUpToItAndNoLarger(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always, settings: func(c *config.Server) { c.MaxValueBytes = 256 << 10 }})
 	for _, size := range []int{0, 1, 256<<10 - 1, 256 << 10} {
 		c := h.connect()

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestHotKeysAreFoundAmongManyRareOnes(t *testing.T) {
+func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	c.send("GET before\r\n")
@@ -42,7 +42,7 @@ func TestHotKeysAreFoundAmongManyRareOnes(t *testing.T) {
 	}
 }
 
-func TestHotKeysTakeLimitedMemory(t *testing.T) {
+func TestHotKeys_TakeLimitedMemory(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.srv.HotKeys()
 	now := h.srv.nowMs()
@@ -59,7 +59,7 @@ func TestHotKeysTakeLimitedMemory(t *testing.T) {
 	}
 }
 
-func TestHotKeysOfTheNativeProtocolAreCounted(t *testing.T) {
+func TestHotKeys_OfTheNativeProtocolAreCounted(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.srv.HotKeys()
 	for range 2000 {
@@ -70,7 +70,7 @@ func TestHotKeysOfTheNativeProtocolAreCounted(t *testing.T) {
 	}
 }
 
-func TestTheLastSlowCommandsAreRemembered(t *testing.T) {
+func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	slowKept := h.srv.live.Current().SlowKept

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestAnEmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
+func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	c.send("SET a 1\r\n")
 	for request, want := range map[string]string{
@@ -23,7 +23,7 @@ func TestAnEmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 }
 
 // A page of SCAN compares a bounded number of bytes, whatever COUNT says.
-func TestScansOfLongKeysComeInShortPages(t *testing.T) {
+func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 	const keys, length = 300, 50 << 10
 	h := newHarness(t, harnessOptions{})
 	for i := range keys {
@@ -43,7 +43,7 @@ func TestScansOfLongKeysComeInShortPages(t *testing.T) {
 	}
 }
 
-func TestSlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
+func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	var log bytes.Buffer
 	h := newHarness(t, harnessOptions{server: func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }})
 	c := h.connect()

@@ -20,7 +20,7 @@ func seconds(h *harness, command string) (float64, uint64) {
 	return 0, 0
 }
 
-func TestTheLatencyOfAWriteIncludesTheDisk(t *testing.T) {
+func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 	const stalled = 30 * time.Millisecond
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
@@ -52,7 +52,7 @@ func TestTheLatencyOfAWriteIncludesTheDisk(t *testing.T) {
 	}
 }
 
-func TestCommandsOfTheConsoleAreNotPartOfTheLoad(t *testing.T) {
+func TestLatency_CommandsOfTheConsoleAreNotPartOfTheLoad(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.listen("loops")
 	here, there := net.Pipe()

@@ -30,7 +30,7 @@ func keepSending(conn net.Conn, text string) {
 }
 
 // A reset would destroy the error on its way to a client that has more to say.
-func TestAClientCanReadWhyItsConnectionEnds(t *testing.T) {
+func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxConnections = 1 }})
 		h.listen(driver)
@@ -58,7 +58,7 @@ func TestAClientCanReadWhyItsConnectionEnds(t *testing.T) {
 	})
 }
 
-func TestAClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
+func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func TestAClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
 }
 
 // Clients that always have commands under way get a reply for each one that was executed, and then the connection's end.
-func TestStoppingLosesNoReply(t *testing.T) {
+func TestStop_LosesNoReply(t *testing.T) {
 	const clients, batch, batches = 16, 50, 4
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
@@ -156,7 +156,7 @@ func (h *harness) counter(key string) (n int64) {
 }
 
 // Connections of a pool that nobody reads from must not delay a restart.
-func TestStoppingDoesNotWaitForIdleConnections(t *testing.T) {
+func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)

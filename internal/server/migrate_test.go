@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestMigrateMovesKeysOfAllTypes(t *testing.T) {
+func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		from, to := newHarness(t, harnessOptions{}), newHarness(t, harnessOptions{})
 		from.listen(driver)
@@ -26,7 +26,7 @@ func TestMigrateMovesKeysOfAllTypes(t *testing.T) {
 }
 
 // A write that the source has confirmed is at the target when the key is no longer at the source.
-func TestMigrateLosesNoWriteOfOtherClients(t *testing.T) {
+func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
 	from, to := newHarness(t, harnessOptions{}), newHarness(t, harnessOptions{})
 	to.listen("streams")
 	at := strings.Replace(to.srv.Addr().String(), ":", " ", 1)
@@ -61,7 +61,7 @@ func TestMigrateLosesNoWriteOfOtherClients(t *testing.T) {
 	}
 }
 
-func TestMigrateKeepsKeysWithoutConfirmation(t *testing.T) {
+func TestMigrate_KeepsKeysWithoutConfirmation(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -274,9 +274,9 @@ func appendCommand(dst []byte, args []string, line bool) []byte {
 	return dst
 }
 
-// TestPipelinesAreAnsweredAsIfOneByOne sends random pipelines, cut at random, while
+// TestPipelines_AreAnsweredAsIfOneByOne sends random pipelines, cut at random, while
 // finished writes come back and output is taken at random moments.
-func TestPipelinesAreAnsweredAsIfOneByOne(t *testing.T) {
+func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 	for name, o := range policies() {
 		for _, ballast := range []int{0, aheadFrom} { // with it, commands are looked at ahead
 			t.Run(fmt.Sprint(name, "/ballast=", ballast), func(t *testing.T) {

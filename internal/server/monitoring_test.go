@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-func TestSlowlogHasTheWordsOfRequests(t *testing.T) {
+func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	long := strings.Repeat("v", 130)
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\nCLIENT SETNAME me\r\nSLOWLOG RESET\r\n")
@@ -30,7 +30,7 @@ func TestSlowlogHasTheWordsOfRequests(t *testing.T) {
 	}
 }
 
-func TestSlowlogDoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
+func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\n")
@@ -45,7 +45,7 @@ func TestSlowlogDoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 }
 
 // The texts and shapes are those of Redis 7.4.
-func TestMonitoringCommandsAnswerAsRedisDoes(t *testing.T) {
+func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	h.srv.noteSlow(c.ses, "get set", nil, 150*time.Millisecond)
@@ -93,7 +93,7 @@ func TestMonitoringCommandsAnswerAsRedisDoes(t *testing.T) {
 	}
 }
 
-func TestSizesForPeopleAreThoseOfRedis(t *testing.T) {
+func TestInfo_SizesForPeopleAreThoseOfRedis(t *testing.T) {
 	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 65992: "64.45K", 20424 << 10: "19.95M", 3 << 30: "3.00G", 1 << 50: "1.00P", 1 << 62: "4096.00P"} {
 		if got := humanSize(n); got != want {
 			t.Errorf("%d: %s, want %s", n, got, want)
@@ -101,7 +101,7 @@ func TestSizesForPeopleAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-func TestWaitAOFWaitsForTheDisk(t *testing.T) {
+func TestWaitAOF_WaitsForTheDisk(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.EverySec})
 	if got := h.connect().send("SET a b\r\nWAITAOF 1 0 0\r\n"); got != "+OK\r\n*2\r\n:1\r\n:0\r\n" {
 		t.Errorf("%q", got)

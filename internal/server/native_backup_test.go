@@ -65,7 +65,7 @@ func (c *testConn) backupAll(partition int, most uint32) map[string]string {
 	return entries
 }
 
-func TestNativeBackupsHoldWhatWasAcknowledged(t *testing.T) {
+func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		want := map[string]string{}
 		for i := range 300 {
@@ -87,7 +87,7 @@ func TestNativeBackupsHoldWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-func TestNativeBackupsAreRefusedWithAReason(t *testing.T) {
+func TestNativeBackups_AreRefusedWithAReason(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		r, _ := c.backup(0, wire.BackupBody{Partition: 8})
 		expect(t, "no such partition", r, wire.InvalidArgument, "")

@@ -50,7 +50,7 @@ func (c *testConn) one(replies []wire.Response) wire.Response {
 	return replies[0]
 }
 
-func TestNativeReadsWaitForLeave(t *testing.T) {
+func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	a, b := h.keyIn(0), h.keyIn(1)
@@ -99,7 +99,7 @@ func (h *harness) oldestRead(p *peer) *wait {
 
 // One leave for each partition of a batch; keys of partitions that cannot be read get
 // their own status.
-func TestABatchOfReadsAsksOncePerPartition(t *testing.T) {
+func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	var keys []string
@@ -138,7 +138,7 @@ func TestABatchOfReadsAsksOncePerPartition(t *testing.T) {
 	}
 }
 
-func TestNativeRefusalsTellWhereToGo(t *testing.T) {
+func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.change(threeNodes(8))
 	h.srv.lookAtTopology()
@@ -175,7 +175,7 @@ func TestNativeRefusalsTellWhereToGo(t *testing.T) {
 	}
 }
 
-func TestNativeWritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
+func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	key, other := h.keyIn(0), h.keyIn(1)
@@ -214,7 +214,7 @@ func TestNativeWritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	}
 }
 
-func TestNativeScansKeepToTheCursorsPartition(t *testing.T) {
+func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.work(t, rand.New(rand.NewPCG(3, 4)))
 	c := h.connectNative()
@@ -269,7 +269,7 @@ func TestNativeScansKeepToTheCursorsPartition(t *testing.T) {
 	expect(t, "COUNT", c.do(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, int64(keys))))
 }
 
-func TestReceiptsSayWhatWasGiven(t *testing.T) {
+func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	key := h.keyIn(0)
@@ -321,7 +321,7 @@ func TestReceiptsSayWhatWasGiven(t *testing.T) {
 	}
 }
 
-func TestSessionsGoIntoEntries(t *testing.T) {
+func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	var id wire.SessionID
@@ -381,7 +381,7 @@ func commandOf(flags uint8, version uint8, args ...string) wire.Request {
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: body}
 }
 
-func TestCommandsByWayOfTheNativeProtocol(t *testing.T) {
+func TestNative_RunsRedisCommands(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		for _, step := range []struct {
@@ -430,7 +430,7 @@ func TestCommandsByWayOfTheNativeProtocol(t *testing.T) {
 	})
 }
 
-func TestCommandsAreHeldToTheUsersRights(t *testing.T) {
+func TestNative_CommandsAreHeldToTheUsersRights(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	c := h.connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "viewer", Password: "viewer"}
@@ -448,7 +448,7 @@ func TestCommandsAreHeldToTheUsersRights(t *testing.T) {
 	}
 }
 
-func TestAdminRequestsGoToTheNode(t *testing.T) {
+func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	ask := func(body string) wire.Response { return c.do(wire.OpAdmin, 0, []byte(body)) }
@@ -476,7 +476,7 @@ func TestAdminRequestsGoToTheNode(t *testing.T) {
 }
 
 // The permission is for the old partition, so every kind of read has to be repeated.
-func TestAReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
+func TestNative_ReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	const key = "moves"

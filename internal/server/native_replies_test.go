@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestSessions has the tests that need a real cluster. They share one, each with sessions of its own.
-func TestSessions(t *testing.T) {
+// TestSessions_ExecuteRepeatedWritesOnceInARealCluster has the tests that need a real cluster. They share one, each with sessions of its own.
+func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 	s := realCluster(t, wal.EverySec, func(c *config.Server) { c.MaxValueBytes = 1 << 20 })[0]
 	plain := redis.NewClient(&redis.Options{Addr: s.Addr().String()})
 	defer plain.Close()

@@ -85,7 +85,7 @@ func onNativePolicies(t *testing.T, test func(t *testing.T, c *testConn)) {
 	}
 }
 
-func TestNativePutsHonourTheirConditions(t *testing.T) {
+func TestNative_PutsHonourTheirConditions(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		put := func(flags uint8, value string, expiry, version uint64) wire.Response {
 			return c.do(wire.OpPut, flags, wire.AppendPut(nil, flags, "k", value, expiry, version))
@@ -121,7 +121,7 @@ func TestNativePutsHonourTheirConditions(t *testing.T) {
 	})
 }
 
-func TestNativeGetTellsMeta(t *testing.T) {
+func TestNative_GetTellsMeta(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		c.do(wire.OpPut, wire.WriteTTL, wire.AppendPut(nil, wire.WriteTTL, "k", "value", 5000, 0))
 		c.put("for-ever", "")
@@ -143,7 +143,7 @@ func TestNativeGetTellsMeta(t *testing.T) {
 	})
 }
 
-func TestNativeDeleteIncrementExpirePersist(t *testing.T) {
+func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		version := c.put("d", "v").Version
 		expect(t, "delete another version", c.do(wire.OpDelete, wire.WriteIfVersion, wire.AppendDelete(nil, wire.WriteIfVersion, "d", version+7)), wire.VersionMismatch, "")
@@ -223,7 +223,7 @@ func itemResults(t *testing.T, r wire.Response) (all []wire.ItemResult) {
 	}
 }
 
-func TestNativeBatchesKeepTheOrderOfTheirItems(t *testing.T) {
+func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 	const keys = 200
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		put := func(key, value string) writeItem {
@@ -283,7 +283,7 @@ func TestNativeBatchesKeepTheOrderOfTheirItems(t *testing.T) {
 }
 
 // The keys of a batch pass through a pipeline of three groups, which prefetches only if there is much data.
-func TestReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
+func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.preload("ballast", 2*aheadFrom)
 	c := h.connectNative()
@@ -309,7 +309,7 @@ func TestReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 	}
 }
 
-func TestNativeScansFindEveryKeyOnce(t *testing.T) {
+func TestNative_ScansFindEveryKeyOnce(t *testing.T) {
 	const keys = 3000
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		var items []writeItem
@@ -346,7 +346,7 @@ func TestNativeScansFindEveryKeyOnce(t *testing.T) {
 	})
 }
 
-func TestNativeServerOperations(t *testing.T) {
+func TestNative_AnswersServerOperations(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		c.put("k", "v")
 		expect(t, "PING", c.do(wire.OpPing, 0, []byte("echo")), wire.OK, "echo")
@@ -373,7 +373,7 @@ func TestNativeServerOperations(t *testing.T) {
 	})
 }
 
-func TestNativeHeadersAreHonoured(t *testing.T) {
+func TestNative_HeadersAreHonoured(t *testing.T) {
 	durability := map[string]wire.Durability{"always": wire.DurabilityAlways, "everysec": wire.DurabilityEverySec, "in-memory": wire.DurabilityNever}
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
@@ -397,7 +397,7 @@ func TestNativeHeadersAreHonoured(t *testing.T) {
 	}
 }
 
-func TestNativeRequestsAreRefusedWhileLoading(t *testing.T) {
+func TestNative_RequestsAreRefusedWhileLoading(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.beforeLoad()
 	c := h.connectNative()
@@ -410,7 +410,7 @@ func TestNativeRequestsAreRefusedWhileLoading(t *testing.T) {
 }
 
 // Every operation of a user is held to the user's role and prefixes.
-func TestNativeOperationsAreHeldToTheUsersRights(t *testing.T) {
+func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
 			h := guarded(t, o)
@@ -457,7 +457,7 @@ func TestNativeOperationsAreHeldToTheUsersRights(t *testing.T) {
 	}
 }
 
-func TestNativeInFlightIsLimited(t *testing.T) {
+func TestNative_InFlightIsLimited(t *testing.T) {
 	const limit, sent = 10, 100
 	h, p := clustered(t, harnessOptions{})
 	h.srv.limits.MaxInFlight = limit
@@ -489,7 +489,7 @@ func TestNativeInFlightIsLimited(t *testing.T) {
 }
 
 // A session in which a reloaded users file has something to say.
-func TestAReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
+func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	h := guarded(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
 	c := h.connect()
 	if got := c.send("AUTH shop shop\r\nSET shop:1 v\r\nSET other v\r\n"); got != "+OK\r\n+OK\r\n-NOPERM No permissions to access a key\r\n" {
@@ -520,7 +520,7 @@ func (c *testConn) numbered(sequence uint64, args ...string) wire.Request {
 }
 
 // A client of the proxy port whose leader was killed repeats its BLPOP at the next one. The list is empty by then, because the element was removed for it.
-func TestARepeatedPopGetsTheSameElement(t *testing.T) {
+func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		expect(t, "push", c.roundTrip(commandOf(0, 2, "RPUSH", "jobs", "a")), wire.OK, ":1\r\n")
 		for _, try := range []string{"first", "repeated"} {
@@ -532,7 +532,7 @@ func TestARepeatedPopGetsTheSameElement(t *testing.T) {
 
 // A node that takes over from a killed leader does not know the leader's scripts. An EVALSHA that the client repeats there must not get NOSCRIPT if it
 // was executed, because EVAL follows that.
-func TestARepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testing.T) {
+func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testing.T) {
 	onNativePolicies(t, func(t *testing.T, c *testConn) {
 		scripts := c.h.connect()
 		sha := strings.Split(scripts.send("SCRIPT LOAD \"return redis.call('INCR', KEYS[1])\"\r\n"), "\r\n")[1]

@@ -19,7 +19,7 @@ func (h *harness) putOther(key string) {
 	stripe.Put(hash, []byte(key), []byte("packed"), store.Meta{Version: 7, Kind: 1})
 }
 
-func TestNativeReadsRefuseValuesOfOtherTypes(t *testing.T) {
+func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connectNative()
 	h.preload("text", 3)
@@ -60,7 +60,7 @@ func TestNativeReadsRefuseValuesOfOtherTypes(t *testing.T) {
 }
 
 // A replica that may no longer be read must not tell the type of a value either.
-func TestATypeErrorNeedsPermissionToRead(t *testing.T) {
+func TestNative_TypeErrorNeedsPermissionToRead(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	key := h.keyIn(0)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestCommandsCauseTheEventsOfRedis(t *testing.T) {
+func TestKeyspaceEvents_CommandsCauseTheEventsOfRedis(t *testing.T) {
 	recorded, err := os.ReadFile("testdata/events.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ var (
 
 // A client that takes cursors for floating-point numbers sees every key, also in the last of as many partitions as
 // there can be, and while the table grows.
-func TestAScanWithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
+func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 	const keys = 3000
 	for _, partitions := range []int{1, 8, 4096} {
 		h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.Partitions = partitions }})
@@ -55,7 +55,7 @@ func TestAScanWithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 	}
 }
 
-func TestTheLargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
+func TestScan_LargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	if got := c.send("SCAN 9007199254740992\r\n"); got != "-ERR invalid cursor\r\n" {
@@ -72,7 +72,7 @@ func TestTheLargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
 }
 
 // Replies in which every number is the server's own.
-func TestNumbersThatTheServerMakesUpAreExactInJavaScript(t *testing.T) {
+func TestNumbers_ThatTheServerMakesUpAreExactInJavaScript(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	c.send("SET k v\r\nSET k w\r\n")

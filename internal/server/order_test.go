@@ -9,7 +9,7 @@ import (
 
 // Whatever the keys and the order of the answers: two tasks with a key in common are
 // never out at once, those of one key go in the order of their arrival, and all go.
-func TestRequestsThatShareAKeyGoOneAfterTheOther(t *testing.T) {
+func TestOrder_RequestsThatShareAKeyGoOneAfterTheOther(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var o order
 		var running []*forward
@@ -70,7 +70,7 @@ func TestRequestsThatShareAKeyGoOneAfterTheOther(t *testing.T) {
 	})
 }
 
-func TestOnlyAWaitingRequestOfOneKeyTakesOthersIn(t *testing.T) {
+func TestOrder_OnlyAWaitingRequestOfOneKeyTakesOthersIn(t *testing.T) {
 	var o order
 	request := func(keys ...uint64) *forward { return &forward{ordered: ordered{keys: keys}} }
 	o.add(request(1))

@@ -12,7 +12,7 @@ import (
 )
 
 // Many clients do: both sides would only write if the server stopped reading.
-func TestAClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
+func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 	const size, gets = 4 << 10, 20_000 // 80 MiB: more than the kernel's buffers hold
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
@@ -31,7 +31,7 @@ func TestAClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 	})
 }
 
-func TestAPipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
+func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 	const size, gets = 4 << 10, 20_000
 	for name, test := range map[string]struct {
 		settings func(*config.Server)
@@ -66,7 +66,7 @@ func TestAPipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 	}
 }
 
-func TestOnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
+func TestOutput_OnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 8<<20, 100<<20 }})
 	var r outputRoom
 	for taken := range int64(100) {

@@ -36,7 +36,7 @@ func onOneLoop(t *testing.T, h *harness) (ping func()) {
 	}
 }
 
-func TestAnIdleLoopOfAClusterKeepsNoProcessor(t *testing.T) {
+func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
 	h, _ := clustered(t, harnessOptions{})
 	before := epollDescriptors(t)
 	ping := onOneLoop(t, h)
@@ -50,7 +50,7 @@ func TestAnIdleLoopOfAClusterKeepsNoProcessor(t *testing.T) {
 	}
 }
 
-func TestTheLoopOfASingleNodeParksOnlyWhileDataIsLoaded(t *testing.T) {
+func TestEventLoop_OfASingleNodeParksOnlyWhileDataIsLoaded(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	loading := h.beforeLoad()
 	ping := onOneLoop(t, h)

@@ -86,7 +86,7 @@ func settled(t *testing.T, s *Server) bool {
 	})
 }
 
-func TestClientsOfARealClusterThatMovesItsLeaders(t *testing.T) {
+func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		t.Run(policy.String(), func(t *testing.T) {
 			servers := realCluster(t, policy)

@@ -27,7 +27,7 @@ func twinTables(t *testing.T, n int) (a, b *store.Table) {
 	return tables[0], tables[1]
 }
 
-func TestAScanThatChangesTheNodeLeavesNothingOut(t *testing.T) {
+func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 	const n = 2000
 	a, b := twinTables(t, n)
 	if tagOf(a) == tagOf(b) {
@@ -69,7 +69,7 @@ func TestAScanThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 }
 
 // After a split, the old partition's table has copies of the moved entries for a while.
-func TestListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
+func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
 	h, _ := clustered(t, harnessOptions{})
 	h.preload("stays", 1)
 	h.preload("moves", 1)

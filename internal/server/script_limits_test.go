@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestAScriptThatListsKeysCannotStopWritesForLong(t *testing.T) {
+func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
 	h.srv.scripts.holding <- struct{}{} // orders the next line before the first hold
 	h.srv.scripts.holdFor = 20 * time.Millisecond
@@ -22,7 +22,7 @@ func TestAScriptThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	}
 }
 
-func TestWithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
+func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	if err := c.Do(ctx, "CONFIG", "SET", "lua-time-limit", "1", "list-max-ziplist-size", "5").Err(); err != nil {

@@ -22,7 +22,7 @@ func fillLarge(c *testConn, command string, n int) {
 }
 
 // A node with several partitions answers like a node with one, also after a power cut. Its log gets no whole collections.
-func TestLargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testing.T) {
+func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testing.T) {
 	disk := vfs.NewMem()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk, policy: wal.Always})
 	several, one := h.connect(), newHarness(t, harnessOptions{settings: func(s *config.Server) { s.Partitions = 1 }}).connect()
@@ -67,7 +67,7 @@ func TestLargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testin
 }
 
 // Each run copies a path of the tree. The sweeper alone frees only some hundred of them in a second.
-func TestScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
+func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	fillLarge(c, "RPUSH l %0100d", 4000)

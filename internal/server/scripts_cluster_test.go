@@ -28,7 +28,7 @@ func ledKey(t *testing.T, s *Server) (key string, partition int) {
 	return "", 0
 }
 
-func TestScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
+func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
 	servers := realCluster(t, wal.EverySec)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -92,7 +92,7 @@ func (c *nativeClient) do(sequence uint64, args ...string) string {
 }
 
 // The first attempt of an EVALSHA was executed in a partition that only the script has known. The next leader does not know the script.
-func TestARepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
+func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 	servers := realCluster(t, wal.EverySec)
 	s := servers[0]
 	key, _ := ledKey(t, s)
@@ -116,7 +116,7 @@ func TestARepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 }
 
 // A script decides by what it finds. Its second attempt finds what the first one has written, and must give the reply of the first.
-func TestARepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
+func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 	servers := realCluster(t, wal.EverySec)
 	key, _ := ledKey(t, servers[0])
 	c := newNativeClient(t, servers[0])
@@ -128,7 +128,7 @@ func TestARepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 }
 
 // A client gives up an attempt and sends the script again, on another connection. The first attempt arrives later, when it would find something else.
-func TestALateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
+func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 	servers := realCluster(t, wal.EverySec)
 	key, _ := ledKey(t, servers[0])
 	c := newNativeClient(t, servers[0])
@@ -146,7 +146,7 @@ func TestALateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 	}
 }
 
-func TestALateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
+func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
 	servers := realCluster(t, wal.EverySec)
 	key, _ := ledKey(t, servers[0])
 	c := newNativeClient(t, servers[0])
@@ -164,7 +164,7 @@ func TestALateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
 	}
 }
 
-func TestAScriptThatIsTooLargeFailsAlone(t *testing.T) {
+func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{dir: t.TempDir()})
 	ctx := t.Context()
 	first := c.Conn()
@@ -190,7 +190,7 @@ func TestAScriptThatIsTooLargeFailsAlone(t *testing.T) {
 }
 
 // The reply to a change of the libraries is lost, and the client sends it again to another node.
-func TestARepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
+func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
 	cluster := realCluster(t, wal.EverySec)
 	single, _ := scriptClient(t, harnessOptions{})
 	for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {

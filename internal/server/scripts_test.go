@@ -27,7 +27,7 @@ func scriptClient(t *testing.T, o harnessOptions) (*harness, *redis.Client) {
 	return h, c
 }
 
-func TestScriptsThroughAClient(t *testing.T) {
+func TestEvalSha_WorksThroughAClient(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
 	ctx := t.Context()
 	limiter := redis.NewScript(`local n = redis.call('INCR', KEYS[1])
@@ -90,7 +90,7 @@ func TestScriptsThroughAClient(t *testing.T) {
 }
 
 // Scripts move amounts between accounts in different partitions while other clients write them, too.
-func TestScriptsAreAtomic(t *testing.T) {
+func TestEval_IsAtomic(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{dir: t.TempDir(), policy: wal.EverySec})
 	ctx := t.Context()
 	accounts := []string{"a", "b", "c", "d"}
@@ -124,7 +124,7 @@ func TestScriptsAreAtomic(t *testing.T) {
 	}
 }
 
-func TestAScriptsDataIsBounded(t *testing.T) {
+func TestEval_DataIsBounded(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	d := newScriptData(h.srv)
 	defer d.copies.Close()
@@ -143,7 +143,7 @@ func TestAScriptsDataIsBounded(t *testing.T) {
 	}
 }
 
-func TestScriptsPublishAfterTheirWrites(t *testing.T) {
+func TestEval_PublishesAfterItsWrites(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	sub := c.Subscribe(ctx, "news")
@@ -166,7 +166,7 @@ func TestScriptsPublishAfterTheirWrites(t *testing.T) {
 	}
 }
 
-func TestAKilledScriptHasWrittenNothing(t *testing.T) {
+func TestScriptKill_KilledScriptHasWrittenNothing(t *testing.T) {
 	const endless = "redis.call('SET', KEYS[1], 1) while true do end"
 	t.Run("alone", func(t *testing.T) {
 		killedScript(t, func(ctx context.Context, c *redis.Client) error { return c.Eval(ctx, endless, []string{"k"}).Err() })
@@ -208,7 +208,7 @@ func killedScript(t *testing.T, run func(ctx context.Context, c *redis.Client) e
 	}
 }
 
-func TestMessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
+func TestEval_MessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -242,7 +242,7 @@ func TestMessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
 	})
 }
 
-func TestAScriptEndsWithTheServer(t *testing.T) {
+func TestEval_EndsWithTheServer(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
 	go c.Eval(t.Context(), "while true do end", nil)
 	h.await("a running script", func() bool {
@@ -274,7 +274,7 @@ func BenchmarkScript(b *testing.B) {
 }
 
 // Each pipeline appends to one list and to a key of its own, while another client writes to the same list.
-func TestAPipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
+func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	const source, scripts = `redis.call('SET', KEYS[1], ARGV[1]) return redis.call('RPUSH', KEYS[2], ARGV[1])`, 300
@@ -318,7 +318,7 @@ func TestAPipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	other.Wait()
 }
 
-func TestFewScriptsWithLargeRepliesRunAtOnce(t *testing.T) {
+func TestEval_FewScriptsWithLargeRepliesRunAtOnce(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.preload("k", 1<<20)
 	c := h.connect()

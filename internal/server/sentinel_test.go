@@ -2,7 +2,7 @@ package server
 
 import "testing"
 
-func TestSentinelCommandsOfASingleNode(t *testing.T) {
+func TestSentinel_AnswersForASingleNode(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect() // at 127.0.0.1:4000
 	for request, want := range map[string]string{
 		"SENTINEL get-master-addr-by-name mymaster": "*2\r\n$9\r\n127.0.0.1\r\n$4\r\n4000\r\n",

@@ -23,7 +23,7 @@ func policies() map[string]harnessOptions {
 	}
 }
 
-func TestRepliesComeInTheOrderOfRequests(t *testing.T) {
+func TestSession_RepliesComeInTheOrderOfRequests(t *testing.T) {
 	script := "SET a 1\r\nGET a\r\nINCR a\r\nNOSUCH\r\nINCR a\r\nINCRBY a x\r\nGET a\r\nPING\r\nDEL a b\r\nMSET x 1 y 2 z 3\r\nMGET x y z w\r\nKEYS x\r\nSET q 1\r\nGET q\r\nDBSIZE\r\n"
 	want := "+OK\r\n$1\r\n1\r\n:2\r\n-ERR unknown command 'NOSUCH', with args beginning with: \r\n:3\r\n-ERR value is not an integer or out of range\r\n$1\r\n3\r\n+PONG\r\n:1\r\n+OK\r\n*4\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n$-1\r\n*1\r\n$1\r\nx\r\n+OK\r\n$1\r\n1\r\n:4\r\n"
 	for name, o := range policies() {
@@ -35,7 +35,7 @@ func TestRepliesComeInTheOrderOfRequests(t *testing.T) {
 	}
 }
 
-func TestOutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
+func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 	script := "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nhello\r\nGET a\r\n*2\r\n$6\r\nSTRLEN\r\n$1\r\na\r\nSET \"b c\" 'd e'\r\nGET \"b c\"\r\nMSET p 1 q 2\r\nMGET p q\r\nDEL a p q\r\n"
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestOutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 	}
 }
 
-func TestAMillionPipelinedCommandsInOneWrite(t *testing.T) {
+func TestPipeline_OfAMillionCommandsInOneWriteIsAnswered(t *testing.T) {
 	n := 1_000_000
 	if testing.Short() { // the race detector makes each of them cost ten times as much
 		n = 50_000
@@ -83,7 +83,7 @@ func TestAMillionPipelinedCommandsInOneWrite(t *testing.T) {
 	}
 }
 
-func TestHotPathAllocatesNothing(t *testing.T) {
+func TestHotPath_AllocatesNothing(t *testing.T) {
 	for name, o := range map[string]harnessOptions{"in-memory": {}, "everysec": {dir: t.TempDir(), policy: wal.EverySec}} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, o)
@@ -120,7 +120,7 @@ func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
 }
 
 // With peers, neither reads that have leave at once allocate nor those that wait for it.
-func TestReadsWithLeaveAllocateNothing(t *testing.T) {
+func TestGet_AllocatesNothingInACluster(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	h.preload("key:000000000001", 8)
 	c, n := h.connect(), h.connectNative()
@@ -135,7 +135,7 @@ func TestReadsWithLeaveAllocateNothing(t *testing.T) {
 	allocatesNothing(t, n, hotNative()[1])
 }
 
-func TestEveryCallIsCountedOnce(t *testing.T) {
+func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, o)
@@ -153,7 +153,7 @@ func TestEveryCallIsCountedOnce(t *testing.T) {
 	}
 }
 
-func TestWritesPastTheMemoryLimitAreRefusedAndReadsGoOn(t *testing.T) {
+func TestMemoryLimit_WritesPastItAreRefusedAndReadsGoOn(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	c := h.connect()
 	value := strings.Repeat("x", 10_000)
@@ -255,7 +255,7 @@ func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 	}
 }
 
-func TestResetForgetsTheNameAndNotTheLibrary(t *testing.T) {
+func TestReset_ForgetsTheNameAndNotTheLibrary(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	c.input("CLIENT SETNAME me\r\nCLIENT SETINFO lib-name x\r\nCLIENT SETINFO lib-ver 2\r\nHELLO 3\r\n")
 	if got := c.input("RESET\r\nCLIENT INFO\r\n"); !strings.Contains(got, " name= ") || !strings.Contains(got, " resp=2 lib-name=x lib-ver=2 ") {

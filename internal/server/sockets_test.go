@@ -120,7 +120,7 @@ func write(t testing.TB, conn net.Conn, text string) {
 	}
 }
 
-func TestAPeerThatHalfClosesGetsEveryReply(t *testing.T) {
+func TestSockets_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	const n = 3000
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range policies() {
@@ -150,7 +150,7 @@ func TestAPeerThatHalfClosesGetsEveryReply(t *testing.T) {
 }
 
 // The error and the replies before it must arrive although the session is over.
-func TestRepliesBeforeAProtocolErrorArrive(t *testing.T) {
+func TestSockets_RepliesBeforeAProtocolErrorArrive(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range policies() {
 			t.Run(name, func(t *testing.T) {
@@ -167,7 +167,7 @@ func TestRepliesBeforeAProtocolErrorArrive(t *testing.T) {
 	})
 }
 
-func TestASlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
+func TestSockets_SlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
 	const values, size, rounds = 16, 256 << 10, 4
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
@@ -201,7 +201,7 @@ func TestASlowReaderGetsAllBytesInOrderAndIsSlowedDown(t *testing.T) {
 	})
 }
 
-func TestAThousandConnectionsComeAndGo(t *testing.T) {
+func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -234,7 +234,7 @@ func TestAThousandConnectionsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestConnectionsPastTheLimitAreToldSoAndPlacesAreGivenBack(t *testing.T) {
+func TestSockets_ConnectionsPastTheLimitAreToldSoAndPlacesAreGivenBack(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxConnections = 3 }})
 	h.listen("loops")
 	var open []*net.TCPConn
@@ -255,7 +255,7 @@ func TestConnectionsPastTheLimitAreToldSoAndPlacesAreGivenBack(t *testing.T) {
 	}
 }
 
-func TestBothProtocolsShareOnePort(t *testing.T) {
+func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
 		h.listen(driver)
@@ -319,7 +319,7 @@ func readReply(t *testing.T, in *bufio.Reader) (reply wire.Response) {
 
 // What comes behind a hello waits for the outcome of the login, whatever else
 // goes on at the server meanwhile.
-func TestRequestsMayFollowAHelloWithAPassword(t *testing.T) {
+func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := guarded(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
 		h.listen(driver)

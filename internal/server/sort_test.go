@@ -3,7 +3,7 @@ package server
 import "testing"
 
 // Commands with keys in several partitions, and SORT, which finds keys by patterns, work as on a server with one table.
-func TestCommandsReachAllKeysOfANode(t *testing.T) {
+func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -31,7 +31,7 @@ func TestCommandsReachAllKeysOfANode(t *testing.T) {
 }
 
 // In a cluster, the patterns must show that the keys are in the partition of the sorted one.
-func TestSortInAClusterStaysInItsPartition(t *testing.T) {
+func TestSort_InAClusterStaysInItsPartition(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	const refused = "-ERR the keys formed by the patterns of SORT may be in different partitions: put the key's hash tag before the *\r\n"
@@ -54,7 +54,7 @@ func TestSortInAClusterStaysInItsPartition(t *testing.T) {
 }
 
 // Keys that commands find or repeat are those of the connection's database.
-func TestKeysHaveTheirDatabase(t *testing.T) {
+func TestSort_KeysHaveTheirDatabase(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)

@@ -2,7 +2,7 @@ package server
 
 import "testing"
 
-func TestALoopKeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testing.T) {
+func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testing.T) {
 	const size = 2 * smallSpareBytes
 	var spare spareBuffers
 	for range 2 { // taking them makes room again

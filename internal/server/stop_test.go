@@ -27,7 +27,7 @@ func repliesTo(increments, reads int) (size int64) {
 	return size + int64(reads*len(fmt.Sprintf("$%d\r\n%d\r\n", digits, increments)))
 }
 
-func TestStoppingAnswersWhatIsInFlight(t *testing.T) {
+func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 	const writes = 200
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := newStallingDisk()
@@ -63,7 +63,7 @@ func TestStoppingAnswersWhatIsInFlight(t *testing.T) {
 
 // Clients that send without pause must not keep a server from stopping, and what
 // they were told must be on the disk.
-func TestStoppingUnderLoadIsQuickAndLosesNothing(t *testing.T) {
+func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 	const clients = 20
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := vfs.NewMem()
@@ -105,7 +105,7 @@ func TestStoppingUnderLoadIsQuickAndLosesNothing(t *testing.T) {
 }
 
 // A peer that does not read is waited for a little while and no more.
-func TestStoppingDoesNotWaitForPeersThatDoNotRead(t *testing.T) {
+func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
 		t.Parallel()
@@ -122,7 +122,7 @@ func TestStoppingDoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 	})
 }
 
-func TestStoppingWhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
+func TestStop_WhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := newStallingDisk()
 		h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
@@ -145,7 +145,7 @@ func TestStoppingWhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
 
 // The same for reads: those that wait for leave, and those that have it and for whose
 // replies there is no room.
-func TestNoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
+func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	const size, gets = 512 << 10, 40
 	onDrivers(t, func(t *testing.T, driver string) {
 		h, p := clustered(t, harnessOptions{})
@@ -184,7 +184,7 @@ func TestNoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 }
 
 // A connection that goes away while its writes wait must not leave them counted.
-func TestNothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
+func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := newStallingDisk()
 		h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})

@@ -41,7 +41,7 @@ func (c *testConn) hear(t *testing.T) string {
 	return ""
 }
 
-func TestRepliesAndMessagesOfSubscriptionsAreRediss(t *testing.T) {
+func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	sub, pub := h.connect(), h.connect()
 	ask := func(c *testConn, command, want string) {
@@ -91,7 +91,7 @@ func TestRepliesAndMessagesOfSubscriptionsAreRediss(t *testing.T) {
 
 // A message that was on its way when the client unsubscribed must not arrive behind the confirmation, where it would be taken for the reply to
 // the next command.
-func TestNoMessageArrivesAfterTheEndOfASubscription(t *testing.T) {
+func TestUnsubscribe_NoMessageArrivesAfterTheEndOfASubscription(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	sub, pub := h.connect(), h.connect()
 	sub.send("SUBSCRIBE news\r\n")
@@ -106,7 +106,7 @@ func TestNoMessageArrivesAfterTheEndOfASubscription(t *testing.T) {
 	}
 }
 
-func TestASubscriberThatDoesNotReadIsCutOff(t *testing.T) {
+func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	sub, pub := h.connect(), h.connect()
 	sub.send("SUBSCRIBE news\r\n")
@@ -123,7 +123,7 @@ func TestASubscriberThatDoesNotReadIsCutOff(t *testing.T) {
 }
 
 // A message that was sent behind a write tells others of it, so it waits for the log like a reply.
-func TestNoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
+func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 	for _, publish := range []string{"SET k 1\r\nPUBLISH news k\r\n", "MULTI\r\nSET k 2\r\nPUBLISH news k\r\nEXEC\r\n", "EVAL \"redis.call('SET','k','3') redis.call('PUBLISH','news','k')\" 0\r\n"} {
@@ -143,7 +143,7 @@ func TestNoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 }
 
-func TestAUserWhoWasRemovedHearsNothing(t *testing.T) {
+func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	sub, pub := h.connect(), h.connect()
 	sub.send("AUTH shop shop\r\nSUBSCRIBE shop:news\r\n")
@@ -158,7 +158,7 @@ func TestAUserWhoWasRemovedHearsNothing(t *testing.T) {
 }
 
 // The subscriber is cut off by its own command, while its session is locked.
-func TestAClientMayFloodItself(t *testing.T) {
+func TestPublish_ClientMayFloodItself(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.listen("streams")
 	conn := h.dial()

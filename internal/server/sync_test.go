@@ -11,9 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestALoopThatHangsInASyncIsTakenOver: with writers alone, the event loop syncs itself. If the disk then hangs, other
+// TestEventLoop_ThatHangsInASyncIsTakenOver: with writers alone, the event loop syncs itself. If the disk then hangs, other
 // clients are served all the same, again and again.
-func TestALoopThatHangsInASyncIsTakenOver(t *testing.T) {
+func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 	h.listen("loops")
@@ -53,7 +53,7 @@ func TestALoopThatHangsInASyncIsTakenOver(t *testing.T) {
 	}
 }
 
-func TestALoopWaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
+func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	var s syncer
 	if s.more(1) {
 		t.Error("it waits for clients that it does not know")

@@ -31,7 +31,7 @@ func threeNodes(partitions int) wire.Topology {
 	return t
 }
 
-func TestClusterCommandsShowTheTopology(t *testing.T) {
+func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	topology := threeNodes(8)
 	topology.Partitions[2].Leader = topology.Partitions[1].Leader // neighbours that are served alike
@@ -106,7 +106,7 @@ func TestClusterCommandsShowTheTopology(t *testing.T) {
 	}
 }
 
-func TestHelloInfoAndClusterAgreeOnTheMode(t *testing.T) {
+func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	const disabled = "-ERR This instance has cluster support disabled\r\n"
 	for name, tc := range map[string]struct {
 		settings func(*config.Server)
@@ -140,7 +140,7 @@ func TestHelloInfoAndClusterAgreeOnTheMode(t *testing.T) {
 }
 
 // Whatever the topology, every slot belongs to the shard of its leader, and no node to two shards.
-func TestShardsShareOutSlotsAndNodes(t *testing.T) {
+func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")
 		node := rapid.Uint16Range(0, uint16(nodes-1))
@@ -185,7 +185,7 @@ func TestShardsShareOutSlotsAndNodes(t *testing.T) {
 	})
 }
 
-func TestClientsThatComputePartitionsAreRefusedAfterASplit(t *testing.T) {
+func TestTopology_ClientsThatComputePartitionsAreRefusedAfterASplit(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	topology := threeNodes(8)
 	topology.Firsts = []uint16{0, 100, 200, 300, 400, 500, 600, 700}
@@ -215,7 +215,7 @@ func (h *harness) connectPushed() (*testConn, wire.ServerHello) {
 	return c, parseServerHello(h.t.(*testing.T), c.send(string(hello.Append(nil))))
 }
 
-func TestTopologiesArePushedToThoseWhoWantThem(t *testing.T) {
+func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	topology := threeNodes(8)
 	p.change(topology)
@@ -277,7 +277,7 @@ func TestTopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	}
 }
 
-func TestPushesComeOverBothDrivers(t *testing.T) {
+func TestTopology_PushesComeOverBothDrivers(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h, p := clustered(t, harnessOptions{})
 		topology := threeNodes(8)

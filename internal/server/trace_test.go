@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-func TestCommandsOfATracedClientBecomeSpans(t *testing.T) {
+func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 	type span struct{ TraceID, ParentSpanID, Name string }
 	got := make(chan []span, 1)
 	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -39,7 +39,7 @@ func TestCommandsOfATracedClientBecomeSpans(t *testing.T) {
 	}
 }
 
-func TestOneInSoManyCommandsIsTraced(t *testing.T) {
+func TestTracing_OneInSoManyCommandsIsTraced(t *testing.T) {
 	tr := tracer{every: 10}
 	traced := 0
 	for range 25 {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
+func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c, other := h.talker(t), h.talker(t)
 		c.asks("HELLO 3\r\nECHO ready\r\n", "%")
@@ -53,7 +53,7 @@ func TestClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 	})
 }
 
-func TestInvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
+func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c, listener, other := h.talker(t), h.talker(t), h.talker(t)
 		listener.asks("SUBSCRIBE __redis__:invalidate\r\n", "*3", "subscribe", "__redis__", ":1")
@@ -70,7 +70,7 @@ func TestInvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 	})
 }
 
-func TestChangesOfKeysArePublished(t *testing.T) {
+func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c, other := h.talker(t), h.talker(t)
 		other.asks("CONFIG SET notify-keyspace-events KEA\r\nCONFIG GET notify-keyspace-events\r\n", "+OK", "*2", "notify", "AKE")

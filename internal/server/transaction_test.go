@@ -34,7 +34,7 @@ func ask(t *testing.T, conn *net.TCPConn, requests string, want ...string) {
 	}
 }
 
-func TestTransactionsAnswerAsRedisDoes(t *testing.T) {
+func TestExec_AnswersAsRedisDoes(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range policies() {
 			t.Run(name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestTransactionsAnswerAsRedisDoes(t *testing.T) {
 }
 
 // VEGA EXEC keeps what the other commands have written if one fails, as EXEC does. VEGA COMMIT does not.
-func TestATransactionInOneRequest(t *testing.T) {
+func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
@@ -91,7 +91,7 @@ func TestATransactionInOneRequest(t *testing.T) {
 
 // More commands than are executed in one go, while data is large enough for commands to be looked at ahead, and behind
 // writes that wait for the disk.
-func TestALongTransaction(t *testing.T) {
+func TestExec_RunsALongTransaction(t *testing.T) {
 	const n = 5000
 	onDrivers(t, func(t *testing.T, driver string) {
 		for name, o := range policies() {
@@ -115,7 +115,7 @@ func TestALongTransaction(t *testing.T) {
 
 // Money moves between accounts of different partitions. Every transaction must see the same sum, and none may be lost to another
 // that has watched the same accounts.
-func TestTransactionsAreAtomicForEachOther(t *testing.T) {
+func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.listen("streams")
 	const accounts, moves = 4, 200
@@ -170,7 +170,7 @@ func TestTransactionsAreAtomicForEachOther(t *testing.T) {
 }
 
 // A command locks all its keys before it touches the first, so that no other command can see half of it, or show it half of itself.
-func TestCommandsWithSeveralKeysAreAtomic(t *testing.T) {
+func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	stripe := func(key string) *store.Stripe {
 		table := h.srv.partition([]byte(key)).Table
@@ -201,7 +201,7 @@ func TestCommandsWithSeveralKeysAreAtomic(t *testing.T) {
 	}
 }
 
-func TestRepliesOfATransactionAreBounded(t *testing.T) {
+func TestExec_RepliesOfATransactionAreBounded(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }})
 	c := h.connect()
 	c.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\n" + strings.Repeat("x", 600000) + "\r\n")
@@ -213,7 +213,7 @@ func TestRepliesOfATransactionAreBounded(t *testing.T) {
 	}
 }
 
-func TestATransactionIsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
+func TestExec_IsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
 	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
 	c := h.connect()
 	c.send("AUTH shop shop\r\nMULTI\r\nSET shop:1 v\r\n")
@@ -230,7 +230,7 @@ func TestATransactionIsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
 }
 
 // A node of the last version would halt at an entry that it does not know.
-func TestTransactionsKeepToWhatOldNodesKnow(t *testing.T) {
+func TestExec_TransactionsKeepToWhatOldNodesKnow(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.old = true
 	c := h.connect()

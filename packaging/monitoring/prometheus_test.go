@@ -23,9 +23,9 @@ import (
 // emptyWhenWell are panels whose queries find nothing in a healthy cluster.
 var emptyWhenWell = map[string]bool{"Errors by command": true}
 
-// TestPrometheusFillsTheDashboard runs a cluster, a load and a Prometheus that watches them. Every query of
+// TestPrometheus_FillsTheDashboard runs a cluster, a load and a Prometheus that watches them. Every query of
 // the dashboard must find data, every rule must evaluate, and no alert may fire.
-func TestPrometheusFillsTheDashboard(t *testing.T) {
+func TestPrometheus_FillsTheDashboard(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	config := vegadb.DefaultConfig()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestChooseTakesWhatReachesMostThenTheSmallest(t *testing.T) {
+func TestChoose_TakesWhatReachesMostThenTheSmallest(t *testing.T) {
 	from := []input{
 		{"known", 1, []string{"a"}},
 		{"large", 90, []string{"b", "c", "d"}},
@@ -31,7 +31,7 @@ func TestChooseTakesWhatReachesMostThenTheSmallest(t *testing.T) {
 }
 
 // A corpus belongs to a target: one that has none any more is a leftover, and its inputs are run by nobody.
-func TestEveryCorpusHasItsTarget(t *testing.T) {
+func TestCorpus_EveryCorpusHasItsTarget(t *testing.T) {
 	var corpora []string
 	for _, pattern := range []string{"../../internal/*/testdata/fuzz/*", "../../internal/*/*/testdata/fuzz/*"} {
 		found, err := filepath.Glob(pattern)

@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/licenses"
 )
 
-func TestTheProgramsCarryTheLicencesOfTheirLibraries(t *testing.T) {
+func TestLicenses_ProgramsCarryTheLicencesOfTheirLibraries(t *testing.T) {
 	want, err := collect("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-func TestAReleaseNeedsItsTagAndACleanTree(t *testing.T) {
+func TestRelease_NeedsItsTagAndACleanTree(t *testing.T) {
 	for name, c := range map[string]struct {
 		version, changed string
 		tags             []string
@@ -33,7 +33,7 @@ func TestAReleaseNeedsItsTagAndACleanTree(t *testing.T) {
 	}
 }
 
-func TestNotesAreTheVersionsPartOfTheChangelog(t *testing.T) {
+func TestNotes_AreTheVersionsPartOfTheChangelog(t *testing.T) {
 	const changelog = "# Changelog\n\n## [Unreleased]\n\n- new\n\n## [0.2.0] - 2026-12-01\n\n- better\n\n## [0.1.0]\n\n- first\n"
 	for version, want := range map[string]string{"0.2.0": "- better\n", "0.1.0": "- first\n"} {
 		if got, err := notes(changelog, version, false); err != nil || got != want {
@@ -48,7 +48,7 @@ func TestNotesAreTheVersionsPartOfTheChangelog(t *testing.T) {
 	}
 }
 
-func TestTheSameFilesMakeTheSameArchive(t *testing.T) {
+func TestRelease_SameFilesMakeTheSameArchive(t *testing.T) {
 	dir := t.TempDir()
 	from := filepath.Join(dir, "program")
 	for _, asZip := range []bool{false, true} {
@@ -111,7 +111,7 @@ func only(t *testing.T, archive []byte, asZip bool) (name string, mode os.FileMo
 	return name, mode, string(all)
 }
 
-func TestTheListOfLibrariesNamesModulesAndSums(t *testing.T) {
+func TestRelease_ListOfLibrariesNamesModulesAndSums(t *testing.T) {
 	info := &debug.BuildInfo{
 		GoVersion: "go1.26.8", Path: "example.org/a/cmd/b", Main: debug.Module{Path: "example.org/a"},
 		Deps: []*debug.Module{{Path: "example.org/lib/v2", Version: "v2.0.1", Sum: "h1:AQID"}},

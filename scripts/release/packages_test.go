@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// TestWhatIsPublishedInstallsAndRuns builds the release of this commit for the machine's processor, and does what a user does: check the
+// TestRelease_WhatIsPublishedInstallsAndRuns builds the release of this commit for the machine's processor, and does what a user does: check the
 // sums, install the deb into a folder, start the programs, and remove it again (`make test-release`; Debian).
-func TestWhatIsPublishedInstallsAndRuns(t *testing.T) {
+func TestRelease_WhatIsPublishedInstallsAndRuns(t *testing.T) {
 	t.Chdir("../..")
 	r := release{out: filepath.Join(t.TempDir(), "release"), snapshot: true}
 	if err := r.identify(); err != nil {

@@ -74,7 +74,7 @@ func toTheEnd(p *Page, number int, dial string) ended {
 
 // Each cell of each table, by clicks as a reader makes them. What the texts assume is tested beside them; here it is that the browser's run
 // is the same.
-func TestEveryExperimentRunsToItsVerdict(t *testing.T) {
+func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 	p := Open(t, laboratory)
 	for _, e := range experiments.All() {
 		t.Run(e.Slug, func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestEveryExperimentRunsToItsVerdict(t *testing.T) {
 }
 
 // A reader changes an experiment, and sends somebody else the link.
-func TestALinkReplaysTheSameRun(t *testing.T) {
+func TestLab_LinkReplaysTheSameRun(t *testing.T) {
 	p := Open(t, laboratory+"#/free")
 	p.Wait("!!document.querySelector('#free textarea')")
 	p.Click("#free .run")
@@ -120,7 +120,7 @@ func TestALinkReplaysTheSameRun(t *testing.T) {
 }
 
 // A reader clicks a key, and sees its whole story alone.
-func TestAKeyCanBeFollowed(t *testing.T) {
+func TestLab_KeyCanBeFollowed(t *testing.T) {
 	p := Open(t, laboratory+"#/10")
 	p.Wait("!!document.querySelector('[data-guess]')")
 	p.Click("[data-guess]")
@@ -134,7 +134,7 @@ func TestAKeyCanBeFollowed(t *testing.T) {
 }
 
 // The failure message of a simulated cluster has a link that opens the run here.
-func TestTheLinkOfAFailingSeedOpensIt(t *testing.T) {
+func TestLab_LinkOfAFailingSeedOpensIt(t *testing.T) {
 	for _, flags := range []string{"-seed 3 -safety-ms 1000", "-seed 4 -safety-ms 1000 -features none -faults power -every-ms 200 -mutant early-ack"} {
 		_, order, _ := strings.Cut(world.Link(flags), "#")
 		p := Open(t, laboratory+"#"+order)
@@ -155,7 +155,7 @@ func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
 }
 
 // Visitors with a slow connection see the question at once, and the simulator soon after.
-func TestTheSiteIsSmall(t *testing.T) {
+func TestLab_SiteIsSmall(t *testing.T) {
 	size := func(pattern string) (sum, largest int64) {
 		files, _ := filepath.Glob(filepath.Join(siteDir, pattern))
 		for _, name := range files {

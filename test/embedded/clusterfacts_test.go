@@ -14,7 +14,7 @@ import (
 
 // What clients have asked of a cluster is what its nodes' figures say, in every place that
 // shows them.
-func TestFactsOfAClusterTellWhatWasAsked(t *testing.T) {
+func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 	c := startDevCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
 	if err != nil {

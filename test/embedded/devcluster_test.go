@@ -19,7 +19,7 @@ func startDevCluster(t *testing.T, n int) *vegadb.DevCluster {
 	return vegadbtest.StartCluster(t, n, func(cfg *vegadb.Config) { cfg.Partitions, cfg.Fsync = 16, "always" })
 }
 
-func TestADevClusterNeedsNoConfiguration(t *testing.T) {
+func TestDevCluster_NeedsNoConfiguration(t *testing.T) {
 	c, err := vegadb.StartDevCluster(t.Context(), 1, vegadb.DevConfig{})
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func TestADevClusterNeedsNoConfiguration(t *testing.T) {
 	}
 }
 
-func TestADevClusterServesClientsFromEveryNode(t *testing.T) {
+func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
 	c := startDevCluster(t, 3)
 	for i, addr := range c.Addrs() {
 		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
@@ -55,7 +55,7 @@ func TestADevClusterServesClientsFromEveryNode(t *testing.T) {
 	}
 }
 
-func TestAReceiptTellsWhatAWriteGot(t *testing.T) {
+func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
 	c := startDevCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
 	if err != nil {
@@ -82,7 +82,7 @@ func TestAReceiptTellsWhatAWriteGot(t *testing.T) {
 }
 
 // A planned stop hands leadership over first: no request fails.
-func TestARollingRestartCostsNoFailedRequest(t *testing.T) {
+func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
 	c := startDevCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
 	if err != nil {

@@ -17,7 +17,7 @@ func answer(n int) string {
 	return fmt.Sprintf("#!lua name=test\nredis.register_function{function_name='answer', flags={'no-writes'}, callback=function() return %d end}", n)
 }
 
-func TestFunctionsReachAllNodes(t *testing.T) {
+func TestFunctions_ReachAllNodes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cfg := vegadb.DefaultConfig()
@@ -81,7 +81,7 @@ func TestFunctionsReachAllNodes(t *testing.T) {
 	}
 }
 
-func TestFunctionsSurviveARestart(t *testing.T) {
+func TestFunctions_SurviveARestart(t *testing.T) {
 	for name, peerAddr := range map[string]string{"usual": config.PeerAuto, "no peers": config.PeerNone} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cfg := t.Context(), vegadb.DefaultConfig()

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestAClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
+func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) {
 	t.Parallel()
 	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.ProxyAddr, c.Partitions = "127.0.0.1:0", 1 })
 	c := redis.NewClient(&redis.Options{Addr: first.ProxyAddr()})

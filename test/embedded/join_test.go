@@ -54,7 +54,7 @@ func mustSay(t *testing.T, what, said string, words ...string) {
 	}
 }
 
-func TestWhoMayNotJoinIsToldWhy(t *testing.T) {
+func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 	t.Parallel()
 	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), func(c *vegadb.Config) { c.AdminAddr = "127.0.0.1:0" })
 
@@ -121,7 +121,7 @@ func copyLive(t *testing.T, to, from string) {
 }
 
 // Fault 11: a node whose log is gone may not vote under its old identity.
-func TestANodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T) {
+func TestJoin_NodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T) {
 	t.Parallel()
 	first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
 	dir := t.TempDir()
@@ -140,7 +140,7 @@ func TestANodeWhoseDiskWasWipedDoesNotStartUnderItsOldIdentity(t *testing.T) {
 	mustSay(t, "a wiped node", refused(t, onDisk(dir, first.PeerAddr())), "the log is missing", "--join")
 }
 
-func TestPeersProveWhoTheyAreByCertificate(t *testing.T) {
+func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
 	t.Parallel()
 	ca := t.TempDir()
 	cert, key, _ := writeCertificate(t, ca, "peers")
@@ -162,7 +162,7 @@ func TestPeersProveWhoTheyAreByCertificate(t *testing.T) {
 
 // The meta state has nobody's address any more, and nobody can be told: --join says where
 // to begin.
-func TestNodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
+func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 	t.Parallel()
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	nodes := make([]*vegadb.Node, len(dirs))

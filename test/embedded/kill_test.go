@@ -80,11 +80,11 @@ type promise struct {
 	increments, tried atomic.Int64 // of its counter
 }
 
-// TestKillingTheServerLosesNothingAcknowledged kills a server under load, again
+// TestKill_LosesNothingAcknowledged kills a server under load, again
 // and again, and checks every promise after each start. It holds for every
 // policy: each acknowledgement is given after the log's bytes were handed to the
 // operating system, which survives the process.
-func TestKillingTheServerLosesNothingAcknowledged(t *testing.T) {
+func TestKill_LosesNothingAcknowledged(t *testing.T) {
 	for policy, kills := range map[string]int{"always": 20, "everysec": 8, "never": 4} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()

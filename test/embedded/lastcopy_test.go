@@ -34,7 +34,7 @@ func contents(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-func TestOneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
+func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 	t.Parallel()
 	cfg := vegadb.DefaultConfig()
 	cfg.AdminAddr, cfg.Partitions = "", 16

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-func TestMigrateFromAClusterToASingleNode(t *testing.T) {
+func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
 	cluster := startProxyCluster(t)
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true

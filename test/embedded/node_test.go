@@ -22,9 +22,9 @@ func redisClient(t *testing.T, n *vegadb.Node) *redis.Client {
 	return db
 }
 
-// TestThePartitionsShownAreThoseOfTheDirectory: 0 in the configuration leaves the
+// TestNode_PartitionsShownAreThoseOfTheDirectory: 0 in the configuration leaves the
 // number to the directory, and CONFIG GET says what it is.
-func TestThePartitionsShownAreThoseOfTheDirectory(t *testing.T) {
+func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 	dir := t.TempDir()
 	for _, tc := range []struct {
 		partitions int
@@ -43,10 +43,10 @@ func TestThePartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 	}
 }
 
-// TestTheLargestValueCanBeWritten with log segments and a queue that are set
+// TestLargestValue_CanBeWritten with log segments and a queue that are set
 // smaller than it, under every policy, and is there after a restart. The ratios are
 // those of the defaults.
-func TestTheLargestValueCanBeWritten(t *testing.T) {
+func TestLargestValue_CanBeWritten(t *testing.T) {
 	const largest = 2 << 20
 	for _, fsync := range []string{"always", "everysec", "never"} {
 		t.Run(fsync, func(t *testing.T) {

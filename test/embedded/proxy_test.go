@@ -95,7 +95,7 @@ func startProxyClusterAt(t *testing.T, port, partitions int) *vegadb.DevCluster 
 	return cluster
 }
 
-func TestEveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T) {
+func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T) {
 	cluster := startProxyCluster(t)
 	var clients []*plainClient
 	for _, node := range cluster.Nodes() {
@@ -172,7 +172,7 @@ func checkProxy(t *testing.T, node *vegadb.Node) {
 	}
 }
 
-func TestTheProxyPortOfALoneNodeIsLikeItsDataPort(t *testing.T) {
+func TestProxyPort_OfALoneNodeIsLikeItsDataPort(t *testing.T) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
 	node, err := vegadb.Start(cfg)

@@ -30,7 +30,7 @@ func forEachPolicy(t *testing.T, test func(t *testing.T, node *vegadb.Node)) {
 	}
 }
 
-func TestGoRedisWorksUnmodified(t *testing.T) {
+func TestGoRedis_WorksUnmodified(t *testing.T) {
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) {
 		for _, protocol := range []int{2, 3} {
 			c := redis.NewClient(&redis.Options{Addr: node.Addr(), Protocol: protocol, ClientName: "test"})
@@ -43,7 +43,7 @@ func TestGoRedisWorksUnmodified(t *testing.T) {
 }
 
 // A node that may get peers is a cluster from the start.
-func TestGoRedisClusterClientWorksUnmodified(t *testing.T) {
+func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
 		c.InMemory, c.DataDir, c.PeerAddr, c.AllowNoAuth = false, t.TempDir(), "127.0.0.1:0", true
 	})
@@ -110,7 +110,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
-func TestRueidisWorksUnmodified(t *testing.T) {
+func TestRueidis_WorksUnmodified(t *testing.T) {
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) {
 		c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{node.Addr()}, DisableCache: true})
 		if err != nil {
@@ -148,7 +148,7 @@ func TestRueidisWorksUnmodified(t *testing.T) {
 	})
 }
 
-func TestADurableNodeHasEverythingAfterARestart(t *testing.T) {
+func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 	for _, policy := range []string{"always", "everysec", "never"} {
 		t.Run(policy, func(t *testing.T) {
 			dir := t.TempDir()
@@ -183,7 +183,7 @@ func TestADurableNodeHasEverythingAfterARestart(t *testing.T) {
 	}
 }
 
-func TestHTTPOnTheDataPortIsCutOff(t *testing.T) {
+func TestHTTP_OnTheDataPortIsCutOff(t *testing.T) {
 	node := vegadbtest.Start(t)
 	conn, err := net.Dial("tcp", node.Addr())
 	if err != nil {

@@ -32,7 +32,7 @@ search:
 }
 
 // Clients that know addresses of sentinels get those of proxy ports, and go on when a node ends.
-func TestSentinelClientsFollowTheCluster(t *testing.T) {
+func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	cluster := startProxyClusterAt(t, freePorts(t, 30), 16)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-func TestSwapdbSurvivesRestarts(t *testing.T) {
+func TestSwapDB_SurvivesRestarts(t *testing.T) {
 	dir := t.TempDir()
 	const before, after = "one", "zero"
 	for round := range 3 {
@@ -42,7 +42,7 @@ func TestSwapdbSurvivesRestarts(t *testing.T) {
 	}
 }
 
-func TestSwapdbInAClusterWithOnePartition(t *testing.T) {
+func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 	cluster := startProxyClusterAt(t, 0, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -74,7 +74,7 @@ func TestSwapdbInAClusterWithOnePartition(t *testing.T) {
 	}
 }
 
-func TestSwapdbIsRefusedInAClusterWithSeveralPartitions(t *testing.T) {
+func TestSwapDB_IsRefusedInAClusterWithSeveralPartitions(t *testing.T) {
 	c := dialPlain(t, startProxyCluster(t).Nodes()[0].ProxyAddr())
 	if reply, _ := c.ask("SWAPDB 0 1"); !strings.HasPrefix(reply, "-ERR SWAPDB needs a single node or a cluster with one partition") {
 		t.Error(reply)

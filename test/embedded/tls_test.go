@@ -62,7 +62,7 @@ func writeCertificate(t *testing.T, dir, name string) (cert, key string, pool *x
 	return cert, key, pool
 }
 
-func TestTLSServesBothWaysOfKeepingData(t *testing.T) {
+func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 	for _, policy := range []string{"in-memory", "always"} {
 		t.Run(policy, func(t *testing.T) {
 			certs := t.TempDir()
@@ -104,7 +104,7 @@ func TestTLSServesBothWaysOfKeepingData(t *testing.T) {
 	}
 }
 
-func TestTLSClientsWithoutACertificateAreRefused(t *testing.T) {
+func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server and client")
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey, c.TLSClientCA = cert, key, cert })
 	pair, err := tls.LoadX509KeyPair(cert, key)
@@ -123,9 +123,9 @@ func TestTLSClientsWithoutACertificateAreRefused(t *testing.T) {
 	}
 }
 
-// TestAClientThatNeverReadsIsCutOff asks for far more than it takes: the server
+// TestTLS_ClientThatNeverReadsIsCutOff asks for far more than it takes: the server
 // must neither hold it all nor stop serving others.
-func TestAClientThatNeverReadsIsCutOff(t *testing.T) {
+func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server")
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 )
 
 // Clients read a counter, and write the next number unless somebody else was faster. Each success must count once, on three nodes too.
-func TestWatchedTransactionsInACluster(t *testing.T) {
+func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
@@ -37,7 +37,7 @@ func TestWatchedTransactionsInACluster(t *testing.T) {
 }
 
 // A script that declares no keys runs where the first key is that it uses.
-func TestScriptsFindTheirKeysInACluster(t *testing.T) {
+func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
@@ -138,7 +138,7 @@ func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 	}
 }
 
-func TestATransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
+func TestExec_TransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
 	defer c.Close()
 	eventually(t, func() error {

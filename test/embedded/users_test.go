@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
-func TestUsersThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
+func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a cluster takes its time")
 	}

@@ -20,8 +20,8 @@ func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 // patience bounds each wait. Only a failure takes so long.
 const patience = 3 * time.Minute
 
-// TestThePodsFormAClusterAndKeepIt lives through what happens to pods.
-func TestThePodsFormAClusterAndKeepIt(t *testing.T) {
+// TestPods_FormAClusterAndKeepIt lives through what happens to pods.
+func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	m, net := readManifests(t), newNetwork(t)
 	net.writeSecrets()
 	var pods []*pod

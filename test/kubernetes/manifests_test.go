@@ -79,8 +79,8 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 	}
 }
 
-// TestTheManifestsFitTogether checks the references between objects, which no type checks.
-func TestTheManifestsFitTogether(t *testing.T) {
+// TestManifests_FitTogether checks the references between objects, which no type checks.
+func TestManifests_FitTogether(t *testing.T) {
 	m := readManifests(t)
 	template := m.set.Spec.Template
 	ports := map[string]bool{}

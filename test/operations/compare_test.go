@@ -53,7 +53,7 @@ func matches(got, page []string) bool {
 	return !slices.ContainsFunc(page, func(line string) bool { return line != "…" && !slices.Contains(got, line) })
 }
 
-func TestMasksKeepWhatMatters(t *testing.T) {
+func TestMasks_KeepWhatMatters(t *testing.T) {
 	same := masked("OK 64 partitions with 300,000 entries (34.7 MiB) backed up to /b in 1.1s")
 	if got := masked("OK 64 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms\n"); !matches(got, same) {
 		t.Errorf("%q differs from %q", got, same)

@@ -95,7 +95,7 @@ type player struct {
 	blocks []block
 }
 
-func TestThePagesCommandsWorkAsPrinted(t *testing.T) {
+func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 	p := &player{t: t, blocks: readPage(t, page)}
 	p.w = newWorld(t)
 	t.Setenv("OPS_SERVER", clustertest.Server(t))

@@ -35,7 +35,7 @@ const perFile = 10 * time.Minute
 // pass each time.
 type outcome map[string]string
 
-func TestWhatPassesOnValkeyPasses(t *testing.T) {
+func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 	if *files == "" {
 		*files = all
 	}

@@ -20,7 +20,7 @@ func free(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestANodeServesEtcdsClientUntilItIsToldToEnd(t *testing.T) {
+func TestNode_ServesEtcdsClientUntilItIsToldToEnd(t *testing.T) {
 	client, peer := free(t), free(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

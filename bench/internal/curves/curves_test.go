@@ -24,7 +24,7 @@ func fake(name string, speed float64, order *[]string, stopped *int) subject {
 	}
 }
 
-func TestSubjectsAreMeasuredInTurn(t *testing.T) {
+func TestCurves_SubjectsAreMeasuredInTurn(t *testing.T) {
 	var order []string
 	stopped := 0
 	c := Curve{Name: "c", Title: "A < B", Along: "clients", At: []int{1, 10}}
@@ -43,7 +43,7 @@ func TestSubjectsAreMeasuredInTurn(t *testing.T) {
 	}
 }
 
-func TestADrawingShowsEachPointWithinItsPanel(t *testing.T) {
+func TestDrawing_ShowsEachPointWithinItsPanel(t *testing.T) {
 	series := func(v float64) stats.Series { return stats.Series{v} }
 	c := Curve{Title: "A < B", Along: "clients", At: []int{1, 10}, Lines: []Line{
 		{Server: "A", Points: []Point{{series(90_000), series(0.2)}, {series(100_000), series(35)}}},

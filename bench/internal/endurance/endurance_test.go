@@ -20,7 +20,7 @@ func steady() *Result {
 	return r
 }
 
-func TestWhatStaysTheSameIsBounded(t *testing.T) {
+func TestEndurance_WhatStaysTheSameIsBounded(t *testing.T) {
 	r := steady()
 	r.Bounds = bounds(r.Samples, r.Seconds)
 	if len(r.Bounds) != len(quantities) || !r.Kept() {
@@ -28,7 +28,7 @@ func TestWhatStaysTheSameIsBounded(t *testing.T) {
 	}
 }
 
-func TestWhatGrowsIsNoticed(t *testing.T) {
+func TestEndurance_WhatGrowsIsNoticed(t *testing.T) {
 	for name, grow := range map[string]func(*Sample, float64){
 		"resident memory":  func(s *Sample, by float64) { s.RSS *= by },
 		"Go heap in use":   func(s *Sample, by float64) { s.Heap *= by },
@@ -55,7 +55,7 @@ func TestWhatGrowsIsNoticed(t *testing.T) {
 	}
 }
 
-func TestARunWithoutSamplesProvesNothing(t *testing.T) {
+func TestEndurance_RunWithoutSamplesProvesNothing(t *testing.T) {
 	for _, b := range bounds(nil, 90) {
 		if b.Kept {
 			t.Errorf("%+v", b)
@@ -63,7 +63,7 @@ func TestARunWithoutSamplesProvesNothing(t *testing.T) {
 	}
 }
 
-func TestAFailedCallAndAnIllegalHistoryAreNotAsTheyHaveToBe(t *testing.T) {
+func TestEndurance_FailedCallAndAnIllegalHistoryAreNotAsTheyHaveToBe(t *testing.T) {
 	for _, spoil := range []func(*Result){
 		func(r *Result) { r.Load.Failed = 1 },
 		func(r *Result) { r.Checks.Illegal = 1 },
@@ -78,7 +78,7 @@ func TestAFailedCallAndAnIllegalHistoryAreNotAsTheyHaveToBe(t *testing.T) {
 	}
 }
 
-func TestMetricsAreParsed(t *testing.T) {
+func TestMetrics_AreParsed(t *testing.T) {
 	const text = "# HELP go_goroutines x\ngo_goroutines 31\nprocess_resident_memory_bytes 1.7e+07\ngo_memstats_heap_inuse_bytes 3\nvegadb_memory_used_bytes 4\n" +
 		"process_open_fds 5\nvegadb_keys 6\nvegadb_snapshots_total{result=\"failed\"} 9\nvegadb_snapshots_total{result=\"ok\"} 7\nvegadb_log_truncated_segments_total 8\n"
 	var s Sample
@@ -93,14 +93,14 @@ func TestMetricsAreParsed(t *testing.T) {
 	}
 }
 
-func TestCountersBeginAnewWithAStart(t *testing.T) {
+func TestCounters_BeginAnewWithAStart(t *testing.T) {
 	r := &Result{Samples: []Sample{{Node: "a", Segments: 3}, {Node: "b", Segments: 1}, {Node: "a", Segments: 5}, {Node: "a", Segments: 2}}}
 	if _, segments := r.work(); segments != 5+2+1 {
 		t.Errorf("%v segments, want 8", segments)
 	}
 }
 
-func TestThePlotIsWellFormed(t *testing.T) {
+func TestPlot_IsWellFormed(t *testing.T) {
 	r := steady()
 	r.Troubles = []Trouble{{"kill -9 and start", 10, 20}, {"kill -9 and start", 30, 35}}
 	var out bytes.Buffer

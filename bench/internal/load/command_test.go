@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestATemplateMakesTheRequestsThatItShows(t *testing.T) {
+func TestTemplate_MakesTheRequestsThatItShows(t *testing.T) {
 	template, err := ParseTemplate("MULTI\nZADD big {m} member:{id}x\nZRANGE big {n} {n+9}")
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func TestATemplateMakesTheRequestsThatItShows(t *testing.T) {
 	}
 }
 
-func TestEachNumberIsUsedOnce(t *testing.T) {
+func TestTemplate_EachNumberIsUsedOnce(t *testing.T) {
 	const n = 1000
 	var seen [n]bool
 	for i := range uint64(n) {

@@ -41,7 +41,7 @@ func (l *recordingLibrary) SetBatch(_ context.Context, keys []string, _ string) 
 
 func (l *recordingLibrary) Close() error { return nil }
 
-func TestFillingALibrarySetsEveryKeyOnce(t *testing.T) {
+func TestLibrary_FillingALibrarySetsEveryKeyOnce(t *testing.T) {
 	l := &recordingLibrary{keys: map[string]int{}}
 	if err := FillLibrary(t.Context(), l, 5, 1005, "v", 128); err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestFillingALibrarySetsEveryKeyOnce(t *testing.T) {
 	}
 }
 
-func TestPacedCallersGoOnAfterAFailureAndCountIt(t *testing.T) {
+func TestLibrary_PacedCallersGoOnAfterAFailureAndCountIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &recordingLibrary{}
 		stop := make(chan struct{})

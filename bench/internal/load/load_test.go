@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestKeysAreSixteenBytesAsRedisBenchmarkMakesThem(t *testing.T) {
+func TestKeys_AreSixteenBytesAsRedisBenchmarkMakesThem(t *testing.T) {
 	for i, want := range map[uint64]string{0: "key:000000000000", 42: "key:000000000042", 999999999999: "key:999999999999"} {
 		if got := Key(i); got != want || len(got) != KeyBytes {
 			t.Errorf("Key(%d) = %q, want %q", i, got, want)
@@ -20,7 +20,7 @@ func TestKeysAreSixteenBytesAsRedisBenchmarkMakesThem(t *testing.T) {
 	}
 }
 
-func TestThroughputIsReadFromRedisBenchmarksCSV(t *testing.T) {
+func TestThroughput_IsReadFromRedisBenchmarksCSV(t *testing.T) {
 	text := `"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"
 "SET","112359.55","0.239","0.080","0.231","0.327","0.431","1.279"
 "GET","120481.93","0.230","0.080","0.223","0.311","0.399","0.943"
@@ -35,7 +35,7 @@ func TestThroughputIsReadFromRedisBenchmarksCSV(t *testing.T) {
 	}
 }
 
-func TestRepliesAreSkippedAndJudged(t *testing.T) {
+func TestReplies_AreSkippedAndJudged(t *testing.T) {
 	cases := []struct {
 		name  string
 		skip  func(*bufio.Reader) error
@@ -68,7 +68,7 @@ func TestRepliesAreSkippedAndJudged(t *testing.T) {
 	}
 }
 
-func TestRequestsAreWellFormed(t *testing.T) {
+func TestRequests_AreWellFormed(t *testing.T) {
 	if got := string(RESP.Set(RESP.Get(nil, []byte("k")), []byte("k"), []byte("vv"))); got != "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\nvv\r\n" {
 		t.Errorf("RESP: %q", got)
 	}
@@ -77,7 +77,7 @@ func TestRequestsAreWellFormed(t *testing.T) {
 	}
 }
 
-func TestValuesAreRepeatableAndOfTheirLength(t *testing.T) {
+func TestValues_AreRepeatableAndOfTheirLength(t *testing.T) {
 	a, b := NewValues(64, 7), NewValues(64, 7)
 	for i := range uint64(1000) {
 		if v := a.At(i * 12345); len(v) != 64 || !bytes.Equal(v, b.At(i*12345)) {
@@ -131,7 +131,7 @@ func answer(conn net.Conn, requests *atomic.Int64) {
 	}
 }
 
-func TestFillSetsEveryKeyOnce(t *testing.T) {
+func TestFill_SetsEveryKeyOnce(t *testing.T) {
 	addr, requests := respServer(t)
 	// Printable values: the little server above splits at line ends.
 	values := Values{block: bytes.Repeat([]byte("v"), 100), length: 8}
@@ -143,7 +143,7 @@ func TestFillSetsEveryKeyOnce(t *testing.T) {
 	}
 }
 
-func TestPipesCountWhatWasAnswered(t *testing.T) {
+func TestPipes_CountWhatWasAnswered(t *testing.T) {
 	addr, requests := respServer(t)
 	ops, took, err := Pipes{Addr: addr, Protocol: RESP, Connections: 3, Pipeline: 4, Keys: 100, Duration: 20 * time.Millisecond}.Run(t.Context())
 	if err != nil || ops == 0 || ops != requests.Load() || took <= 0 {
@@ -151,7 +151,7 @@ func TestPipesCountWhatWasAnswered(t *testing.T) {
 	}
 }
 
-func TestPacedLoadStopsWhenToldAndSeparatesReadsFromWrites(t *testing.T) {
+func TestPacedLoad_StopsWhenToldAndSeparatesReadsFromWrites(t *testing.T) {
 	addr, _ := respServer(t)
 	stop := make(chan struct{})
 	time.AfterFunc(50*time.Millisecond, func() { close(stop) })
@@ -180,7 +180,7 @@ func (l *countingLibrary) GetBatch(context.Context, []string) error         { re
 func (l *countingLibrary) SetBatch(context.Context, []string, string) error { return l.call() }
 func (l *countingLibrary) Close() error                                     { return nil }
 
-func TestCallersStopTogetherWhenOneFails(t *testing.T) {
+func TestCallers_StopTogetherWhenOneFails(t *testing.T) {
 	lib := &countingLibrary{}
 	lib.failAfter.Store(500)
 	ops, _, err := Callers{Library: lib, Callers: 20, Batch: 10, Set: true, Keys: make([]string, 50), Duration: time.Hour}.Run(t.Context())

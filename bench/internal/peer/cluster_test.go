@@ -24,7 +24,7 @@ func status(t *testing.T) VegaStatus {
 	return s
 }
 
-func TestAClusterHasSettledWhenNothingIsLeftToDo(t *testing.T) {
+func TestCluster_HasSettledWhenNothingIsLeftToDo(t *testing.T) {
 	cases := []struct {
 		name   string
 		change func(*VegaStatus)
@@ -52,7 +52,7 @@ func TestAClusterHasSettledWhenNothingIsLeftToDo(t *testing.T) {
 	}
 }
 
-func TestANodeThatHasJustComeHasNotSettled(t *testing.T) {
+func TestCluster_NodeThatHasJustComeHasNotSettled(t *testing.T) {
 	s := status(t)
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
@@ -67,7 +67,7 @@ func TestANodeThatHasJustComeHasNotSettled(t *testing.T) {
 	}
 }
 
-func TestNodesOfAClusterSyncEveryWriteAndJoinEachOther(t *testing.T) {
+func TestCluster_NodesOfAClusterSyncEveryWriteAndJoinEachOther(t *testing.T) {
 	c := &Cluster{}
 	v := VegaCluster{Debug: true}
 	for range 3 {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestBothSidesGetTheSameDurability(t *testing.T) {
+func TestPeer_BothSidesGetTheSameDurability(t *testing.T) {
 	s := &Server{Addr: "127.0.0.1:7001", AdminAddr: "127.0.0.1:7002", Dir: "/data"}
 	cases := []struct {
 		d           Durability
@@ -32,7 +32,7 @@ func TestBothSidesGetTheSameDurability(t *testing.T) {
 	}
 }
 
-func TestVersionIsFoundInWhatProgramsPrint(t *testing.T) {
+func TestVersion_IsFoundInWhatProgramsPrint(t *testing.T) {
 	for text, want := range map[string]string{
 		"Redis server v=7.0.15 sha=00000000:0 malloc=jemalloc-5.3.0": "7.0.15",
 		"memcached 1.6.18": "1.6.18",

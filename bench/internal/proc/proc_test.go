@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestCPUIsUserPlusSystemWhateverTheProgramIsCalled(t *testing.T) {
+func TestCPU_IsUserPlusSystemWhateverTheProgramIsCalled(t *testing.T) {
 	stat := "4242 (a (nasty) name) S 1 4242 4242 0 -1 4194560 1180 0 0 0 150 25 7 3 20 0 4 0 1000 1000000 300 18446744073709551615"
 	got, err := parseCPU([]byte(stat))
 	if err != nil || got != 1750*time.Millisecond {
@@ -22,7 +22,7 @@ func TestCPUIsUserPlusSystemWhateverTheProgramIsCalled(t *testing.T) {
 	}
 }
 
-func TestStatusSizesAreBytes(t *testing.T) {
+func TestProcess_StatusSizesAreBytes(t *testing.T) {
 	status := []byte("Name:\tredis-server\nVmPeak:\t  71000 kB\nVmRSS:\t   12345 kB\nThreads:\t5\n")
 	if got, err := parseStatus(status, "VmRSS"); err != nil || got != 12345*1024 {
 		t.Errorf("VmRSS = %d, %v", got, err)
@@ -35,7 +35,7 @@ func TestStatusSizesAreBytes(t *testing.T) {
 	}
 }
 
-func TestALiveProcessIsMeasuredAndEnded(t *testing.T) {
+func TestProcess_LiveProcessIsMeasuredAndEnded(t *testing.T) {
 	p, err := Start("sleep", t.TempDir(), "sleep", "60")
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestALiveProcessIsMeasuredAndEnded(t *testing.T) {
 	}
 }
 
-func TestAProcessThatIgnoresTheRequestIsKilled(t *testing.T) {
+func TestProcess_ThatIgnoresTheRequestIsKilled(t *testing.T) {
 	p, err := Start("stubborn", t.TempDir(), "sh", "-c", `trap "" TERM; echo ready; while :; do sleep 1; done`)
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestAProcessThatIgnoresTheRequestIsKilled(t *testing.T) {
 	}
 }
 
-func TestWaitingEndsWithTheProcessAndQuotesItsOutput(t *testing.T) {
+func TestProcess_WaitingEndsWithTheProcessAndQuotesItsOutput(t *testing.T) {
 	p, err := Start("failing", t.TempDir(), "sh", "-c", "echo no such port; exit 3")
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestWaitingEndsWithTheProcessAndQuotesItsOutput(t *testing.T) {
 	}
 }
 
-func TestOnlyTheEndOfTheOutputIsKept(t *testing.T) {
+func TestProcess_OnlyTheEndOfTheOutputIsKept(t *testing.T) {
 	out := &tail{}
 	for range 100 {
 		if _, err := out.Write([]byte(strings.Repeat("x", 1000))); err != nil {

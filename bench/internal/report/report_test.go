@@ -21,7 +21,7 @@ func example(name string) Row {
 	}
 }
 
-func TestTheTableShowsMediansRangesAndVerdicts(t *testing.T) {
+func TestTable_ShowsMediansRangesAndVerdicts(t *testing.T) {
 	got := Markdown([]Row{example("a"), example("b")})
 	for _, want := range []string{
 		"| RESP GET | throughput (op/s) | 125 (120–130) | Redis 100 (100–100) | 1.25 (1.20–1.30) | ≥ 1.3 × | **missed** |",
@@ -35,13 +35,13 @@ func TestTheTableShowsMediansRangesAndVerdicts(t *testing.T) {
 	}
 }
 
-func TestOnlyThoseWhoTookPartAreNamed(t *testing.T) {
+func TestReport_OnlyThoseWhoTookPartAreNamed(t *testing.T) {
 	if got, want := (Machine{VegaDB: "abc", Etcd: "v3.7.3"}).versions(), "VegaDB abc, etcd v3.7.3"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestAPlaceNamesTheTargetThatWritesIt(t *testing.T) {
+func TestReport_PlaceNamesTheTargetThatWritesIt(t *testing.T) {
 	for place, target := range map[Place]string{TablePlace: "make bench-peers ", ClusterTablePlace: "make bench-cluster "} {
 		if begin, _ := place.markers(); !strings.Contains(begin, target) {
 			t.Errorf("%q does not name %q", begin, target)
@@ -49,7 +49,7 @@ func TestAPlaceNamesTheTargetThatWritesIt(t *testing.T) {
 	}
 }
 
-func TestQuickRunsCannotPassForRealOnes(t *testing.T) {
+func TestReport_QuickRunsCannotPassForRealOnes(t *testing.T) {
 	row := example("a")
 	row.Quick = true
 	if got := Markdown([]Row{row}); !strings.Contains(got, "not to be quoted") {
@@ -57,7 +57,7 @@ func TestQuickRunsCannotPassForRealOnes(t *testing.T) {
 	}
 }
 
-func TestRowsComeBackInTheOrderOfThePlan(t *testing.T) {
+func TestReport_RowsComeBackInTheOrderOfThePlan(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "results")
 	for _, name := range []string{"b", "a"} {
 		if err := Save(dir, example(name)); err != nil {
@@ -79,7 +79,7 @@ func TestRowsComeBackInTheOrderOfThePlan(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatIsBetweenTheMarkersChanges(t *testing.T) {
+func TestReport_OnlyWhatIsBetweenTheMarkersChanges(t *testing.T) {
 	begin, end := TablePlace.markers()
 	doc := "before\n" + begin + "\nold\n" + end + "\nafter\n"
 	want := "before\n" + begin + "\n\nnew\n\n" + end + "\nafter\n"
@@ -97,7 +97,7 @@ func TestOnlyWhatIsBetweenTheMarkersChanges(t *testing.T) {
 	}
 }
 
-func TestTheDocsHaveTheirPlaces(t *testing.T) {
+func TestReport_DocsHaveTheirPlaces(t *testing.T) {
 	for place, path := range map[Place]string{
 		SummaryPlace: "../../../README.md", TablePlace: "../../../docs/performance.md",
 		ClusterTablePlace: "../../../docs/performance.md",
@@ -112,7 +112,7 @@ func TestTheDocsHaveTheirPlaces(t *testing.T) {
 	}
 }
 
-func TestTheSummaryShowsTheHeadlinesAndCountsAllTargets(t *testing.T) {
+func TestSummary_ShowsTheHeadlinesAndCountsAllTargets(t *testing.T) {
 	headlines := []Headline{{Row: "a", Text: "reads"}, {Row: "absent"}, {Row: "b", Text: "a time", Lower: true}}
 	want := "| work | times as fast | as |\n| --- | --: | --- |\n" +
 		"| reads | **1.25** | Redis |\n" +
@@ -123,7 +123,7 @@ func TestTheSummaryShowsTheHeadlinesAndCountsAllTargets(t *testing.T) {
 	}
 }
 
-func TestTheMachineIsDescribed(t *testing.T) {
+func TestReport_MachineIsDescribed(t *testing.T) {
 	m := ThisMachine(t.TempDir())
 	if m.CPUs < 1 || m.MemoryGiB < 1 || m.Disk == "unknown" || !strings.HasPrefix(m.Go, "go") {
 		t.Errorf("%+v", m)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestEveryRowAboutAClusterIsNamedOnce(t *testing.T) {
+func TestRows_EveryRowAboutAClusterIsNamedOnce(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range slices.Concat(All(), Cluster()) {
 		if r.Name == "" || r.Title == "" || r.Run == nil || seen[r.Name] {
@@ -21,7 +21,7 @@ func TestEveryRowAboutAClusterIsNamedOnce(t *testing.T) {
 	}
 }
 
-func TestEveryPartitionGetsAKeyOfItsOwn(t *testing.T) {
+func TestRows_EveryPartitionGetsAKeyOfItsOwn(t *testing.T) {
 	if got := crc16("123456789"); got != 0x31C3 {
 		t.Fatalf("crc16 = %#x, want 0x31c3", got)
 	}
@@ -36,7 +36,7 @@ func TestEveryPartitionGetsAKeyOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestAnOutageLastsUntilAWriteThatBeganAfterwardsSucceeds(t *testing.T) {
+func TestOutage_LastsUntilAWriteThatBeganAfterwardsSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKilling([]int{3, 5})
 		k.at = time.Now()
@@ -69,7 +69,7 @@ func TestAnOutageLastsUntilAWriteThatBeganAfterwardsSucceeds(t *testing.T) {
 	})
 }
 
-func TestAnOutageWithoutEndIsAnError(t *testing.T) {
+func TestOutage_WithoutEndIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -19,7 +19,7 @@ func (n named) Start(context.Context, string, peer.Durability) (*peer.Server, er
 	return nil, errors.New("not in this test")
 }
 
-func TestRoundsAlternateWhoGoesFirst(t *testing.T) {
+func TestRows_RoundsAlternateWhoGoesFirst(t *testing.T) {
 	env := &Env{Rounds: 3}
 	sides := []*side{{kind: named("ours"), ours: true}, {kind: named("theirs")}}
 	var order []string
@@ -40,7 +40,7 @@ func TestRoundsAlternateWhoGoesFirst(t *testing.T) {
 	}
 }
 
-func TestAFailingRoundIsNamed(t *testing.T) {
+func TestRows_FailingRoundIsNamed(t *testing.T) {
 	env := &Env{Rounds: 2}
 	sides := []*side{{kind: named("ours"), ours: true}, {kind: named("theirs")}}
 	err := env.alternate(sides, func(round int, s *side) error {
@@ -54,7 +54,7 @@ func TestAFailingRoundIsNamed(t *testing.T) {
 	}
 }
 
-func TestEveryRowIsNamedOnce(t *testing.T) {
+func TestRows_EveryRowIsNamedOnce(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range All() {
 		if r.Name == "" || r.Title == "" || r.Run == nil || seen[r.Name] {
@@ -67,7 +67,7 @@ func TestEveryRowIsNamedOnce(t *testing.T) {
 	}
 }
 
-func TestThePeerWithTheLowestMedianIsCompared(t *testing.T) {
+func TestRows_PeerWithTheLowestMedianIsCompared(t *testing.T) {
 	sides := []*side{{kind: named("ours"), ours: true}, {kind: named("slow")}, {kind: named("fast")}}
 	r := newRounds(sides)
 	for i, s := range sides {
@@ -79,7 +79,7 @@ func TestThePeerWithTheLowestMedianIsCompared(t *testing.T) {
 	}
 }
 
-func TestTheRequestsOfTheRowsAboutTypesAreTemplates(t *testing.T) {
+func TestRows_RequestsOfTheRowsAboutTypesAreTemplates(t *testing.T) {
 	for _, c := range typeWork {
 		for _, step := range c.steps {
 			if _, err := load.ParseTemplate(step.request); err != nil {
@@ -89,7 +89,7 @@ func TestTheRequestsOfTheRowsAboutTypesAreTemplates(t *testing.T) {
 	}
 }
 
-func TestInfoFieldsAreFoundByTheirWholeName(t *testing.T) {
+func TestRows_InfoFieldsAreFoundByTheirWholeName(t *testing.T) {
 	info := "# Persistence\r\nloading:0\r\nrdb_bgsave_in_progress:1\r\nrdb_last_bgsave_status:ok\r\n"
 	if got, err := infoField(info, "rdb_bgsave_in_progress"); err != nil || got != "1" {
 		t.Errorf("got %q, %v", got, err)
@@ -99,7 +99,7 @@ func TestInfoFieldsAreFoundByTheirWholeName(t *testing.T) {
 	}
 }
 
-func TestTheLongestPauseIsReadFromTheMetrics(t *testing.T) {
+func TestRows_LongestPauseIsReadFromTheMetrics(t *testing.T) {
 	metrics := `# TYPE go_gc_duration_seconds summary
 go_gc_duration_seconds{quantile="0.75"} 5.1e-05
 go_gc_duration_seconds{quantile="1"} 0.000213
@@ -113,7 +113,7 @@ go_gc_duration_seconds_sum 0.0009
 	}
 }
 
-func TestJobsPerSecondAreReadByQueueAndServer(t *testing.T) {
+func TestRows_JobsPerSecondAreReadByQueueAndServer(t *testing.T) {
 	const out = "installing\nasynq\tVegaDB 1\t10\tjobs/s\nbullmq\tVegaDB 1\t20\tjobs/s\nasynq\tRedis 8\t40\tjobs/s\nbullmq\tRedis 8\t10\tjobs/s\n"
 	got, err := parseJobs(out, 1)
 	if err != nil || got[0].Measured().Median() != 0.25 || got[1].Measured().Median() != 2 || got[1].Peer != "Redis 8" {

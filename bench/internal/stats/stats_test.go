@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestMedianIsTheMiddleWhateverTheOrder(t *testing.T) {
+func TestMedian_IsTheMiddleWhateverTheOrder(t *testing.T) {
 	cases := []struct {
 		in   Series
 		want float64
@@ -31,7 +31,7 @@ func TestMedianIsTheMiddleWhateverTheOrder(t *testing.T) {
 	}
 }
 
-func TestRatioIsTakenRoundByRound(t *testing.T) {
+func TestRatio_IsTakenRoundByRound(t *testing.T) {
 	// The machine was twice as slow in the second round; the ratio does not notice.
 	got := Ratio(Series{10, 5, 7}, Series{5, 2.5, 0})
 	if want := (Series{2, 2}); !slices.Equal(got, want) {
@@ -39,7 +39,7 @@ func TestRatioIsTakenRoundByRound(t *testing.T) {
 	}
 }
 
-func TestVerdicts(t *testing.T) {
+func TestVerdict_FollowsFromRatioAndTarget(t *testing.T) {
 	cases := []struct {
 		name string
 		r    Result
@@ -63,7 +63,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func TestFormatIsReadable(t *testing.T) {
+func TestFormat_IsReadable(t *testing.T) {
 	for v, want := range map[float64]string{
 		1234567.8: "1,234,568", 1000: "1,000", 999.4: "999", 12.345: "12.3", 1.234: "1.23", 0.5: "0.50", -4321: "-4,321",
 	} {
@@ -76,7 +76,7 @@ func TestFormatIsReadable(t *testing.T) {
 	}
 }
 
-func TestJSONKeepsTheRoundsAndAddsTheVerdict(t *testing.T) {
+func TestJSON_KeepsTheRoundsAndAddsTheVerdict(t *testing.T) {
 	in := Result{Row: "r", Work: "w", Metric: "m", Unit: "op/s", Peer: "Redis", Ours: Series{20, 21}, Theirs: Series{10, 10},
 		Promise: Promise{RatioAtLeast, 2}}
 	text, err := json.Marshal(in)

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/rows"
 )
 
-func TestRowsAreChosenByNameInTheOrderGiven(t *testing.T) {
+func TestRows_AreChosenByNameInTheOrderGiven(t *testing.T) {
 	all := rows.All()
 	got, err := choose(all, "memory, resp-p1")
 	if err != nil || len(got) != 2 || got[0].Name != "memory" || got[1].Name != "resp-p1" {

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-func TestCheckFindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
+func TestCheck_FindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
 	w := serve(t)
 	file := filepath.Join(t.TempDir(), "history.json")
 	r := w.run(t, "check", "--duration", "300ms", "--rate", "0", "--history", file)
@@ -40,8 +40,8 @@ func TestCheckFindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
 	w.run(t, "count", "--prefix", "mine/42-").want(t, exitOK, "~", "")
 }
 
-// TestCheckCatchesALostWrite has somebody delete what the callers have written.
-func TestCheckCatchesALostWrite(t *testing.T) {
+// TestCheck_CatchesALostWrite has somebody delete what the callers have written.
+func TestCheck_CatchesALostWrite(t *testing.T) {
 	w := serve(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -81,7 +81,7 @@ func deleteOne(ctx context.Context, c *client.Client) error {
 	}
 }
 
-func TestCheckEndsWithCtrlCAndJudges(t *testing.T) {
+func TestCheck_EndsWithCtrlCAndJudges(t *testing.T) {
 	w := serve(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	var out, errOut bytes.Buffer
@@ -99,7 +99,7 @@ func TestCheckEndsWithCtrlCAndJudges(t *testing.T) {
 	}
 }
 
-func TestCheckRefusesNonsense(t *testing.T) {
+func TestCheck_RefusesNonsense(t *testing.T) {
 	for _, c := range []struct{ flag, value, text string }{
 		{"--consistency", "eventual", "~use linearizable, lease, session, bounded or local"},
 		{"--judge", "me", "~use level or linearizable"},
@@ -111,7 +111,7 @@ func TestCheckRefusesNonsense(t *testing.T) {
 	}
 }
 
-func TestCheckShowsWhatAWeakLevelCosts(t *testing.T) {
+func TestCheck_ShowsWhatAWeakLevelCosts(t *testing.T) {
 	stale := history.History{
 		{Client: 0, Kind: history.Put, Key: "k", Value: "a", Call: 1, Return: 2, Reply: history.Reply{Outcome: history.OK, Version: 1}},
 		{Client: 0, Kind: history.Put, Key: "k", Value: "b", Call: 3, Return: 4, Reply: history.Reply{Outcome: history.OK, Version: 2}},

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestStatusOfAWholeCluster(t *testing.T) {
+func TestStatus_ShowsAWholeCluster(t *testing.T) {
 	_, w := newFakeCluster(t)
 	r := w.run(t, "cluster", "status", "--check")
 	r.want(t, exitOK, "~cluster c0ffee00 at epoch 12 is whole", "")
@@ -26,7 +26,7 @@ func TestStatusOfAWholeCluster(t *testing.T) {
 	w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is whole", "")
 }
 
-func TestStatusSaysWhatIsWrong(t *testing.T) {
+func TestStatus_SaysWhatIsWrong(t *testing.T) {
 	f, w := newFakeCluster(t)
 	for _, c := range []struct {
 		name string
@@ -56,7 +56,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestStatusNotesWhatIsUnderWay(t *testing.T) {
+func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Paused, f.status.Replicas = true, 5
@@ -77,7 +77,7 @@ func TestStatusNotesWhatIsUnderWay(t *testing.T) {
 	}
 }
 
-func TestStatusNamesDamagedCopies(t *testing.T) {
+func TestStatus_NamesDamagedCopies(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		for i := range f.status.Nodes {
@@ -91,7 +91,7 @@ func TestStatusNamesDamagedCopies(t *testing.T) {
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~replicas, 1 damaged", "")
 }
 
-func TestStatusSaysHowManyReplicasAreYetToMove(t *testing.T) {
+func TestStatus_SaysHowManyReplicasAreYetToMove(t *testing.T) {
 	st := &wire.ClusterStatus{Moves: make([]wire.MoveStatus, 4), MovesWaiting: 1240}
 	if text := summary(st); !strings.Contains(text, "4 replicas on the way, 1,240 to come") {
 		t.Errorf("it says:\n%s", text)
@@ -107,7 +107,7 @@ func summary(st *wire.ClusterStatus) string {
 	return newView(st).summaryText(style{}, status.Judge(st))
 }
 
-func TestNodesAndPartitionsAreListed(t *testing.T) {
+func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Nodes[2].State, f.status.Nodes[2].Since = wire.NodeDown, 1
@@ -133,7 +133,7 @@ func TestNodesAndPartitionsAreListed(t *testing.T) {
 	}
 }
 
-func TestSlotsAreThoseThatKeysAreRoutedBy(t *testing.T) {
+func TestCluster_SlotsAreThoseThatKeysAreRoutedBy(t *testing.T) {
 	for _, n := range []int{1, 3, 7, 64, 100, 16384} {
 		next := 0
 		for p := range n {
@@ -150,7 +150,7 @@ func TestSlotsAreThoseThatKeysAreRoutedBy(t *testing.T) {
 	}
 }
 
-func TestANodeIsNamedByPrefixOrAddress(t *testing.T) {
+func TestCluster_NodeIsNamedByPrefixOrAddress(t *testing.T) {
 	f, w := newFakeCluster(t)
 	for _, name := range []string{nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {
 		w.run(t, "cluster", "undrain", name).want(t, exitOK, "3f2a99d1 (10.0.0.2:8342) was not being drained\n", "")
@@ -165,7 +165,7 @@ func TestANodeIsNamedByPrefixOrAddress(t *testing.T) {
 	w.run(t, "--json", "cluster", "drain", "").want(t, exitNotFound, "", `~"status":"NOT_FOUND"`)
 }
 
-func TestChangesAreAskedForAndSaid(t *testing.T) {
+func TestCluster_ChangesAreAskedForAndSaid(t *testing.T) {
 	f, w := newFakeCluster(t)
 	w.run(t, "cluster", "drain", "91").want(t, exitOK, "91bc77aa (10.0.0.3:8342) is being drained\n", "~warning: without it there are 2 nodes: each partition will have 2 replicas instead of 3\n"+
 		"to watch it: vega-client cluster watch; to wait until it is empty: vega-client cluster drain 91bc77aa --wait\n")
@@ -190,7 +190,7 @@ func TestChangesAreAskedForAndSaid(t *testing.T) {
 	w.run(t, "cluster", "remove", "91", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when 91bc77aa (10.0.0.3:8342) is gone: 0–7")
 }
 
-func TestARefusalIsShownWithItsText(t *testing.T) {
+func TestCluster_RefusalIsShownWithItsText(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.refuse = &wire.Error{Status: wire.InvalidArgument, Text: "the node still has 8 replicas: drain it first"}
@@ -200,7 +200,7 @@ func TestARefusalIsShownWithItsText(t *testing.T) {
 	w.run(t, "cluster", "pause").want(t, exitDenied, "", "~not you")
 }
 
-func TestARequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
+func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.unheard = 1 })
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
@@ -209,7 +209,7 @@ func TestARequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 	}
 }
 
-func TestDrainWaitsUntilTheNodeIsEmpty(t *testing.T) {
+func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.look = func(f *fakeCluster) {
@@ -241,7 +241,7 @@ func TestDrainWaitsUntilTheNodeIsEmpty(t *testing.T) {
 	w.run(t, "cluster", "drain", "91", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
 }
 
-func TestRemoveByForceWaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
+func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Nodes[2].State = wire.NodeDown
@@ -258,7 +258,7 @@ func TestRemoveByForceWaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 	w.run(t, "cluster", "remove", "91", "--force", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: 3 replicas created in ", "~")
 }
 
-func TestADrainThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
+func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.look = func(f *fakeCluster) {
@@ -270,7 +270,7 @@ func TestADrainThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 	w.run(t, "cluster", "drain", "91", "--wait").want(t, exitNotYet, "", "~somebody has cancelled this")
 }
 
-func TestAPauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
+func TestCluster_PauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.status.Paused = true })
 	const warning = "~warning: placement is paused: nothing is moved until vega-client cluster resume\n"
@@ -280,7 +280,7 @@ func TestAPauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
 	w.run(t, "cluster", "remove", "91", "--wait", "--within", "1ms").want(t, exitNotYet, "", warning)
 }
 
-func TestStatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T) {
+func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T) {
 	f, w := newFakeCluster(t)
 	const now = 1_800_000_000_000
 	for _, c := range []struct {
@@ -320,7 +320,7 @@ func TestStatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatTwoNodesHaveNamesNeither(t *testing.T) {
+func TestCluster_AddressThatTwoNodesHaveNamesNeither(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Nodes[0].State, f.status.Nodes[0].Addr = wire.NodeDown, f.status.Nodes[2].Addr
@@ -332,7 +332,7 @@ func TestAnAddressThatTwoNodesHaveNamesNeither(t *testing.T) {
 	}
 }
 
-func TestDrainProgressCountsMovesThatAreHalfDone(t *testing.T) {
+func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 	st := threeNodes()
 	st.Nodes[2].State, st.Nodes[2].Replicas = wire.NodeDraining, 4
 	st.Moves = []wire.MoveStatus{{From: nodeC, To: nodeA, Percent: 50, BytesPerSecond: 1 << 20}, {From: nodeA, Percent: 50}}
@@ -342,7 +342,7 @@ func TestDrainProgressCountsMovesThatAreHalfDone(t *testing.T) {
 	}
 }
 
-func TestRebalanceAndStatusWait(t *testing.T) {
+func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Partitions[1].Leader = ""
@@ -361,7 +361,7 @@ func TestRebalanceAndStatusWait(t *testing.T) {
 	w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: 1")
 }
 
-func TestSettingsAreListedReadAndSet(t *testing.T) {
+func TestSettings_AreListedReadAndSet(t *testing.T) {
 	_, w := newFakeCluster(t)
 	w.run(t, "cluster", "settings").want(t, exitOK, "~replicas  3      3        replicas of each partition", "")
 	w.run(t, "cluster", "settings", "replicas", "5").want(t, exitOK, "5\n", "")
@@ -370,7 +370,7 @@ func TestSettingsAreListedReadAndSet(t *testing.T) {
 	w.run(t, "cluster", "settings", "nope").want(t, exitNotFound, "", "~there is no setting")
 }
 
-func TestUsersAreListedAndReplaced(t *testing.T) {
+func TestUsers_AreListedAndReplaced(t *testing.T) {
 	f, w := newFakeCluster(t)
 	w.run(t, "cluster", "users").want(t, exitOK, "~none: each node uses its own users file", "")
 	f.change(func(f *fakeCluster) {
@@ -389,7 +389,7 @@ func TestUsersAreListedAndReplaced(t *testing.T) {
 	w.run(t, "cluster", "users", "--set", "-").want(t, exitError, "", "~is empty")
 }
 
-func TestWatchPrintsLinesToAPipe(t *testing.T) {
+func TestWatch_PrintsLinesToAPipe(t *testing.T) {
 	f, w := newFakeCluster(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	f.change(func(f *fakeCluster) {
@@ -419,7 +419,7 @@ func (k *keyboardOf) Close() error {
 	return k.PipeReader.Close()
 }
 
-func TestWatchTakesTheScreenAndGivesItBack(t *testing.T) {
+func TestWatch_TakesTheScreenAndGivesItBack(t *testing.T) {
 	f, w := newFakeCluster(t)
 	r, typed := io.Pipe()
 	keys := &keyboardOf{PipeReader: r}
@@ -443,7 +443,7 @@ func TestWatchTakesTheScreenAndGivesItBack(t *testing.T) {
 	}
 }
 
-func TestClusterUsageErrors(t *testing.T) {
+func TestCluster_ReportsUsageErrors(t *testing.T) {
 	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // nothing must be sent there
 	for _, c := range []struct {
 		message string
@@ -466,7 +466,7 @@ func TestClusterUsageErrors(t *testing.T) {
 	w.run(t, "cluster").want(t, exitOK, "~Usage:", "")
 }
 
-func TestTablesFitTheirWidthWhereTheyCan(t *testing.T) {
+func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 	st := threeNodes()
 	for i := range st.Nodes {
 		n := &st.Nodes[i]

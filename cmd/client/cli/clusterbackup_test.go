@@ -35,7 +35,7 @@ func someData(t *testing.T, w world) {
 	w.run(t, "put", "dying", "soon", "--ttl", "300ms").want(t, exitOK, "~\n", "")
 }
 
-func TestBackupAndRestoreCarryEverythingIntoAnyNumberOfPartitions(t *testing.T) {
+func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	from, dir := serve(t, partitions(7)), filepath.Join(t.TempDir(), "sub", "backup")
 	someData(t, from)
 	in := from
@@ -72,7 +72,7 @@ func TestBackupAndRestoreCarryEverythingIntoAnyNumberOfPartitions(t *testing.T) 
 
 // Fault 34: a backup restored into another cluster is refused on the cluster's id
 // unless it is asked for.
-func TestARestoreIntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
+func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	from, dir := serve(t, partitions(3)), filepath.Join(t.TempDir(), "b")
 	from.run(t, "put", "k", "old").want(t, exitOK, "1\n", "")
 	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~", "")
@@ -94,7 +94,7 @@ func TestARestoreIntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	from.run(t, "get", "other").want(t, exitOK, "stays", "")
 }
 
-func TestADamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
+func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 	from, dir := serve(t, partitions(4)), filepath.Join(t.TempDir(), "b")
 	someData(t, from)
 	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~", "")
@@ -121,7 +121,7 @@ func TestADamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 	to.run(t, "--json", "cluster", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)
 }
 
-func TestAnInterruptedBackupIsSaidToBeOne(t *testing.T) {
+func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
 	w, dir := serve(t, partitions(2)), filepath.Join(t.TempDir(), "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	db := &app{env: w.build(nil, nil, nil), session: &session{env: w.build(nil, nil, nil)}, timeout: time.Minute}
@@ -156,7 +156,7 @@ func (c interrupted) Forward(ctx context.Context, partition int, req *wire.Reque
 	return c.Cluster.Forward(ctx, partition, req, reply)
 }
 
-func TestBackupManifestsAreForMachinesToo(t *testing.T) {
+func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
 	w, dir := serve(t, partitions(2)), filepath.Join(t.TempDir(), "b")
 	w.run(t, "put", "k", "v").want(t, exitOK, "1\n", "")
 	w.run(t, "--json", "cluster", "backup", dir, "--parallel", "1").want(t, exitOK, `~"entries":1,"partitions":2`, "")
@@ -169,7 +169,7 @@ func TestBackupManifestsAreForMachinesToo(t *testing.T) {
 	}
 }
 
-func TestARestoreThatTheClusterRefusesNamesTheEntry(t *testing.T) {
+func TestRestore_ThatTheClusterRefusesNamesTheEntry(t *testing.T) {
 	from, dir := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }), filepath.Join(t.TempDir(), "b")
 	from.stdin = strings.Repeat("x", 3<<19)
 	from.run(t, "put", "large", "-").want(t, exitOK, "1\n", "")
@@ -178,7 +178,7 @@ func TestARestoreThatTheClusterRefusesNamesTheEntry(t *testing.T) {
 	to.run(t, "cluster", "restore", dir, "--into-other-cluster").want(t, exitError, "", "~entry large: TOO_LARGE")
 }
 
-func TestASeriesOfBackupsWithMetrics(t *testing.T) {
+func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	from, dir := serve(t, partitions(2)), t.TempDir()
 	folder, metrics := filepath.Join(dir, "backups"), filepath.Join(dir, "textfile", "vegadb-backup.prom")
 	from.run(t, "cluster", "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitOK, "~2 partitions with ", "")

@@ -28,7 +28,7 @@ func serveTLS(t testing.TB) world {
 	return w
 }
 
-func TestCommandsToAPipe(t *testing.T) {
+func TestCommands_PrintPlainTextToAPipe(t *testing.T) {
 	t.Run("plain", func(t *testing.T) { commandsToAPipe(t, serve(t)) })
 	t.Run("TLS", func(t *testing.T) { commandsToAPipe(t, serveTLS(t)) })
 }
@@ -65,7 +65,7 @@ func commandsToAPipe(t *testing.T, w world) {
 	w.run(t, "version").want(t, exitOK, "~vega-client ", "")
 }
 
-func TestCommandsAsJSON(t *testing.T) {
+func TestCommands_PrintJSON(t *testing.T) {
 	w := serve(t)
 	w.run(t, "--json", "put", "k", "v").want(t, exitOK, `{"key":"k","version":1}`+"\n", "")
 	w.run(t, "get", "k", "--json").want(t, exitOK, `{"key":"k","value":"v","version":1}`+"\n", "")
@@ -83,7 +83,7 @@ func TestCommandsAsJSON(t *testing.T) {
 	w.run(t, "--json", "nonsense").want(t, exitUsage, "", `~"exit":2,"status":"USAGE"`)
 }
 
-func TestOnATerminalOutputIsReadable(t *testing.T) {
+func TestCommands_OnATerminalOutputIsReadable(t *testing.T) {
 	w := serve(t)
 	w.terminal = true
 	w.run(t, "put", "k", "v").want(t, exitOK, "\x1b[32mOK\x1b[0m version 1\n", "")
@@ -98,7 +98,7 @@ func TestOnATerminalOutputIsReadable(t *testing.T) {
 	w.run(t, "scan", "--prefix", "k").want(t, exitOK, "k  v\n", "")
 }
 
-func TestValuesComeFromStandardInputAndFiles(t *testing.T) {
+func TestCommands_ValuesComeFromStandardInputAndFiles(t *testing.T) {
 	w := serve(t)
 	w.stdin = "from\x00stdin\n"
 	w.run(t, "put", "a", "-").want(t, exitOK, "1\n", "")
@@ -112,7 +112,7 @@ func TestValuesComeFromStandardInputAndFiles(t *testing.T) {
 	w.run(t, "put", "b", "--file", name+".nope").want(t, exitError, "", "~no such file")
 }
 
-func TestUsageErrorsSendNothingAndPointToHelp(t *testing.T) {
+func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // nothing must be sent there
 	for _, c := range []struct {
 		message string
@@ -168,7 +168,7 @@ func TestUsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 	}
 }
 
-func TestUnreachableServerIsNamedWithWhatToTry(t *testing.T) {
+func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestUnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
 }
 
-func TestASilentAddressIsNamedOrPassedOver(t *testing.T) {
+func TestCommands_SilentAddressIsNamedOrPassedOver(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	if err != nil {
 		t.Fatal(err)
@@ -197,7 +197,7 @@ func TestASilentAddressIsNamedOrPassedOver(t *testing.T) {
 	world{}.run(t, "--addr", both, "get", "k").want(t, exitNotFound, "", "~k: not found")
 }
 
-func TestScanToAPipeKeepsOneEntryPerLine(t *testing.T) {
+func TestScan_ToAPipeKeepsOneEntryPerLine(t *testing.T) {
 	w := serve(t)
 	w.run(t, "put", "a\tb", "line 1\nline 2").want(t, exitOK, "~\n", "")
 	w.run(t, "scan").want(t, exitOK, `a\tb`+"\t"+`line 1\nline 2`+"\n", "")
@@ -214,7 +214,7 @@ func TestScanToAPipeKeepsOneEntryPerLine(t *testing.T) {
 	}
 }
 
-func TestDumpAndLoadCarryEverythingOver(t *testing.T) {
+func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
 	from, dir := serve(t), t.TempDir()
 	from.run(t, "put", "text", "größe ☃")
 	from.run(t, "put", "bytes\x00\xff", "\xfe\r\n\",\t")
@@ -233,7 +233,7 @@ func TestDumpAndLoadCarryEverythingOver(t *testing.T) {
 	from.run(t, "dump", filepath.Join(dir, "no", "such.csv")).want(t, exitError, "", "~no such file")
 }
 
-func TestLoadNamesBadLines(t *testing.T) {
+func TestLoad_NamesBadLines(t *testing.T) {
 	w := serve(t)
 	w.stdin = "a\t1\nbad\nc\t3\n"
 	w.run(t, "load", "-", "--format", "tsv").want(t, exitError, "", "~-:2: has 1 columns")
@@ -251,7 +251,7 @@ func TestLoadNamesBadLines(t *testing.T) {
 	w.run(t, "load", "/no/such/file").want(t, exitError, "", "~no such file")
 }
 
-func TestLoadWithPrefixTTLAndIfAbsent(t *testing.T) {
+func TestLoad_TakesPrefixTTLAndIfAbsent(t *testing.T) {
 	w := serve(t)
 	w.run(t, "put", "w:apple", "kept")
 	w.stdin = "apple\nbanana\n"
@@ -261,7 +261,7 @@ func TestLoadWithPrefixTTLAndIfAbsent(t *testing.T) {
 	w.run(t, "ttl", "w:banana").want(t, exitOK, "~35", "")
 }
 
-func TestBenchReportsAndVerifies(t *testing.T) {
+func TestBench_ReportsAndVerifies(t *testing.T) {
 	w := serve(t)
 	plot := filepath.Join(t.TempDir(), "latency.svg")
 	for _, args := range [][]string{
@@ -297,7 +297,7 @@ func TestBenchReportsAndVerifies(t *testing.T) {
 	}
 }
 
-func TestSnapshotNeedsADurableNode(t *testing.T) {
+func TestSnapshot_NeedsADurableNode(t *testing.T) {
 	dir := t.TempDir()
 	w := serve(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, dir })
 	w.run(t, "put", "k", "v")
@@ -305,7 +305,7 @@ func TestSnapshotNeedsADurableNode(t *testing.T) {
 	w.run(t, "--json", "snapshot").want(t, exitOK, `{"complete":false}`+"\n", "")
 }
 
-func TestGetAndScanShowTheElementsOfCollections(t *testing.T) {
+func TestGetAndScan_ShowTheElementsOfCollections(t *testing.T) {
 	w := serve(t)
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{w.env["VEGA_ADDR"]}})
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-func TestAContextHasTheSettingsOfOneCluster(t *testing.T) {
+func TestContext_HasTheSettingsOfOneCluster(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := selfSigned(t, dir)
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })

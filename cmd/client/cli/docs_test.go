@@ -23,7 +23,7 @@ func commands() []*cobra.Command {
 	return root.Commands()
 }
 
-func TestHelpIsAsReviewed(t *testing.T) {
+func TestHelp_IsAsReviewed(t *testing.T) {
 	var all strings.Builder
 	for _, args := range append([][]string{{}}, names()...) {
 		r := world{}.run(t, append(args, "--help")...)
@@ -79,7 +79,7 @@ func everyCommand() map[string]*cobra.Command {
 	return all
 }
 
-func TestEveryCommandHasExamples(t *testing.T) {
+func TestDocs_EveryCommandHasExamples(t *testing.T) {
 	for name, c := range everyCommand() {
 		top := !strings.Contains(name, " ")
 		if !strings.Contains(c.Example, "vega-client "+name) && !(top && strings.Contains(c.Example, "vega-client ")) || c.Short == "" || top && c.GroupID == "" {
@@ -88,7 +88,7 @@ func TestEveryCommandHasExamples(t *testing.T) {
 	}
 }
 
-func TestTheManualKnowsEveryCommandAndExitCode(t *testing.T) {
+func TestManual_KnowsEveryCommandAndExitCode(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestTheManualKnowsEveryCommandAndExitCode(t *testing.T) {
 	}
 }
 
-func TestTheManualNamesOnlyFlagsThatExist(t *testing.T) {
+func TestManual_NamesOnlyFlagsThatExist(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
 		t.Fatal(err)

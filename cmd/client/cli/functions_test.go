@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
-func TestFunctionsMoveWithSnapshotFiles(t *testing.T) {
+func TestFunctions_MoveWithSnapshotFiles(t *testing.T) {
 	redisOf := func(w world) *redis.Client {
 		c := redis.NewClient(&redis.Options{Addr: w.env["VEGA_ADDR"]})
 		t.Cleanup(func() { c.Close() })

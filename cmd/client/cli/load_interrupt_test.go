@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-func TestAnInterruptedLoadTellsHowToContinue(t *testing.T) {
+func TestLoad_InterruptedLoadTellsHowToContinue(t *testing.T) {
 	var out strings.Builder
 	a := &app{env: &Env{Err: &out}, session: &session{}}
 	if code := a.report(&loader.PartialError{Err: context.Canceled, Advice: "go on"}); code != exitInterrupted || out.String() != "interrupted; go on\n" {

@@ -40,8 +40,8 @@ func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
 	return c, world{env: map[string]string{"VEGA_ADDR": strings.Join(addresses, ",")}}
 }
 
-// TestCommandsOnARealCluster goes through the life of a cluster as a user would.
-func TestCommandsOnARealCluster(t *testing.T) {
+// TestCommands_WorkOnARealCluster goes through the life of a cluster as a user would.
+func TestCommands_WorkOnARealCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes some seconds")
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
-func TestPasswordsComeFromEnvironmentFileOrPrompt(t *testing.T) {
+func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	dir := t.TempDir()
 	hash, err := auth.Hash("right")
 	if err != nil {
@@ -50,7 +50,7 @@ func TestPasswordsComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitNotFound, "", "~not found")
 }
 
-func TestTLSIsVerified(t *testing.T) {
+func TestTLSIs_Verified(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := selfSigned(t, dir)
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestLinesOfAPipeAreCarriedOut(t *testing.T) {
+func TestShell_LinesOfAPipeAreCarriedOut(t *testing.T) {
 	w := serve(t)
 	w.stdin = "put k \"a b\"\n\n# a comment\nget k\nget nope\nincr n -2\nput 'open\nquit\nput never done\n"
 	r := w.run(t)
@@ -23,7 +23,7 @@ func TestLinesOfAPipeAreCarriedOut(t *testing.T) {
 	w.run(t).want(t, exitUsage, "", "~the shell cannot read a value from standard input")
 }
 
-func TestShellCarriesOutLinesUntilQuit(t *testing.T) {
+func TestShell_CarriesOutLinesUntilQuit(t *testing.T) {
 	state := t.TempDir()
 	w := serve(t)
 	w.terminal = true
@@ -49,7 +49,7 @@ func TestShellCarriesOutLinesUntilQuit(t *testing.T) {
 	}
 }
 
-func TestShellEndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
+func TestShell_EndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
 	w := serve(t)
 	w.terminal, w.editor = true, &fakeEditor{}
 	w.run(t).want(t, exitOK, "~entries", "")
@@ -57,7 +57,7 @@ func TestShellEndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
 		want(t, exitUnreachable, "", "~cannot reach 127.0.0.1:1")
 }
 
-func TestALineOfTheShellMayHaveATimeoutOfItsOwn(t *testing.T) {
+func TestShell_LineOfTheShellMayHaveATimeoutOfItsOwn(t *testing.T) {
 	w := serve(t)
 	w.env["VEGA_ADDR"] = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
 	w.stdin = "put k v\nget unanswered --timeout 1ms\nget k\nget k --timeout 20s\n"
@@ -91,19 +91,19 @@ func relayWithout(t *testing.T, server, word string) string {
 	return l.Addr().String()
 }
 
-func TestQuitMayBeInCapitals(t *testing.T) {
+func TestShell_QuitMayBeInCapitals(t *testing.T) {
 	w := serve(t)
 	w.stdin = "QUIT\nget missing\n"
 	w.run(t).want(t, exitOK, "", "")
 }
 
-func TestConnectionFlagsBelongToTheSession(t *testing.T) {
+func TestShell_ConnectionFlagsBelongToTheSession(t *testing.T) {
 	w := serve(t)
 	w.stdin = "get k --addr 127.0.0.1:1\n"
 	w.run(t).want(t, exitUsage, "", "~unknown flag: --addr")
 }
 
-func TestCompletionOffersCommandsFlagsAndFiles(t *testing.T) {
+func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"data.csv", "data.tsv", "other"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
@@ -139,7 +139,7 @@ func TestCompletionOffersCommandsFlagsAndFiles(t *testing.T) {
 	}
 }
 
-func TestHistoryFollowsTheXDGDirectories(t *testing.T) {
+func TestHistory_FollowsTheXDGDirectories(t *testing.T) {
 	for _, c := range []struct{ state, home, want string }{
 		{"/s", "/h", "/s/vegadb/client_history"},
 		{"", "/h", "/h/.local/state/vegadb/client_history"},

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestWatchPrintsChanges(t *testing.T) {
+func TestWatch_PrintsChanges(t *testing.T) {
 	w := serve(t)
 	w.run(t, "watch", "k", "--from", "0").want(t, exitError, "", "~COMPACTED")
 	w.run(t, "watch").want(t, exitUsage, "", "~KEY")

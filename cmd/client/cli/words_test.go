@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestLinesAreSplitAsAShellWould(t *testing.T) {
+func TestWords_LinesAreSplitAsAShellWould(t *testing.T) {
 	for line, want := range map[string][]string{
 		``:                           nil,
 		`   `:                        nil,
@@ -40,7 +40,7 @@ func TestLinesAreSplitAsAShellWould(t *testing.T) {
 	}
 }
 
-func TestWhatIsShownQuotedCanBeTypedBack(t *testing.T) {
+func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := rapid.OneOf(rapid.SliceOf(rapid.Byte()), rapid.Map(rapid.String(), func(s string) []byte { return []byte(s) })).Draw(t, "bytes")
 		for _, shown := range []string{resp.Quote(b), resp.OneLine(b)} {
@@ -71,7 +71,7 @@ func FuzzSplitWords(f *testing.F) {
 	})
 }
 
-func TestBytesAreShownSoThatTheyCannotBeMistaken(t *testing.T) {
+func TestWords_BytesAreShownSoThatTheyCannotBeMistaken(t *testing.T) {
 	for in, want := range map[string]string{
 		"hello":        "hello",
 		"größe ☃":      "größe ☃",

@@ -37,7 +37,7 @@ func run(args, environ []string, ran func(config.Server) error) (code int, out, 
 	return code, stdout.String(), stderr.String()
 }
 
-func TestTheProgramRunsWithTheSettingsInEffect(t *testing.T) {
+func TestProgram_RunsWithTheSettingsInEffect(t *testing.T) {
 	var got config.Server
 	code, _, complaints := run([]string{"--config=f.toml", "--addr=127.0.0.1:7"}, []string{"VEGA_LOG_LEVEL=debug"}, func(c config.Server) error {
 		got = c
@@ -48,7 +48,7 @@ func TestTheProgramRunsWithTheSettingsInEffect(t *testing.T) {
 	}
 }
 
-func TestWhatGoesWrongIsOneLineAndExitCode1(t *testing.T) {
+func TestProgram_WhatGoesWrongIsOneLineAndExitCode1(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
 		err  error
@@ -68,7 +68,7 @@ func TestWhatGoesWrongIsOneLineAndExitCode1(t *testing.T) {
 	}
 }
 
-func TestHelpIsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
+func TestHelp_IsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
 	_, out, _ := run([]string{"--help"}, nil, nil)
 	at := 0
 	for _, want := range []string{
@@ -85,7 +85,7 @@ func TestHelpIsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
 	}
 }
 
-func TestConfigAndVersionPrintWhatTheySay(t *testing.T) {
+func TestProgram_ConfigAndVersionPrintWhatTheySay(t *testing.T) {
 	code, out, _ := run([]string{"config", "--config=f.toml"}, nil, nil)
 	if code != 0 || !strings.Contains(out, "partitions = 8") || !strings.Contains(out, "# file") {
 		t.Errorf("exit code %d: %s", code, out)
@@ -102,7 +102,7 @@ func stopping() (s *Stop, log *bytes.Buffer, signals chan os.Signal) {
 	return &Stop{Timeout: 3 * time.Second, Signals: signals, Logger: logger, AtOnce: "AT ONCE", GivenUp: "; GIVEN UP"}, log, signals
 }
 
-func TestStoppingHasTheTimeItIsGiven(t *testing.T) {
+func TestProgram_StoppingHasTheTimeItIsGiven(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, log, _ := stopping()
 		err := s.Run("a reason", func(ctx context.Context) error {
@@ -118,7 +118,7 @@ func TestStoppingHasTheTimeItIsGiven(t *testing.T) {
 	})
 }
 
-func TestWhatDoesNotStopIsGivenUp(t *testing.T) {
+func TestProgram_WhatDoesNotStopIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, signals := stopping()
 		never := make(chan struct{})
@@ -147,7 +147,7 @@ func TestWhatDoesNotStopIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestAReloadIsLogged(t *testing.T) {
+func TestProgram_ReloadIsLogged(t *testing.T) {
 	_, log, _ := stopping()
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	Reload(logger, func() error { return nil })
@@ -159,7 +159,7 @@ func TestAReloadIsLogged(t *testing.T) {
 	}
 }
 
-func TestTheLogIsOfTheFormAndLevelThatTheSettingsSay(t *testing.T) {
+func TestLog_IsOfTheFormAndLevelThatTheSettingsSay(t *testing.T) {
 	for format, want := range map[string]string{"text": "level=WARN msg=b", "json": `"msg":"b"`} {
 		var out bytes.Buffer
 		level := new(slog.LevelVar)

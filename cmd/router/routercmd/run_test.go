@@ -75,7 +75,7 @@ func (w *world) start() <-chan int {
 	return done
 }
 
-func TestSignalsEndTheRouterInAnOrderlyWay(t *testing.T) {
+func TestSignals_EndTheRouterInAnOrderlyWay(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld("--cluster=10.0.0.1:8342,10.0.0.2:8342")
@@ -94,7 +94,7 @@ func TestSignalsEndTheRouterInAnOrderlyWay(t *testing.T) {
 	}
 }
 
-func TestSIGHUPReloadsAndNeverEndsTheRouter(t *testing.T) {
+func TestSIGHUP_ReloadsAndNeverEndsTheRouter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1", "--log-format=json")
 		done := w.start()
@@ -113,7 +113,7 @@ func TestSIGHUPReloadsAndNeverEndsTheRouter(t *testing.T) {
 	})
 }
 
-func TestASecondSignalEndsItAtOnce(t *testing.T) {
+func TestSignals_SecondSignalEndsItAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1")
 		never := make(chan struct{})
@@ -138,7 +138,7 @@ func TestASecondSignalEndsItAtOnce(t *testing.T) {
 	})
 }
 
-func TestARouterThatDoesNotStopIsGivenUp(t *testing.T) {
+func TestStop_RouterThatDoesNotStopIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1", "--shutdown-timeout=3s")
 		never := make(chan struct{})
@@ -156,7 +156,7 @@ func TestARouterThatDoesNotStopIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestFailuresAreOneLineAndExitCode1(t *testing.T) {
+func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
 		set  func(*world)
@@ -193,7 +193,7 @@ func TestFailuresAreOneLineAndExitCode1(t *testing.T) {
 	}
 }
 
-func TestHelpShowsEverySettingAndExamples(t *testing.T) {
+func TestHelp_ShowsEverySettingAndExamples(t *testing.T) {
 	w := newWorld("--help")
 	if code := Run(&w.Env); code != 0 {
 		t.Errorf("exit code %d", code)
@@ -210,7 +210,7 @@ func TestHelpShowsEverySettingAndExamples(t *testing.T) {
 	}
 }
 
-func TestConfigPrintsWhatWouldBeInEffect(t *testing.T) {
+func TestConfig_PrintsWhatWouldBeInEffect(t *testing.T) {
 	w := newWorld("config", "--cluster=a:1", "--request-timeout=2s")
 	w.Environ = []string{"VEGA_ROUTER_LOG_LEVEL=debug"}
 	if code := Run(&w.Env); code != 0 {
@@ -227,7 +227,7 @@ func TestConfigPrintsWhatWouldBeInEffect(t *testing.T) {
 	}
 }
 
-func TestThePackagedSettingsAreRight(t *testing.T) {
+func TestPackagedSettings_AreRight(t *testing.T) {
 	path := filepath.Join("..", "..", "..", "packaging", "vega-router.toml")
 	if _, err := config.RouterTable().Load([]string{"--config", path}, nil, os.ReadFile); err != nil {
 		t.Error(err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTheMemoryOfACgroup(t *testing.T) {
+func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		files map[string]string
 		want  int64

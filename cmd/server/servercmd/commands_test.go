@@ -15,7 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-func TestHelpNamesCommandsExamplesAndEverySetting(t *testing.T) {
+func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 	for name, args := range map[string][]string{"help": {"--help"}, "help-repair": {"repair", "--help"}} {
 		w := newWorld(args...)
 		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
@@ -37,7 +37,7 @@ func TestHelpNamesCommandsExamplesAndEverySetting(t *testing.T) {
 	}
 }
 
-func TestConfigPrintsAFileThatGivesTheSameSettings(t *testing.T) {
+func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
 	w := newWorld("config", "--config=f", "--fsync=never")
 	w.files["f"] = "partitions = 8\n"
 	w.Environ = []string{"VEGA_MEMORY_LIMIT=1GiB"}
@@ -56,14 +56,14 @@ func TestConfigPrintsAFileThatGivesTheSameSettings(t *testing.T) {
 	}
 }
 
-func TestVersion(t *testing.T) {
+func TestVersion_IsPrinted(t *testing.T) {
 	w := newWorld("version")
 	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Version+" (peer protocol ") {
 		t.Errorf("%d: %q", code, w.out.String())
 	}
 }
 
-func TestHashPasswordMakesWhatTheUsersFileWants(t *testing.T) {
+func TestHashPassword_MakesWhatTheUsersFileWants(t *testing.T) {
 	ask := func(answers ...string) func() (string, error) {
 		return func() (string, error) {
 			a := answers[0]
@@ -114,7 +114,7 @@ func TestHashPasswordMakesWhatTheUsersFileWants(t *testing.T) {
 	}
 }
 
-func TestTheExampleConfigurationLoads(t *testing.T) {
+func TestExamples_ConfigurationLoads(t *testing.T) {
 	c, err := config.Load([]string{"--config", filepath.Join("..", "..", "..", "packaging", "vega-server.toml")}, nil, os.ReadFile)
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestTheExampleConfigurationLoads(t *testing.T) {
 	}
 }
 
-func TestTheExampleUsersFileIsAccepted(t *testing.T) {
+func TestExamples_UsersFileIsAccepted(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "users.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func TestTheExampleUsersFileIsAccepted(t *testing.T) {
 }
 
 // The drop-in's variables have to be settings, and together make a node that may start.
-func TestTheExampleDropInForAClusterIsAccepted(t *testing.T) {
+func TestExamples_DropInForAClusterIsAccepted(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "vega-server-cluster.conf"))
 	if err != nil {
 		t.Fatal(err)

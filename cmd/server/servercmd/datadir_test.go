@@ -25,7 +25,7 @@ func newDataDir(t *testing.T, fs vfs.FS) {
 	}
 }
 
-func TestCheckAndRepairOfADirectoryInOrder(t *testing.T) {
+func TestCheckAndRepair_AcceptADirectoryInOrder(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"repair", "d", "--apply"}} {
 		w := newWorld(args...)
 		newDataDir(t, w.FS)
@@ -38,7 +38,7 @@ func TestCheckAndRepairOfADirectoryInOrder(t *testing.T) {
 	}
 }
 
-func TestCheckAndRepairSayWhatIsDamagedAndChangeNothing(t *testing.T) {
+func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"check", "--json", "d"}} {
 		w := newWorld(args...)
 		newDataDir(t, w.FS)
@@ -73,7 +73,7 @@ func TestCheckAndRepairSayWhatIsDamagedAndChangeNothing(t *testing.T) {
 	}
 }
 
-func TestCheckAndRepairNeedADirectoryThatNobodyUses(t *testing.T) {
+func TestCheckAndRepair_NeedADirectoryThatNobodyUses(t *testing.T) {
 	for _, command := range []string{"check", "repair"} {
 		for name, tc := range map[string]struct {
 			args []string

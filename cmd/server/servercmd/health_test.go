@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestHealthFollowsReadyz(t *testing.T) {
+func TestHealth_FollowsReadyz(t *testing.T) {
 	status := http.StatusOK
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/readyz" {

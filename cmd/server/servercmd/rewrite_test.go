@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-func TestConfigRewriteReplacesTheFileBehindALink(t *testing.T) {
+func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	dir := t.TempDir()
 	file, link := filepath.Join(dir, "real.toml"), filepath.Join(dir, "link.toml")
 	if err := os.WriteFile(file, []byte("max-connections = 9 # few\n"), 0o640); err != nil {

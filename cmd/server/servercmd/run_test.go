@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 )
 
-func TestSignalsEndTheServerInAnOrderlyWay(t *testing.T) {
+func TestSignals_EndTheServerInAnOrderlyWay(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		for _, loading := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestSignalsEndTheServerInAnOrderlyWay(t *testing.T) {
 	}
 }
 
-func TestASignalEndsAStartThatHasToWait(t *testing.T) {
+func TestSignal_EndsAStartThatHasToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--join", "127.0.0.1:8344", "--allow-no-auth")
 		seeds := make(chan struct{}) // that answer in the end
@@ -64,7 +64,7 @@ func TestASignalEndsAStartThatHasToWait(t *testing.T) {
 	})
 }
 
-func TestShutdownByAClientEndsTheServer(t *testing.T) {
+func TestShutdown_ByAClientEndsTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.node.loaded <- nil
@@ -79,7 +79,7 @@ func TestShutdownByAClientEndsTheServer(t *testing.T) {
 	})
 }
 
-func TestASecondSignalEndsItAtOnce(t *testing.T) {
+func TestSignals_SecondSignalEndsItAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		never := make(chan struct{})
@@ -105,7 +105,7 @@ func TestASecondSignalEndsItAtOnce(t *testing.T) {
 	})
 }
 
-func TestANodeThatDoesNotStopIsGivenUp(t *testing.T) {
+func TestStop_NodeThatDoesNotStopIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--shutdown-timeout=3s")
 		never := make(chan struct{})
@@ -124,7 +124,7 @@ func TestANodeThatDoesNotStopIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestFailuresAreOneLineAndExitCode1(t *testing.T) {
+func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
 		set  func(*world)
@@ -157,7 +157,7 @@ func TestFailuresAreOneLineAndExitCode1(t *testing.T) {
 	}
 }
 
-func TestSighupReloadsAndNeverEndsTheServer(t *testing.T) {
+func TestSighup_ReloadsAndNeverEndsTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		fail := true
@@ -190,7 +190,7 @@ func TestSighupReloadsAndNeverEndsTheServer(t *testing.T) {
 	})
 }
 
-func TestAFatalErrorEndsTheProcessWithItsReason(t *testing.T) {
+func TestFatalError_EndsTheProcessWithItsReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.node.loaded <- nil
@@ -205,7 +205,7 @@ func TestAFatalErrorEndsTheProcessWithItsReason(t *testing.T) {
 	})
 }
 
-func TestLogLevelFollowsConfigSet(t *testing.T) {
+func TestLogLevel_FollowsConfigSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--log-level=error")
 		w.node.loaded <- nil
@@ -226,7 +226,7 @@ func TestLogLevelFollowsConfigSet(t *testing.T) {
 	})
 }
 
-func TestTheBannerSaysWhereAndWhatIsPromised(t *testing.T) {
+func TestBanner_SaysWhereAndWhatIsPromised(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*config.Server)
 		want   []string
@@ -275,7 +275,7 @@ func TestTheBannerSaysWhereAndWhatIsPromised(t *testing.T) {
 	}
 }
 
-func TestJSONLogsStandAlone(t *testing.T) {
+func TestJSONLogs_StandAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--log-format=json")
 		w.node.loaded <- nil
@@ -294,7 +294,7 @@ func TestJSONLogsStandAlone(t *testing.T) {
 	})
 }
 
-func TestLoadingShowsItsProgress(t *testing.T) {
+func TestLoading_ShowsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.Terminal = func(io.Writer) bool { return true }

@@ -66,7 +66,7 @@ func (b *logBuffer) take() string {
 	return b.text.String()
 }
 
-func TestWatchReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
+func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 	const day = 24 * time.Hour
 	files := Files{Cert: filepath.Join(t.TempDir(), "cert.pem"), Key: filepath.Join(t.TempDir(), "key.pem")}
 	synctest.Test(t, func(t *testing.T) {

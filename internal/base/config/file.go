@@ -17,7 +17,7 @@ const maxFileBytes = 64 << 10
 // errors. After an error some settings in c may have changed.
 //
 // The parser was chosen because its cost is linear in the size of the file. For 64 KiB of dotted keys it
-// allocates 20 MB; BurntSushi/toml v1.6.0 allocated 40 GB (see TestHostileFilesCostLittle).
+// allocates 20 MB; BurntSushi/toml v1.6.0 allocated 40 GB (see TestLoad_HostileFilesCostLittle).
 //
 // The file is flat: one key per setting, with the same name as the flag. Numbers, booleans and strings are
 // accepted if they can be parsed as the setting's type.

@@ -51,7 +51,7 @@ const allocationCeiling = 64 << 20
 
 // Files made to be expensive, at the limit of size: deep nesting, deep keys,
 // many keys.
-func TestHostileFilesCostLittle(t *testing.T) {
+func TestLoad_HostileFilesCostLittle(t *testing.T) {
 	fill := func(unit string) string { return strings.Repeat(unit, (maxFileBytes-64)/len(unit)) }
 	for name, text := range map[string]string{
 		"nested arrays": "addr = " + fill("["),

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestSetChangesAllPairsOrNone(t *testing.T) {
+func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 	l := NewLive(Default())
 	if _, err := l.Set([]Pair{{"maxmemory", "100mb"}, {"Log-Level", "debug"}}, nil); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestSetChangesAllPairsOrNone(t *testing.T) {
 	}
 }
 
-func TestConcurrentSetsAreNotLost(t *testing.T) {
+func TestSet_ConcurrentSetsAreNotLost(t *testing.T) {
 	l := NewLive(Default())
 	var wg sync.WaitGroup
 	for _, name := range []string{"memory-limit", "max-connections", "max-connections-per-address"} {
@@ -62,7 +62,7 @@ func TestConcurrentSetsAreNotLost(t *testing.T) {
 	}
 }
 
-func TestParametersSpeakRedisUnderRedisNames(t *testing.T) {
+func TestParameters_SpeakRedisUnderRedisNames(t *testing.T) {
 	c := Default()
 	c.MemoryLimit, c.Fsync, c.IdleTimeout = 1<<30, FsyncNever, 90e9
 	got := map[string]string{}

@@ -19,7 +19,7 @@ func files(content map[string]string) func(string) ([]byte, error) {
 	}
 }
 
-func TestFlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T) {
+func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T) {
 	const file = "partitions = 8\nlog-level = \"debug\"\nmax-connections = 7\n"
 	for _, tc := range []struct {
 		name      string
@@ -69,7 +69,7 @@ var companions = map[string][]string{
 	"peer-tls-ca":         {"peer-tls-cert", "c", "peer-tls-key", "k"},
 }
 
-func TestEverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) {
+func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) {
 	for _, s := range Settings() {
 		want := Default()
 		var args, env []string
@@ -108,7 +108,7 @@ func TestEverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) {
 	}
 }
 
-func TestFileTakesBareNumbersAndBooleans(t *testing.T) {
+func TestLoad_FileTakesBareNumbersAndBooleans(t *testing.T) {
 	c, err := Load([]string{"--config=f"}, nil, files(map[string]string{
 		"f": "in-memory = true\nmemory-limit = 1073741824\nidle-timeout = 90\ntls-min-version = 1.2\n",
 	}))
@@ -120,7 +120,7 @@ func TestFileTakesBareNumbersAndBooleans(t *testing.T) {
 	}
 }
 
-func TestEachMistakeIsOneLineThatNamesIt(t *testing.T) {
+func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		args []string
@@ -182,13 +182,13 @@ func TestEachMistakeIsOneLineThatNamesIt(t *testing.T) {
 	}
 }
 
-func TestMissingFileIsRecognisable(t *testing.T) {
+func TestLoad_MissingFileIsRecognisable(t *testing.T) {
 	if _, err := Load([]string{"--config=missing"}, nil, files(nil)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v does not wrap fs.ErrNotExist", err)
 	}
 }
 
-func TestVariablesOfOthersAreIgnored(t *testing.T) {
+func TestLoad_VariablesOfOthersAreIgnored(t *testing.T) {
 	c, err := Load(nil, []string{
 		"VEGA_USER=u", "VEGA_PASSWORD=x", "VEGA_PASSWORD_FILE=p", "VEGA_TLS_CA=ca.crt", "VEGA_CONTEXT=shop", "VEGA_SERVICE_HOST=10.0.0.1", "VEGA_SERVICE_PORT=8342", "VEGA_PORT=tcp://10.0.0.1:8342",
 		"VEGA_PORT_8342_TCP_ADDR=10.0.0.1", "VEGA_DB_SERVICE_PORT_DATA=8342", "VEGA_DB_PORT=tcp://x", "VEGAS=1", "HOME=/root", "odd",
@@ -198,7 +198,7 @@ func TestVariablesOfOthersAreIgnored(t *testing.T) {
 	}
 }
 
-func TestOriginsSayWhereEachValueCameFrom(t *testing.T) {
+func TestLoad_OriginsSayWhereEachValueCameFrom(t *testing.T) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	ServerTable().AddFlags(flags)
 	if err := flags.Parse([]string{"--config=f", "--addr=127.0.0.1:1"}); err != nil {

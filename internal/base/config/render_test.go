@@ -11,11 +11,11 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and docs/configuration.md")
 
-func TestDocumentationIsWhatTheTableSays(t *testing.T) {
+func TestDocumentation_IsWhatTheTableSays(t *testing.T) {
 	golden(t, filepath.Join("..", "..", "..", "docs", "configuration.md"), Markdown())
 }
 
-func TestHelpIsWhatTheTableSays(t *testing.T) {
+func TestHelp_IsWhatTheTableSays(t *testing.T) {
 	help := ServerTable().Help()
 	golden(t, filepath.Join("testdata", "help.golden"), help)
 	for _, line := range strings.Split(help, "\n") {
@@ -44,7 +44,7 @@ func golden(t *testing.T, path, got string) {
 	}
 }
 
-func TestPrintedSettingsReadBackToTheSame(t *testing.T) {
+func TestPrintedSettings_ReadBackToTheSame(t *testing.T) {
 	c := Default()
 	c.DataDir, c.MemoryLimit, c.InMemory, c.IdleTimeout = `C:\data "x" ü`+"\u0085", 3<<30, true, 90*time.Second
 	text := ServerTable().FileText(&c, Origins{"data-dir": FromFlag})

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestRewriteKeepsWhatPeopleHaveWritten(t *testing.T) {
+func TestRewrite_KeepsWhatPeopleHaveWritten(t *testing.T) {
 	c := Default()
 	for name, value := range map[string]string{"memory-limit": "2GiB", "fsync": "everysec", "max-connections": "500", "idle-timeout": "30s"} {
 		if err := Lookup(name).Set(&c, value); err != nil {
@@ -33,7 +33,7 @@ func TestRewriteKeepsWhatPeopleHaveWritten(t *testing.T) {
 	}
 }
 
-func TestARewrittenFileReadsBack(t *testing.T) {
+func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(c *Server, what string) (lines []string) {
 			for _, s := range Settings() {

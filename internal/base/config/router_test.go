@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestRouterDefaultsNeedOnlyTheCluster(t *testing.T) {
+func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	r := DefaultRouter()
 	if err := r.Validate(); err == nil || !strings.Contains(err.Error(), "--cluster") {
 		t.Errorf("without a cluster: %v", err)
@@ -34,7 +34,7 @@ var routerCompanions = map[string][]string{
 	"cluster-tls-server-name": {"--cluster-tls"},
 }
 
-func TestEveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.T) {
+func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.T) {
 	table := RouterTable()
 	defaults := DefaultRouter()
 	for _, s := range table.Rows {
@@ -65,7 +65,7 @@ func TestEveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.T) {
 	}
 }
 
-func TestRouterMistakesAreOneLineThatNamesThem(t *testing.T) {
+func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		args []string
@@ -88,7 +88,7 @@ func TestRouterMistakesAreOneLineThatNamesThem(t *testing.T) {
 	}
 }
 
-func TestServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
+func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
 	if _, err := Load(nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"}, files(nil)); err != nil {
 		t.Errorf("server: %v", err)
 	}
@@ -98,7 +98,7 @@ func TestServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
 	}
 }
 
-func TestNoRouterSettingHoldsASecret(t *testing.T) {
+func TestRouter_NoRouterSettingHoldsASecret(t *testing.T) {
 	for _, s := range RouterTable().Rows {
 		for _, word := range []string{"password", "secret", "token"} {
 			if strings.Contains(s.Name, word) && !strings.HasSuffix(s.Name, "-file") {
@@ -108,7 +108,7 @@ func TestNoRouterSettingHoldsASecret(t *testing.T) {
 	}
 }
 
-func TestRouterParametersSpeakRedisUnderRedisNames(t *testing.T) {
+func TestRouter_ParametersSpeakRedisUnderRedisNames(t *testing.T) {
 	r := DefaultRouter()
 	got := map[string]string{}
 	for _, p := range RouterParameters(&r, func(string) bool { return true }) {
@@ -124,7 +124,7 @@ func TestRouterParametersSpeakRedisUnderRedisNames(t *testing.T) {
 	}
 }
 
-func TestTheRoutersDocumentationIsWhatTheTableSays(t *testing.T) {
+func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
 	const begin, end = "<!-- settings:begin, written by go test ./internal/base/config -update -->\n", "<!-- settings:end -->"
 	path := filepath.Join("..", "..", "..", "docs", "router.md")
 	text, err := os.ReadFile(path)
@@ -139,6 +139,6 @@ func TestTheRoutersDocumentationIsWhatTheTableSays(t *testing.T) {
 	golden(t, path, before+begin+RouterMarkdown()+"\n"+end+after)
 }
 
-func TestTheRoutersHelpIsWhatTheTableSays(t *testing.T) {
+func TestRouters_HelpIsWhatTheTableSays(t *testing.T) {
 	golden(t, filepath.Join("testdata", "router-help.golden"), RouterTable().Help())
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestDefaultsAreValid(t *testing.T) {
+func TestSettings_DefaultsAreValid(t *testing.T) {
 	c := Default()
 	if err := c.Validate(); err != nil {
 		t.Fatal(err)
@@ -15,7 +15,7 @@ func TestDefaultsAreValid(t *testing.T) {
 
 // Every field of Server is one row of the table and every row one field, so
 // that no value is out of reach of a flag and no flag is without effect.
-func TestEachFieldHasExactlyOneSetting(t *testing.T) {
+func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 	bound := map[string]string{}
 	for _, s := range Settings() {
 		c := Default()
@@ -46,7 +46,7 @@ func TestEachFieldHasExactlyOneSetting(t *testing.T) {
 	}
 }
 
-func TestTheTableIsWellFormed(t *testing.T) {
+func TestSettings_TableIsWellFormed(t *testing.T) {
 	names := map[string]bool{FileFlag: true}
 	groups := map[string]bool{}
 	for _, g := range Groups() {
@@ -84,7 +84,7 @@ func TestTheTableIsWellFormed(t *testing.T) {
 }
 
 // CONFIG GET shows every setting, so none may contain a secret. The path of a file with a secret is allowed.
-func TestNoSettingHoldsASecret(t *testing.T) {
+func TestSettings_NoSettingHoldsASecret(t *testing.T) {
 	for _, s := range Settings() {
 		for _, word := range []string{"password", "secret", "token"} {
 			if strings.Contains(s.Name, word) && !strings.HasSuffix(s.Name, "-file") {

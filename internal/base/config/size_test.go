@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestParseSize(t *testing.T) {
+func TestParseSize_ReadsNumbersWithUnits(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "1": 1, "1b": 1, "1024": 1024, "1k": 1000, "1kb": 1024, "1KiB": 1024, "64MiB": 64 << 20, "100mb": 100 << 20,
 		"1g": 1e9, "2GB": 2 << 30, "1.5GiB": 3 << 29, " 5 MiB ": 5 << 20, "1TiB": 1 << 40, "9223372036854775807": math.MaxInt64,
@@ -27,7 +27,7 @@ func TestParseSize(t *testing.T) {
 	}
 }
 
-func TestFormattedSizesReadBackExactly(t *testing.T) {
+func TestFormattedSizes_ReadBackExactly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(0, math.MaxInt64).Draw(t, "n")
 		n &^= 1<<rapid.IntRange(0, 62).Draw(t, "zeros") - 1
@@ -37,7 +37,7 @@ func TestFormattedSizesReadBackExactly(t *testing.T) {
 	})
 }
 
-func TestFormattedDurationsReadBackExactly(t *testing.T) {
+func TestFormattedDurations_ReadBackExactly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		unit := rapid.SampledFrom([]time.Duration{1, time.Microsecond, time.Millisecond, time.Second, time.Minute, time.Hour}).Draw(t, "unit")
 		d := time.Duration(rapid.Int64Range(0, 5000).Draw(t, "n")) * unit

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestBindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *testing.T) {
+func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *testing.T) {
 	const refused = "--allow-no-auth"
 	for _, tc := range []struct {
 		name   string
@@ -51,7 +51,7 @@ func TestBindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *testing.T) 
 	}
 }
 
-func TestSettingsThatContradictEachOtherAreRefused(t *testing.T) {
+func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(*Server)

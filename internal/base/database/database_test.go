@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestStoredKeys(t *testing.T) {
+func TestStoredKeys_HaveTheirDatabase(t *testing.T) {
 	for _, c := range []struct {
 		db          int
 		key, stored string
@@ -39,7 +39,7 @@ func drawKey(t *rapid.T) (key []byte) {
 	return key
 }
 
-func TestEveryStoredKeyBelongsToOneKey(t *testing.T) {
+func TestStoredKeys_EachBelongsToOneKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		key, db := drawKey(t), rapid.IntRange(0, Count-1).Draw(t, "database")
 		stored := AppendKey(nil, db, key)

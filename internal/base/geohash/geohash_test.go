@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestPlacesHaveTheScoresOfRedis(t *testing.T) {
+func TestPlaces_HaveTheScoresOfRedis(t *testing.T) {
 	for _, test := range []struct {
 		lon, lat float64
 		score    uint64
@@ -28,7 +28,7 @@ func TestPlacesHaveTheScoresOfRedis(t *testing.T) {
 	}
 }
 
-func TestTrigonometryIsThatOfPackageMath(t *testing.T) {
+func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(-10, 10).Draw(t, "x")
 		if got, want := sin(x), math.Sin(x); math.Abs(got-want) > 2e-16 {
@@ -47,7 +47,7 @@ func TestTrigonometryIsThatOfPackageMath(t *testing.T) {
 }
 
 // What is in an area is in its ranges, unless the area is so large or so far north or south that Redis misses places too.
-func TestRangesHaveAllPlacesOfAnArea(t *testing.T) {
+func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}
 		a.Lon, a.Lat = rapid.Float64Range(-170, 170).Draw(t, "centre east"), rapid.Float64Range(-70, 70).Draw(t, "centre north")
@@ -70,7 +70,7 @@ func TestRangesHaveAllPlacesOfAnArea(t *testing.T) {
 	})
 }
 
-func TestDecodeTakesAnyScore(t *testing.T) {
+func TestDecode_TakesAnyScore(t *testing.T) {
 	for _, score := range []float64{-1, 0.5, 1e300, -1e300, math.Inf(1), math.Inf(-1), 1 << 60} {
 		if lon, lat := Decode(score); !(math.Abs(lon) <= MaxLon && math.Abs(lat) <= MaxLat) {
 			t.Errorf("%v: %v %v", score, lon, lat)

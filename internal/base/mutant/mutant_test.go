@@ -20,7 +20,7 @@ func product(n int) int {
 }
 
 // What nothing calls is not linked: this test's own program shows whether the compiler has removed the call.
-func TestNothingBehindAMutantIsInABuildWithoutTheTag(t *testing.T) {
+func TestMutant_NothingBehindAMutantIsInABuildWithoutTheTag(t *testing.T) {
 	if got := product(3); got != 3 {
 		t.Fatalf("%d: a mutant is on", got)
 	}
@@ -41,7 +41,7 @@ func TestNothingBehindAMutantIsInABuildWithoutTheTag(t *testing.T) {
 	}
 }
 
-func TestSwitchTurnsOneOnAndPutsBackWhatWas(t *testing.T) {
+func TestSwitch_TurnsOneOnAndPutsBackWhatWas(t *testing.T) {
 	if !Enabled {
 		defer func() {
 			if recover() == nil {
@@ -61,7 +61,7 @@ func TestSwitchTurnsOneOnAndPutsBackWhatWas(t *testing.T) {
 	}
 }
 
-func TestEachHasANameOfItsOwn(t *testing.T) {
+func TestMutant_EachHasANameOfItsOwn(t *testing.T) {
 	for _, b := range All() {
 		if got, ok := Named(b.String()); !ok || got != b || b.String() == "" {
 			t.Errorf("%d is called %q, which is %d", b, b, got)

@@ -38,7 +38,7 @@ func rawPair(t *testing.T) (raw net.Conn, other *net.TCPConn) {
 	return WithRawCalls(a), b
 }
 
-func TestRawCallsKeepTheContractOfAConnection(t *testing.T) {
+func TestRawCalls_KeepTheContractOfAConnection(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		a, b, err := tcpPair()
 		if err != nil {
@@ -48,7 +48,7 @@ func TestRawCallsKeepTheContractOfAConnection(t *testing.T) {
 	})
 }
 
-func TestAWriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
+func TestRawCalls_WriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
 	c, other := rawPair(t)
 	sent := make([]byte, 16<<20)
 	rand.Read(sent)
@@ -63,7 +63,7 @@ func TestAWriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
 	}
 }
 
-func TestErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
+func TestRawCalls_ErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
 	want := func(err error, op string, cause error) {
 		t.Helper()
 		if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != op || e.Addr == nil || !errors.Is(err, cause) {
@@ -87,7 +87,7 @@ func TestErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
 	want(err, "write", net.ErrClosed)
 }
 
-func TestRawCallsAllocateNothing(t *testing.T) {
+func TestRawCalls_AllocateNothing(t *testing.T) {
 	c, other := rawPair(t)
 	peer, b := WithRawCalls(other), make([]byte, 1)
 	if n := testing.AllocsPerRun(100, func() { c.Write(b); peer.Read(b) }); n != 0 {

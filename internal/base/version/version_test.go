@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTheCommitIsFoundHoweverTheProgramWasBuilt(t *testing.T) {
+func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 	const hash = "0123456789abcdef0123456789abcdef01234567"
 	own := debug.Module{Path: module, Version: "(devel)"}
 	for name, test := range map[string]struct {

@@ -21,7 +21,7 @@ func clones(m *Mem, n int, check func(*Mem)) {
 	}
 }
 
-func TestCrashKeepsSyncedContents(t *testing.T) {
+func TestCrash_KeepsSyncedContents(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
 	must(t, err)
@@ -41,7 +41,7 @@ func TestCrashKeepsSyncedContents(t *testing.T) {
 	})
 }
 
-func TestCrashTearsUnsyncedWritesAtSectors(t *testing.T) {
+func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
 	must(t, err)
@@ -77,8 +77,8 @@ func TestCrashTearsUnsyncedWritesAtSectors(t *testing.T) {
 	}
 }
 
-// TestCutPowerKeepsEverySyncThatSucceeded cuts the power while another goroutine writes and syncs.
-func TestCutPowerKeepsEverySyncThatSucceeded(t *testing.T) {
+// TestCutPower_KeepsEverySyncThatSucceeded cuts the power while another goroutine writes and syncs.
+func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 	for range 100 {
 		m := newMemDirFS(t, "/d")
 		f, err := m.Create("/d/a")
@@ -113,7 +113,7 @@ func TestCutPowerKeepsEverySyncThatSucceeded(t *testing.T) {
 	}
 }
 
-func TestNothingWorksAfterCutPower(t *testing.T) {
+func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
 	must(t, err)
@@ -140,7 +140,7 @@ func TestNothingWorksAfterCutPower(t *testing.T) {
 	must(t, left.MkdirAll("/d")) // the clone is a disk like any other
 }
 
-func TestCrashForgetsNamesThatWereNotSynced(t *testing.T) {
+func TestCrash_ForgetsNamesThatWereNotSynced(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	must(t, m.SyncDir("/"))
 	write(t, m, "/d/kept", "1")
@@ -170,7 +170,7 @@ func TestCrashForgetsNamesThatWereNotSynced(t *testing.T) {
 	})
 }
 
-func TestCrashOfARemovalBringsTheFileBackOrNot(t *testing.T) {
+func TestCrash_OfARemovalBringsTheFileBackOrNot(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
 	must(t, err)
@@ -194,7 +194,7 @@ func TestCrashOfARemovalBringsTheFileBackOrNot(t *testing.T) {
 	}
 }
 
-func TestCrashOfADirectoryThatWasNotSynced(t *testing.T) {
+func TestCrash_OfADirectoryThatWasNotSynced(t *testing.T) {
 	m := NewMem()
 	must(t, m.MkdirAll("/x/y"))
 	write(t, m, "/x/y/a", "1")
@@ -209,7 +209,7 @@ func TestCrashOfADirectoryThatWasNotSynced(t *testing.T) {
 	}
 }
 
-func TestCrashClonesAreIndependentAndRepeatable(t *testing.T) {
+func TestCrash_ClonesAreIndependentAndRepeatable(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	must(t, m.SyncDir("/"))
 	write(t, m, "/d/a", string(bytes.Repeat([]byte("x"), 10000)))
@@ -226,9 +226,9 @@ func TestCrashClonesAreIndependentAndRepeatable(t *testing.T) {
 	}
 }
 
-// TestMemIsAFileSystemWhateverTheOrder compares a Mem file with a byte slice, and its strictest crash clone with the
+// TestMem_IsAFileSystemWhateverTheOrder compares a Mem file with a byte slice, and its strictest crash clone with the
 // slice as of the last sync.
-func TestMemIsAFileSystemWhateverTheOrder(t *testing.T) {
+func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := NewMem()
 		f, err := m.Create("/a")
@@ -293,7 +293,7 @@ func TestMemIsAFileSystemWhateverTheOrder(t *testing.T) {
 	})
 }
 
-func TestMemRefusesWhatExceedsItsLimit(t *testing.T) {
+func TestMem_RefusesWhatExceedsItsLimit(t *testing.T) {
 	m := NewMem()
 	m.SetLimit(1000)
 	f, err := m.Create("/a")
@@ -317,7 +317,7 @@ func TestMemRefusesWhatExceedsItsLimit(t *testing.T) {
 	}
 }
 
-func TestInjectSeesAndStopsEveryOperation(t *testing.T) {
+func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 	eio := syscall.EIO
 	var seen []Kind
 	var fail Kind
@@ -373,7 +373,7 @@ func TestInjectSeesAndStopsEveryOperation(t *testing.T) {
 	}
 }
 
-func TestMkdirAllSyncSurvivesAnyCrash(t *testing.T) {
+func TestMkdirAllSync_SurvivesAnyCrash(t *testing.T) {
 	m := NewMem()
 	for range 2 {
 		must(t, MkdirAllSync(m, "/x/y/z"))

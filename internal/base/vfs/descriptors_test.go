@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestOpeningAFileWaitsForADescriptor(t *testing.T) {
+func TestOpen_WaitsForADescriptor(t *testing.T) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestTheCacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
+func TestDirectIO_CacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := bypassed(t, OS(), name, make([]byte, BlockBytes))
 	defer f.Close()
@@ -23,7 +23,7 @@ func TestTheCacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
 	}
 }
 
-func TestARefusedDirectWriteGoesToThePageCache(t *testing.T) {
+func TestDirectIO_RefusedDirectWriteGoesToThePageCache(t *testing.T) {
 	name, want := filepath.Join(t.TempDir(), "file"), make([]byte, BlockBytes)
 	f := bypassed(t, OS(), name, want)
 	defer f.Close()

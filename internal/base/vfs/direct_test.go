@@ -35,7 +35,7 @@ func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 }
 
 // The writes are those of a log: they continue after old content, sometimes leave a gap, and have any size.
-func TestAppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
+func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	sizes := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, 3*BlockBytes), rapid.SampledFrom([]int{BlockBytes, 16 * BlockBytes, 1<<20 + 5}))
 	rapid.Check(t, func(t *rapid.T) {
@@ -66,7 +66,7 @@ func TestAppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	})
 }
 
-func TestBypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testing.T) {
+func TestDirectIO_BypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := bypassed(t, OS(), name, []byte("ab\x00\x00"))
 	defer f.Close()
@@ -75,7 +75,7 @@ func TestBypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testing.T) {
 }
 
 // So the tests of the log notice if it ever needs the bytes after a write.
-func TestMemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
+func TestDirectIO_MemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
 	fs, want := NewMem(), bytes.Repeat([]byte{1}, 2*BlockBytes)
 	f := bypassed(t, fs, "file", want)
 	if n, err := f.WriteAt([]byte{2}, 10); n != 1 || err != nil {

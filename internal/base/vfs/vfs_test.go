@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// TestImplementationsAgree puts every file system through the same questions: what passes on Mem must mean the same
+// TestImplementations_Agree puts every file system through the same questions: what passes on Mem must mean the same
 // on a real disk.
-func TestImplementationsAgree(t *testing.T) {
+func TestImplementations_Agree(t *testing.T) {
 	roots := map[string]func(t *testing.T) (FS, string){
 		"OS":  func(t *testing.T) (FS, string) { return OS(), t.TempDir() },
 		"Mem": func(*testing.T) (FS, string) { return newMemDirFS(t, "/data"), "/data" },

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestALoneNodeHasEverything(t *testing.T) {
+func TestApply_LoneNodeHasEverything(t *testing.T) {
 	s := Bootstrap(testCluster, member(0), 4, 3)
 	if err := s.check(); err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestALoneNodeHasEverything(t *testing.T) {
 	}
 }
 
-func TestJoin(t *testing.T) {
+func TestJoin_AddsAMember(t *testing.T) {
 	m := boot(4, 3)
 	m.join(t, 1)
 	if got := m.Member(nodeID(1)); got == nil || got.State != Active || got.JoinedMs != m.StampMs || got.Addr != describe(1).Addr {
@@ -47,7 +47,7 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-func TestJoinIsRefused(t *testing.T) {
+func TestJoin_IsRefused(t *testing.T) {
 	m := boot(4, 3)
 	m.join(t, 1)
 	with := func(change func(*Join)) *Join {
@@ -83,7 +83,7 @@ func TestJoinIsRefused(t *testing.T) {
 	m.must(t, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr }))
 }
 
-func TestMarkingDownMeansOneRunOfANode(t *testing.T) {
+func TestApply_MarkingDownMeansOneRunOfANode(t *testing.T) {
 	m := boot(1, 1)
 	m.join(t, 1)
 	m.must(t, &MarkDown{nodeID(1), describe(1).Boot})
@@ -107,7 +107,7 @@ func TestMarkingDownMeansOneRunOfANode(t *testing.T) {
 	m.refused(t, UnknownNode, &UpdateMember{describe(9)})
 }
 
-func TestDrainAndRemove(t *testing.T) {
+func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	m := boot(1, 1)
 	m.refused(t, NotNow, &Drain{nodeID(0)})
 	m.refused(t, NotNow, &Remove{Node: nodeID(0)})
@@ -139,7 +139,7 @@ func TestDrainAndRemove(t *testing.T) {
 	m.must(t, &Remove{Node: nodeID(1)}) // asked for again
 }
 
-func TestRemovingByForceIsForTheDead(t *testing.T) {
+func TestApply_RemovingByForceIsForTheDead(t *testing.T) {
 	m := boot(1, 1)
 	m.join(t, 1)
 	m.settle(t)
@@ -160,7 +160,7 @@ func TestRemovingByForceIsForTheDead(t *testing.T) {
 	m.must(t, &Forget{nodeID(1)})
 }
 
-func TestTargetsChangeOneReplicaAtATime(t *testing.T) {
+func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	m := boot(2, 3)
 	for n := 1; n < 5; n++ {
 		m.join(t, n)
@@ -192,7 +192,7 @@ func TestTargetsChangeOneReplicaAtATime(t *testing.T) {
 	m.refused(t, Invalid, m.target(1, r(1, 2), r(4, 4)))
 }
 
-func TestReportsThatAreOlderHaveNoEffect(t *testing.T) {
+func TestApply_ReportsThatAreOlderHaveNoEffect(t *testing.T) {
 	m := boot(1, 3)
 	m.join(t, 1)
 	two := []Replica{{nodeID(0), 1, Voter}, {nodeID(1), 2, Learner}}
@@ -211,7 +211,7 @@ func TestReportsThatAreOlderHaveNoEffect(t *testing.T) {
 
 // The controller takes back a move while the group has already finished it: what the group has left behind may come back,
 // but not under its old id.
-func TestAReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
+func TestApply_ReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
 	m := boot(1, 3)
 	m.join(t, 1)
 	r0, r1 := Replica{nodeID(0), 1, Voter}, Replica{nodeID(1), 2, Voter}
@@ -223,7 +223,7 @@ func TestAReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
 	}
 }
 
-func TestSettings(t *testing.T) {
+func TestApply_ChangesSettings(t *testing.T) {
 	m := boot(1, 1)
 	for _, k := range []string{"b", "c", "a"} {
 		m.must(t, &SetSetting{k, "1"})
@@ -254,7 +254,7 @@ func TestSettings(t *testing.T) {
 	m.must(t, &Resume{})
 }
 
-func TestARequestTakesEffectOnce(t *testing.T) {
+func TestApply_RequestTakesEffectOnce(t *testing.T) {
 	m := boot(1, 1)
 	id := m.requestID()
 	command, err := EncodeCommand(id, &SetSetting{"a", "1"})
@@ -309,7 +309,7 @@ func mustEncode(id RequestID, op Op) []byte {
 	return command
 }
 
-func TestWhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
+func TestApply_WhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
 	m := boot(1, 1)
 	m.must(t, &Resume{})
 	const id = `"id":"000000000000000000000000000000ff"`
@@ -341,7 +341,7 @@ func TestWhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestTheLogsTimeNeverGoesBack(t *testing.T) {
+func TestApply_LogsTimeNeverGoesBack(t *testing.T) {
 	m := boot(1, 1)
 	if _, err := m.Apply(1, 5000, mustEncode(m.requestID(), &Pause{})); err != nil {
 		t.Fatal(err)

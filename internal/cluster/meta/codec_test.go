@@ -37,7 +37,7 @@ func busy(t tb) *machine {
 	return m
 }
 
-func TestAStateSurvivesItsEncoding(t *testing.T) {
+func TestCodec_StateSurvivesItsEncoding(t *testing.T) {
 	m := busy(t)
 	got, err := Decode(m.Encode())
 	if err != nil {
@@ -51,7 +51,7 @@ func TestAStateSurvivesItsEncoding(t *testing.T) {
 	}
 }
 
-func TestTheEncodingOfAStateIsPinned(t *testing.T) {
+func TestCodec_EncodingOfAStateIsPinned(t *testing.T) {
 	// If this has to change, StateVersion has to, and older states must stay readable.
 	const want = "564547414d45544102000001c1000000000000000000000000000000030000019e3779b97f4a7c15000000000000000001000f31" +
 		"32372e302e302e313a31303030300f3132372e302e302e313a323030303000067a6f6e6520300105312e302e3001000000000000" +
@@ -62,7 +62,7 @@ func TestTheEncodingOfAStateIsPinned(t *testing.T) {
 	}
 }
 
-func TestAStateOfTheFirstVersionIsRead(t *testing.T) {
+func TestCodec_StateOfTheFirstVersionIsRead(t *testing.T) {
 	// As Bootstrap's was encoded before members had the time of their state.
 	const first = "564547414d45544101000001c1000000000000000000000000000000030000019e3779b97f4a7c15000000000000000001000f31" +
 		"32372e302e302e313a31303030300f3132372e302e302e313a323030303000067a6f6e6520300105312e302e3001000000000002" +
@@ -77,7 +77,7 @@ func TestAStateOfTheFirstVersionIsRead(t *testing.T) {
 	}
 }
 
-func TestTheFormOfACommandIsPinned(t *testing.T) {
+func TestCodec_FormOfACommandIsPinned(t *testing.T) {
 	const want = `{"v":1,"id":"00000000000000010000000000000000","type":"set-targets","args":{"groups":[{"group":1,"revision":2,"actual_index":3,"replicas":[{"node":"9e3779b97f4a7c150000000000000000","id":4,"role":"learner"}]}]}}`
 	got := mustEncode(new(machine).requestID(), &SetTargets{[]GroupTarget{{1, 2, 3, []Replica{{nodeID(0), 4, Learner}}}}})
 	if string(got) != want {
@@ -85,7 +85,7 @@ func TestTheFormOfACommandIsPinned(t *testing.T) {
 	}
 }
 
-func TestDamagedStatesAreRefused(t *testing.T) {
+func TestCodec_DamagedStatesAreRefused(t *testing.T) {
 	encoded := busy(t).Encode()
 	for n := range encoded {
 		if _, err := Decode(encoded[:n]); err == nil {
@@ -102,7 +102,7 @@ func TestDamagedStatesAreRefused(t *testing.T) {
 	}
 }
 
-func TestEveryOpHasACommand(t *testing.T) {
+func TestCodec_EveryOpHasACommand(t *testing.T) {
 	for _, kind := range []string{
 		"join", "update-member", "mark-down", "mark-up", "drain", "undrain", "remove", "forget", "set-targets", "report",
 		"pause", "resume", "set-setting", "set-users", "set-libraries", "set-replicas", "request-rebalance",
@@ -180,7 +180,7 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-func TestRandomCommandsKeepTheStateInOrder(t *testing.T) {
+func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := boot(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
 		gone := map[string]bool{}

@@ -6,9 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// TestALeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress: it came back at another address, under another boot, before
+// TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress: it came back at another address, under another boot, before
 // anybody missed it, and leads the meta group. Nobody but it can mark its earlier run down, and until then its word is not taken.
-func TestALeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testing.T) {
+func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testing.T) {
 	was := Describe{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
 	var m Member
 	was.describes(&m)

@@ -32,7 +32,7 @@ func (s *sim) run(ticks int) {
 	}
 }
 
-func TestANodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
+func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 	for n := 3; n <= 8; n++ {
 		const partitions, replicas = 24, 3
 		s := growInOneZone(t, n, partitions, replicas)
@@ -55,7 +55,7 @@ func TestANodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 	}
 }
 
-func TestWhatIsStillToMoveIsCounted(t *testing.T) {
+func TestPlan_WhatIsStillToMoveIsCounted(t *testing.T) {
 	s := growInOneZone(t, 3, 24, 3)
 	if n := Waiting(s.State); n != 0 {
 		t.Fatalf("%d partitions wait to move where everything is in its place", n)
@@ -78,7 +78,7 @@ func TestWhatIsStillToMoveIsCounted(t *testing.T) {
 	}
 }
 
-func TestANodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
+func TestPlan_NodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
 	s := growInOneZone(t, 5, 20, 3)
 	_, holds := s.leadsAndHolds()
 	leaves := nodeID(2)
@@ -93,7 +93,7 @@ func TestANodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
 	s.refused(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(2)})
 }
 
-func TestANodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
+func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 	s := growInOneZone(t, 4, 12, 3)
 	id := nodeID(1)
 	s.must(t, &Drain{id})
@@ -121,7 +121,7 @@ func TestANodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 	}
 }
 
-func TestADeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
+func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
 	id := nodeID(3)
@@ -148,7 +148,7 @@ func TestADeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 
 // The wall clock of the node that leads is set forward, or is ahead of that of the one that led before it: nobody is taken for
 // dead who has only just gone.
-func TestAClockThatIsSetForwardMakesNobodyDead(t *testing.T) {
+func TestPlan_ClockThatIsSetForwardMakesNobodyDead(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
 	s.up[nodeID(3)] = false
@@ -170,7 +170,7 @@ func TestAClockThatIsSetForwardMakesNobodyDead(t *testing.T) {
 	}
 }
 
-func TestRemovingByForceReplacesAtOnceAndEvenWhenPaused(t *testing.T) {
+func TestPlan_RemovingByForceReplacesAtOnceAndEvenWhenPaused(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 1 << 40
 	id := nodeID(3)
@@ -195,7 +195,7 @@ func TestRemovingByForceReplacesAtOnceAndEvenWhenPaused(t *testing.T) {
 	}
 }
 
-func TestPausedNothingMoves(t *testing.T) {
+func TestPlan_PausedNothingMoves(t *testing.T) {
 	s := grow(t, seeded(1), 4, 8, 3)
 	s.must(t, &Pause{})
 	s.joinNext()
@@ -212,7 +212,7 @@ func TestPausedNothingMoves(t *testing.T) {
 }
 
 // With one node down at a time, whatever is drained, joins or leaves meanwhile, no group is ever without a majority.
-func TestTheControllerNeverCostsAGroupItsMajority(t *testing.T) {
+func TestController_NeverCostsAGroupItsMajority(t *testing.T) {
 	for seed := range 40 {
 		draw := seeded(uint64(seed))
 		s := grow(labelled{t, fmt.Sprintf("seed %d: ", seed)}, draw, 4+draw(3), 1+draw(10), 3)
@@ -251,7 +251,7 @@ func TestTheControllerNeverCostsAGroupItsMajority(t *testing.T) {
 	}
 }
 
-func TestReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
+func TestPlan_ReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
 	s := grow(t, seeded(1), 3, 6, 3)
 	id := nodeID(1)
 	s.up[id] = false
@@ -281,7 +281,7 @@ func TestReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
 	}
 }
 
-func TestAPartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
+func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 	s := grow(t, seeded(1), 5, 5, 3)
 	lost := s.Placements[2].Actual
 	for _, r := range lost[:2] {
@@ -300,7 +300,7 @@ func TestAPartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 	}
 }
 
-func TestNoMoreMovesAtATimeThanAllowed(t *testing.T) {
+func TestPlan_NoMoreMovesAtATimeThanAllowed(t *testing.T) {
 	for _, limit := range []int{1, 2, 7} {
 		s := grow(t, seeded(1), 3, 20, 3)
 		s.moves = limit
@@ -318,7 +318,7 @@ func TestNoMoreMovesAtATimeThanAllowed(t *testing.T) {
 	}
 }
 
-func TestTheMetaGroupsVoters(t *testing.T) {
+func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 	s := newSim(t, seeded(1), 2, 3)
 	for n, want := range []int{1, 2, 3, 3, 5, 5, 5} {
 		if n > 0 {
@@ -351,7 +351,7 @@ func TestTheMetaGroupsVoters(t *testing.T) {
 	}
 }
 
-func TestTheControllerKeepsTrackOfWhoIsUp(t *testing.T) {
+func TestController_KeepsTrackOfWhoIsUp(t *testing.T) {
 	s := grow(t, seeded(1), 3, 1, 3)
 	v := s.view()
 	if d := Plan(s.State, v); len(d.Commands) != 0 || len(d.Notes) != 0 {
@@ -371,7 +371,7 @@ func TestTheControllerKeepsTrackOfWhoIsUp(t *testing.T) {
 	}
 }
 
-func TestPlanIsAFunctionOfItsArguments(t *testing.T) {
+func TestPlan_IsAFunctionOfItsArguments(t *testing.T) {
 	s := grow(t, seeded(1), 4, 12, 3)
 	s.joinNext()
 	s.must(t, &Drain{nodeID(2)})
@@ -388,7 +388,7 @@ func TestPlanIsAFunctionOfItsArguments(t *testing.T) {
 	}
 }
 
-func TestMovesShowHowFarTheyAre(t *testing.T) {
+func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
 	m := boot(2, 2)
 	m.join(t, 1)
 	m.settle(t)
@@ -432,7 +432,7 @@ func BenchmarkPlan(b *testing.B) {
 	}
 }
 
-func TestNothingIsPutOnANodeThatIsDown(t *testing.T) {
+func TestPlan_NothingIsPutOnANodeThatIsDown(t *testing.T) {
 	s := growInOneZone(t, 3, 6, 3)
 	s.graceMs = 1 << 40
 	id := s.joinNext()
@@ -448,7 +448,7 @@ func TestNothingIsPutOnANodeThatIsDown(t *testing.T) {
 	}
 }
 
-func TestBalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
+func TestPlan_BalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 	s := growInOneZone(t, 4, 12, 3)
 	s.graceMs = 1 << 40
 	id := nodeID(2)
@@ -467,7 +467,7 @@ func TestBalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 }
 
 // The node that a partition is being copied to dies for good, or is to be emptied itself.
-func TestAMoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
+func TestPlan_MoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
 	for name, happens := range map[string]func(s *sim, to ring.NodeID){
 		"dead":    func(s *sim, to ring.NodeID) { s.up[to] = false; s.nowMs += s.graceMs },
 		"drained": func(s *sim, to ring.NodeID) { s.must(t, &Drain{to}) },
@@ -490,7 +490,7 @@ func TestAMoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
 	}
 }
 
-func TestADeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
+func TestPlan_DeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
 	s := grow(t, seeded(1), 3, 1, 1)
 	s.up[nodeID(2)] = false
 	s.run(3)
@@ -513,7 +513,7 @@ func TestADeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
 	t.Fatal("the voters stay as they are")
 }
 
-func TestWhatHealsComesBeforeWhatTidies(t *testing.T) {
+func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
 	s := growInOneZone(t, 4, 12, 3)
 	s.moves = 1
 	gone := nodeID(2)
@@ -537,7 +537,7 @@ func TestWhatHealsComesBeforeWhatTidies(t *testing.T) {
 	s.settled()
 }
 
-func TestWhatIsLostForeverIsDroppedEvenWhenNobodyCanTakeItsPlaceYet(t *testing.T) {
+func TestPlan_WhatIsLostForeverIsDroppedEvenWhenNobodyCanTakeItsPlaceYet(t *testing.T) {
 	s := growInOneZone(t, 4, 8, 3)
 	s.graceMs = 1 << 40
 	s.up[nodeID(2)] = false
@@ -552,8 +552,8 @@ func TestWhatIsLostForeverIsDroppedEvenWhenNobodyCanTakeItsPlaceYet(t *testing.T
 	}
 }
 
-// TestTheMetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace: with two voters, the loss of one would be that of the cluster.
-func TestTheMetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace(t *testing.T) {
+// TestPlan_MetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace: with two voters, the loss of one would be that of the cluster.
+func TestPlan_MetaGroupKeepsAVoterUntilAnotherCanTakeItsPlace(t *testing.T) {
 	s := grow(t, seeded(1), 4, 1, 1)
 	leaving := votersOf(s.Meta.Target)[0].Node
 	s.must(t, &Remove{Node: leaving})

@@ -4,7 +4,7 @@ import "testing"
 
 // While it waits for a node that is down, the controller changes nothing, whatever it
 // would rather have: a preferred leader that changes with every look keeps everybody busy.
-func TestTheControllerIsAtRestWhileItWaits(t *testing.T) {
+func TestController_IsAtRestWhileItWaits(t *testing.T) {
 	for nodes := 3; nodes <= 6; nodes++ {
 		for down := range nodes {
 			s := growInOneZone(t, nodes, 24, 3)

@@ -291,7 +291,7 @@ func seeded(seed uint64) func(n int) int {
 
 var seeds = flag.Int("seeds", 150, "how many random histories of a cluster to run")
 
-func TestAClusterComesToRestAfterAnything(t *testing.T) {
+func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
 	for seed := range *seeds {
 		anything(labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)))
 	}

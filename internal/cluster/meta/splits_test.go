@@ -18,7 +18,7 @@ func replicated(t tb, partitions int) *machine {
 	return m
 }
 
-func TestASplitReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
+func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	m := replicated(t, 3)
 	m.join(t, 2)
 	old := m.Slots()
@@ -47,7 +47,7 @@ func TestASplitReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	m.must(t, &Join{Cluster: testCluster, Partitions: 3, Node: describe(5)})
 }
 
-func TestASplitThatDoesNotFitIsRefused(t *testing.T) {
+func TestSplit_ThatDoesNotFitIsRefused(t *testing.T) {
 	m := replicated(t, 3)
 	first, last := m.Slots().Range(1)
 	for _, c := range []Split{{-1, 5}, {3, 5}, {1, first}, {1, last + 1}, {1, 0}} {
@@ -62,7 +62,7 @@ func TestASplitThatDoesNotFitIsRefused(t *testing.T) {
 }
 
 // The controller moves no replica of a partition that is being split, and goes on afterwards.
-func TestMovesWaitForSplits(t *testing.T) {
+func TestSplit_MovesWaitForSplits(t *testing.T) {
 	m := replicated(t, 1)
 	m.must(t, &Split{0, 8000})
 	m.must(t, &SetReplicas{3})
@@ -90,7 +90,7 @@ func TestMovesWaitForSplits(t *testing.T) {
 }
 
 // With 12 partitions, five nodes lead fewer than three each, so the controller splits the largest ones, one after the other, when all else is calm.
-func TestPartitionsAreSplitWhenThereAreFewForTheNodes(t *testing.T) {
+func TestSplit_PartitionsAreSplitWhenThereAreFewForTheNodes(t *testing.T) {
 	s := newSim(t, func(int) int { return 1 }, 12, 2)
 	v := func() *View {
 		v := s.view()

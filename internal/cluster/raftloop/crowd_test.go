@@ -2,7 +2,7 @@ package raftloop
 
 import "testing"
 
-func TestACrowdWaitsForASyncAndAFewDoNot(t *testing.T) {
+func TestCrowd_WaitsForASyncAndAFewDoNot(t *testing.T) {
 	c := crowd{from: crowdFrom}
 	rounds := func(n, writers int) {
 		for range n {

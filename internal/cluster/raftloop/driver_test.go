@@ -171,7 +171,7 @@ func leads(t testing.TB, w *world, d *Driver) {
 	w.events = nil
 }
 
-func TestAPauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
+func TestDriver_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
 	w := &world{now: 60_000}
 	d, _ := drive(t, w, 3, Options{})
 	w.turn(t, d)
@@ -185,7 +185,7 @@ func TestAPauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
 	}
 }
 
-func TestNothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
+func TestDriver_NothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	leads(t, w, d)
@@ -204,7 +204,7 @@ func TestNothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
 	}
 }
 
-func TestMessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
+func TestDriver_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 5, Options{Policy: wal.Always})
 	for range 40 { // an election begins, once the vote for itself is durable
@@ -218,7 +218,7 @@ func TestMessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	}
 }
 
-func TestAPolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) {
+func TestDriver_PolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
 	leads(t, w, d)
@@ -230,7 +230,7 @@ func TestAPolicyThatDoesNotWaitForTheDiskAnswersInTheSameTurn(t *testing.T) {
 	}
 }
 
-func TestATurnWaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
+func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	w := &world{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
 	leads(t, w, d)
@@ -253,7 +253,7 @@ func TestATurnWaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	}
 }
 
-func TestWhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
+func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	w := &world{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
 	leads(t, w, d)
@@ -294,7 +294,7 @@ func TestWhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	}
 }
 
-func TestAFullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
+func TestDisk_FullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	leads(t, w, d)
@@ -314,7 +314,7 @@ func TestAFullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
 	}
 }
 
-func TestADiskHasMoreTimeForALargeValue(t *testing.T) {
+func TestDisk_HasMoreTimeForALargeValue(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	leads(t, w, d)
@@ -332,7 +332,7 @@ func TestADiskHasMoreTimeForALargeValue(t *testing.T) {
 	}
 }
 
-func TestADiskThatDoesNotAnswerIsNoticed(t *testing.T) {
+func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	leads(t, w, d)
@@ -352,7 +352,7 @@ func TestADiskThatDoesNotAnswerIsNoticed(t *testing.T) {
 	}
 }
 
-func TestDisksRefuseWritesThatCannotBeCommitted(t *testing.T) {
+func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 	var all []replica.Replica
 	for i := range 3 {
 		all = append(all, replica.Replica{ID: uint64(i + 1), Node: ring.NodeID{byte(i + 1)}, Role: replica.Voter})
@@ -378,8 +378,8 @@ func TestDisksRefuseWritesThatCannotBeCommitted(t *testing.T) {
 	}
 }
 
-// TestATurnAllocatesNothing of its own: what the host does for a write is not counted here.
-func TestATurnAllocatesNothing(t *testing.T) {
+// TestTurn_AllocatesNothing of its own: what the host does for a write is not counted here.
+func TestTurn_AllocatesNothing(t *testing.T) {
 	w := &world{quietLog: true}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	call := func() {}
@@ -404,7 +404,7 @@ func appendFrom(term, index uint64, entries ...[]byte) Frame {
 	return Frame{From: ring.NodeID{2}, Data: replica.AppendMessage(nil, 1, m)}
 }
 
-func TestWritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
+func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	w.turn(t, d)
@@ -424,8 +424,8 @@ func TestWritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 	}
 }
 
-// TestWithoutRoomForItsWritesAMessageIsStillAnswered: the log can be truncated up to where it is the same as the leader's.
-func TestWithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
+// TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered: the log can be truncated up to where it is the same as the leader's.
+func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	w := &world{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	w.turn(t, d)

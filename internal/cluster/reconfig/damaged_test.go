@@ -30,7 +30,7 @@ func gives(id, revision uint64) Action {
 	return Action{Change: &replica.Change{Remove: []uint64{id}, Revision: revision}, Damaged: id}
 }
 
-func TestADamagedReplicaIsRemovedBeforeAnotherIsMade(t *testing.T) {
+func TestDamagedReplica_IsRemovedBeforeAnotherIsMade(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.hurt(3)
 	s.wants(t, "it goes", gives(3, 3))
@@ -44,8 +44,8 @@ func TestADamagedReplicaIsRemovedBeforeAnotherIsMade(t *testing.T) {
 	s.wants(t, "before the next move", gives(2, 4))
 }
 
-// TestAReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID: what the meta group makes of the report.
-func TestAReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID(t *testing.T) {
+// TestDamagedReplica_ReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID: what the meta group makes of the report.
+func TestDamagedReplica_ReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID(t *testing.T) {
 	s := newScene([]int{1, 2})
 	s.hurt(3)
 	s.pl.Target = append(target(1, 2), meta.Replica{Node: node(3), ID: 4})
@@ -53,7 +53,7 @@ func TestAReplicaThatTookTheDamagedOnesPlaceIsAddedUnderANewID(t *testing.T) {
 	s.wants(t, "the new one on the same node", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(3)}}}))
 }
 
-func TestADamagedReplicaStaysWhileTheOthersAreNoMajority(t *testing.T) {
+func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
 	for what, s := range map[string]*scene{
 		"one of two": newScene([]int{1, 2}), "two of three": newScene([]int{1, 2, 3}), "three of five": newScene([]int{1, 2, 3, 4, 5}),
 	} {

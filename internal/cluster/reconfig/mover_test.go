@@ -84,7 +84,7 @@ func change(c replica.Change) Action {
 // retarget gives the group another target.
 func (s *scene) retarget(ids ...int) { s.pl.Target, s.pl.Revision = target(ids...), 4 }
 
-func TestAConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
+func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
 	s := newScene([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
 	s.pl.ActualIndex = 5
@@ -101,7 +101,7 @@ func TestAConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
 	s.wants(t, "the state is ahead of this leader", Action{})
 }
 
-func TestNothingIsChangedAtTheWrongTime(t *testing.T) {
+func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
 	for what, spoil := range map[string]func(*scene){
 		"joint":        func(s *scene) { s.st.Conf.Outgoing = []uint64{1} },
 		"not sealed":   func(s *scene) { s.st.Sealed = false },
@@ -116,7 +116,7 @@ func TestNothingIsChangedAtTheWrongTime(t *testing.T) {
 	}
 }
 
-func TestAMoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
+func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	s.wants(t, "first the learner", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
@@ -132,7 +132,7 @@ func TestAMoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s.wants(t, "then one change", change(replica.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
 }
 
-func TestNoChangeWithoutMostOfTheTarget(t *testing.T) {
+func TestMover_NoChangeWithoutMostOfTheTarget(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2)
 	s.progress(2).Active = false
@@ -141,7 +141,7 @@ func TestNoChangeWithoutMostOfTheTarget(t *testing.T) {
 	s.wants(t, "both", change(replica.Change{Remove: []uint64{3}}))
 }
 
-func TestALeaderRemovesEverybodyButItself(t *testing.T) {
+func TestMover_LeaderRemovesEverybodyButItself(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(2, 3)
 	s.wants(t, "it hands over first", Action{Transfer: 2})
@@ -151,7 +151,7 @@ func TestALeaderRemovesEverybodyButItself(t *testing.T) {
 	s.wants(t, "nor does it make itself a learner", Action{Transfer: 2})
 }
 
-func TestMovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
+func TestMover_MovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	add := change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}})
@@ -165,7 +165,7 @@ func TestMovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
 	s.wants(t, "another later", add)
 }
 
-func TestLeadershipGoesToThePreferredReplica(t *testing.T) {
+func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s := newScene([]int{1, 2, 3})
 	s.pl.Target = target(2, 3, 1)
 	s.rest[node(2)] = true
@@ -190,7 +190,7 @@ func TestLeadershipGoesToThePreferredReplica(t *testing.T) {
 	s.wants(t, "it wants none", Action{Transfer: 2})
 }
 
-func TestALearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
+func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s := newScene([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
 	s.progress(3).Active, s.progress(3).CaughtUp = false, false
@@ -206,7 +206,7 @@ func TestALearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s.wants(t, "its node has been there all the time", want)
 }
 
-func TestWhatANodeKeepsAndWhatItMakes(t *testing.T) {
+func TestMover_WhatANodeKeepsAndWhatItMakes(t *testing.T) {
 	s := newScene([]int{1, 2})
 	s.pl.Actual = target(1)
 	s.pl.Target = target(2)

@@ -17,7 +17,7 @@ func begun(s spacing, rng *rand.Rand) (at []time.Time) {
 	return at
 }
 
-func TestNoWindowHoldsMoreThanItsShare(t *testing.T) {
+func TestSpacing_NoWindowHoldsMoreThanItsShare(t *testing.T) {
 	for _, partitions := range []int{1, 16, 64, 1024, 16384} {
 		for _, s := range []spacing{newSpacing(movesSpread, partitions, movesApart), newSpacing(handsSpread, partitions, handsApart)} {
 			at := begun(s, rand.New(rand.NewPCG(1, uint64(partitions))))
@@ -37,7 +37,7 @@ func TestNoWindowHoldsMoreThanItsShare(t *testing.T) {
 	}
 }
 
-func TestWhatIsSpacedIsNotSlowedByRareLooks(t *testing.T) {
+func TestSpacing_WhatIsSpacedIsNotSlowedByRareLooks(t *testing.T) {
 	for _, partitions := range []int{16, 64, 1024, 16384} {
 		s := newSpacing(movesSpread, partitions, movesApart)
 		n := len(begun(s, rand.New(rand.NewPCG(2, uint64(partitions)))))
@@ -47,7 +47,7 @@ func TestWhatIsSpacedIsNotSlowedByRareLooks(t *testing.T) {
 	}
 }
 
-func TestAPauseIsNotFollowedByABurst(t *testing.T) {
+func TestSpacing_PauseIsNotFollowedByABurst(t *testing.T) {
 	s := newSpacing(handsSpread, 64, handsApart)
 	now := time.Unix(1_000_000, 0)
 	s.take(now)

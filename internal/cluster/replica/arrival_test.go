@@ -8,7 +8,7 @@ import (
 )
 
 // What a snapshot covers may have been committed.
-func TestAProposalHiddenInASnapshotIsUnknown(t *testing.T) {
+func TestSnapshot_ProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
@@ -31,7 +31,7 @@ func TestAProposalHiddenInASnapshotIsUnknown(t *testing.T) {
 	}
 }
 
-func TestASnapshotIsRecordedWithItsCommitIndex(t *testing.T) {
+func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2)
 	b.work()
@@ -47,7 +47,7 @@ func TestASnapshotIsRecordedWithItsCommitIndex(t *testing.T) {
 }
 
 // Leaders of two terms may each send one.
-func TestOfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
+func TestSnapshot_OfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2)
 	b.work()
@@ -65,7 +65,7 @@ func TestOfTwoSnapshotsThatArriveTogetherOneIsTaken(t *testing.T) {
 	}
 }
 
-func TestASnapshotOfAnEarlierLeaderIsRefused(t *testing.T) {
+func TestSnapshot_OfAnEarlierLeaderIsRefused(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 5, 1, 1, 1, 5)
 	b.work()
@@ -78,7 +78,7 @@ func TestASnapshotOfAnEarlierLeaderIsRefused(t *testing.T) {
 	}
 }
 
-func TestThatASnapshotReplacesAnotherHistoryIsRecordedFirst(t *testing.T) {
+func TestSnapshot_ThatASnapshotReplacesAnotherHistoryIsRecordedFirst(t *testing.T) {
 	for _, shortened := range []bool{false, true} {
 		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1, Logger: quiet()}, 0)
 		err := h.Add(RaftConfig{

@@ -9,7 +9,7 @@ import (
 )
 
 // A leader's heartbeats and the answers to those of other leaders leave with the same ticks, and none is left out.
-func TestHeartbeatsOfAllGroupsLeaveTogether(t *testing.T) {
+func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.acksOf(2, 3)
@@ -50,7 +50,7 @@ func TestHeartbeatsOfAllGroupsLeaveTogether(t *testing.T) {
 	}
 }
 
-func TestOnlyFramesOfHeartbeatsMayWait(t *testing.T) {
+func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 	frame := func(kinds ...raftpb.MessageType) (b []byte) {
 		for i, kind := range kinds {
 			m := newMessage(kind, 2, 5)

@@ -24,12 +24,12 @@ func candidate(t *testing.T) *byHand {
 	return nil
 }
 
-// TestAReplicaAsksForVotesOnceItsOwnIsOnDisk: those of others are enough to lead by. Should
+// TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk: those of others are enough to lead by. Should
 // it crash before its own is on disk, it would not know that it had led in that term. It could
 // be elected in it once more, by a voter that has heard nothing of it since, and append other
 // entries under the same indexes and the same term; whoever has the first ones would
 // acknowledge these as the same.
-func TestAReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
+func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	b := candidate(t)
 	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 {
 		t.Fatalf("it has asked for %d votes in a term that is not on disk", len(asked))
@@ -59,8 +59,8 @@ func TestAReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	}
 }
 
-// TestWhoDoesNotStandAnyMoreAsksForNoVotes: when the disk answers, another one leads.
-func TestWhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
+// TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes: when the disk answers, another one leads.
+func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	b := candidate(t)
 	m := newMessage(raftpb.MsgHeartbeat, 3, 2)
 	m.Commit = proto.Uint64(1)
@@ -73,9 +73,9 @@ func TestWhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	}
 }
 
-// TestAReplicaThatHearsNobodyKeepsItsTerm: it asks first whether it could win. With a higher term, one that was cut off for a while would
+// TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm: it asks first whether it could win. With a higher term, one that was cut off for a while would
 // make a leader step down that serves everybody else.
-func TestAReplicaThatHearsNobodyKeepsItsTerm(t *testing.T) {
+func TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.status().Term
 	for range 100 {

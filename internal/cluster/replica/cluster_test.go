@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-func TestAProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T) {
+func TestGroup_ProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T) {
 	w := newWorld(t, 3, 0, 1)
 	o := w.witness.put(w.mustLead(), "k", 10)
 	w.run(300)
@@ -24,7 +24,7 @@ func TestAProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T) {
 }
 
 // Faults 1 and 14: nothing is acknowledged before a majority has it on disk.
-func TestNothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
+func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	w := newWorld(t, 3, 0, 2)
 	l := w.mustLead()
 	for _, n := range w.nodes {
@@ -44,7 +44,7 @@ func TestNothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 }
 
 // Fault 15: a leader that is cut off commits nothing and confirms no read.
-func TestACutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
+func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	w := newWorld(t, 3, 0, 3)
 	l := w.mustLead()
 	w.run(500)
@@ -66,7 +66,7 @@ func TestACutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 }
 
 // A replica that lacks more than the others keep gets a snapshot.
-func TestALaggardBehindTheKeptLogIsCaughtUpByASnapshot(t *testing.T) {
+func TestGroup_LaggardBehindTheKeptLogIsCaughtUpByASnapshot(t *testing.T) {
 	w := newWorld(t, 3, 0, 4)
 	lag := w.follower()
 	w.isolate(lag, true)
@@ -83,7 +83,7 @@ func TestALaggardBehindTheKeptLogIsCaughtUpByASnapshot(t *testing.T) {
 
 // Fault 28: increments under a session, retried until they are answered, through crashes,
 // cuts and losses, count once each.
-func TestIncrementsRetriedThroughFaultsCountOnce(t *testing.T) {
+func TestGroup_IncrementsRetriedThroughFaultsCountOnce(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			w := newWorld(t, 3, 0, seed)

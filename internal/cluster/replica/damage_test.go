@@ -6,9 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// TestDamageIsOnlyTheSnapshotsWhenTheLogIsWhole: every case is a group whose newest snapshot, at
+// TestDamage_IsOnlyTheSnapshotsWhenTheLogIsWhole: every case is a group whose newest snapshot, at
 // index 20, is damaged.
-func TestDamageIsOnlyTheSnapshotsWhenTheLogIsWhole(t *testing.T) {
+func TestDamage_IsOnlyTheSnapshotsWhenTheLogIsWhole(t *testing.T) {
 	reset := func(index uint64) []wal.Record { return one(ResetRecord(1, index, 3)) }
 	gone := func(id uint64) []wal.Record { return one(GoneRecord(1, id)) }
 	cases := []struct {

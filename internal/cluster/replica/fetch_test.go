@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-func TestEntriesAreNamedBeforeTheyAreAppliedAFewAtATime(t *testing.T) {
+func TestFetch_EntriesAreNamedBeforeTheyAreAppliedAFewAtATime(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.acksOf(2)

@@ -109,8 +109,8 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// TestEveryKindOfMessageThatTravelsIsTaken keeps FuzzMessages from fuzzing nothing but refusals.
-func TestEveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
+// TestDecode_EveryKindOfMessageThatTravelsIsTaken keeps FuzzMessages from fuzzing nothing but refusals.
+func TestDecode_EveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
 	for _, frame := range someMessages() {
 		n := 0
 		if err := DecodeMessages(frame, func(*Message) { n++ }); err != nil || n != 1 {
@@ -172,7 +172,7 @@ func FuzzState(f *testing.F) {
 	})
 }
 
-func TestAStateOfALaterVersionIsRefusedByName(t *testing.T) {
+func TestDecode_StateOfALaterVersionIsRefusedByName(t *testing.T) {
 	b := someState()
 	b[0]++
 	if _, err := decodeState(b); !errors.Is(err, errState) {

@@ -25,7 +25,7 @@ func table(t testing.TB) *store.Table {
 	return table
 }
 
-func TestStampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
+func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 	g := NewGroup(1, State{Term: 3, Index: 9, Stamp: 1000})
 	tab := table(t)
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
@@ -44,7 +44,7 @@ func TestStampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 	}
 }
 
-func TestARefusedRecordLeavesNoTrace(t *testing.T) {
+func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
 	g := NewGroup(1, State{})
 	first := prepare(g, 10_000, entry())
 	e := entry()
@@ -56,7 +56,7 @@ func TestARefusedRecordLeavesNoTrace(t *testing.T) {
 
 // After a clock that was ahead is corrected, the next entry sets log time back. Replicas that have swept what expired meanwhile
 // and replicas that have not are equal from then on, and a retry of an earlier write has no second effect.
-func TestLogTimeStepsBackByAnEntry(t *testing.T) {
+func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	var states []string
 	for _, swept := range []bool{false, true} {
@@ -122,7 +122,7 @@ func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r
 	return r
 }
 
-func TestARepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
+func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	g, tab := NewGroup(1, State{}), table(t)
 	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
@@ -133,7 +133,7 @@ func TestARepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testin
 	}
 }
 
-func TestAGroupWithRareWritesForgetsSessionsToo(t *testing.T) {
+func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
 	g, tab := NewGroup(1, State{}), table(t)
 	for i := range int64(3 * leapSessions) {
 		at := 1_000_000_000 + i*2*leapMs

@@ -35,7 +35,7 @@ func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, rea
 	return b, term, read, write
 }
 
-func TestWhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) {
+func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) {
 	for _, lease := range []bool{false, true} {
 		b, term, read, write := handedOver(t, true, lease)
 		late := new(told)
@@ -71,7 +71,7 @@ func TestWhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) {
 	}
 }
 
-func TestAReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) {
+func TestHandOver_ReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) {
 	for _, lease := range []bool{false, true} {
 		b, _, read, _ := handedOver(t, true, lease)
 		b.pass(700)
@@ -81,7 +81,7 @@ func TestAReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) {
 	}
 }
 
-func TestALeadershipThatIsLostOtherwiseFailsItsReadsAtOnce(t *testing.T) {
+func TestHandOver_LeadershipThatIsLostOtherwiseFailsItsReadsAtOnce(t *testing.T) {
 	for _, lease := range []bool{false, true} {
 		b, _, read, _ := handedOver(t, false, lease)
 		if !errors.Is(read.err, ErrNotLeader) {

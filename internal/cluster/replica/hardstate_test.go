@@ -4,7 +4,7 @@ import "testing"
 
 // A group that begins with a snapshot is in the snapshot's term, whatever its hard state says. When the log is shortened
 // before the replica's first work, the term is recorded twice, and must not go back in between.
-func TestTheRecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *testing.T) {
+func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *testing.T) {
 	h := NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 4 << 10, TotalKeepBytes: 64 << 10, Seed: 1, Logger: quiet()}, 0)
 	const snapshotTerm = 3
 	err := h.Add(RaftConfig{
@@ -30,11 +30,11 @@ func TestTheRecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *testing
 	}
 }
 
-// TestAnEntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn: a founder takes others in
+// TestHardState_EntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn: a founder takes others in
 // one step after the other, each of which has been committed when the next is made. Should
 // it come up with the configuration before, it could elect itself without those who have a
 // majority by then.
-func TestAnEntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn(t *testing.T) {
+func TestHardState_EntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn(t *testing.T) {
 	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	propose := func() {
 		b.h.Propose(testGroup, putEntry("k", "v"), nil, false)

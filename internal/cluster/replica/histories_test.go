@@ -15,11 +15,11 @@ var (
 	firstSeed = flag.Uint64("seed", 0, "the first of them")
 )
 
-// TestRandomHistoriesOfAGroup: faults 1 to 3, 9, 11 to 16, 18 to 20, 22 to 24, 26 to 28.
+// TestGroup_KeepsItsPromisesInRandomHistories: faults 1 to 3, 9, 11 to 16, 18 to 20, 22 to 24, 26 to 28.
 // Whatever the network, the disks, the clocks and the operators do, a witness of all nodes
 // sees nothing that it must not, and when the trouble is over the group goes on. A failure
 // names its seed; -seed S -seeds 1 runs it alone.
-func TestRandomHistoriesOfAGroup(t *testing.T) {
+func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 	var sum witness
 	changes, snapshots := 0, 0
 	for i := range *seeds {

@@ -14,7 +14,7 @@ func (b *byHand) deafen(ms int64) {
 	}
 }
 
-func TestALeaderThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testing.T) {
+func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(1000)
 	for _, pause := range []int64{firstPauseMs, 2 * firstPauseMs} {

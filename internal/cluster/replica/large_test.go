@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-func TestALargeAppendIsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
+func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(1000)
 	b.lead()

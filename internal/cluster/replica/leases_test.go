@@ -9,7 +9,7 @@ import (
 
 // Fault 27: whoever is told to stand for election is voted for whatever lease there is,
 // and may be told late.
-func TestNoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver(t *testing.T) {
+func TestLease_NoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -44,7 +44,7 @@ func TestNoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver(t *testing.T) {
 
 // A lease ends before any voter that has confirmed it gives its vote to another, even one
 // that makes up for a pause just then, and whatever the speeds of the clocks.
-func TestALeaseEndsBeforeAVoterForgetsTheLeader(t *testing.T) {
+func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	for phase := int64(1); phase <= 50; phase++ {
 		b := newByHand(t, voters(3), nil)
 		b.pass(1000) // it has not just started
@@ -77,7 +77,7 @@ func TestALeaseEndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
+func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	ask := func() int {
 		for _, kind := range []raftpb.MessageType{raftpb.MsgPreVote, raftpb.MsgVote} {
@@ -100,7 +100,7 @@ func TestAReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 
 // A response of a higher term would have a follower forget its leader, and with that that
 // the leader's lease may still run.
-func TestAFollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
+func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
@@ -117,7 +117,7 @@ func TestAFollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 
 // Raft answers reads of a group with one voter at once: before it is known what was
 // committed in an earlier life.
-func TestTheOnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) {
+func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) {
 	conf := &Configuration{Voters: []uint64{1}, Learners: []uint64{2}, nodes: voters(2).nodes}
 	b := newByHand(t, conf, func(c *RaftConfig) {
 		c.Entries = []Entry{{Type: RecordEntry, Term: 1, Index: 2, Payload: putEntry("k", "acknowledged")}}
@@ -150,7 +150,7 @@ func TestTheOnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) {
 }
 
 // What former leaders have acknowledged must be applied first.
-func TestNoLeaseBeforeWhatWasCommittedIsApplied(t *testing.T) {
+func TestLease_NoLeaseBeforeWhatWasCommittedIsApplied(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -176,7 +176,7 @@ func TestNoLeaseBeforeWhatWasCommittedIsApplied(t *testing.T) {
 }
 
 // A follower's round is confirmed by a message, which may come twice.
-func TestAConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
+func TestLease_ConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
@@ -203,7 +203,7 @@ func TestAConfirmationCountsForItsOwnRoundAlone(t *testing.T) {
 	}
 }
 
-func TestALeaseHoldsInItsTermAndUntilItEnds(t *testing.T) {
+func TestLease_HoldsInItsTermAndUntilItEnds(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		until, now    int64

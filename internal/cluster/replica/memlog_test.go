@@ -12,7 +12,7 @@ import (
 
 // A leader without a majority steps down; what it may hold until then is bounded, and so is
 // what one keeps for laggards.
-func TestTheLogInMemoryIsBounded(t *testing.T) {
+func TestMemoryLog_IsBounded(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -29,7 +29,7 @@ func TestTheLogInMemoryIsBounded(t *testing.T) {
 }
 
 // A large entry stays as long as an active replica lacks it, and no longer.
-func TestALargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T) {
+func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.acksOf(2, 3)
@@ -48,7 +48,7 @@ func TestALargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T) {
 }
 
 // raft.Storage's contract at the edges, which Raft relies on.
-func TestTheLogInMemoryAtItsEdges(t *testing.T) {
+func TestMemoryLog_WorksAtItsEdges(t *testing.T) {
 	var l memLog
 	entries := func(term uint64, indexes ...uint64) (all []*raftpb.Entry) {
 		for _, i := range indexes {

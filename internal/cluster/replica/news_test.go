@@ -44,7 +44,7 @@ func leading(t *testing.T) *byHand {
 	return b
 }
 
-func TestFollowersHearAtOnceThatTheNewestEntryIsCommitted(t *testing.T) {
+func TestCommitNotice_FollowersHearAtOnceThatTheNewestEntryIsCommitted(t *testing.T) {
 	b := leading(t)
 	index := b.propose("a")
 	b.newsTo()
@@ -54,7 +54,7 @@ func TestFollowersHearAtOnceThatTheNewestEntryIsCommitted(t *testing.T) {
 	}
 }
 
-func TestNewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T) {
+func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T) {
 	b := leading(t)
 	first, second := b.propose("a"), b.propose("b")
 	b.newsTo()
@@ -70,7 +70,7 @@ func TestNewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T) {
 
 // The entries behind may never be committed, and news of commits may be all that there is
 // to say for long: when the window of appends under way is full.
-func TestOfTwoNewsInARowOneIsTold(t *testing.T) {
+func TestCommitNotice_OfTwoNewsInARowOneIsTold(t *testing.T) {
 	b := leading(t)
 	first, second := b.propose("a"), b.propose("b")
 	b.propose("c")
@@ -84,7 +84,7 @@ func TestOfTwoNewsInARowOneIsTold(t *testing.T) {
 
 // An append without entries and without news has a follower repeat an acknowledgement that
 // has got lost.
-func TestAFollowerIsAskedForALostAcknowledgement(t *testing.T) {
+func TestCommitNotice_FollowerIsAskedForALostAcknowledgement(t *testing.T) {
 	b := leading(t)
 	b.propose("a")
 	for range 3 {
@@ -98,7 +98,7 @@ func TestAFollowerIsAskedForALostAcknowledgement(t *testing.T) {
 	}
 }
 
-func TestAnAppendInTheSameBreathCarriesTheNews(t *testing.T) {
+func TestCommitNotice_AppendInTheSameBreathCarriesTheNews(t *testing.T) {
 	b := leading(t)
 	index := b.propose("a")
 	b.newsTo()

@@ -10,7 +10,7 @@ import (
 )
 
 // Two scripts in one entry, of which the first is repeated with another one after it.
-func TestAnEntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
+func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
 	g := NewGroup(1, State{})

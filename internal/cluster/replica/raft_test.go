@@ -32,7 +32,7 @@ func restored(t *testing.T, base Base, recs []wal.Record) (handed []string, r *R
 
 // The commit index that Raft has may be one of entries that overwrite those in the log and
 // are not recorded yet.
-func TestAHardStateRecordedAnewCommitsNothingThatIsOverwritten(t *testing.T) {
+func TestRaft_HardStateRecordedAnewCommitsNothingThatIsOverwritten(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2, 2)
 	b.work()
@@ -52,7 +52,7 @@ func TestAHardStateRecordedAnewCommitsNothingThatIsOverwritten(t *testing.T) {
 
 // A write whose entry another leader has overwritten here may be held by a third, be
 // elected with it, and commit it.
-func TestAnOverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *testing.T) {
+func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *testing.T) {
 	for name, c := range map[string]struct {
 		commits bool
 		want    error
@@ -92,7 +92,7 @@ func TestAnOverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *test
 
 // A leader's first entry has no content; that it is committed ends the wait of a proposal
 // that it has replaced all the same.
-func TestAProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
+func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
@@ -113,7 +113,7 @@ func TestAProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 
 // Who leads again has none of the waiting entries, if another has overwritten them, and
 // may have nothing new to put in their place.
-func TestAProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
+func TestRaft_ProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
@@ -138,7 +138,7 @@ func TestAProposalLostWhileLeadershipWasAwayIsGivenUp(t *testing.T) {
 }
 
 // A change that cannot be made would end every replica that applies it.
-func TestAChangeThatCannotBeMadeIsRefused(t *testing.T) {
+func TestRaft_ChangeThatCannotBeMadeIsRefused(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -153,7 +153,7 @@ func TestAChangeThatCannotBeMadeIsRefused(t *testing.T) {
 }
 
 // Raft would send on to a new leader what its old one asks of it.
-func TestWhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
+func TestRaft_WhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()
 	b.ack()
@@ -172,7 +172,7 @@ func TestWhoHasJustHeardOfANewLeaderHandsNothingOver(t *testing.T) {
 }
 
 // Fault 11: a disk that was put back as it was earlier.
-func TestAReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
+func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	m := newMessage(raftpb.MsgHeartbeat, 2, 2)
 	m.Commit = proto.Uint64(7)
@@ -184,7 +184,7 @@ func TestAReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 }
 
 // Terms and votes outlive a power cut whatever the log's policy is.
-func TestTermsVotesAndResetsAreToBeSynced(t *testing.T) {
+func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(700)
 	ask := newMessage(raftpb.MsgVote, 3, 3)
@@ -220,7 +220,7 @@ func TestTermsVotesAndResetsAreToBeSynced(t *testing.T) {
 
 // Once in an election time-out Raft asks whether it has heard from a majority, and forgets
 // from whom.
-func TestFollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
+func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -243,7 +243,7 @@ func TestFollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 
 // Proposals that are sent on are repeated by who makes them: those for which there is no
 // leader must not gather.
-func TestForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
+func TestRaft_ForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
 	b := newByHand(t, voters(3), func(c *RaftConfig) { c.Forward = true })
 	for range 100 {
 		b.h.Propose(testGroup, putEntry("k", "v"), nil, false)
@@ -256,7 +256,7 @@ func TestForwardedProposalsDoNotGatherWithoutALeader(t *testing.T) {
 
 // Before a replica may be dropped for not being in it any more, the configuration must
 // outlive a crash of everybody.
-func TestAConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
+func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -283,7 +283,7 @@ func TestAConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	}
 }
 
-func TestAVoteIsRecordedBeforeItIsGiven(t *testing.T) {
+func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(700)
 	ask := newMessage(raftpb.MsgVote, 3, 3)
@@ -310,7 +310,7 @@ func TestAVoteIsRecordedBeforeItIsGiven(t *testing.T) {
 }
 
 // Log time does not go back with a new leader, whatever its clock says.
-func TestALeadersStampsAreNotBehindThoseOfOthers(t *testing.T) {
+func TestRaft_LeadersStampsAreNotBehindThoseOfOthers(t *testing.T) {
 	const ahead = 1 << 40
 	for name, learn := range map[string]func(b *byHand){
 		"from an entry": func(b *byHand) {
@@ -346,7 +346,7 @@ func TestALeadersStampsAreNotBehindThoseOfOthers(t *testing.T) {
 
 // While voters are replaced, those who do not know of it yet may elect a leader by a majority of the old ones. What the
 // new ones alone have committed would be lost.
-func TestWhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
+func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	conf := voters(4)
 	conf.Voters, conf.Learners = conf.Voters[:3:3], conf.Voters[3:]
 	b := newByHand(t, conf, nil)

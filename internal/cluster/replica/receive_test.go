@@ -55,10 +55,10 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 	return m
 }
 
-// TestNoMessageEndsTheProcess gives a replica in every role all sorts of messages. It may
+// TestReceive_NoMessageEndsTheProcess gives a replica in every role all sorts of messages. It may
 // halt, with the reason, if one shows that somebody has forgotten; nothing else may come of
 // it.
-func TestNoMessageEndsTheProcess(t *testing.T) {
+func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 	seed := rand.Uint64()
 	for round := range 3000 {
 		s := stranger{rand.New(rand.NewPCG(seed, uint64(round)))}
@@ -95,9 +95,9 @@ func TestNoMessageEndsTheProcess(t *testing.T) {
 	}
 }
 
-// TestALeaderWithoutWhatOthersHaveCommittedHalts: it would count them for entries that
+// TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts: it would count them for entries that
 // they do not have.
-func TestALeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
+func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	last := b.status().Last
@@ -109,9 +109,9 @@ func TestALeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 	}
 }
 
-// TestConfirmationsThatNobodyAskedForAreDropped: an earlier life of the leader may have
+// TestReceive_ConfirmationsThatNobodyAskedForAreDropped: an earlier life of the leader may have
 // asked for them, in the same term. Raft would look for reads that are not there.
-func TestConfirmationsThatNobodyAskedForAreDropped(t *testing.T) {
+func TestReceive_ConfirmationsThatNobodyAskedForAreDropped(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()
@@ -136,9 +136,9 @@ func TestConfirmationsThatNobodyAskedForAreDropped(t *testing.T) {
 	}
 }
 
-// TestAMessageThatRaftFindsImpossibleHaltsTheHost: what is not foreseen must not end the
+// TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost: what is not foreseen must not end the
 // process, which may have other things to do.
-func TestAMessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
+func TestReceive_MessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.r.step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(9), Commit: proto.Uint64(1 << 40)})
 	if err := b.h.Work(&b.fx); !errors.Is(err, ErrImpossible) {
@@ -146,9 +146,9 @@ func TestAMessageThatRaftFindsImpossibleHaltsTheHost(t *testing.T) {
 	}
 }
 
-// TestASnapshotThatRaftCouldNotTakeIsRefused: of a configuration that cannot be, of no
+// TestReceive_SnapshotThatRaftCouldNotTakeIsRefused: of a configuration that cannot be, of no
 // term, or from nobody.
-func TestASnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
+func TestReceive_SnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 	good := func(b *byHand) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
 	for what, bad := range map[string]func(from, term *uint64, conf *Configuration){
 		"":             func(_, _ *uint64, _ *Configuration) {},
@@ -170,9 +170,9 @@ func TestASnapshotThatRaftCouldNotTakeIsRefused(t *testing.T) {
 	}
 }
 
-// TestAHeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic: the leader of a new term cuts
+// TestReceive_HeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic: the leader of a new term cuts
 // the log, and says that more is committed, because an earlier life of this replica had it.
-func TestAHeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic(t *testing.T) {
+func TestReceive_HeartbeatBeyondALogThatWasCutInTheSameTurnIsNoPanic(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	app := func(term, prevTerm, prev uint64, count int) *raftpb.Message {
 		m := &raftpb.Message{

@@ -58,7 +58,7 @@ func join(parts ...[]wal.Record) (all []wal.Record) {
 
 func one(r wal.Record) []wal.Record { return []wal.Record{r} }
 
-func TestALoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
+func TestRecovery_LoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		snapshot, mustReach uint64
 		log                 []uint64
@@ -113,7 +113,7 @@ func TestALoneNodesSnapshotAndLogMustJoinUp(t *testing.T) {
 	}
 }
 
-func TestEntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
+func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	for name, c := range map[string]struct {
 		base    Base
 		recs    []wal.Record
@@ -273,7 +273,7 @@ func TestEntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	}
 }
 
-func TestRecordsThatCannotBeReadAreNoGap(t *testing.T) {
+func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
 	for name, rec := range map[string]wal.Record{
 		"unknown type": {Group: 1, Type: 77},
 		"hard state":   {Group: 1, Type: RecordState, Payload: make([]byte, 23)},
@@ -286,10 +286,10 @@ func TestRecordsThatCannotBeReadAreNoGap(t *testing.T) {
 	}
 }
 
-// TestRecoveryOfALoneNodesGroupNeverLosesSilently compares with what was written:
+// TestRecovery_OfALoneNodesGroupNeverLosesSilently compares with what was written:
 // whichever snapshot is used and whichever records the log still has, either every
 // index up to the last acknowledged one is restored exactly once, or there is an error.
-func TestRecoveryOfALoneNodesGroupNeverLosesSilently(t *testing.T) {
+func TestRecovery_OfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		last := rapid.Uint64Range(1, 30).Draw(t, "last")
 		published := rapid.Uint64Range(0, last).Draw(t, "newest published")
@@ -324,11 +324,11 @@ func TestRecoveryOfALoneNodesGroupNeverLosesSilently(t *testing.T) {
 	})
 }
 
-// TestRecoveryOfARaftGroupFindsWhatWasRecorded compares with a replica that records as
+// TestRecovery_OfARaftGroupFindsWhatWasRecorded compares with a replica that records as
 // Raft has it do, from any snapshot it took on its way, with as much of the log before
 // that given up as may be: what is committed is handed out once, in order, and what is
 // not comes back as it was.
-func TestRecoveryOfARaftGroupFindsWhatWasRecorded(t *testing.T) {
+func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := HardState{Replica: 2, Term: 1}
 		terms := []uint64{0} // of each entry; the log is terms[1:]

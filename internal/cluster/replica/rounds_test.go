@@ -79,7 +79,7 @@ func leaderOf(t *testing.T, conf *Configuration) *byHand {
 	return b
 }
 
-func TestAReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
+func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.r.conf = voters(5)
 	w := b.read()
@@ -108,7 +108,7 @@ func TestAReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 }
 
 // Each answer is one that proves nothing.
-func TestDoubtfulAnswersGiveNoLeave(t *testing.T) {
+func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
 	conf := voters(3)
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, place{4, nodeID(4)})
@@ -150,7 +150,7 @@ func TestDoubtfulAnswersGiveNoLeave(t *testing.T) {
 	}
 }
 
-func TestAJointConfigurationNeedsBothMajorities(t *testing.T) {
+func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 	for first := range 2 {
 		b := leaderOf(t, voters(3))
 		b.r.conf = &Configuration{Voters: []uint64{1, 4, 5}, Outgoing: []uint64{1, 2, 3}, nodes: voters(5).nodes}
@@ -170,7 +170,7 @@ func TestAJointConfigurationNeedsBothMajorities(t *testing.T) {
 	}
 }
 
-func TestAReplicaSaysYesToTheLeaderThatItFollowsAlone(t *testing.T) {
+func TestReadRound_ReplicaSaysYesToTheLeaderThatItFollowsAlone(t *testing.T) {
 	good := roundEntry{group: testGroup, to: 1, from: 2, term: 2}
 	for name, c := range map[string]struct {
 		change func(e *roundEntry)
@@ -203,7 +203,7 @@ func TestAReplicaSaysYesToTheLeaderThatItFollowsAlone(t *testing.T) {
 }
 
 // Who has given its vote in a later term says no to the leader of the earlier one.
-func TestAReplicaThatHasVotedSaysNo(t *testing.T) {
+func TestReadRound_ReplicaThatHasVotedSaysNo(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.pass(2000) // it does not hear of its leader any more
@@ -222,7 +222,7 @@ func TestAReplicaThatHasVotedSaysNo(t *testing.T) {
 }
 
 // What former leaders have acknowledged must be known, and applied.
-func TestALeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied(t *testing.T) {
+func TestReadRound_LeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	w := b.read()
@@ -253,7 +253,7 @@ func TestALeaderAsksOnceItKnowsWhatIsCommittedAndReadsWhenThatIsApplied(t *testi
 }
 
 // Leadership may be lost and won again while a group waits for the next round.
-func TestAGroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testing.T) {
+func TestReadRound_GroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.read()
 	asked := b.asked()
@@ -265,7 +265,7 @@ func TestAGroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testing.T) {
 	}
 }
 
-func TestTheOnlyVoterNeedsToAskNobody(t *testing.T) {
+func TestReadRound_OnlyVoterNeedsToAskNobody(t *testing.T) {
 	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	b.pass(100)
 	for range 3 {
@@ -276,7 +276,7 @@ func TestTheOnlyVoterNeedsToAskNobody(t *testing.T) {
 }
 
 // Reads of all groups share a round, and those that come meanwhile the next one.
-func TestARoundIsForAllGroupsAndAllReads(t *testing.T) {
+func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	other := newByHand(t, voters(3), nil) // lends its machine
 	c := RaftConfig{Group: testGroup + 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: other, Applied: 1, AppliedTerm: 1, StampAt: 8}
@@ -314,7 +314,7 @@ func TestARoundIsForAllGroupsAndAllReads(t *testing.T) {
 	}
 }
 
-func TestThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.T) {
+func TestReadRound_ThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	b.read()
 	asked := b.asked()
@@ -358,7 +358,7 @@ func TestThoseWhoAnswerFastestAreAskedUntilTheyDoNotAnswer(t *testing.T) {
 
 // Answers get lost. Reads wait for an election time-out at most, and the rounds under way
 // stay few.
-func TestAReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
+func TestReadRound_ReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	beats := func() { // or it would stop to lead
 		b.beat()
@@ -394,7 +394,7 @@ func TestAReadIsAskedForUntilItsTimeIsUp(t *testing.T) {
 	}
 }
 
-func TestWhoLeadsNoMoreGivesNoLeave(t *testing.T) {
+func TestReadRound_WhoLeadsNoMoreGivesNoLeave(t *testing.T) {
 	b := leaderOf(t, voters(3))
 	w := b.read()
 	asked := b.asked()
@@ -412,7 +412,7 @@ func TestWhoLeadsNoMoreGivesNoLeave(t *testing.T) {
 	}
 }
 
-func TestARoundThatIsDamagedIsRefused(t *testing.T) {
+func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
 	e := roundEntry{group: 300, to: 1 << 40, from: 2, term: 3}
 	whole := appendRound(nil, 1<<60, false, e.append(nil))
 	var got *Round

@@ -42,7 +42,7 @@ func split(at uint16, into int) []byte {
 // "low" has slot 2113 and "high" 12983; "{low}x" and "{high}x" the same.
 var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
 
-func TestAGroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
+func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	d := newDivided(t)
 	at := max(low, high)
 	kept, gone := "low", "high"
@@ -93,7 +93,7 @@ func TestAGroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	}
 }
 
-func TestANewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
+func TestSplit_NewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
 	d := newDivided(t)
 	end := max(low, high)
 	for i, at := range []uint16{end, end / 2} {
@@ -110,7 +110,7 @@ func TestANewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
 	}
 }
 
-func TestASplitThatIsImpossibleHasNoEffect(t *testing.T) {
+func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
 	for name, c := range map[string]struct {
 		members []Replica
 		split   command.Split
@@ -132,7 +132,7 @@ func TestASplitThatIsImpossibleHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestAWriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) {
+func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) {
 	d := newDivided(t)
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: 1}
 	entry := func() []byte {

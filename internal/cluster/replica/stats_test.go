@@ -7,7 +7,7 @@ import (
 )
 
 // What an operator is told of a failover is what has happened.
-func TestCountersTellWhatBecameOfAFailover(t *testing.T) {
+func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
 	c := newWorld(t, 3, 0, 7)
 	l := c.mustLead()
 	c.run(500)
@@ -81,7 +81,7 @@ func putEntry(k, v string) []byte {
 
 // A put that is content with the leader's word is answered without the majority, and
 // says so; anything else waits for it.
-func TestAPutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testing.T) {
+func TestStats_PutThatWantsTheLeadersWordAloneDoesNotWaitForTheMajority(t *testing.T) {
 	c := newWorld(t, 3, 0, 5)
 	l := c.mustLead()
 	c.run(500)

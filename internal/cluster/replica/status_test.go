@@ -7,7 +7,7 @@ import (
 )
 
 // Node.tellLeaders asks for the status between Receive and Work, when Raft may know of a later term already.
-func TestStatusNeverSaysThatAReplicaLeadsInATermOfAnother(t *testing.T) {
+func TestStatus_NeverSaysThatAReplicaLeadsInATermOfAnother(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(1000)
 	term := b.lead()

@@ -21,7 +21,7 @@ var update = flag.Bool("update", false, "write the output in testdata/traces ane
 
 // Each file in testdata/traces is a story of a small cluster: commands, and what happens. The README.md there explains both. -update writes the output
 // anew.
-func TestTheTracesAreTrue(t *testing.T) {
+func TestTraces_AreTrue(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {
 			t.Fatal(err)

@@ -57,7 +57,7 @@ func begin(key string, prefix bool, until int64) []byte {
 
 // Replicas remember the same changes, whether they sweep often or never, and whether they have begun with a snapshot. Who applies the changes
 // to a map has the data of the table.
-func TestEveryReplicaRemembersTheSameChanges(t *testing.T) {
+func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var replicas [3]*watcher
 		for i := range replicas {
@@ -203,7 +203,7 @@ func describe(kind uint8, value []byte) string {
 }
 
 // A watcher that reads too slowly gets an error, not a gap, and memory is bounded.
-func TestWatchesForgetTheOldestChanges(t *testing.T) {
+func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 	w := &watcher{NewGroup(1, State{}), table(t)}
 	w.apply(t, 1, begin("k", false, 1))
 	value := make([]byte, 100<<10)
@@ -229,7 +229,7 @@ func TestWatchesForgetTheOldestChanges(t *testing.T) {
 	}
 }
 
-func TestAWatchEnds(t *testing.T) {
+func TestWatch_Ends(t *testing.T) {
 	w := &watcher{NewGroup(1, State{}), table(t)}
 	put := func(index uint64, at int64) {
 		e := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})

@@ -138,7 +138,7 @@ func drawShape(t *rapid.T) (partitions, replicas int) {
 	return rapid.SampledFrom([]int{1, 3, 8, 16, 64, 100}).Draw(t, "partitions"), rapid.IntRange(1, 5).Draw(t, "replicas")
 }
 
-func TestPlacementKeepsItsRulesWhateverTheMembersWere(t *testing.T) {
+func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		var placed [][]NodeID
@@ -154,7 +154,7 @@ func TestPlacementKeepsItsRulesWhateverTheMembersWere(t *testing.T) {
 	})
 }
 
-func TestPlacementTakesAnyPresent(t *testing.T) {
+func TestPlacement_TakesAnyPresent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		members := drawMembers(t, "members")
@@ -172,7 +172,7 @@ func TestPlacementTakesAnyPresent(t *testing.T) {
 	})
 }
 
-func TestPlacementDoesNotDependOnTheOrderOfMembers(t *testing.T) {
+func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		before, members := drawMembers(t, "before"), drawMembers(t, "members")
@@ -188,7 +188,7 @@ func TestPlacementDoesNotDependOnTheOrderOfMembers(t *testing.T) {
 }
 
 // One node more among N equal ones has to move its share, 1/(N+1) of all replicas; one less moves what it had.
-func TestMembershipChangesMoveLittle(t *testing.T) {
+func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 	for _, zones := range []int{1, 3} {
 		for n := 1; n <= 40; n++ {
 			for _, partitions := range []int{64, 256} {
@@ -216,7 +216,7 @@ func TestMembershipChangesMoveLittle(t *testing.T) {
 
 // The same holds after any history of joins and leaves, not only for a placement that was made at once. In 120,000
 // histories at most 4 replicas more than necessary moved, and 5 more partitions than a node's share got another first.
-func TestMembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
+func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const replicas = 3
 		partitions := rapid.SampledFrom([]int{64, 100, 256}).Draw(t, "partitions")
@@ -249,7 +249,7 @@ func TestMembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 	})
 }
 
-func TestPlacementIsTheSameInEveryVersion(t *testing.T) {
+func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 	digest := func(placed [][]NodeID) string {
 		h := sha256.New()
 		for _, set := range placed {
@@ -298,7 +298,7 @@ func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID 
 }
 
 // What taking the present placement as an argument buys. Run with -v for the figures of docs/decisions.
-func TestPlaceIsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T) {
+func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T) {
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
 		var alone, place, worstAlone, worstPlace int
@@ -326,7 +326,7 @@ func TestPlaceIsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T)
 }
 
 // Run with -v for the figures of docs/decisions.
-func TestFiguresOfPlacement(t *testing.T) {
+func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
 		const partitions, replicas = 256, 3
 		members := equals(n+1, 1)

@@ -8,7 +8,7 @@ import (
 
 // The values are Redis's own: CLUSTER KEYSLOT of each key, and the CRC's check
 // value from the Redis Cluster specification.
-func TestSlotAgreesWithRedisCluster(t *testing.T) {
+func TestSlot_AgreesWithRedisCluster(t *testing.T) {
 	for key, want := range map[string]uint16{
 		"":                     0,
 		"123456789":            12739,
@@ -47,7 +47,7 @@ func crc16Bitwise(p []byte) (crc uint16) {
 	return crc
 }
 
-func TestCRCEqualsItsDefinition(t *testing.T) {
+func TestCRC_EqualsItsDefinition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")
 		if got, want := crc16(p), crc16Bitwise(p); got != want {
@@ -56,7 +56,7 @@ func TestCRCEqualsItsDefinition(t *testing.T) {
 	})
 }
 
-func TestPartitionsCoverTheSlotsEvenly(t *testing.T) {
+func TestPartitions_CoverTheSlotsEvenly(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 7, 64, 100, 1000, 4096, Slots} {
 		next, smallest, largest, table := 0, Slots, 0, Even(n)
 		for p := range n {

@@ -10,7 +10,7 @@ import (
 )
 
 // Whatever the first slots, every slot belongs to the partition with the highest first slot that is not above it.
-func TestATableFollowsFromTheFirstSlots(t *testing.T) {
+func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		firsts := rapid.SliceOfNDistinct(rapid.Uint16Range(1, Slots-1), 0, 40, rapid.ID).Draw(t, "firsts")
 		for _, first := range []uint16{0, NoSlots} {
@@ -38,7 +38,7 @@ func TestATableFollowsFromTheFirstSlots(t *testing.T) {
 	})
 }
 
-func TestATableWithoutAPlaceForEverySlotIsRefused(t *testing.T) {
+func TestTable_WithoutAPlaceForEverySlotIsRefused(t *testing.T) {
 	for _, firsts := range [][]uint16{{1}, {0, 0}, {0, 5, 5}, {0, Slots}, {NoSlots}} {
 		if _, err := FromFirsts(len(firsts), firsts); err == nil {
 			t.Errorf("%v was accepted", firsts)

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestRangesAreShortAndTrue(t *testing.T) {
+func TestRanges_AreShortAndTrue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		present := rapid.SliceOfNDistinct(rapid.IntRange(0, 30), 0, 31, rapid.ID).Draw(t, "numbers")
 		sorted := []int{}

@@ -32,7 +32,7 @@ func BenchmarkSend(b *testing.B) {
 	}
 }
 
-func TestSendAllocatesNothingInSteadyUse(t *testing.T) {
+func TestSend_AllocatesNothingInSteadyUse(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	received := make(chan struct{}, 1)

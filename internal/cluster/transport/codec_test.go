@@ -20,7 +20,7 @@ func drawID(t *rapid.T, name string) ring.NodeID {
 	return ring.NodeID(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, name))
 }
 
-func TestHellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
+func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		h := hello{
 			lowest: rapid.Byte().Draw(t, "lowest"), highest: rapid.Byte().Draw(t, "highest"),
@@ -46,7 +46,7 @@ func TestHellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 	})
 }
 
-func TestTheHelloIsLaidOutAsDocumented(t *testing.T) {
+func TestCodec_HelloIsLaidOutAsDocumented(t *testing.T) {
 	h := hello{lowest: 1, highest: 2, purpose: purposeCall, cluster: ring.NodeID{0xaa}, from: ring.NodeID{0xbb}, to: ring.NodeID{0xcc}, boot: 0x0102030405060708}
 	want := "5650454552" + "010203" + "aa" + strings.Repeat("00", 15) + "bb" + strings.Repeat("00", 15) + "cc" + strings.Repeat("00", 15) + "0807060504030201"
 	if got := fmt.Sprintf("%x", h.append(nil)[:64]); got != want {
@@ -59,7 +59,7 @@ func TestTheHelloIsLaidOutAsDocumented(t *testing.T) {
 	}
 }
 
-func TestTextsFromTheNetworkAreFitForALog(t *testing.T) {
+func TestCodec_TextsFromTheNetworkAreFitForALog(t *testing.T) {
 	a := answer{version: 1, code: Busy, text: "two\nlines\x1b[31m and \xff" + strings.Repeat("x", 1000)}
 	got, err := readAnswer(bytes.NewReader(a.append(nil)))
 	if err != nil || len(got.text) != maxText || strings.ContainsFunc(got.text, func(r rune) bool { return !unicode.IsPrint(r) }) {
@@ -67,7 +67,7 @@ func TestTextsFromTheNetworkAreFitForALog(t *testing.T) {
 	}
 }
 
-func TestFramesAreReadHoweverTheyAreCut(t *testing.T) {
+func TestCodec_FramesAreReadHoweverTheyAreCut(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 40), rapid.IntRange(0, 3*readBuffer)), 0, 12).Draw(t, "sizes")
 		var stream []byte
@@ -104,7 +104,7 @@ type stutter struct {
 
 func (s *stutter) Read(b []byte) (int, error) { return s.src.Read(b[:min(len(b), s.n)]) }
 
-func TestASnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
+func TestCodec_SnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
 	piece := func(text string) []byte { return appendFrame(nil, []byte{bodyTag}, []byte(text)) }
 	end := func(size uint64) []byte { return appendFrame(nil, []byte{endTag}, le.AppendUint64(nil, size)) }
 	alive := appendFrame(nil)
@@ -132,7 +132,7 @@ func TestASnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
 	}
 }
 
-func TestAReaderLetsGoOfTheBufferOfALargeFrame(t *testing.T) {
+func TestCodec_ReaderLetsGoOfTheBufferOfALargeFrame(t *testing.T) {
 	stream := appendFrame(appendFrame(nil, make([]byte, 5<<20)), []byte("small"))
 	frames := frameReader{src: iotest.OneByteReader(bytes.NewReader(stream[len(stream)-13:])), max: 8 << 20}
 	frames.src = io.MultiReader(bytes.NewReader(stream[:len(stream)-13]), frames.src)
@@ -162,7 +162,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 // noise is what the runtime and the fuzzer may allocate in between.
 const noise = 256 << 10
 
-func TestAnAnnouncedLengthAllocatesNothing(t *testing.T) {
+func TestCodec_AnnouncedLengthAllocatesNothing(t *testing.T) {
 	header := []byte{0xff, 0xff, 0xff, 0x03, 0, 0, 0, 0} // 64 MiB
 	within(t, noise, func() {
 		frames := frameReader{src: bytes.NewReader(header), max: 65 << 20}

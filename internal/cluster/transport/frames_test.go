@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestFramesArriveInOrderAndWhole(t *testing.T) {
+func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	const frames = 20000
@@ -47,7 +47,7 @@ func TestFramesArriveInOrderAndWhole(t *testing.T) {
 	}
 }
 
-func TestALargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
+func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "first")
@@ -70,7 +70,7 @@ func TestALargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	}
 }
 
-func TestAFrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T) {
+func TestFrames_FrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T) {
 	b := newBook()
 	small := withLimits(func(l *Limits) { l.FrameBytes, l.QueueBytes, l.OfflineBytes = 3<<20, 1<<20, 1<<10 })
 	a, z := startNode(t, b, 1, small), startNode(t, b, 2, small)
@@ -91,7 +91,7 @@ func TestAFrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T) {
 	}
 }
 
-func TestSendNeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
+func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1, withLimits(func(l *Limits) { l.QueueBytes = 1 << 20 }))
 	z := startNode(t, b, 2)
@@ -106,7 +106,7 @@ func TestSendNeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	until(t, "room again", func() bool { return a.Send(z.id, frame) })
 }
 
-func TestNothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
+func TestFrames_NothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
 	a := startNode(t, newBook(), 1)
 	if a.Send(nodeID(9), []byte("x")) || a.Send(a.id, []byte("x")) {
 		t.Error("frames for an unknown node, or for the node itself, were taken")
@@ -119,7 +119,7 @@ func TestNothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
 	}
 }
 
-func TestFramesFlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
+func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "before")
@@ -131,7 +131,7 @@ func TestFramesFlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	a.waitFor(t, "2 up 2", 1)
 }
 
-func TestAPeerThatIsHeardFromIsDialledAtOnce(t *testing.T) {
+func TestFrames_PeerThatIsHeardFromIsDialledAtOnce(t *testing.T) {
 	b := newBook()
 	slow := withLimits(func(l *Limits) { l.PauseMin, l.PauseMax = time.Hour, time.Hour })
 	a := startNode(t, b, 1, slow)
@@ -153,7 +153,7 @@ func unusedAddr(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func TestUpAndDownAlternate(t *testing.T) {
+func TestFrames_UpAndDownAlternate(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	for boot := range uint64(5) {
@@ -177,7 +177,7 @@ func TestUpAndDownAlternate(t *testing.T) {
 	}
 }
 
-func TestASilentPeerIsNoticedByBothSides(t *testing.T) {
+func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive, l.Idle = 10*time.Millisecond, 100*time.Millisecond })
 
@@ -221,7 +221,7 @@ func TestASilentPeerIsNoticedByBothSides(t *testing.T) {
 	conns.Wait()
 }
 
-func TestAConnectionWithoutTrafficStaysUp(t *testing.T) {
+func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive, l.Idle = 5*time.Millisecond, 2*time.Second })
 	a, z := startNode(t, b, 1, quick), startNode(t, b, 2, quick)
@@ -233,7 +233,7 @@ func TestAConnectionWithoutTrafficStaysUp(t *testing.T) {
 	}
 }
 
-func TestDisconnectEndsBothStreams(t *testing.T) {
+func TestFrames_DisconnectEndsBothStreams(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "hello")
@@ -247,7 +247,7 @@ func TestDisconnectEndsBothStreams(t *testing.T) {
 	sendUntilHeard(t, a, z, "back")
 }
 
-func TestLostFramesAreReported(t *testing.T) {
+func TestFrames_LostFramesAreReported(t *testing.T) {
 	b := newBook()
 	lost := make(chan ring.NodeID, 100)
 	a := startNode(t, b, 1, func(o *Options) {
@@ -265,7 +265,7 @@ func TestLostFramesAreReported(t *testing.T) {
 	}
 }
 
-func TestCloseEndsEverythingAndSaysSo(t *testing.T) {
+func TestClose_EndsEverythingAndSaysSo(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "hello")

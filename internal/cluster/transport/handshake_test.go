@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestEveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
+func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withBoot(7), func(o *Options) {
 		o.Admit = func(node ring.NodeID, boot uint64) error {
@@ -56,7 +56,7 @@ func TestEveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
+func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	b := newBook()
 	refused := make(chan *RefusedError, 100)
 	a := startNode(t, b, 1, func(o *Options) {
@@ -84,7 +84,7 @@ func TestAnAddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	}
 }
 
-func TestANodeWithoutAClusterTakesOnlyStrangersCalls(t *testing.T) {
+func TestHandshake_NodeWithoutAClusterTakesOnlyStrangersCalls(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
 	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
@@ -92,7 +92,7 @@ func TestANodeWithoutAClusterTakesOnlyStrangersCalls(t *testing.T) {
 	}
 }
 
-func TestTheDialledSideMustBeWhoItIsTakenFor(t *testing.T) {
+func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	for name, test := range map[string]struct {
@@ -127,7 +127,7 @@ func TestTheDialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 	}
 }
 
-func TestTheSameProcessReplacesItsOwnConnection(t *testing.T) {
+func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	first, second := dialRaw(t, z.Addr()), dialRaw(t, z.Addr())
@@ -149,7 +149,7 @@ func TestTheSameProcessReplacesItsOwnConnection(t *testing.T) {
 	}
 }
 
-func TestANewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
+func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	busy, release := make(chan struct{}), make(chan struct{})
@@ -180,7 +180,7 @@ func TestANewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 	}
 }
 
-func TestOfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
+func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	join := func(boot uint64, proof string) net.Conn {
@@ -220,7 +220,7 @@ func TestOfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 
 // A hello may wait in the kernel of a node that is slow while its sender ends and starts anew. It must not lock the
 // sender's next life out.
-func TestAHelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *testing.T) {
+func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
@@ -239,7 +239,7 @@ func TestAHelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *testing.T
 	}
 }
 
-func TestRealNodesWithOneIDAreTold(t *testing.T) {
+func TestHandshake_RealNodesWithOneIDAreTold(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	original := startNode(t, b, 1, withBoot(1))
@@ -257,7 +257,7 @@ func TestRealNodesWithOneIDAreTold(t *testing.T) {
 	}
 }
 
-func TestSlowHandshakesKeepNobodyOut(t *testing.T) {
+func TestHandshake_SlowHandshakesKeepNobodyOut(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Handshakes = 4 }))
 	var slow []net.Conn
@@ -276,7 +276,7 @@ func TestSlowHandshakesKeepNobodyOut(t *testing.T) {
 	}
 }
 
-func TestAHandshakeThatTakesTooLongIsCutOff(t *testing.T) {
+func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	h := validHello(z, purposeCall)
@@ -294,7 +294,7 @@ func TestAHandshakeThatTakesTooLongIsCutOff(t *testing.T) {
 	}
 }
 
-func TestConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
+func TestHandshake_ConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.Strangers, l.Peers = 3, 1, 1, 1 }))
 	h := validHello(z, purposeSnapshot)
@@ -315,7 +315,7 @@ func TestConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
+func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 	damaged := validHello(&testNode{id: nodeID(2)}, purposeFrames).bytes()
 	damaged[30] ^= 1
 	for said, want := range map[string]string{
@@ -337,7 +337,7 @@ func TestWhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 // bytes is append for tests.
 func (h hello) bytes() []byte { return h.append(nil) }
 
-func TestABadFrameClosesTheConnectionWithALine(t *testing.T) {
+func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 	damaged := appendFrame(nil, []byte("hello"))
 	damaged[len(damaged)-1] ^= 0x40
 	for name, test := range map[string]struct {
@@ -365,7 +365,7 @@ func TestABadFrameClosesTheConnectionWithALine(t *testing.T) {
 	}
 }
 
-func TestAFrameThatDripsIsCutOff(t *testing.T) {
+func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 	z := startNode(t, newBook(), 2, withLimits(func(l *Limits) { l.Frame = 100 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
 	shake(t, c, validHello(z, purposeFrames))
@@ -377,7 +377,7 @@ func TestAFrameThatDripsIsCutOff(t *testing.T) {
 	})
 }
 
-func TestNodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
+func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	b := newBook()
 	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = 1 })
 	newer := startNode(t, b, 2)
@@ -391,7 +391,7 @@ func TestNodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	}
 }
 
-func TestANodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgraded(t *testing.T) {
+func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgraded(t *testing.T) {
 	b := newBook()
 	refused := make(chan *RefusedError, 100)
 	older := startNode(t, b, 1, func(o *Options) {

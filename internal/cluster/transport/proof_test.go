@@ -26,7 +26,7 @@ func withSecret(fill byte) func(*Options) {
 
 func echo(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) { return body, nil }
 
-func TestNodesWithTheSameSecretTalk(t *testing.T) {
+func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1, withSecret(7)), startNode(t, b, 2, withSecret(7))
 	sendUntilHeard(t, a, z, "hello")
@@ -47,7 +47,7 @@ func TestNodesWithTheSameSecretTalk(t *testing.T) {
 	}
 }
 
-func TestWhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
+func TestSecret_WhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 	for name, test := range map[string]struct{ dials, listens byte }{
 		"another secret": {8, 7}, "no secret": {0, 7}, "a secret where there is none": {7, 0},
 	} {
@@ -80,7 +80,7 @@ func TestWhoDoesNotKnowTheSecretReachesNothing(t *testing.T) {
 }
 
 // What one connection has proved is worth nothing on another.
-func TestAProofCannotBeRepeated(t *testing.T) {
+func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
@@ -96,7 +96,7 @@ func TestAProofCannotBeRepeated(t *testing.T) {
 }
 
 // Whoever sits between two nodes can cut them off, but not put a request of his own into a call.
-func TestACallCannotBeAlteredOnTheWay(t *testing.T) {
+func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
@@ -167,7 +167,7 @@ func newTap(t *testing.T, to string, change func([]byte) []byte) *tap {
 	return result
 }
 
-func TestFailuresOfAnAddressDelayIt(t *testing.T) {
+func TestSecret_FailuresOfAnAddressDelayIt(t *testing.T) {
 	now := time.Unix(1000, 0)
 	f := failures{now: func() time.Time { return now }}
 	if f.delay("a") != 0 {
@@ -196,7 +196,7 @@ func TestFailuresOfAnAddressDelayIt(t *testing.T) {
 	}
 }
 
-func TestASecretsFile(t *testing.T) {
+func TestSecret_IsKeptInAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secret")
 	for i, want := range []bool{true, false} {
 		if created, err := CreateSecret(path); err != nil || created != want {

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAQueueGivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
+func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const limit = 3 * chunkSize
 		q := queue{wake: make(chan struct{}, 1)}
@@ -95,7 +95,7 @@ func TestAQueueGivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 	})
 }
 
-func TestLargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
+func TestQueue_LargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	q := queue{wake: make(chan struct{}, 1)}
 	q.start(chunkSize)
 	data := make([]byte, referredFactor*q.limit/2+1)
@@ -115,7 +115,7 @@ func TestLargeFramesThatAreNotCopiedHaveALimitToo(t *testing.T) {
 	}
 }
 
-func TestAQueueGivesBackTheMemoryOfABurst(t *testing.T) {
+func TestQueue_GivesBackTheMemoryOfABurst(t *testing.T) {
 	q := queue{wake: make(chan struct{}, 1)}
 	q.start(64 << 20)
 	frame := make([]byte, 1<<20)

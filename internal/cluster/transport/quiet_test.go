@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestTheLogIsNotFilledByWhatComesAgainAndAgain(t *testing.T) {
+func TestLog_IsNotFilledByWhatComesAgainAndAgain(t *testing.T) {
 	now := time.Unix(0, 0)
 	q := quiet{now: func() time.Time { return now }}
 	if !q.allow("a") || q.allow("a") || !q.allow("b") {

@@ -46,7 +46,7 @@ func untilLineEnd(c net.Conn) {
 	}
 }
 
-func TestWhatIsNoPeerPortIsRecognised(t *testing.T) {
+func TestStranger_WhatIsNoPeerPortIsRecognised(t *testing.T) {
 	a := startNode(t, newBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })
 	for name, test := range map[string]struct {
 		answer func(c net.Conn)

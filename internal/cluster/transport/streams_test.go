@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestACallIsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
+func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error) {
@@ -39,7 +39,7 @@ func TestACallIsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 	until(t, "the connections to be gone", func() bool { return z.Stats().Connections == 0 })
 }
 
-func TestAStrangerMayCallAndNothingElse(t *testing.T) {
+func TestCall_StrangerMayCallAndNothingElse(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, _ uint8, body []byte) ([]byte, error) {
@@ -60,7 +60,7 @@ func TestAStrangerMayCallAndNothingElse(t *testing.T) {
 	sendUntilHeard(t, a, z, "now we are one")
 }
 
-func TestACallEndsWithItsContextOnBothSides(t *testing.T) {
+func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive = 5 * time.Millisecond })
 	a, z := startNode(t, b, 1, quick), startNode(t, b, 2, quick)
@@ -107,7 +107,7 @@ func (p *pattern) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestASnapshotArrivesWhole(t *testing.T) {
+func TestSnapshot_ArrivesWhole(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	var got []byte
@@ -134,7 +134,7 @@ func TestASnapshotArrivesWhole(t *testing.T) {
 	}
 }
 
-func TestTheReceiversErrorEndsASnapshotEarly(t *testing.T) {
+func TestSnapshot_ReceiversErrorEndsASnapshotEarly(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	z.snapshots(func(_ context.Context, _ ring.NodeID, _ []byte, _ int64, body io.Reader) error {
@@ -148,7 +148,7 @@ func TestTheReceiversErrorEndsASnapshotEarly(t *testing.T) {
 	}
 }
 
-func TestASnapshotThatBreaksOffIsNeverTakenForComplete(t *testing.T) {
+func TestSnapshot_ThatBreaksOffIsNeverTakenForComplete(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	received := make(chan error, 1)
@@ -187,7 +187,7 @@ type cancelReader struct{ cancel func() }
 
 func (c cancelReader) Read([]byte) (int, error) { c.cancel(); return 0, io.EOF }
 
-func TestFramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
+func TestSnapshot_FramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	var frames, read atomic.Int64

@@ -99,7 +99,7 @@ func withTLS(c *certs.Certificates) func(*Options) {
 	}
 }
 
-func TestEverythingWorksOverTLS(t *testing.T) {
+func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 	ca := newAuthority(t)
 	b := newBook()
 	a := startNode(t, b, 1, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
@@ -125,7 +125,7 @@ func TestEverythingWorksOverTLS(t *testing.T) {
 	}
 }
 
-func TestNodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
+func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 	ca := newAuthority(t)
 	b := newBook()
 	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
@@ -157,7 +157,7 @@ func TestNodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 	}
 }
 
-func TestCertificatesAndCAReloadWithoutARestart(t *testing.T) {
+func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	old, next := newAuthority(t), newAuthority(t)
 	b := newBook()
 	dirA, dirZ := t.TempDir(), t.TempDir()
@@ -193,7 +193,7 @@ func TestCertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	}
 }
 
-func TestTLSWithoutCertificatesOfBothSidesIsNotAccepted(t *testing.T) {
+func TestTLS_WithoutCertificatesOfBothSidesIsNotAccepted(t *testing.T) {
 	files := newAuthority(t).issue(t, t.TempDir())
 	files.ClientCA = ""
 	own := load(t, files)
@@ -206,7 +206,7 @@ func TestTLSWithoutCertificatesOfBothSidesIsNotAccepted(t *testing.T) {
 	}
 }
 
-func TestSlowTLSHandshakesAreCutOff(t *testing.T) {
+func TestTLS_SlowTLSHandshakesAreCutOff(t *testing.T) {
 	ca := newAuthority(t)
 	z := startNode(t, newBook(), 2, withTLS(load(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())

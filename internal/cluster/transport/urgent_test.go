@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestUrgentFramesDoNotWaitBehindOthers(t *testing.T) {
+func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "first")
@@ -39,7 +39,7 @@ func TestUrgentFramesDoNotWaitBehindOthers(t *testing.T) {
 	z.waitFor(t, "behind", 1)
 }
 
-func TestUrgentFramesGoWithTheOthersToAnOlderNode(t *testing.T) {
+func TestUrgentFrames_GoWithTheOthersToAnOlderNode(t *testing.T) {
 	b := newBook()
 	a, z := startNode(t, b, 1), startNode(t, b, 2, func(o *Options) { o.NewestVersion = versionUrgent - 1 })
 	sendUntilHeard(t, a, z, "first")

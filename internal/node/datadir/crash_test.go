@@ -105,8 +105,8 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 	check(w.t, err)
 }
 
-// TestNoPowerCutLosesWhatWasPromised: faults 3, 6 and 12.
-func TestNoPowerCutLosesWhatWasPromised(t *testing.T) {
+// TestCrash_NoPowerCutLosesWhatWasPromised: faults 3, 6 and 12.
+func TestCrash_NoPowerCutLosesWhatWasPromised(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
 			for seed := range int64(3) {
@@ -172,8 +172,8 @@ func spoilNewest(t *testing.T, fs vfs.FS) bool {
 	return spoilt
 }
 
-// TestAGroupOfWhichNothingIsLeftIsNotAnEmptyGroup shows what FLOORS is for.
-func TestAGroupOfWhichNothingIsLeftIsNotAnEmptyGroup(t *testing.T) {
+// TestCrash_GroupOfWhichNothingIsLeftIsNotAnEmptyGroup shows what FLOORS is for.
+func TestCrash_GroupOfWhichNothingIsLeftIsNotAnEmptyGroup(t *testing.T) {
 	fs := newMem(t)
 	w := newWorld(t, fs, 3)
 	w.append(2, 1, 40)

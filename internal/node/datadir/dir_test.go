@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-func TestANewDirectoryGetsAnIdentityThatStays(t *testing.T) {
+func TestDirectory_NewDirectoryGetsAnIdentityThatStays(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	if !d.Manifest.Created.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || d.Partitions != 16 || !d.Created ||
@@ -34,7 +34,7 @@ func TestANewDirectoryGetsAnIdentityThatStays(t *testing.T) {
 	}
 }
 
-func TestMoreCPUsGetMorePartitionsOnlyInANewDirectory(t *testing.T) {
+func TestDirectory_MoreCPUsGetMorePartitionsOnlyInANewDirectory(t *testing.T) {
 	for _, tc := range []struct{ cpus, partitions int }{{1, 12}, {8, 12}, {9, 24}, {16, 24}, {17, 64}, {256, 64}} {
 		fs, w := newMem(t), want(0, 1)
 		w.CPUs = tc.cpus
@@ -52,7 +52,7 @@ func TestMoreCPUsGetMorePartitionsOnlyInANewDirectory(t *testing.T) {
 	}
 }
 
-func TestTheRealFileSystemWorksToo(t *testing.T) {
+func TestDirectory_RealFileSystemWorksToo(t *testing.T) {
 	dir := t.TempDir() + "/a/b"
 	d, err := Open(vfs.OS(), dir, want(4, 1))
 	check(t, err)
@@ -78,7 +78,7 @@ func TestTheRealFileSystemWorksToo(t *testing.T) {
 	check(t, d.Close())
 }
 
-func TestASecondServerIsRefusedByName(t *testing.T) {
+func TestDirectory_SecondServerIsRefusedByName(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	before := tree(t, fs, "/srv")
@@ -94,7 +94,7 @@ func TestASecondServerIsRefusedByName(t *testing.T) {
 	check(t, open(t, fs, want(0, 2)).Close())
 }
 
-func TestPartitionsAreFixedAtCreation(t *testing.T) {
+func TestDirectory_PartitionsAreFixedAtCreation(t *testing.T) {
 	fs := newMem(t)
 	check(t, open(t, fs, want(16, 1)).Close())
 	before := tree(t, fs, "/srv")
@@ -110,7 +110,7 @@ func TestPartitionsAreFixedAtCreation(t *testing.T) {
 	}
 }
 
-func TestAForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
+func TestDirectory_ForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
 	for name, contents := range map[string]map[string]string{
 		"a file":                     {"photo.jpg": "x"},
 		"a directory":                {"home/notes": "x"},
@@ -140,7 +140,7 @@ func TestAForeignDirectoryIsRefusedAndNotTouched(t *testing.T) {
 	}
 }
 
-func TestAFileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
+func TestDirectory_FileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
 	fs := newMem(t)
 	writeAll(t, fs, testDir, []byte("I am a file"))
 	if _, err := Open(fs, testDir, want(0, 1)); err == nil || !strings.Contains(err.Error(), testDir) {
@@ -148,7 +148,7 @@ func TestAFileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-func TestANewerFormatIsRefusedAsSuch(t *testing.T) {
+func TestDirectory_NewerFormatIsRefusedAsSuch(t *testing.T) {
 	for _, file := range []string{manifestFile, floorsFile} {
 		fs := newMem(t)
 		d := open(t, fs, want(0, 1))
@@ -171,7 +171,7 @@ func TestANewerFormatIsRefusedAsSuch(t *testing.T) {
 	}
 }
 
-func TestEveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
+func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
@@ -201,7 +201,7 @@ func TestEveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 	check(t, open(t, fs, want(0, 1)).Close())
 }
 
-func TestAManifestSaysEachThingOnce(t *testing.T) {
+func TestManifest_SaysEachThingOnce(t *testing.T) {
 	id := strings.Repeat("ab", 16)
 	full := []string{"node " + id, "cluster " + id, "partitions 4", "created 2026-01-02T03:04:05Z"}
 	text := func(lines ...string) string {
@@ -242,7 +242,7 @@ func TestAManifestSaysEachThingOnce(t *testing.T) {
 	}
 }
 
-func TestFloorsOnlyRise(t *testing.T) {
+func TestFloors_OnlyRise(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
@@ -263,7 +263,7 @@ func TestFloorsOnlyRise(t *testing.T) {
 	}
 }
 
-func TestFloorsSayEachThingOnce(t *testing.T) {
+func TestFloors_SayEachThingOnce(t *testing.T) {
 	for name, text := range map[string]string{
 		"a group twice":          "vega-floors 1\ngroup 1 5\ngroup 1 6\n",
 		"clustered and alone":    "vega-floors 1\nclustered yes\n",
@@ -281,7 +281,7 @@ func TestFloorsSayEachThingOnce(t *testing.T) {
 	}
 }
 
-func TestAFloorGoesWithItsReplica(t *testing.T) {
+func TestFloor_GoesWithItsReplica(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
@@ -304,9 +304,9 @@ func TestAFloorGoesWithItsReplica(t *testing.T) {
 	}
 }
 
-// TestACrashLeavesADirectoryThatOpens cuts the power before every change that
+// TestDirectory_CrashLeavesADirectoryThatOpens cuts the power before every change that
 // creating a directory and raising floors twice makes.
-func TestACrashLeavesADirectoryThatOpens(t *testing.T) {
+func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	disk := newMem(t)
 	var created *Dir
 	low, high := map[uint32]uint64{1: 10}, map[uint32]uint64{1: 20, 2: 5}
@@ -354,7 +354,7 @@ func TestACrashLeavesADirectoryThatOpens(t *testing.T) {
 	}
 }
 
-func TestAFailingDiskDuringCreationLeavesNoHalfIdentity(t *testing.T) {
+func TestDirectory_FailingDiskDuringCreationLeavesNoHalfIdentity(t *testing.T) {
 	failure := errors.New("disk")
 	for n := 0; ; n++ {
 		disk := newMem(t)
@@ -392,7 +392,7 @@ func TestAFailingDiskDuringCreationLeavesNoHalfIdentity(t *testing.T) {
 	}
 }
 
-func TestRandomnessThatFailsCreatesNothing(t *testing.T) {
+func TestDirectory_RandomnessThatFailsCreatesNothing(t *testing.T) {
 	fs := newMem(t)
 	w := want(0, 1)
 	w.Rand = bytes.NewReader(make([]byte, 20))

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-func TestADirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
+func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 	fs := newMem(t)
 	w := want(16, 1)
 	w.Cluster = ID{7, 7}
@@ -35,8 +35,8 @@ func TestADirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 	}
 }
 
-// TestADirectoryThatIsCreatedAloneIsAsItWas: programs that know no clusters open it.
-func TestADirectoryThatIsCreatedAloneIsAsItWas(t *testing.T) {
+// TestJoin_DirectoryThatIsCreatedAloneIsAsItWas: programs that know no clusters open it.
+func TestJoin_DirectoryThatIsCreatedAloneIsAsItWas(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	defer d.Close()
@@ -48,7 +48,7 @@ func TestADirectoryThatIsCreatedAloneIsAsItWas(t *testing.T) {
 	}
 }
 
-func TestADirectoryOfAnotherClusterIsRefusedAndBothAreNamed(t *testing.T) {
+func TestJoin_DirectoryOfAnotherClusterIsRefusedAndBothAreNamed(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	check(t, d.Close())
@@ -63,7 +63,7 @@ func TestADirectoryOfAnotherClusterIsRefusedAndBothAreNamed(t *testing.T) {
 	assertUnchanged(t, fs, "/srv", before)
 }
 
-func TestThatANodeIsClusteredStays(t *testing.T) {
+func TestJoin_ThatANodeIsClusteredStays(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	beginLog(t, fs, d)
@@ -83,7 +83,7 @@ func TestThatANodeIsClusteredStays(t *testing.T) {
 	}
 }
 
-func TestADirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
+func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 	for name, c := range map[string]struct {
 		use     func(*Dir) error
 		refused bool
@@ -121,10 +121,10 @@ func TestADirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 	}
 }
 
-// TestNoPowerCutOfAFirstStartLooksLikeALostLog cuts the power before every change
+// TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog cuts the power before every change
 // that a first start makes. What is left always starts; and once the start is
 // through, it never starts without its log.
-func TestNoPowerCutOfAFirstStartLooksLikeALostLog(t *testing.T) {
+func TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		disk := newMem(t)
 		p := &powerCuts{disk: disk, promised: map[uint32]uint64{}}

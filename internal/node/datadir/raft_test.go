@@ -102,7 +102,7 @@ func raftStates() []GroupState {
 	}
 }
 
-func TestCheckKnowsTheGroupsOfACluster(t *testing.T) {
+func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
 	r, err := Check(fs, testDir)
@@ -131,7 +131,7 @@ func TestCheckKnowsTheGroupsOfACluster(t *testing.T) {
 	}
 }
 
-func TestTheReportOfALoneNodeListsNoGroups(t *testing.T) {
+func TestCheck_ReportOfALoneNodeListsNoGroups(t *testing.T) {
 	fs := newMem(t)
 	build(t, fs)
 	r, err := Check(fs, testDir)
@@ -141,9 +141,9 @@ func TestTheReportOfALoneNodeListsNoGroups(t *testing.T) {
 	}
 }
 
-// TestCheckAndRepairOfANodeWithCompany: what nobody else knows is repaired as ever;
+// TestRepair_HandlesANodeWithPeers: what nobody else knows is repaired as ever;
 // where votes or acknowledgements may be lost nothing is changed.
-func TestCheckAndRepairOfANodeWithCompany(t *testing.T) {
+func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 	reopen := func(t testing.TB, fs vfs.FS) *world {
 		w := &world{t: t, fs: fs, dir: open(t, fs, want(4, 1))}
 		var err error
@@ -287,10 +287,10 @@ func TestCheckAndRepairOfANodeWithCompany(t *testing.T) {
 	}
 }
 
-// TestAReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired: without its snapshots nothing
+// TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired: without its snapshots nothing
 // joins up, and what says that the group has replicas comes behind that. Taken for a lone
 // node's, it would be repaired into an empty replica that keeps its vote.
-func TestAReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.T) {
+func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.T) {
 	fs := newMem(t)
 	w := newWorld(t, fs, 1)
 	check(t, w.dir.MarkInUse())
@@ -316,9 +316,9 @@ func TestAReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.T) {
 	assertUnchanged(t, fs, "/srv", before)
 }
 
-// TestANodeThatCouldHaveCompanyAndIsAloneIsRepaired: it has a meta group, whose only
+// TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired: it has a meta group, whose only
 // voter it is, and nobody relies on it.
-func TestANodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
+func TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
 	build := func(fs vfs.FS) {
 		w := newWorld(t, fs, 4)
 		check(t, w.dir.MarkInUse())
@@ -366,8 +366,8 @@ func TestANodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
 	}
 }
 
-// TestRepairOfFloorsKeepsThatTheNodeHasCompany: what says so is in that file.
-func TestRepairOfFloorsKeepsThatTheNodeHasCompany(t *testing.T) {
+// TestRepair_OfFloorsKeepsThatTheNodeHasCompany: what says so is in that file.
+func TestRepair_OfFloorsKeepsThatTheNodeHasCompany(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
 	flip(t, fs, testDir+"/FLOORS")

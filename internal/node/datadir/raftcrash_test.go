@@ -184,11 +184,11 @@ func (l *raftLife) install() {
 	l.sync()
 }
 
-// TestNoPowerCutLosesWhatAReplicaHasPromised: faults 3, 11, 12 and 23, of a group that
+// TestCrash_NoPowerCutLosesWhatAReplicaHasPromised: faults 3, 11, 12 and 23, of a group that
 // gets peers and of one that comes to a node that has joined. What a start finds is what
 // was recorded at some moment, and none before the last sync: term and vote, what is
 // committed, and the entries after that.
-func TestNoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
+func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 	for seed := range int64(10) {
 		p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
 		fs := vfs.Inject(p.disk, p.hook)

@@ -246,7 +246,7 @@ func cases(t testing.TB) map[string]struct {
 	}
 }
 
-func TestCheckSaysWhatIsWrongAndChangesNothing(t *testing.T) {
+func TestCheck_SaysWhatIsWrongAndChangesNothing(t *testing.T) {
 	for name, c := range cases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
@@ -283,7 +283,7 @@ func TestCheckSaysWhatIsWrongAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestRepairMakesItStartAndDeletesNothing(t *testing.T) {
+func TestRepair_MakesItStartAndDeletesNothing(t *testing.T) {
 	for name, c := range cases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
@@ -342,9 +342,9 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 	}
 }
 
-// TestACrashDuringRepairLeavesADirectoryToRepairAgain cuts the power before
+// TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain cuts the power before
 // each change of each repair.
-func TestACrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
+func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 	for name, c := range cases(t) {
 		if c.stuck || c.verdict == OK {
 			continue
@@ -375,8 +375,8 @@ func TestACrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 	}
 }
 
-// TestAStartHaltsWhereCheckSaysDamaged: check and start agree.
-func TestAStartHaltsWhereCheckSaysDamaged(t *testing.T) {
+// TestCheck_StartHaltsWhereCheckSaysDamaged: check and start agree.
+func TestCheck_StartHaltsWhereCheckSaysDamaged(t *testing.T) {
 	for name, c := range cases(t) {
 		fs := newMem(t)
 		build(t, fs)
@@ -391,7 +391,7 @@ func TestAStartHaltsWhereCheckSaysDamaged(t *testing.T) {
 	}
 }
 
-func TestCheckOfWhatIsNotThere(t *testing.T) {
+func TestCheck_ReportsAMissingDirectory(t *testing.T) {
 	fs := newMem(t)
 	if _, err := Check(fs, testDir); err == nil || !strings.Contains(err.Error(), testDir) {
 		t.Errorf("error is %v", err)
@@ -404,7 +404,7 @@ func TestCheckOfWhatIsNotThere(t *testing.T) {
 	}
 }
 
-func TestRepairStopsAtAFailingDisk(t *testing.T) {
+func TestRepair_StopsAtAFailingDisk(t *testing.T) {
 	fs := newMem(t)
 	build(t, fs)
 	flip(t, fs, snap(1, 40))

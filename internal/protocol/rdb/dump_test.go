@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func TestChecksumIsThatOfRedis(t *testing.T) {
+func TestChecksum_IsThatOfRedis(t *testing.T) {
 	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
 		t.Errorf("%#x", got)
 	}
@@ -67,7 +67,7 @@ func text(v *Value) string {
 	return s
 }
 
-func TestValuesOfRealServers(t *testing.T) {
+func TestDump_ReadsValuesOfRealServers(t *testing.T) {
 	file, err := os.ReadFile("testdata/dumps.tsv")
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func TestValuesOfRealServers(t *testing.T) {
 	}
 }
 
-func TestAFileIsReadAsItWasWritten(t *testing.T) {
+func TestFile_IsReadAsItWasWritten(t *testing.T) {
 	var file bytes.Buffer
 	w := NewWriter(&file)
 	values := []*Value{

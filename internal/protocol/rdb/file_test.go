@@ -52,7 +52,7 @@ var dialects = []struct{ name, file, want string }{
 	{"newer Valkey", "VALKEY099" + lastKey, "the file has version 99"},
 }
 
-func TestTheSignatureDecidesWhatANumberMeans(t *testing.T) {
+func TestFile_SignatureDecidesWhatANumberMeans(t *testing.T) {
 	for _, c := range dialects {
 		if got := describe(strings.NewReader(c.file)); !strings.HasPrefix(got, c.want) || strings.Count(got, ";") != strings.Count(c.want, ";") {
 			t.Errorf("%s: %s\nwant %s", c.name, got, c.want)

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestParseIntTakesOneSpellingOnly(t *testing.T) {
+func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "1": 1, "-1": -1, "10": 10, "9223372036854775807": 1<<63 - 1, "-9223372036854775808": -1 << 63,
 	} {
@@ -27,7 +27,7 @@ func TestParseIntTakesOneSpellingOnly(t *testing.T) {
 }
 
 // A text is an integer exactly when printing the integer gives the text back.
-func TestParseIntAgreesWithItsDefinition(t *testing.T) {
+func TestParseInt_AgreesWithItsDefinition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(
 			rapid.StringMatching(`-?[0-9]{0,20}`),

@@ -70,7 +70,7 @@ func everyByte(n int) (ends []int) {
 	return ends
 }
 
-func TestRequestsAreReadAsDocumented(t *testing.T) {
+func TestParser_RequestsAreReadAsDocumented(t *testing.T) {
 	datadriven.RunTest(t, "testdata/requests.txt", func(t *testing.T, d *datadriven.TestData) string {
 		limits := DefaultLimits()
 		if d.HasArg("unauthenticated") {
@@ -126,7 +126,7 @@ func request(t *rapid.T) []byte {
 	return b
 }
 
-func TestOutcomeDoesNotDependOnPieces(t *testing.T) {
+func TestParser_OutcomeDoesNotDependOnPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var input []byte
 		for range rapid.IntRange(1, 5).Draw(t, "requests") {
@@ -147,7 +147,7 @@ func TestOutcomeDoesNotDependOnPieces(t *testing.T) {
 	})
 }
 
-func TestMillionPipelinedCommandsInOneWrite(t *testing.T) {
+func TestParser_ReadsAMillionPipelinedCommandsInOneWrite(t *testing.T) {
 	const n = 1_000_000
 	one := encode([]byte("SET"), []byte("key:000000000001"), []byte("xxx"))
 	input := bytes.Repeat(one, n)
@@ -170,7 +170,7 @@ func TestMillionPipelinedCommandsInOneWrite(t *testing.T) {
 // What has been looked at is wiped before the next call: a parser that looked
 // again would stumble, so this shows that a command in many pieces costs no more
 // than its bytes.
-func TestPiecesAreLookedAtOnce(t *testing.T) {
+func TestParser_PiecesAreLookedAtOnce(t *testing.T) {
 	var args [][]byte
 	for i := range 20_000 {
 		args = append(args, fmt.Appendf(nil, "argument %d", i))
@@ -200,7 +200,7 @@ func TestPiecesAreLookedAtOnce(t *testing.T) {
 	}
 }
 
-func TestArgumentsCannotTouchEachOther(t *testing.T) {
+func TestParser_ArgumentsCannotTouchEachOther(t *testing.T) {
 	for _, input := range []string{"*2\r\n$1\r\na\r\n$1\r\nb\r\n", "a b\r\n"} {
 		p := Parser{Limits: DefaultLimits()}
 		args, _, err := p.Next([]byte(input), nil)
@@ -214,7 +214,7 @@ func TestArgumentsCannotTouchEachOther(t *testing.T) {
 	}
 }
 
-func TestArgumentsAreAppended(t *testing.T) {
+func TestParser_ArgumentsAreAppended(t *testing.T) {
 	for _, pieces := range [][]string{{"*1\r\n$1\r\nb\r\n"}, {"*1\r\n$1", "\r\nb\r\n"}, {"b\r\n"}} {
 		p := Parser{Limits: DefaultLimits()}
 		args := [][]byte{[]byte("a")}
@@ -229,7 +229,7 @@ func TestArgumentsAreAppended(t *testing.T) {
 	}
 }
 
-func TestNextDoesNotAllocate(t *testing.T) {
+func TestParser_NextDoesNotAllocate(t *testing.T) {
 	args := make([][]byte, 0, 16)
 	whole := encode([]byte("SET"), []byte("key:000000000001"), []byte("xxx"))
 	inline := []byte("SET key \"a b\"\r\n")
@@ -249,7 +249,7 @@ func TestNextDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestAnnouncedLengthsAllocateNothing(t *testing.T) {
+func TestParser_AnnouncedLengthsAllocateNothing(t *testing.T) {
 	for _, input := range []string{"*1048576\r\n", "*1\r\n$536870912\r\n", "*1048576\r\n$536870912\r\n"} {
 		const runs = 100
 		var before, after runtime.MemStats
@@ -268,7 +268,7 @@ func TestAnnouncedLengthsAllocateNothing(t *testing.T) {
 	}
 }
 
-func TestParserForgetsALargeCommand(t *testing.T) {
+func TestParser_ForgetsALargeCommand(t *testing.T) {
 	args := make([][]byte, 100_000)
 	input := encode(args...)
 	p := Parser{Limits: DefaultLimits()}
@@ -281,7 +281,7 @@ func TestParserForgetsALargeCommand(t *testing.T) {
 	}
 }
 
-func TestErrorsTellProtocolFaultsFromOthers(t *testing.T) {
+func TestParser_ErrorsTellProtocolFaultsFromOthers(t *testing.T) {
 	p := Parser{Limits: DefaultLimits()}
 	_, _, err := p.Next([]byte("*x\r\n"), nil)
 	if !IsProtocolError(fmt.Errorf("connection 7: %w", err)) {

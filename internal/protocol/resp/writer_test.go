@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestRepliesInBothVersions(t *testing.T) {
+func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		write      func(w *Writer)
@@ -57,7 +57,7 @@ func TestRepliesInBothVersions(t *testing.T) {
 	}
 }
 
-func TestWriterDoesNotAllocate(t *testing.T) {
+func TestWriter_DoesNotAllocate(t *testing.T) {
 	w := Writer{Proto: 3, Buf: make([]byte, 0, 4096)}
 	fault := &Error{"ERR", "text"}
 	value := make([]byte, 100)

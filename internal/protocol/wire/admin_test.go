@@ -11,7 +11,7 @@ import (
 
 const someNode = "00112233445566778899aabbccddeeff"
 
-func TestAdminRequestsHaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
+func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 	for _, c := range []struct {
 		body string
 		want *Error
@@ -56,7 +56,7 @@ func TestAdminRequestsHaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 	}
 }
 
-func TestAdminRequestsDecodeToWhatWasEncoded(t *testing.T) {
+func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := AdminRequest{Op: rapid.SampledFrom(AdminOps()).Draw(t, "op")}
 		switch r.Op {
@@ -82,7 +82,7 @@ func TestAdminRequestsDecodeToWhatWasEncoded(t *testing.T) {
 	})
 }
 
-func TestAStatusSurvivesJSON(t *testing.T) {
+func TestStatus_SurvivesJSON(t *testing.T) {
 	s := ClusterStatus{ClusterID: someNode, Node: someNode, Epoch: 7, Replicas: 3,
 		Meta:       MetaStatus{Leader: someNode, Term: 2, Voters: []string{someNode}},
 		Nodes:      []NodeStatus{{ID: someNode, Addr: "127.0.0.1:8342", State: NodeActive, Capacity: 1, Leads: 1, Replicas: 1}},

@@ -80,7 +80,7 @@ func hotPath(buf []byte, lim *Limits) int {
 	return sum
 }
 
-func TestHotPathAllocatesNothing(t *testing.T) {
+func TestHotPath_AllocatesNothing(t *testing.T) {
 	lim := DefaultLimits()
 	buf := make([]byte, 0, 1024)
 	if hotPath(buf, &lim) < 0 {
@@ -91,7 +91,7 @@ func TestHotPathAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestRefusingAllocatesNothing(t *testing.T) {
+func TestDecode_RefusingAllocatesNothing(t *testing.T) {
 	lim := DefaultLimits()
 	n := testing.AllocsPerRun(100, func() {
 		var p PutBody

@@ -448,7 +448,7 @@ func readVectors(t testing.TB, name string, into any) {
 	}
 }
 
-func TestVectorsEncodeToTheirBytesAndDecodeToTheirFields(t *testing.T) {
+func TestVectors_EncodeToTheirBytesAndDecodeToTheirFields(t *testing.T) {
 	var vectors []vector
 	readVectors(t, "vectors.json", &vectors)
 	for i := range vectors {
@@ -544,7 +544,7 @@ type refusal struct {
 	Closes bool   `json:"closes"` // the connection cannot go on
 }
 
-func TestRefusalsGetTheirStatus(t *testing.T) {
+func TestVectors_RefusalsGetTheirStatus(t *testing.T) {
 	var refusals []refusal
 	readVectors(t, "refusals.json", &refusals)
 	lim := DefaultLimits()

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestStatusTableIsSortedAndComplete(t *testing.T) {
+func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 	last, names := -1, map[string]bool{}
 	for _, s := range Statuses() {
 		if int(s.Status) <= last {
@@ -32,7 +32,7 @@ func TestStatusTableIsSortedAndComplete(t *testing.T) {
 	}
 }
 
-func TestUnknownStatusPromisesNothing(t *testing.T) {
+func TestUnknownStatus_PromisesNothing(t *testing.T) {
 	s := Status(999)
 	if s.Known() || s.Name() != "STATUS_999" || s.Retry() != RetryUnknown || s.RESPCode() != "ERR" {
 		t.Fatalf("%+v", s.Info())
@@ -63,7 +63,7 @@ func opMarkdown() string {
 	return b.String()
 }
 
-func TestDocsShowTheTablesOfTheCode(t *testing.T) {
+func TestDocs_ShowTheTablesOfTheCode(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func TestDocsShowTheTablesOfTheCode(t *testing.T) {
 	}
 }
 
-func TestDocsQuoteTheVectors(t *testing.T) {
+func TestDocs_QuoteTheVectors(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/protocol.md")
 	if err != nil {
 		t.Fatal(err)
@@ -121,7 +121,7 @@ func quotedBytes(page string) (messages []string) {
 	return messages
 }
 
-func TestParseFrameWaitsForEveryByte(t *testing.T) {
+func TestParseFrame_WaitsForEveryByte(t *testing.T) {
 	whole := AppendReply(nil, 1, OK, 2, []byte("value"))
 	for i := range whole {
 		frame, n, err := ParseFrame(whole[:i], 1<<20)
@@ -144,7 +144,7 @@ func TestParseFrameWaitsForEveryByte(t *testing.T) {
 	}
 }
 
-func TestParseHelloJudgesTheFirstByteAlone(t *testing.T) {
+func TestParseHello_JudgesTheFirstByteAlone(t *testing.T) {
 	for _, first := range []string{"*", "P", "\x16", "\xd6X"} {
 		if _, _, err := ParseHello([]byte(first)); err != ErrMagic {
 			t.Errorf("%q: %v", first, err)
@@ -163,7 +163,7 @@ func TestParseHelloJudgesTheFirstByteAlone(t *testing.T) {
 	}
 }
 
-func TestHelloIgnoresWhatLaterVersionsAdd(t *testing.T) {
+func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 	c := ClientHello{MinVersion: 1, MaxVersion: 9, Auth: AuthPassword, Username: "u", Password: "p", ClientName: "n"}
 	payload, _, _ := ParseHello(c.Append(nil))
 	var got ClientHello
@@ -194,7 +194,7 @@ func TestHelloIgnoresWhatLaterVersionsAdd(t *testing.T) {
 	}
 }
 
-func TestNegotiatePicksACommonVersion(t *testing.T) {
+func TestNegotiate_PicksACommonVersion(t *testing.T) {
 	for _, c := range []struct{ low, high, want uint16 }{{1, 1, 1}, {0, 1, 1}, {1, 9, 1}, {2, 9, 0}, {0, 0, 0}} {
 		h := ClientHello{MinVersion: c.low, MaxVersion: c.high}
 		if got := h.Negotiate(); got != c.want {
@@ -203,7 +203,7 @@ func TestNegotiatePicksACommonVersion(t *testing.T) {
 	}
 }
 
-func TestHelloStringsAreCutNotRefused(t *testing.T) {
+func TestHello_StringsAreCutNotRefused(t *testing.T) {
 	h := ClientHello{MinVersion: 1, MaxVersion: 1, ClientName: strings.Repeat("x", 5000)}
 	payload, _, err := ParseHello(h.Append(nil))
 	if err != nil {
@@ -215,7 +215,7 @@ func TestHelloStringsAreCutNotRefused(t *testing.T) {
 	}
 }
 
-func TestLimitsAreInclusive(t *testing.T) {
+func TestLimits_AreInclusive(t *testing.T) {
 	lim := Limits{MaxFrame: 100, MaxKey: 3, MaxValue: 4, MaxBatch: 2, MaxScan: 5}
 	if CheckKey([]byte("abc"), &lim) != nil || CheckKey([]byte("abcd"), &lim) != ErrKeyTooLarge {
 		t.Error("key")
@@ -243,7 +243,7 @@ func TestLimitsAreInclusive(t *testing.T) {
 	}
 }
 
-func TestUnknownKindOfReplyIsNoError(t *testing.T) {
+func TestUnknownKind_OfReplyIsNoError(t *testing.T) {
 	r := Response{Kind: 9, Flags: 0xFF, ID: 5, Body: []byte("later")}
 	var got Response
 	frame := []byte{9, 0xFF, 0, 0, 5, 0, 0, 0, 'l'}
@@ -252,7 +252,7 @@ func TestUnknownKindOfReplyIsNoError(t *testing.T) {
 	}
 }
 
-func TestDecodeErrorKeepsTheRequestID(t *testing.T) {
+func TestDecodeError_KeepsTheRequestID(t *testing.T) {
 	r := Request{Op: 200, ID: 77}
 	frame, _, _ := ParseFrame(r.Append(nil), 1<<20)
 	var got Request
@@ -261,13 +261,13 @@ func TestDecodeErrorKeepsTheRequestID(t *testing.T) {
 	}
 }
 
-func TestStatusOfErrors(t *testing.T) {
+func TestStatus_FollowsFromTheError(t *testing.T) {
 	if StatusOf(nil) != OK || StatusOf(errors.New("x")) != Internal || StatusOf(fmt.Errorf("in batch: %w", ErrKeyTooLarge)) != TooLarge {
 		t.Fatal("wrong status")
 	}
 }
 
-func TestHeadersRoundTrip(t *testing.T) {
+func TestHeaders_RoundTrip(t *testing.T) {
 	ops := Ops()
 	rapid.Check(t, func(t *rapid.T) {
 		op := ops[rapid.IntRange(0, len(ops)-1).Draw(t, "op")]
@@ -310,7 +310,7 @@ func TestHeadersRoundTrip(t *testing.T) {
 	})
 }
 
-func TestReplyHeadersRoundTrip(t *testing.T) {
+func TestReplyHeaders_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Response{Flags: ReplyFlags(rapid.Uint8().Draw(t, "flags")) & knownReplyFlags, Status: NotLeader, ID: 5,
 			Body: rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "body")}
@@ -351,7 +351,7 @@ func TestReplyHeadersRoundTrip(t *testing.T) {
 	})
 }
 
-func TestNotLeaderSaysWhereToGo(t *testing.T) {
+func TestNotLeader_SaysWhereToGo(t *testing.T) {
 	for _, c := range []struct {
 		leader string
 		epoch  uint64
@@ -374,7 +374,7 @@ func TestNotLeaderSaysWhereToGo(t *testing.T) {
 	}
 }
 
-func TestTopologyWithoutLaterFieldsMeansAllActive(t *testing.T) {
+func TestTopology_WithoutLaterFieldsMeansAllActive(t *testing.T) {
 	full := Topology{Epoch: 3, Nodes: []TopologyNode{{ID: "a", State: StateDown}, {ID: "b"}},
 		Partitions: []TopologyPartition{{Leader: 1, Replicas: []uint16{0, 1}, Term: 9}}, Firsts: []uint16{5}}
 	encoded := full.Append(nil)
@@ -394,7 +394,7 @@ func TestTopologyWithoutLaterFieldsMeansAllActive(t *testing.T) {
 	}
 }
 
-func TestCommandsThatReadDoNotWrite(t *testing.T) {
+func TestCommands_ThatReadDoNotWrite(t *testing.T) {
 	for _, c := range []struct {
 		r    Request
 		want bool
@@ -406,7 +406,7 @@ func TestCommandsThatReadDoNotWrite(t *testing.T) {
 	}
 }
 
-func TestWriteBodiesRoundTrip(t *testing.T) {
+func TestWriteBodies_RoundTrip(t *testing.T) {
 	lim := DefaultLimits()
 	rapid.Check(t, func(t *rapid.T) {
 		key := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "key")
@@ -439,7 +439,7 @@ func TestWriteBodiesRoundTrip(t *testing.T) {
 	})
 }
 
-func TestKeyOfFindsTheKeyThatTheDecodersFind(t *testing.T) {
+func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
 	lim := DefaultLimits()
 	rapid.Check(t, func(t *rapid.T) {
 		op := rapid.SampledFrom([]Op{OpGet, OpPersist, OpPut, OpDelete, OpIncrement, OpExpire}).Draw(t, "op")

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-func TestMetricsFollowPrometheusConventions(t *testing.T) {
+func TestMetrics_FollowPrometheusConventions(t *testing.T) {
 	problems, err := testutil.CollectAndLint(newCollector(busyNode()))
 	if err != nil {
 		t.Fatal(err)
@@ -20,7 +20,7 @@ func TestMetricsFollowPrometheusConventions(t *testing.T) {
 	}
 }
 
-func TestMetricsAreConsistentAndPrefixed(t *testing.T) {
+func TestMetrics_AreConsistentAndPrefixed(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(newCollector(busyNode()))
 	families, err := registry.Gather()
@@ -37,7 +37,7 @@ func TestMetricsAreConsistentAndPrefixed(t *testing.T) {
 	}
 }
 
-func TestMetricsShowTheFacts(t *testing.T) {
+func TestMetrics_ShowTheFacts(t *testing.T) {
 	w := get(t, newHandler(options(busyNode())), "/metrics", "", "")
 	wantContains(t, w.Body.String(),
 		"vegadb_ready 1\n", "vegadb_keys 1.234567e+06\n", "vegadb_keys_by_type{type=\"hash\"} 34567\n", "vegadb_memory_limit_bytes 2.147483648e+09\n", "vegadb_memory_refused_writes_total 3\n",
@@ -60,7 +60,7 @@ func TestMetricsShowTheFacts(t *testing.T) {
 	)
 }
 
-func TestMetricsOfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
+func TestMetrics_OfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
 	alone := busyNode()
 	alone.facts.Cluster = nil
 	body := get(t, newHandler(options(alone)), "/metrics", "", "").Body.String()
@@ -70,7 +70,7 @@ func TestMetricsOfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
 }
 
 // A node that loads has none of its figures yet; a scrape must work all the same.
-func TestMetricsOfAnEmptySource(t *testing.T) {
+func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 	w := get(t, newHandler(options(&fake{})), "/metrics", "", "")
 	if w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
@@ -81,7 +81,7 @@ func TestMetricsOfAnEmptySource(t *testing.T) {
 	}
 }
 
-func TestQuantileIsTheBoundOfItsBucket(t *testing.T) {
+func TestQuantile_IsTheBoundOfItsBucket(t *testing.T) {
 	h := Histogram{BoundsSeconds: []float64{1, 2, 4}, Counts: []uint64{50, 40, 9, 1}}
 	for q, want := range map[float64]float64{0: 1, .25: 1, .5: 1, .51: 2, .9: 2, .95: 4, .999: 4, 1: 4} {
 		if got := h.Quantile(q); math.Abs(got-want) > 1e-9 {

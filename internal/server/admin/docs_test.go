@@ -14,7 +14,7 @@ import (
 var update = flag.Bool("update", false, "write docs/metrics.md anew")
 
 // Pages, alerts and dashboards may only name metrics that exist.
-func TestMetricsThatAreNamedElsewhereExist(t *testing.T) {
+func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {
 	metrics := get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String()
 	backup, err := os.ReadFile(filepath.Join("..", "..", "tools", "backup", "testdata", "metrics.prom")) // node_exporter has these
 	if err != nil {
@@ -46,7 +46,7 @@ func TestMetricsThatAreNamedElsewhereExist(t *testing.T) {
 const metricsHead = `# Metrics
 
 <!-- Generated from what /metrics says: change the texts in internal/server/admin, then run
-     go test ./internal/server/admin -run TestMetricsAreAllDocumented -update -->
+     go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update -->
 
 Every metric of ` + "`vega-server`" + `, as its admin address serves them at ` + "`/metrics`" + ` for Prometheus; those of the Go runtime (` + "`go_…`" + `) and
 of the process (` + "`process_…`" + `) come with them. What deserves an alert, and why, is in [operations.md](operations.md#watch); the router's
@@ -101,7 +101,7 @@ func metricsTable(text string) string {
 	return b.String()
 }
 
-func TestMetricsAreAllDocumented(t *testing.T) {
+func TestMetrics_AreAllDocumented(t *testing.T) {
 	want := metricsHead + metricsTable(get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String())
 	name := filepath.Join("..", "..", "..", "docs", "metrics.md")
 	if *update {
@@ -114,6 +114,6 @@ func TestMetricsAreAllDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/metrics.md is not what /metrics says; run: go test ./internal/server/admin -run TestMetricsAreAllDocumented -update")
+		t.Error("docs/metrics.md is not what /metrics says; run: go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update")
 	}
 }

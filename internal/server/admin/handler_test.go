@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
-func TestReadyzIs503WithProgressUntilDataCanBeServed(t *testing.T) {
+func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
 	for _, tc := range []struct {
 		state State
 		code  int
@@ -47,7 +47,7 @@ func TestReadyzIs503WithProgressUntilDataCanBeServed(t *testing.T) {
 	}
 }
 
-func TestStatsAreTheFacts(t *testing.T) {
+func TestStats_AreTheFacts(t *testing.T) {
 	source := busyNode()
 	w := get(t, newHandler(options(source)), "/api/v1/stats", "", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/json" {
@@ -63,7 +63,7 @@ func TestStatsAreTheFacts(t *testing.T) {
 	wantContains(t, w.Body.String(), `"used_bytes"`, `"refused_no_space_total": 2`, `"durability": "always"`)
 }
 
-func TestIndexNeedsNothingFromElsewhereAndEscapes(t *testing.T) {
+func TestIndex_NeedsNothingFromElsewhereAndEscapes(t *testing.T) {
 	o := options(nil)
 	o.Program = &Program{State: func() State { return State{Ready: true} }, Rows: func() [][2]string { return [][2]string{{"cluster", "<script>alert(1)</script>"}} },
 		Commands: func() []Command { return busyNode().facts.Commands }}
@@ -83,7 +83,7 @@ func TestIndexNeedsNothingFromElsewhereAndEscapes(t *testing.T) {
 	}
 }
 
-func TestAboutDescribesANode(t *testing.T) {
+func TestAbout_DescribesANode(t *testing.T) {
 	text := func(f Facts) (all string) {
 		for _, row := range About(f, time.Now()) {
 			all += row[0] + ": " + row[1] + "\n"
@@ -107,7 +107,7 @@ func (greeter) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User
 	fmt.Fprint(w, r.Method, " ", r.URL.Path, " ", user.Name)
 }
 
-func TestTheConsoleKnowsItsUser(t *testing.T) {
+func TestConsole_KnowsItsUser(t *testing.T) {
 	o := options(busyNode())
 	o.Console = greeter{}
 	if got := get(t, newHandler(o), "/", "", "").Body.String(); got != "GET / default" {
@@ -123,7 +123,7 @@ func TestTheConsoleKnowsItsUser(t *testing.T) {
 	}
 }
 
-func TestOnlyReadingAndOnlyWhatThereIs(t *testing.T) {
+func TestHandler_OnlyReadingAndOnlyWhatThereIs(t *testing.T) {
 	h := newHandler(options(busyNode()))
 	for path, want := range map[string]int{"/nonsense": 404, "/debug/pprof/": 404, "/debug/pprof/heap": 404, "/healthz": 200, "/metrics": 200} {
 		if w := get(t, h, path, "", ""); w.Code != want {
@@ -139,7 +139,7 @@ func TestOnlyReadingAndOnlyWhatThereIs(t *testing.T) {
 	}
 }
 
-func TestUsersGuardAllButHealth(t *testing.T) {
+func TestHandler_UsersGuardAllButHealth(t *testing.T) {
 	o := options(busyNode())
 	o.Users, o.DebugEndpoints, o.Console = threeUsers(t), true, greeter{}
 	h := newHandler(o)
@@ -171,7 +171,7 @@ func TestUsersGuardAllButHealth(t *testing.T) {
 	}
 }
 
-func TestFailedLoginsAreLimited(t *testing.T) {
+func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
 	o.Limiter = auth.NewLimiter(2, func() time.Time { return time.Unix(0, 0) })
@@ -192,7 +192,7 @@ func TestFailedLoginsAreLimited(t *testing.T) {
 	}
 }
 
-func TestUnknownHostNamesAreRefused(t *testing.T) {
+func TestHandler_UnknownHostNamesAreRefused(t *testing.T) {
 	o := options(busyNode())
 	o.Hosts, o.Console = []string{"db1.example.com"}, greeter{}
 	h := newHandler(o)

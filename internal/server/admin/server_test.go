@@ -20,7 +20,7 @@ func serve(t *testing.T, o Options) (*HTTP, string) {
 	return Serve(ln, o), ln.Addr().String()
 }
 
-func TestServeAnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
+func TestServe_AnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	h, addr := serve(t, options(busyNode()))
 	client := &http.Client{Transport: &http.Transport{}}
@@ -44,7 +44,7 @@ func TestServeAnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestCloseDoesNotWaitForeverForASilentPeer(t *testing.T) {
+func TestClose_DoesNotWaitForeverForASilentPeer(t *testing.T) {
 	h, addr := serve(t, options(busyNode()))
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -61,7 +61,7 @@ func TestCloseDoesNotWaitForeverForASilentPeer(t *testing.T) {
 	}
 }
 
-func TestConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing.T) {
+func TestServer_ConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing.T) {
 	h, addr := serve(t, options(busyNode()))
 	defer h.Close(t.Context())
 	ask := func(c net.Conn) error {

@@ -17,7 +17,7 @@ func hash(t testing.TB, password string) string {
 	return text
 }
 
-func TestUsersFileGivesRolesAndPrefixes(t *testing.T) {
+func TestUsersFile_GivesRolesAndPrefixes(t *testing.T) {
 	h := hash(t, "x")
 	accounts, err := parse("u", []byte(fmt.Sprintf(`
 # who may do what
@@ -52,7 +52,7 @@ prefixes = ["shop:", "cart:"]
 	}
 }
 
-func TestRolesIncludeTheOnesBelow(t *testing.T) {
+func TestRoles_IncludeTheOnesBelow(t *testing.T) {
 	for role, want := range map[Role][3]bool{Read: {true, false, false}, Write: {true, true, false}, Admin: {true, true, true}, 0: {}} {
 		u := &User{Role: role}
 		if got := [3]bool{u.MayRead(), u.MayWrite(), u.MayAdmin()}; got != want {
@@ -64,7 +64,7 @@ func TestRolesIncludeTheOnesBelow(t *testing.T) {
 	}
 }
 
-func TestKeyChecksDoNotAllocate(t *testing.T) {
+func TestKeyChecks_DoNotAllocate(t *testing.T) {
 	u := &User{Role: Write, Prefixes: [][]byte{[]byte("a:"), []byte("b:")}}
 	key := []byte("b:key")
 	if n := testing.AllocsPerRun(100, func() {
@@ -76,7 +76,7 @@ func TestKeyChecksDoNotAllocate(t *testing.T) {
 	}
 }
 
-func TestBadUsersFilesAreRefusedWithAReasonAndNoSecret(t *testing.T) {
+func TestUsersFile_BadUsersFilesAreRefusedWithAReasonAndNoSecret(t *testing.T) {
 	const secret = "hunter2-hunter2"
 	h := hash(t, "x")
 	user := func(lines ...string) string { return "[users.a]\n" + strings.Join(lines, "\n") + "\n" }

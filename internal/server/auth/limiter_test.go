@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestNoLimitMeansNoLimit(t *testing.T) {
+func TestLimiter_NoLimitMeansNoLimit(t *testing.T) {
 	l := NewLimiter(0, time.Now)
 	for range 1000 {
 		if err := l.Take(netip.MustParseAddr("192.0.2.1")); err != nil {
@@ -19,7 +19,7 @@ func TestNoLimitMeansNoLimit(t *testing.T) {
 	l.Refund(netip.Addr{})
 }
 
-func TestAddressesOfOneNetworkShareALimit(t *testing.T) {
+func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 	for _, tc := range []struct {
 		a, b string
 		same bool
@@ -38,7 +38,7 @@ func TestAddressesOfOneNetworkShareALimit(t *testing.T) {
 	}
 }
 
-func TestMemoryOfTheLimiterIsBounded(t *testing.T) {
+func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
 	now := time.Unix(0, 0)
 	l := NewLimiter(10, func() time.Time { return now })
 	guilty := netip.MustParseAddr("192.0.2.1")
@@ -60,7 +60,7 @@ func TestMemoryOfTheLimiterIsBounded(t *testing.T) {
 
 // Over any stretch of time an address gets at most its bucket plus what
 // refilled, however attempts, successes and clock jumps are mixed.
-func TestAnAddressNeverGetsMoreThanItsShare(t *testing.T) {
+func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		perMinute := rapid.IntRange(1, 20).Draw(t, "perMinute")
 		now := time.Unix(1_000_000, 0)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestHashVerifiesItsPasswordAndNoOther(t *testing.T) {
+func TestHash_VerifiesItsPasswordAndNoOther(t *testing.T) {
 	for _, password := range []string{"x", "correct horse", "pass$word$", "пароль", "nul\x00inside", strings.Repeat("x", maxPassword)} {
 		text, err := HashIterations(password, minIterations)
 		if err != nil {
@@ -26,7 +26,7 @@ func TestHashVerifiesItsPasswordAndNoOther(t *testing.T) {
 	}
 }
 
-func TestHashIsSaltedAndCostly(t *testing.T) {
+func TestHash_IsSaltedAndCostly(t *testing.T) {
 	a, err := Hash("same")
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestHashIsSaltedAndCostly(t *testing.T) {
 	}
 }
 
-func TestDamagedHashesAreRefusedWithoutBeingQuoted(t *testing.T) {
+func TestHash_DamagedHashesAreRefusedWithoutBeingQuoted(t *testing.T) {
 	good, err := HashIterations("x", minIterations)
 	if err != nil {
 		t.Fatal(err)

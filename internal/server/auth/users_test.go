@@ -48,7 +48,7 @@ func writeFile(t *testing.T, fs vfs.FS, name, text string) {
 	}
 }
 
-func TestOnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
+func TestLogin_OnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
 	s, _, _ := someUsers(t)
 	for _, tc := range []struct {
 		name, password string
@@ -75,7 +75,7 @@ func TestOnlyTheRightPasswordOfAKnownUserGetsIn(t *testing.T) {
 
 // Time would be a noisy witness; the number of iterations is what the time is
 // made of.
-func TestAnUnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
+func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 	s, _, spent := someUsers(t)
 	for _, tc := range [][2]string{{"alice", "bad"}, {"bob", "bad"}, {"nobody", "bad"}, {"alice", "wonder"}, {"bob", "build"}} {
 		spent.Store(0)
@@ -86,7 +86,7 @@ func TestAnUnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 	}
 }
 
-func TestARepeatedLoginIsRememberedAndAFailureIsNot(t *testing.T) {
+func TestLogin_RepeatedLoginIsRememberedAndAFailureIsNot(t *testing.T) {
 	s, _, spent := someUsers(t)
 	for i := range 3 {
 		spent.Store(0)
@@ -104,7 +104,7 @@ func TestARepeatedLoginIsRememberedAndAFailureIsNot(t *testing.T) {
 	}
 }
 
-func TestRememberedLoginsAreBounded(t *testing.T) {
+func TestLogin_RememberedLoginsAreBounded(t *testing.T) {
 	tab := &table{remembered: map[[32]byte]*User{}}
 	for i := range 2 * maxRemembered {
 		tab.remember([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, &User{})
@@ -114,7 +114,7 @@ func TestRememberedLoginsAreBounded(t *testing.T) {
 	}
 }
 
-func TestReloadReplacesAllUsersOrNone(t *testing.T) {
+func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 	s, fs, _ := someUsers(t)
 	if _, err := s.Authenticate("alice", "wonder"); err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func TestReloadReplacesAllUsersOrNone(t *testing.T) {
 	}
 }
 
-func TestConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
+func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	s, _, _ := someUsers(t)
 	entered, release := make(chan struct{}, 100), make(chan struct{})
 	s.derive = func(password string, salt []byte, n int) ([]byte, error) {
@@ -181,7 +181,7 @@ func TestConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	}
 }
 
-func TestFailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
+func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 	s, _, spent := someUsers(t)
 	now := time.Unix(1000, 0)
 	l := NewLimiter(3, func() time.Time { return now })

@@ -25,7 +25,7 @@ func twoNodes(partitions int) *wire.ClusterStatus {
 	return st
 }
 
-func TestTheMapNamesNodesByTheirPlace(t *testing.T) {
+func TestCluster_MapNamesNodesByTheirPlace(t *testing.T) {
 	st := twoNodes(3)
 	st.Partitions[1].Leader = ""
 	st.Partitions[2].Replicas[1].Role = wire.ReplicaLearner
@@ -47,7 +47,7 @@ func TestTheMapNamesNodesByTheirPlace(t *testing.T) {
 	}
 }
 
-func TestLargeClustersShowTheirProblemsFirst(t *testing.T) {
+func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 	st := twoNodes(partitionsMost + 100)
 	st.Partitions[partitionsMost+50].Leader = ""
 	for range movesMost + 5 {
@@ -66,7 +66,7 @@ func TestLargeClustersShowTheirProblemsFirst(t *testing.T) {
 	t.Error("the partition without a leader is missing")
 }
 
-func TestEveryChangeSaysWhatItDoes(t *testing.T) {
+func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 	v, partition := status.New(twoNodes(3)), 1
 	for _, op := range wire.AdminOps() {
 		r := &wire.AdminRequest{Op: op}

@@ -107,7 +107,7 @@ func (b *browser) want(code int, method, path, body string, headers ...string) s
 	return text
 }
 
-func TestThePageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
+func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	b := start(t, config.ConsoleRead)
 	page := b.want(200, "GET", "/", "")
 	for _, bad := range []string{"http://", "https://", "//cdn", "onclick", "style="} {
@@ -130,7 +130,7 @@ func TestThePageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 	}
 }
 
-func TestCommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
+func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 	const noPerm, readOnly = "(error) NOPERM", "(error) the console only reads"
 	for _, c := range []struct{ access, user, line, want string }{
 		{config.ConsoleWrite, "ann", "SET k v", "OK"},
@@ -166,7 +166,7 @@ func TestCommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 	}
 }
 
-func TestOnlyTheDataPortCanAllowWrites(t *testing.T) {
+func TestConsole_OnlyTheDataPortCanAllowWrites(t *testing.T) {
 	b := start(t, config.ConsoleRead)
 	if got := b.run("CONFIG SET console write"); !strings.Contains(got, "only reads") {
 		t.Fatalf("the console allows itself to write: %s", got)
@@ -181,7 +181,7 @@ func TestOnlyTheDataPortCanAllowWrites(t *testing.T) {
 	}
 }
 
-func TestRequestsOfOtherPagesAreRefused(t *testing.T) {
+func TestConsole_RequestsOfOtherPagesAreRefused(t *testing.T) {
 	b := start(t, config.ConsoleWrite)
 	const set = `{"line":"SET k v"}`
 	b.want(403, "POST", "/console/command", set, "Sec-Fetch-Site", "cross-site")
@@ -197,7 +197,7 @@ func TestRequestsOfOtherPagesAreRefused(t *testing.T) {
 	b.want(200, "POST", "/console/command", set, "Origin", "http://"+b.node.AdminAddr(), "Sec-Fetch-Site", "same-origin")
 }
 
-func TestKeysAreFoundByPrefixWithTheirExpiryAndSize(t *testing.T) {
+func TestConsole_KeysAreFoundByPrefixWithTheirExpiryAndSize(t *testing.T) {
 	b := start(t, config.ConsoleWrite)
 	for i := range 300 {
 		b.run(fmt.Sprintf("SET other:%d x", i))
@@ -255,7 +255,7 @@ func TestKeysAreFoundByPrefixWithTheirExpiryAndSize(t *testing.T) {
 	b.want(404, "POST", "/console/value", `{"key":"bm9uZQ=="}`)
 }
 
-func TestValuesOfAllTypesAreShownAsElements(t *testing.T) {
+func TestConsole_ValuesOfAllTypesAreShownAsElements(t *testing.T) {
 	b := start(t, config.ConsoleWrite)
 	for kind, c := range map[string]struct{ write, size, elements string }{
 		"hash":   {"HSET hash name ann", "1", `[["name","ann"]]`},
@@ -286,7 +286,7 @@ func TestValuesOfAllTypesAreShownAsElements(t *testing.T) {
 	}
 }
 
-func TestKeysOfOtherDatabases(t *testing.T) {
+func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
 	b := start(t, config.ConsoleWrite)
 	b.want(200, "POST", "/console/command", `{"database":2,"line":"SET user:1 two"}`)
 	if found := b.want(200, "POST", "/console/keys", `{"database":2}`); !strings.Contains(found, `"name":"user:1"`) {
@@ -301,7 +301,7 @@ func TestKeysOfOtherDatabases(t *testing.T) {
 	b.want(502, "POST", "/console/keys", `{"database":16}`)
 }
 
-func TestLiveShowsWhatTheUserMayDo(t *testing.T) {
+func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 	b := start(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Rights{
@@ -329,7 +329,7 @@ func TestLiveShowsWhatTheUserMayDo(t *testing.T) {
 	}
 }
 
-func TestABackupOfTheConsoleIsAWholeBackup(t *testing.T) {
+func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 	b := start(t, config.ConsoleWrite, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	b.run("SET k v")
 	b.as("wes").want(403, "POST", "/console/backup", "")
@@ -350,7 +350,7 @@ func TestABackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 	}
 }
 
-func TestAddressesAreLimited(t *testing.T) {
+func TestConsole_AddressesAreLimited(t *testing.T) {
 	b := start(t, config.ConsoleRead)
 	for range 1300 {
 		if code, _ := b.send("GET", "/console/dom.js", ""); code == 429 {
@@ -360,7 +360,7 @@ func TestAddressesAreLimited(t *testing.T) {
 	t.Error("1300 requests in a moment are answered")
 }
 
-func TestAConsoleForStatisticsShowsNothingElse(t *testing.T) {
+func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
 	b := start(t, config.ConsoleNone)
 	b.want(200, "GET", "/console/live", "")
 	b.want(200, "GET", "/console/cluster", "")
@@ -372,7 +372,7 @@ func TestAConsoleForStatisticsShowsNothingElse(t *testing.T) {
 	b.want(403, "POST", "/console/backup", "")
 }
 
-func TestAloneNodesSaySo(t *testing.T) {
+func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
 	b := start(t, config.ConsoleRead)
 	if got := b.want(200, "GET", "/console/cluster", ""); !strings.Contains(got, `"alone":true`) {
 		t.Errorf("%s", got)

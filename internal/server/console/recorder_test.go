@@ -23,7 +23,7 @@ func latency(counts ...uint64) admin.Histogram {
 	return admin.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: counts}
 }
 
-func TestSamplesAreRatesSinceTheOneBefore(t *testing.T) {
+func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	s.facts.Commands = []admin.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
@@ -55,7 +55,7 @@ func TestSamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	}
 }
 
-func TestCountersThatWereResetGiveNoNegativeRates(t *testing.T) {
+func TestRecorder_CountersThatWereResetGiveNoNegativeRates(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	s.facts.Commands = []admin.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
@@ -69,7 +69,7 @@ func TestCountersThatWereResetGiveNoNegativeRates(t *testing.T) {
 	}
 }
 
-func TestTheHistoryIsLimitedAndInOrder(t *testing.T) {
+func TestRecorder_HistoryIsLimitedAndInOrder(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	for range samplesKept + 50 {
@@ -87,7 +87,7 @@ func TestTheHistoryIsLimitedAndInOrder(t *testing.T) {
 	}
 }
 
-func TestTheNodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
+func TestRecorder_NodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	if got := r.pause(); got != idleEvery {
@@ -103,7 +103,7 @@ func TestTheNodeIsAskedMoreOftenWhileAPageIsOpen(t *testing.T) {
 	}
 }
 
-func TestQuantilesLieInTheirBucket(t *testing.T) {
+func TestRecorder_QuantilesLieInTheirBucket(t *testing.T) {
 	for _, c := range []struct {
 		h         admin.Histogram
 		q         float64
@@ -121,7 +121,7 @@ func TestQuantilesLieInTheirBucket(t *testing.T) {
 	}
 }
 
-func TestRareCommandsShareAnEntry(t *testing.T) {
+func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	r.take()

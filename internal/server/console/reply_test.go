@@ -12,7 +12,7 @@ func readReply(text string) (reply, error) {
 	return r.read(0)
 }
 
-func TestRepliesAreShownAsInRedisCLI(t *testing.T) {
+func TestReplies_AreShownAsInRedisCLI(t *testing.T) {
 	for in, want := range map[string]string{
 		"+OK\r\n":                             "OK",
 		"-ERR no\r\n":                         "(error) ERR no",
@@ -30,7 +30,7 @@ func TestRepliesAreShownAsInRedisCLI(t *testing.T) {
 	}
 }
 
-func TestRepliesAreLimited(t *testing.T) {
+func TestReplies_AreLimited(t *testing.T) {
 	for in, want := range map[string]error{
 		"$2000000\r\n":               errLargeReply,
 		"*100000\r\n":                errLargeReply,

@@ -69,7 +69,7 @@ func (w *world) handle(i int) {
 	w.look(r)
 }
 
-func TestNoRequestWaitsBesideAnElement(t *testing.T) {
+func TestQueue_NoRequestWaitsBesideAnElement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{lists: map[string]int{}, vague: rapid.Bool().Draw(t, "vague")}
 		key := rapid.SampledFrom([]string{"a", "b", "c"})
@@ -118,7 +118,7 @@ func TestNoRequestWaitsBesideAnElement(t *testing.T) {
 	})
 }
 
-func TestFirstComeFirstServed(t *testing.T) {
+func TestQueue_FirstComeFirstServed(t *testing.T) {
 	w := &world{lists: map[string]int{}}
 	for range 5 {
 		w.request([]string{"a"})
@@ -139,7 +139,7 @@ func TestFirstComeFirstServed(t *testing.T) {
 	}
 }
 
-func TestOneElementWakesFewOfManyRequests(t *testing.T) {
+func TestQueue_OneElementWakesFewOfManyRequests(t *testing.T) {
 	w := &world{lists: map[string]int{}}
 	for range 1000 {
 		w.request([]string{"a"})

@@ -14,7 +14,7 @@ import (
 
 const context1 = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
-func TestSpansReachTheCollector(t *testing.T) {
+func TestExporter_SpansReachTheCollector(t *testing.T) {
 	got := make(chan request, 2) // a busy machine may send the spans one by one
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, err := io.ReadAll(r.Body)
@@ -52,7 +52,7 @@ func TestSpansReachTheCollector(t *testing.T) {
 	}
 }
 
-func TestAMissingCollectorHoldsNobodyUp(t *testing.T) {
+func TestExporter_MissingCollectorHoldsNobodyUp(t *testing.T) {
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
@@ -73,7 +73,7 @@ func TestAMissingCollectorHoldsNobodyUp(t *testing.T) {
 	e.Close(ctx)
 }
 
-func TestOnlyTraceContextsAreRead(t *testing.T) {
+func TestExporter_OnlyTraceContextsAreRead(t *testing.T) {
 	for _, text := range []string{
 		"", "00", context1 + "-", strings.ToUpper(context1[:3]) + "x" + context1[4:], "ff" + context1[2:], strings.Replace(context1, "00f067aa0ba902b7", "0000000000000000", 1),
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01",

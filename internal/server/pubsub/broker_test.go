@@ -17,7 +17,7 @@ func (c *counter) Receive(m *Message) {
 	c.got = append(c.got, fmt.Sprintf("%d %s %s=%s", m.Kind, m.Name, m.Channel, m.Payload))
 }
 
-func TestEachSubscriptionGetsItsMessage(t *testing.T) {
+func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	b, c := New(), &counter{}
 	for _, s := range []struct {
 		kind Kind
@@ -45,7 +45,7 @@ func TestEachSubscriptionGetsItsMessage(t *testing.T) {
 }
 
 // Subscriptions come and go while messages are published. The race detector looks on.
-func TestSubscribersChangeWhileMessagesArePublished(t *testing.T) {
+func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 	b, stays := New(), &counter{}
 	if err := b.Subscribe(Channel, "a", stays); err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-func TestEachPartKeepsTheOrderOfItsKeys(t *testing.T) {
+func TestDivide_EachPartKeepsTheOrderOfItsKeys(t *testing.T) {
 	spec := command.Lookup([]byte("mset"))
 	args := [][]byte{[]byte("mset")}
 	for i := range 50 {

@@ -60,7 +60,7 @@ func drawValue(t *rapid.T, w *resp.Writer, depth int) {
 	}
 }
 
-func TestEveryReplyOfANodeIsMeasuredRight(t *testing.T) {
+func TestReply_EveryReplyOfANodeIsMeasuredRight(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := resp.Writer{Proto: rapid.IntRange(2, 3).Draw(t, "proto")}
 		drawValue(t, &w, 3)
@@ -75,7 +75,7 @@ func TestEveryReplyOfANodeIsMeasuredRight(t *testing.T) {
 	})
 }
 
-func TestMalformedRepliesAreRefused(t *testing.T) {
+func TestReply_MalformedRepliesAreRefused(t *testing.T) {
 	for _, bad := range []string{
 		"", "\r\n", "$", "$5\r\n", "$5\r\nab\r\n", "$-2\r\n", "$99999999999999999999\r\n", "$2\r\nabXX", "*2\r\n:1\r\n", "*-2\r\n", "?1\r\n",
 		"*1000000\r\n:1\r\n", "%1\r\n:1\r\n", "$a\r\n", strings.Repeat("*1\r\n", maxReplyDepth+1) + ":1\r\n",

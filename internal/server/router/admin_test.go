@@ -34,7 +34,7 @@ func (r *testRouter) get(path string) (code int, body string) {
 
 func withAdmin(s *config.Router) { s.Front.AdminAddr = "127.0.0.1:0" }
 
-func TestTheAdminServerSaysHowTheRouterIs(t *testing.T) {
+func TestAdmin_ServerSaysHowTheRouterIs(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f, withAdmin)
 	c := r.dial()
@@ -66,7 +66,7 @@ func TestTheAdminServerSaysHowTheRouterIs(t *testing.T) {
 	}
 }
 
-func TestWithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
+func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	r := startRouter(t, nil, withAdmin)
 	if code, _ := r.get("/healthz"); code != http.StatusOK {
 		t.Error(code)
@@ -81,7 +81,7 @@ func TestWithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 }
 
 // What docs/router.md tells people to watch has to exist.
-func TestMetricsInTheDocumentationExist(t *testing.T) {
+func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "router.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -50,7 +50,7 @@ func writeUsers(t testing.TB, path string, names ...string) {
 	}
 }
 
-func TestUsersMayDoWhatTheirRoleAllows(t *testing.T) {
+func TestAuth_UsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	f := newFakeCluster(t)
 	f.data["app:1"], f.data["other"] = "x", "y"
 	r := startRouter(t, f, func(s *config.Router) { s.Front.UsersFile = usersFile(t) })
@@ -83,7 +83,7 @@ func TestUsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	}
 }
 
-func TestNativeUsersMayDoWhatTheirRoleAllows(t *testing.T) {
+func TestAuth_NativeUsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	node := vegadbtest.Start(t)
 	r := startRealRouter(t, []string{node.Addr()}, func(s *config.Router) { s.Front.UsersFile = usersFile(t) })
 	open := func(name, password string) (*client.Client, error) {
@@ -149,7 +149,7 @@ func TestNativeUsersMayDoWhatTheirRoleAllows(t *testing.T) {
 	}
 }
 
-func TestAReloadTakesUsersTheirRights(t *testing.T) {
+func TestAuth_ReloadTakesUsersTheirRights(t *testing.T) {
 	path := usersFile(t)
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.UsersFile = path })
 	c := r.dial()
@@ -169,7 +169,7 @@ func TestAReloadTakesUsersTheirRights(t *testing.T) {
 	c.ask("AUTH ops secret", "OK")
 }
 
-func TestFailedLoginsAreLimited(t *testing.T) {
+func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) {
 		s.Front.UsersFile, s.Front.AuthFailuresPerMinute = usersFile(t), 2
 	})
@@ -224,7 +224,7 @@ func trusting(t testing.TB, cert string) *tls.Config {
 }
 
 // TLS and a login on both sides, as between machines.
-func TestTLSAndLoginsOnBothSides(t *testing.T) {
+func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 	nodeCert, nodeKey := certificate(t)
 	frontCert, frontKey := certificate(t)
 	password := filepath.Join(t.TempDir(), "password")
@@ -265,7 +265,7 @@ func TestTLSAndLoginsOnBothSides(t *testing.T) {
 	}
 }
 
-func TestSettingsThatNameBadFilesAreRefused(t *testing.T) {
+func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty")
 	if err := os.WriteFile(empty, []byte("\nsecret"), 0o600); err != nil {
 		t.Fatal(err)

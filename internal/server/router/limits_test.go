@@ -25,7 +25,7 @@ func (r *testRouter) wantClosedFor(reason server.CloseReason) {
 	})
 }
 
-func TestAClientThatWaitsForUsIsNotIdle(t *testing.T) {
+func TestLimits_ClientThatWaitsForUsIsNotIdle(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t)
 	b := newBlocker()
@@ -60,7 +60,7 @@ func narrowOutput(s *config.Router) {
 	s.Front.MaxValueBytes, s.Front.OutputLimit, s.Front.BufferLimit = 1<<20, 16<<20, 128<<20
 }
 
-func TestManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
+func TestLimits_ManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 100)
 	r := startRouter(t, f, narrowOutput)
@@ -76,7 +76,7 @@ func TestManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
 	}
 }
 
-func TestLargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
+func TestLimits_LargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 100)
 	r := startRouter(t, f, narrowOutput)
@@ -90,7 +90,7 @@ func TestLargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
 }
 
 // Small replies have opened the window wide when large ones come.
-func TestOutputAboveTheLimitEndsTheConnection(t *testing.T) {
+func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 60)
 	b := newBlocker()
@@ -111,7 +111,7 @@ func TestOutputAboveTheLimitEndsTheConnection(t *testing.T) {
 }
 
 // What follows a slow request is left unread when there is much of it.
-func TestAPipelineBehindASlowRequestIsBounded(t *testing.T) {
+func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
@@ -131,7 +131,7 @@ func TestAPipelineBehindASlowRequestIsBounded(t *testing.T) {
 	}
 }
 
-func TestAPeerThatDoesNotReadIsGivenUp(t *testing.T) {
+func TestLimits_PeerThatDoesNotReadIsGivenUp(t *testing.T) {
 	f := newFakeCluster(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
 	r := startRouter(t, f, func(s *config.Router) { s.Front.WriteTimeout = 200 * time.Millisecond })
@@ -140,7 +140,7 @@ func TestAPeerThatDoesNotReadIsGivenUp(t *testing.T) {
 	r.wantClosedFor(server.ClosedWriteTimeout)
 }
 
-func TestAReaderThatIsSlowGetsEverything(t *testing.T) {
+func TestLimits_ReaderThatIsSlowGetsEverything(t *testing.T) {
 	f := newFakeCluster(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
 	r := startRouter(t, f)
@@ -160,7 +160,7 @@ func TestAReaderThatIsSlowGetsEverything(t *testing.T) {
 
 // Requests of all connections share one bound, and a connection that waits for it does
 // not keep others from what they have.
-func TestRequestsUnderWayAreBounded(t *testing.T) {
+func TestLimits_RequestsUnderWayAreBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
@@ -190,7 +190,7 @@ func TestRequestsUnderWayAreBounded(t *testing.T) {
 	}
 }
 
-func TestAPeerThatHalfClosesGetsEveryReply(t *testing.T) {
+func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
@@ -207,7 +207,7 @@ func TestAPeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	c.wantClosed()
 }
 
-func TestAPeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
+func TestLimits_PeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
@@ -220,7 +220,7 @@ func TestAPeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
 	r.eventually("nothing is under way", func() bool { return r.server.Stats().InFlight == 0 && r.connections() == 0 })
 }
 
-func TestCloseAnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
+func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
@@ -258,7 +258,7 @@ func TestCloseAnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
 	}
 }
 
-func TestCloseDoesNotWaitForEver(t *testing.T) {
+func TestClose_DoesNotWaitForEver(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
-func TestCommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
+func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
 	c := r.dial()
@@ -60,7 +60,7 @@ func TestCommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 }
 
 // Cluster-aware clients go to the address that they came to.
-func TestTheRouterIsALoneNodeThatHoldsEverySlot(t *testing.T) {
+func TestRouter_IsALoneNodeThatHoldsEverySlot(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	c := r.dial()
 	host, port, _ := strings.Cut(r.Addr(), ":")
@@ -72,7 +72,7 @@ func TestTheRouterIsALoneNodeThatHoldsEverySlot(t *testing.T) {
 }
 
 // A command that is added to the table must not be answered with silence.
-func TestEveryCommandIsAnsweredOrRefused(t *testing.T) {
+func TestRouter_EveryCommandIsAnsweredOrRefused(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	args := func(s *command.Spec) string {
 		words := strings.ToUpper(strings.ReplaceAll(s.FullName(), "|", " "))
@@ -100,7 +100,7 @@ func TestEveryCommandIsAnsweredOrRefused(t *testing.T) {
 }
 
 // A router renews its view once a second. A listing must not end at the last partition of that view.
-func TestListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
+func TestRouter_ListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	f := newFakeCluster(t)
 	var err error
 	f.shown = ring.Even(1)
@@ -113,7 +113,7 @@ func TestListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	c.ask("SCAN 0", "[0 [a]]")
 }
 
-func TestScanFindsEveryKeyOnceAndOnlyThose(t *testing.T) {
+func TestScan_FindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 	f := newFakeCluster(t)
 	for i := range 500 {
 		f.data[fmt.Sprintf("user:%d", i)] = "x"
@@ -166,7 +166,7 @@ func TestScanFindsEveryKeyOnceAndOnlyThose(t *testing.T) {
 	c.ask("FLUSHDB later", "-ERR syntax error")
 }
 
-func TestAListingThatIsTooLongIsRefused(t *testing.T) {
+func TestRouter_ListingThatIsTooLongIsRefused(t *testing.T) {
 	f := newFakeCluster(t)
 	for i := range 3000 {
 		f.data[fmt.Sprintf("%s%d", strings.Repeat("k", 40), i)] = ""
@@ -176,7 +176,7 @@ func TestAListingThatIsTooLongIsRefused(t *testing.T) {
 	c.ask("PING", "PONG")
 }
 
-func TestWithoutAClusterClientsAreToldSo(t *testing.T) {
+func TestRouter_WithoutAClusterClientsAreToldSo(t *testing.T) {
 	r := startRouter(t, nil)
 	c := r.dial()
 	c.ask("PING", "PONG")
@@ -190,7 +190,7 @@ func TestWithoutAClusterClientsAreToldSo(t *testing.T) {
 	r.eventually("it is logged", func() bool { return strings.Contains(r.log.String(), "cannot be reached") })
 }
 
-func TestARequestThatTakesTooLongIsAnError(t *testing.T) {
+func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return len(args) > 1 && args[1] == "slow" })

@@ -92,7 +92,7 @@ func (c *frames) ask(r wire.Request) wire.Response {
 	return c.reply()
 }
 
-func TestTheHandshakeSpeaksForTheCluster(t *testing.T) {
+func TestNative_HandshakeSpeaksForTheCluster(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
 	before := time.Now().UnixMilli()
 	h := r.native().hello
@@ -110,7 +110,7 @@ func TestTheHandshakeSpeaksForTheCluster(t *testing.T) {
 }
 
 // What the end client writes into the header is what the partition gets.
-func TestANativeRequestIsPassedOnAsItIs(t *testing.T) {
+func TestNative_RequestIsPassedOnAsItIs(t *testing.T) {
 	f := newFakeCluster(t)
 	var left atomic.Int64
 	f.before = func(ctx context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
@@ -148,7 +148,7 @@ func TestANativeRequestIsPassedOnAsItIs(t *testing.T) {
 	}
 }
 
-func TestEveryNativeOperationIsAnswered(t *testing.T) {
+func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
 	c := r.native()
@@ -250,7 +250,7 @@ func items(t *testing.T, r wire.Response) (out []wire.ItemResult) {
 	}
 }
 
-func TestABatchIsCutByPartitionUnderItsSession(t *testing.T) {
+func TestNative_BatchIsCutByPartitionUnderItsSession(t *testing.T) {
 	f := newFakeCluster(t)
 	c := startRouter(t, f).native()
 	var keys []string
@@ -296,7 +296,7 @@ func TestABatchIsCutByPartitionUnderItsSession(t *testing.T) {
 	}
 }
 
-func TestABatchOfOnePartitionIsNotCut(t *testing.T) {
+func TestNative_BatchOfOnePartitionIsNotCut(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
 	c := r.native()
@@ -312,7 +312,7 @@ func TestABatchOfOnePartitionIsNotCut(t *testing.T) {
 	}
 }
 
-func TestAPartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
+func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 	f := newFakeCluster(t)
 	failing := map[int]bool{2: true}
 	f.before = func(_ context.Context, partition int, _ *wire.Request, reply *wire.Response) (bool, error) {
@@ -336,7 +336,7 @@ func TestAPartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 	}
 }
 
-func TestNotLeaderNeverReachesAClient(t *testing.T) {
+func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 	f := newFakeCluster(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Status, reply.Flags, reply.Leader = wire.NotLeader, wire.ReplyLeader, []byte("10.0.0.1:8342")
@@ -348,7 +348,7 @@ func TestNotLeaderNeverReachesAClient(t *testing.T) {
 	}
 }
 
-func TestASlowNativeRequestHoldsUpNoOther(t *testing.T) {
+func TestNative_SlowNativeRequestHoldsUpNoOther(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "PUT" })
@@ -364,7 +364,7 @@ func TestASlowNativeRequestHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-func TestADeadlineEndsAWrite(t *testing.T) {
+func TestNative_DeadlineEndsAWrite(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
@@ -375,7 +375,7 @@ func TestADeadlineEndsAWrite(t *testing.T) {
 	}
 }
 
-func TestAFrameThatIsTooLargeIsTheLastWord(t *testing.T) {
+func TestNative_FrameThatIsTooLargeIsTheLastWord(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	c := r.native()
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})
@@ -388,7 +388,7 @@ func TestAFrameThatIsTooLargeIsTheLastWord(t *testing.T) {
 	r.wantClosedFor(server.ClosedProtocolError)
 }
 
-func TestAReplyThatFitsNoFrameIsRefused(t *testing.T) {
+func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
 	f := newFakeCluster(t)
 	for i := range 3 {
 		f.data[f.keyIn(i, 0)] = strings.Repeat("x", 50<<20)

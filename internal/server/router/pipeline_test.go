@@ -112,7 +112,7 @@ func randomCommand(r *rand.Rand) []string {
 
 // The replies to a pipeline are those of a single node that carries out one command
 // after the other, in whatever order the cluster gets to them.
-func TestAPipelineReadsAsIfItHadBeenCarriedOutInOrder(t *testing.T) {
+func TestPipeline_ReadsAsIfItHadBeenCarriedOutInOrder(t *testing.T) {
 	overlapped := false
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -205,7 +205,7 @@ func (b *blocker) wait(t testing.TB) {
 	}
 }
 
-func TestASlowKeyHoldsUpOnlyWhatNamesIt(t *testing.T) {
+func TestPipeline_SlowKeyHoldsUpOnlyWhatNamesIt(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[1] == "slow" && args[0] == "SET" })
@@ -227,7 +227,7 @@ func TestASlowKeyHoldsUpOnlyWhatNamesIt(t *testing.T) {
 	}
 }
 
-func TestEqualReadsThatWaitAreSentAsOne(t *testing.T) {
+func TestPipeline_EqualReadsThatWaitAreSentAsOne(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
@@ -250,7 +250,7 @@ func TestEqualReadsThatWaitAreSentAsOne(t *testing.T) {
 	}
 }
 
-func TestWhatConcernsAllKeysWaitsForWhatWasAskedBefore(t *testing.T) {
+func TestPipeline_WhatConcernsAllKeysWaitsForWhatWasAskedBefore(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
@@ -274,7 +274,7 @@ func TestWhatConcernsAllKeysWaitsForWhatWasAskedBefore(t *testing.T) {
 	}
 }
 
-func TestALongPipelineIsTakenInParts(t *testing.T) {
+func TestPipeline_LongPipelineIsTakenInParts(t *testing.T) {
 	const n = 20_000
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
@@ -294,7 +294,7 @@ func TestALongPipelineIsTakenInParts(t *testing.T) {
 	}
 }
 
-func TestACommandMayArriveByteByByte(t *testing.T) {
+func TestPipeline_CommandMayArriveByteByByte(t *testing.T) {
 	c := startRouter(t, newFakeCluster(t)).dial()
 	for _, b := range []byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\na\r\n\x00b\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n") {
 		if _, err := c.Write([]byte{b}); err != nil {

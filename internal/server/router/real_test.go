@@ -78,7 +78,7 @@ search:
 }
 
 // What clients see through routers in front of each of the real clusters.
-func TestThroughARouter(t *testing.T) {
+func TestRouter_ServesARealCluster(t *testing.T) {
 	for _, c := range realClusters() {
 		t.Run(c.name, func(t *testing.T) {
 			addresses := c.start(t)

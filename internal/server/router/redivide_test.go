@@ -22,7 +22,7 @@ func (c *splitCluster) View(ctx context.Context) (*remote.View, error) {
 	return v, err
 }
 
-func TestCommandsAreDividedAgainAfterASplit(t *testing.T) {
+func TestSplit_CommandsAreDividedAgainAfterASplit(t *testing.T) {
 	c := &splitCluster{fakeCluster: newFakeCluster(t)}
 	c.slots = ring.Even(2)
 	c.told.Store(ring.Even(1))

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestCommandsOfSeveralPartitionsAreCutAndJoined(t *testing.T) {
+func TestMultiKeyCommands_CommandsOfSeveralPartitionsAreCutAndJoined(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
 	for _, hello := range []string{"HELLO 2", "HELLO 3"} {
@@ -40,7 +40,7 @@ func TestCommandsOfSeveralPartitionsAreCutAndJoined(t *testing.T) {
 	}
 }
 
-func TestACutWriteThatFailsInPartSaysSo(t *testing.T) {
+func TestMultiKeyCommands_CutWriteThatFailsInPartSaysSo(t *testing.T) {
 	f := newFakeCluster(t)
 	a, b := f.keyIn(1, 0), f.keyIn(2, 0)
 	f.before = func(_ context.Context, partition int, _ *wire.Request, reply *wire.Response) (bool, error) {
@@ -58,7 +58,7 @@ func TestACutWriteThatFailsInPartSaysSo(t *testing.T) {
 	c.ask(fmt.Sprintf("MGET %s %s", a, b), "-CLUSTERDOWN no leader")
 }
 
-func TestAReplyThatCannotBeJoinedIsAnError(t *testing.T) {
+func TestMultiKeyCommands_ReplyThatCannotBeJoinedIsAnError(t *testing.T) {
 	f := newFakeCluster(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		args, _ := commandArgs(t, req)
@@ -71,7 +71,7 @@ func TestAReplyThatCannotBeJoinedIsAnError(t *testing.T) {
 	}
 }
 
-func TestAJoinedReplyKeepsToTheOutputLimit(t *testing.T) {
+func TestMultiKeyCommands_JoinedReplyKeepsToTheOutputLimit(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f, func(s *config.Router) { s.Front.MaxValueBytes, s.Front.OutputLimit = 1<<20, 2<<20 })
 	a, b := f.keyIn(1, 0), f.keyIn(2, 0)
@@ -81,7 +81,7 @@ func TestAJoinedReplyKeepsToTheOutputLimit(t *testing.T) {
 	c.ask(fmt.Sprintf("STRLEN %s", a), "1048576")
 }
 
-func TestFailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t *testing.T) {
+func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t *testing.T) {
 	f := newFakeCluster(t)
 	var status wire.Status
 	var body string

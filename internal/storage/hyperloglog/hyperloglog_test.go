@@ -31,7 +31,7 @@ func estimate(t testing.TB, values ...[]byte) uint64 {
 }
 
 // Redis 7.2 was asked for these values after PFADD k 0 1 2 ...
-func TestValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
+func TestHyperLogLog_ValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
 	v, added := New(), 0
 	for _, test := range []struct {
 		elements int
@@ -63,7 +63,7 @@ func TestValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-func TestStandardErrorIsAsPromised(t *testing.T) {
+func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 	const elements, runs = 20_000, 100
 	random := rand.New(rand.NewPCG(1, 2))
 	sum := 0.0
@@ -82,7 +82,7 @@ func TestStandardErrorIsAsPromised(t *testing.T) {
 	}
 }
 
-func TestMergeIsTheValueOfAllElements(t *testing.T) {
+func TestMerge_IsTheValueOfAllElements(t *testing.T) {
 	for _, sizes := range [][2]int{{0, 0}, {0, 5}, {100, 100}, {900, 900}, {100, 5000}, {5000, 6000}} {
 		a, b := add(t, New(), 0, sizes[0]), add(t, New(), 1e6, 1e6+sizes[1])
 		both := add(t, a, 1e6, 1e6+sizes[1])
@@ -104,7 +104,7 @@ func TestMergeIsTheValueOfAllElements(t *testing.T) {
 	}
 }
 
-func TestAddNeverChangesItsArgument(t *testing.T) {
+func TestAdd_NeverChangesItsArgument(t *testing.T) {
 	for _, elements := range []int{0, 10, 5000} {
 		v := add(t, New(), 0, elements)
 		before := bytes.Clone(v)
@@ -119,7 +119,7 @@ func TestAddNeverChangesItsArgument(t *testing.T) {
 	}
 }
 
-func TestStoredEstimateIsUsed(t *testing.T) {
+func TestHyperLogLog_StoredEstimateIsUsed(t *testing.T) {
 	v := add(t, New(), 0, 10)
 	copy(v[offCount:], []byte{42, 0, 0, 0, 0, 0, 0, 0})
 	if got := estimate(t, v); got != 42 {

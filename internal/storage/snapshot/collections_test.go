@@ -46,9 +46,9 @@ func fill(t *store.Table, prefix string, n int) {
 	}
 }
 
-// TestCollectionsComeBackFromAFile writes collections that take many blocks, one element that is larger than a block, and
+// TestCollections_ComeBackFromAFile writes collections that take many blocks, one element that is larger than a block, and
 // small collections.
-func TestCollectionsComeBackFromAFile(t *testing.T) {
+func TestCollections_ComeBackFromAFile(t *testing.T) {
 	table, back := store.New(store.Options{}), store.New(store.Options{})
 	defer table.Close()
 	defer back.Close()

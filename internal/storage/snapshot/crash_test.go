@@ -70,7 +70,7 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 	return loaded[0], got
 }
 
-func TestACrashLeavesTheOldSnapshotOrTheNew(t *testing.T) {
+func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
 	old, next := numbered(50), incompressible(300, 1000, 9) // the new one has several blocks
 	oldMeta, nextMeta := withState(testMeta(1, 50), 30), withState(testMeta(1, 90), 150_000)
 	published := false
@@ -92,7 +92,7 @@ func TestACrashLeavesTheOldSnapshotOrTheNew(t *testing.T) {
 		})
 }
 
-func TestACrashWhileASnapshotIsWrittenAgainLeavesOneOfThem(t *testing.T) {
+func TestCrash_WhileASnapshotIsWrittenAgainLeavesOneOfThem(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) { write(t, fs, testMeta(1, 90), numbered(90)) },
 		func(fs vfs.FS) error {
@@ -106,7 +106,7 @@ func TestACrashWhileASnapshotIsWrittenAgainLeavesOneOfThem(t *testing.T) {
 		})
 }
 
-func TestACrashWhilePruningLeavesTheNewest(t *testing.T) {
+func TestCrash_WhilePruningLeavesTheNewest(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) {
 			for i := uint64(60); i <= 63; i++ {
@@ -121,7 +121,7 @@ func TestACrashWhilePruningLeavesTheNewest(t *testing.T) {
 		})
 }
 
-func TestACrashWhileABadFileIsSetAsideLosesNothing(t *testing.T) {
+func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) {
 			write(t, fs, testMeta(1, 60), numbered(60))
@@ -160,8 +160,8 @@ func TestACrashWhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 
 func nowhere(Meta) (Sink, error) { return Each(func(*store.Entry) error { return nil }), nil }
 
-// TestAFailingDiskPublishesNothing fails each operation of a write in turn.
-func TestAFailingDiskPublishesNothing(t *testing.T) {
+// TestCrash_FailingDiskPublishesNothing fails each operation of a write in turn.
+func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 	for _, failure := range []error{syscall.EIO, syscall.ENOSPC} {
 		for n := 0; ; n++ {
 			disk := newMem(t)
@@ -197,7 +197,7 @@ func TestAFailingDiskPublishesNothing(t *testing.T) {
 	}
 }
 
-func TestAFullDiskGivesItsSpaceBackAndRecovers(t *testing.T) {
+func TestCrash_FullDiskGivesItsSpaceBackAndRecovers(t *testing.T) {
 	disk := newMem(t)
 	write(t, disk, testMeta(1, 50), numbered(50))
 	used := disk.Used()
@@ -235,7 +235,7 @@ func (fs shortFS) Open(name string) (vfs.File, error) {
 	return shortReads{f}, err
 }
 
-func TestAFileThatShrinksWhileReadIsNoticed(t *testing.T) {
+func TestCrash_FileThatShrinksWhileReadIsNoticed(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 50), numbered(50))
 	if _, err := Verify(shortFS{fs}, info.Path); !errors.Is(err, ErrCorrupt) {

@@ -80,7 +80,7 @@ func wholeFiles(t *testing.T) map[string][]byte {
 	}
 }
 
-func TestEveryFlippedBitIsFoundWhereItIs(t *testing.T) {
+func TestDamage_EveryFlippedBitIsFoundWhereItIs(t *testing.T) {
 	for name, file := range wholeFiles(t) {
 		t.Run(name, func(t *testing.T) { everyFlippedBit(t, file) })
 	}
@@ -107,7 +107,7 @@ func everyFlippedBit(t *testing.T, file []byte) {
 	}
 }
 
-func TestEveryTruncationIsRefused(t *testing.T) {
+func TestDamage_EveryTruncationIsRefused(t *testing.T) {
 	for name, file := range wholeFiles(t) {
 		for n := range file {
 			refused(t, fmt.Sprintf("%s cut to %d bytes", name, n), file[:n])
@@ -117,7 +117,7 @@ func TestEveryTruncationIsRefused(t *testing.T) {
 	}
 }
 
-func TestBlocksMustBeTheirFilesOwnAndInPlace(t *testing.T) {
+func TestDamage_BlocksMustBeTheirFilesOwnAndInPlace(t *testing.T) {
 	fs := newMem(t)
 	a := readFile(t, fs, write(t, fs, withState(testMeta(1, 40), 200_000), incompressible(600, 1000, 1)).Path)
 	b := readFile(t, fs, write(t, fs, withState(testMeta(1, 39), 200_000), incompressible(600, 1000, 1)).Path)
@@ -152,7 +152,7 @@ func TestBlocksMustBeTheirFilesOwnAndInPlace(t *testing.T) {
 	refused(t, "zeros where a block was", with(1, make([]byte, len(blocks[1]))))
 }
 
-func TestAFileUnderAnotherSnapshotsNameIsRefused(t *testing.T) {
+func TestDamage_FileUnderAnotherSnapshotsNameIsRefused(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(2, 40), numbered(40))
 	for _, path := range []string{pathOf(1, 40), pathOf(2, 41)} {
@@ -168,7 +168,7 @@ func TestAFileUnderAnotherSnapshotsNameIsRefused(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotASnapshotIsSaidAsSuch(t *testing.T) {
+func TestDamage_WhatIsNotASnapshotIsSaidAsSuch(t *testing.T) {
 	for name, file := range map[string][]byte{
 		"nothing": {},
 		"text":    []byte(strings.Repeat("this is a text file\n", 50)),
@@ -178,7 +178,7 @@ func TestWhatIsNotASnapshotIsSaidAsSuch(t *testing.T) {
 	}
 }
 
-func TestANewerFormatVersionIsNotCalledDamage(t *testing.T) {
+func TestDamage_NewerFormatVersionIsNotCalledDamage(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 40), numbered(40))
 	file := readFile(t, fs, info.Path)
@@ -235,7 +235,7 @@ func unknownFlags() []byte {
 	return mended(file)
 }
 
-func TestContradictionsWithValidChecksumsAreRefused(t *testing.T) {
+func TestDamage_ContradictionsWithValidChecksumsAreRefused(t *testing.T) {
 	entry := appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v"), Version: 7})
 	entry = append(entry, "kv"...)
 	one := blockHeader{kind: kindEntries, entries: 1}

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestDutyRestsForAsLongAsItWorked(t *testing.T) {
+func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDuty(func() time.Time { return now })
 	if got := d.due(); got != 0 {
@@ -27,7 +27,7 @@ func TestDutyRestsForAsLongAsItWorked(t *testing.T) {
 	}
 }
 
-func TestDutyBeginsASliceAfterEachRest(t *testing.T) {
+func TestDuty_BeginsASliceAfterEachRest(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDuty(func() time.Time { return now })
 	for range 3 {
@@ -41,7 +41,7 @@ func TestDutyBeginsASliceAfterEachRest(t *testing.T) {
 	}
 }
 
-func TestARestEndsWithItsContext(t *testing.T) {
+func TestDuty_RestEndsWithItsContext(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDuty(func() time.Time { return now })
 	_ = d.Rest(t.Context())

@@ -48,7 +48,7 @@ func flip(t *testing.T, fs vfs.FS, path string) {
 	writeFileBytes(t, fs, path, b)
 }
 
-func TestGroupsLoadInParallelEachFromItsNewest(t *testing.T) {
+func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	fs := newMem(t)
 	groups := []uint32{9, 0, 2, 3, 4, 5} // 9 has no snapshot; the order is the caller's
@@ -99,7 +99,7 @@ func TestGroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 	}
 }
 
-func TestABadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
+func TestLoadAll_BadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
 	fs := newMem(t)
 	for _, i := range []uint64{10, 600, 700} {
 		write(t, fs, testMeta(1, i), incompressible(int(i), 700, 1))
@@ -139,7 +139,7 @@ func TestABadFileIsSetAsideAndTheOneBeforeItIsUsed(t *testing.T) {
 	}
 }
 
-func TestWithEverySnapshotBadTheGroupIsEmptyAndKnownToBeBehind(t *testing.T) {
+func TestLoadAll_WithEverySnapshotBadTheGroupIsEmptyAndKnownToBeBehind(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, testMeta(1, 50), numbered(50))
 	flip(t, fs, pathOf(1, 50))
@@ -150,7 +150,7 @@ func TestWithEverySnapshotBadTheGroupIsEmptyAndKnownToBeBehind(t *testing.T) {
 	}
 }
 
-func TestSettingAsideKeepsEarlierBadFiles(t *testing.T) {
+func TestLoadAll_SettingAsideKeepsEarlierBadFiles(t *testing.T) {
 	fs := newMem(t)
 	for _, want := range []string{".bad", ".bad.2", ".bad.3"} {
 		write(t, fs, testMeta(1, 50), numbered(50))
@@ -166,7 +166,7 @@ func TestSettingAsideKeepsEarlierBadFiles(t *testing.T) {
 	assertNames(t, fs, FileName(1, 50)+".bad", FileName(1, 50)+".bad.2", FileName(1, 50)+".bad.3")
 }
 
-func TestAFileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
+func TestLoadAll_FileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, testMeta(1, 10), numbered(10))
 	write(t, fs, testMeta(1, 20), numbered(20))
@@ -185,7 +185,7 @@ func TestAFileThatCannotBeReadIsPassedOverAndLeftInPlace(t *testing.T) {
 	assertNames(t, fs, FileName(1, 10), FileName(1, 20))
 }
 
-func TestWhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
+func TestLoadAll_WhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 	newer := func(fs vfs.FS) {
 		b := readFile(t, fs, pathOf(1, 20))
 		binary.LittleEndian.PutUint32(b[8:], formatVersion+1)
@@ -220,7 +220,7 @@ func TestWhatIsNotDamageEndsTheStartAndMovesNothing(t *testing.T) {
 	}
 }
 
-func TestLoadingEndsWithTheContext(t *testing.T) {
+func TestLoadAll_LoadingEndsWithTheContext(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	fs := newMem(t)
 	for g := range uint32(8) {
@@ -236,7 +236,7 @@ func TestLoadingEndsWithTheContext(t *testing.T) {
 	}
 }
 
-func TestListGivesGroupsInOrderNewestFirst(t *testing.T) {
+func TestList_GivesGroupsInOrderNewestFirst(t *testing.T) {
 	fs := newMem(t)
 	for _, at := range [][2]uint64{{2, 5}, {1, 7}, {1, 100}, {2, 50}, {100_000, 1}} {
 		write(t, fs, testMeta(uint32(at[0]), at[1]), numbered(int(at[1])))
@@ -259,7 +259,7 @@ func TestListGivesGroupsInOrderNewestFirst(t *testing.T) {
 	}
 }
 
-func TestTheLogMayGoUpToTheOldestSnapshotThatIsKept(t *testing.T) {
+func TestLoadAll_LogMayGoUpToTheOldestSnapshotThatIsKept(t *testing.T) {
 	infos := []Info{
 		{Meta: Meta{Group: 1, Index: 100}},
 		{Meta: Meta{Group: 1, Index: 50}, Err: ErrCorrupt},
@@ -283,7 +283,7 @@ func TestTheLogMayGoUpToTheOldestSnapshotThatIsKept(t *testing.T) {
 	}
 }
 
-func TestPruneKeepsTheNewestGoodOnes(t *testing.T) {
+func TestPrune_KeepsTheNewestGoodOnes(t *testing.T) {
 	fs := newMem(t)
 	for _, i := range []uint64{1, 2, 3, 4} {
 		write(t, fs, testMeta(1, i), numbered(1))
@@ -296,7 +296,7 @@ func TestPruneKeepsTheNewestGoodOnes(t *testing.T) {
 	assertNames(t, fs, FileName(1, 3), FileName(1, 4), FileName(2, 1))
 }
 
-func TestDropLeavesNothingOfAGroupAndTouchesNoOther(t *testing.T) {
+func TestDrop_LeavesNothingOfAGroupAndTouchesNoOther(t *testing.T) {
 	fs := newMem(t)
 	keep := []string{FileName(0, 4), FileName(11, 2), FileName(11, 3) + ".bad", "mine.tmp", FileName(11, 5) + ".tmp"}
 	drop := []string{FileName(1, 4), FileName(1, 2), FileName(1, 3) + ".bad", FileName(1, 3) + ".bad.2", FileName(1, 5) + ".tmp", receivedName(1, 9, [8]byte{7})}
@@ -319,7 +319,7 @@ func TestDropLeavesNothingOfAGroupAndTouchesNoOther(t *testing.T) {
 	}
 }
 
-func TestADropThatWasCutOffCanBeRepeated(t *testing.T) {
+func TestDrop_ThatWasCutOffCanBeRepeated(t *testing.T) {
 	crashEverywhere(t,
 		func(fs vfs.FS) {
 			for i := uint64(60); i <= 62; i++ {
@@ -333,7 +333,7 @@ func TestADropThatWasCutOffCanBeRepeated(t *testing.T) {
 		})
 }
 
-func TestCleanRemovesOnlyUnfinishedSnapshots(t *testing.T) {
+func TestClean_RemovesOnlyUnfinishedSnapshots(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, testMeta(1, 2), numbered(2))
 	keep := []string{"mine.tmp", "p1.tmp", FileName(1, 1) + ".bad", FileName(1, 2)}
@@ -345,7 +345,7 @@ func TestCleanRemovesOnlyUnfinishedSnapshots(t *testing.T) {
 	assertNames(t, fs, keep...)
 }
 
-func TestNamesAreRecognisedExactly(t *testing.T) {
+func TestNames_AreRecognisedExactly(t *testing.T) {
 	for _, at := range [][2]uint64{{0, 0}, {1, 1}, {99_999, 5}, {100_000, 7}, {1<<32 - 1, 1<<64 - 1}} {
 		g, i, ok := parseName(FileName(uint32(at[0]), at[1]))
 		if !ok || uint64(g) != at[0] || i != at[1] {

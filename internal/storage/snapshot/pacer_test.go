@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestThePacerKeepsItsRate(t *testing.T) {
+func TestPacer_KeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(1<<20, time.Now)
 		start := time.Now()
@@ -23,7 +23,7 @@ func TestThePacerKeepsItsRate(t *testing.T) {
 	})
 }
 
-func TestAPauseIsNotFollowedByABurst(t *testing.T) {
+func TestPacer_PauseIsNotFollowedByABurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(1000, time.Now)
 		check(t, p.Wait(context.Background(), 1000))
@@ -38,7 +38,7 @@ func TestAPauseIsNotFollowedByABurst(t *testing.T) {
 	})
 }
 
-func TestWaitingEndsWithTheContext(t *testing.T) {
+func TestPacer_WaitingEndsWithTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(1, time.Now)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -50,7 +50,7 @@ func TestWaitingEndsWithTheContext(t *testing.T) {
 	})
 }
 
-func TestWithoutABoundNothingWaits(t *testing.T) {
+func TestPacer_WithoutABoundNothingWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var none *Pacer

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-func TestRebaseMovesTheSameStateToALaterIndex(t *testing.T) {
+func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	fs := newMem(t)
 	src := numbered(700)
 	src.all[3].ExpireAt, src.all[4].Kind = 5_000_000, 2
@@ -26,7 +26,7 @@ func TestRebaseMovesTheSameStateToALaterIndex(t *testing.T) {
 	}
 }
 
-func TestRebaseOfNothingIsAnEmptySnapshot(t *testing.T) {
+func TestRebase_OfNothingIsAnEmptySnapshot(t *testing.T) {
 	fs := newMem(t)
 	info, err := Rebase(context.Background(), fs, testDir, "", testMeta(1, 900))
 	check(t, err)
@@ -35,7 +35,7 @@ func TestRebaseOfNothingIsAnEmptySnapshot(t *testing.T) {
 	}
 }
 
-func TestRebaseOfABadFilePublishesNothing(t *testing.T) {
+func TestRebase_OfABadFilePublishesNothing(t *testing.T) {
 	fs := newMem(t)
 	from := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
 	flip(t, fs, from.Path)

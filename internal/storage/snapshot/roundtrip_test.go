@@ -49,7 +49,7 @@ func drawEntry(t *rapid.T, index uint64) store.Entry {
 	}
 }
 
-func TestWhatIsWrittenIsLoaded(t *testing.T) {
+func TestRoundTrip_WhatIsWrittenIsLoaded(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		fs := newMem(t)
 		m := testMeta(rapid.Uint32().Draw(rt, "group"), rapid.Uint64().Draw(rt, "index"))
@@ -85,7 +85,7 @@ func TestWhatIsWrittenIsLoaded(t *testing.T) {
 	})
 }
 
-func TestATableComesBackFromItsImage(t *testing.T) {
+func TestRoundTrip_TableComesBackFromItsImage(t *testing.T) {
 	const n = 20_000
 	table := store.New(store.Options{})
 	defer table.Close()
@@ -126,7 +126,7 @@ func TestATableComesBackFromItsImage(t *testing.T) {
 	}
 }
 
-func TestLargeEntriesGoThroughASmallBuffer(t *testing.T) {
+func TestWrite_LargeEntriesGoThroughASmallBuffer(t *testing.T) {
 	const size = 48 << 20
 	value := make([]byte, size)
 	for i := range value {
@@ -149,7 +149,7 @@ func TestLargeEntriesGoThroughASmallBuffer(t *testing.T) {
 	}
 }
 
-func TestWritingAllocatesPerFileNotPerEntry(t *testing.T) {
+func TestWrite_WritingAllocatesPerFileNotPerEntry(t *testing.T) {
 	dir := t.TempDir()
 	cost := func(n int) float64 {
 		img := newSlab(n, true)
@@ -165,7 +165,7 @@ func TestWritingAllocatesPerFileNotPerEntry(t *testing.T) {
 	}
 }
 
-func TestLoadingAllocatesPerFileNotPerEntry(t *testing.T) {
+func TestLoad_AllocatesPerFileNotPerEntry(t *testing.T) {
 	dir := t.TempDir()
 	cost := func(n int) float64 {
 		info, err := Write(context.Background(), vfs.OS(), dir, benchMeta(1), newSlab(n, false), WriteOptions{})
@@ -181,7 +181,7 @@ func TestLoadingAllocatesPerFileNotPerEntry(t *testing.T) {
 	}
 }
 
-func TestWriteStopsWhenItsContextEnds(t *testing.T) {
+func TestWrite_StopsWhenItsContextEnds(t *testing.T) {
 	fs := newMem(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	calls := 0
@@ -196,7 +196,7 @@ func TestWriteStopsWhenItsContextEnds(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestProgressEndsAtTheTotal(t *testing.T) {
+func TestLoad_ProgressEndsAtTheTotal(t *testing.T) {
 	fs := newMem(t)
 	src := numbered(1000)
 	src.all[5].ExpireAt = 1 // left out, and still counted as done
@@ -213,7 +213,7 @@ func TestProgressEndsAtTheTotal(t *testing.T) {
 	}
 }
 
-func TestNothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
+func TestWrite_NothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
 	fs := newMem(t)
 	no := errors.New("the log is not durable")
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 10), numbered(10), WriteOptions{
@@ -235,7 +235,7 @@ func TestNothingIsPublishedWithoutTheNodesConsent(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestAnEntryFromTheFutureIsRefused(t *testing.T) {
+func TestLoad_EntryFromTheFutureIsRefused(t *testing.T) {
 	fs := newMem(t)
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 9), numbered(10), WriteOptions{})
 	if err == nil || !strings.Contains(err.Error(), "version 10, beyond the snapshot's index 9") {
@@ -244,7 +244,7 @@ func TestAnEntryFromTheFutureIsRefused(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestCreatedComesFromTheClock(t *testing.T) {
+func TestWrite_CreatedComesFromTheClock(t *testing.T) {
 	fs := newMem(t)
 	now := time.UnixMilli(1234567)
 	info, err := Write(context.Background(), fs, testDir, testMeta(1, 10), numbered(10), WriteOptions{Now: func() time.Time { return now }})

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// TestFilesOfOlderVersionsAreRead reads files that older versions of the format wrote.
-func TestFilesOfOlderVersionsAreRead(t *testing.T) {
+// TestState_FilesOfOlderVersionsAreRead reads files that older versions of the format wrote.
+func TestState_FilesOfOlderVersionsAreRead(t *testing.T) {
 	t.Run("version 1", func(t *testing.T) { readOldFile(t, "testdata/version1.snap", nil) })
 	t.Run("version 2", func(t *testing.T) { readOldFile(t, "testdata/version2.snap", []byte("state")) })
 }
@@ -40,7 +40,7 @@ func readOldFile(t *testing.T, name string, state []byte) {
 	}
 }
 
-func TestStateBeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
+func TestState_BeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	fs := newMem(t)
 	m := testMeta(1, 10)
 	h := header{Meta: m, stateBytes: MaxStateBytes + 1}
@@ -58,8 +58,8 @@ func TestStateBeyondTheLimitIsRefusedAndLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestListDoesNotReadTheState: it is called after every snapshot, of all groups.
-func TestListDoesNotReadTheState(t *testing.T) {
+// TestState_ListDoesNotReadTheState: it is called after every snapshot, of all groups.
+func TestState_ListDoesNotReadTheState(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, withState(testMeta(0, 7), 1<<20), nil)
 	write(t, fs, withState(testMeta(1, 9), 10), numbered(9))
@@ -76,8 +76,8 @@ func TestListDoesNotReadTheState(t *testing.T) {
 	}
 }
 
-// TestTheMetaGroupIsAGroupLikeOthers: number 0, no entries, only state.
-func TestTheMetaGroupIsAGroupLikeOthers(t *testing.T) {
+// TestState_MetaGroupIsAGroupLikeOthers: number 0, no entries, only state.
+func TestState_MetaGroupIsAGroupLikeOthers(t *testing.T) {
 	fs := newMem(t)
 	meta := func(index uint64) Meta { return withState(testMeta(0, index), int(index)) }
 	for _, i := range []uint64{5, 10, 20} {
@@ -108,7 +108,7 @@ func TestTheMetaGroupIsAGroupLikeOthers(t *testing.T) {
 	}
 }
 
-func TestAFileWhoseStateIsBadIsSetAsideBeforeItIsOpened(t *testing.T) {
+func TestState_FileWhoseStateIsBadIsSetAsideBeforeItIsOpened(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, withState(testMeta(1, 10), 100), numbered(10))
 	info := write(t, fs, withState(testMeta(1, 20), 100), numbered(20))

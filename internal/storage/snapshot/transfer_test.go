@@ -38,7 +38,7 @@ func receive(fs vfs.FS, b []byte, o ReceiveOptions) (Info, error) {
 	return Receive(context.Background(), fs, testDir, bytes.NewReader(b), int64(len(b)), nil, o)
 }
 
-func TestASnapshotArrivesAsItWasSent(t *testing.T) {
+func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 	for name, c := range map[string]struct {
 		meta Meta
 		img  *entries
@@ -75,7 +75,7 @@ func TestASnapshotArrivesAsItWasSent(t *testing.T) {
 	}
 }
 
-func TestASnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T) {
+func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T) {
 	fs, to := newMem(t), newMem(t)
 	m := withState(testMeta(3, 900), 300_000)
 	published := write(t, newMem(t), m, incompressible(900, 1000, 1))
@@ -97,7 +97,7 @@ func TestASnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestWhatIsLeftOfASendIsCleanedUp(t *testing.T) {
+func TestTransfer_WhatIsLeftOfASendIsCleanedUp(t *testing.T) {
 	fs := newMem(t)
 	_, _, err := WriteForSend(context.Background(), fs, testDir, testMeta(1, 40), numbered(40), WriteOptions{})
 	check(t, err)
@@ -106,7 +106,7 @@ func TestWhatIsLeftOfASendIsCleanedUp(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestADropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
+func TestTransfer_DropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
 	fs := newMem(t)
 	f, size, err := WriteForSend(context.Background(), fs, testDir, testMeta(1, 40), numbered(40), WriteOptions{})
 	check(t, err)
@@ -118,7 +118,7 @@ func TestADropWhileASnapshotIsBeingSentIsNoErrorOfIts(t *testing.T) {
 	check(t, f.Close())
 }
 
-func TestASnapshotOfVersion1IsReceived(t *testing.T) {
+func TestTransfer_SnapshotOfVersion1IsReceived(t *testing.T) {
 	fs := newMem(t)
 	info, err := receive(fs, wholeFiles(t)["version 1"], ReceiveOptions{})
 	check(t, err)
@@ -127,7 +127,7 @@ func TestASnapshotOfVersion1IsReceived(t *testing.T) {
 	}
 }
 
-func TestAPrunedSnapshotIsSentToItsEnd(t *testing.T) {
+func TestTransfer_PrunedSnapshotIsSentToItsEnd(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
 	want := readFile(t, fs, info.Path)
@@ -145,7 +145,7 @@ func TestAPrunedSnapshotIsSentToItsEnd(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
+func TestTransfer_WhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, withState(testMeta(1, 40), 100), numbered(40))
 	for _, at := range []int64{20, headerBytes + blockHeaderBytes + 7, info.Bytes - 10} {
@@ -161,9 +161,9 @@ func TestWhatCannotBeSentIsSaidBeforeItIs(t *testing.T) {
 	}
 }
 
-// TestDamageOnTheWayIsRefusedAndLeavesNothing flips a bit of each byte, and ends the
+// TestTransfer_DamageOnTheWayIsRefusedAndLeavesNothing flips a bit of each byte, and ends the
 // stream at each.
-func TestDamageOnTheWayIsRefusedAndLeavesNothing(t *testing.T) {
+func TestTransfer_DamageOnTheWayIsRefusedAndLeavesNothing(t *testing.T) {
 	for name, file := range wholeFiles(t) {
 		fs := newMem(t)
 		for i := range file {
@@ -187,7 +187,7 @@ func TestDamageOnTheWayIsRefusedAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestNothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
+func TestTransfer_NothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 	fs := newMem(t)
 	file := wholeFiles(t)["state and entries"]
 	r := bytes.NewReader(append(bytes.Clone(file), "the next message"...))
@@ -198,7 +198,7 @@ func TestNothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) {
+func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 	file := wholeFiles(t)["state and entries"]
 	newer := bytes.Clone(file)
 	newer[8]++
@@ -248,7 +248,7 @@ func TestWhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 	}
 }
 
-func TestAReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
+func TestTransfer_ReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
 	fs := newMem(t)
 	sent := withState(testMeta(1, 40), 200)
 	file := wholeFiles(t)["state and entries"]
@@ -274,7 +274,7 @@ func TestAReceivedSnapshotIsPublishedOnlyWithConsent(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestTwoReceptionsOfOneSnapshotDoNotMeet(t *testing.T) {
+func TestTransfer_TwoReceptionsOfOneSnapshotDoNotMeet(t *testing.T) {
 	fs := newMem(t)
 	file := readFile(t, fs, write(t, fs, withState(testMeta(1, 700), 10), incompressible(700, 1000, 1)).Path)
 	old := write(t, fs, testMeta(1, 650), numbered(650))
@@ -302,7 +302,7 @@ func TestTwoReceptionsOfOneSnapshotDoNotMeet(t *testing.T) {
 	}
 }
 
-func TestACrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) {
+func TestTransfer_CrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) {
 	source := newMem(t)
 	nextMeta := withState(testMeta(1, 90), 150_000)
 	file := readFile(t, source, write(t, source, nextMeta, incompressible(300, 1000, 9)).Path)
@@ -330,8 +330,8 @@ func TestACrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) {
 		})
 }
 
-// TestAFailingDiskReceivesNothing fails each operation of a reception in turn.
-func TestAFailingDiskReceivesNothing(t *testing.T) {
+// TestTransfer_FailingDiskReceivesNothing fails each operation of a reception in turn.
+func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 	source := newMem(t)
 	file := readFile(t, source, write(t, source, withState(testMeta(1, 90), 1000), incompressible(300, 1000, 9)).Path)
 	for _, failure := range []error{syscall.EIO, syscall.ENOSPC} {
@@ -369,7 +369,7 @@ func TestAFailingDiskReceivesNothing(t *testing.T) {
 	}
 }
 
-func TestAFullDiskGivesWhatWasReceivedBack(t *testing.T) {
+func TestTransfer_FullDiskGivesWhatWasReceivedBack(t *testing.T) {
 	source, disk := newMem(t), newMem(t)
 	file := readFile(t, source, write(t, source, testMeta(1, 400), incompressible(400, 1000, 3)).Path)
 	disk.SetLimit(200_000)
@@ -384,7 +384,7 @@ func TestAFullDiskGivesWhatWasReceivedBack(t *testing.T) {
 	check(t, err)
 }
 
-func TestReceivingEndsWithTheContextAndKeepsThePace(t *testing.T) {
+func TestTransfer_ReceivingEndsWithTheContextAndKeepsThePace(t *testing.T) {
 	fs := newMem(t)
 	file := readFile(t, fs, write(t, fs, testMeta(1, 900), incompressible(900, 1000, 3)).Path)
 	check(t, fs.Remove(pathOf(1, 900)))
@@ -406,7 +406,7 @@ func TestReceivingEndsWithTheContextAndKeepsThePace(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestReceivingHoldsLittleOfALargeSnapshot(t *testing.T) {
+func TestTransfer_ReceivingHoldsLittleOfALargeSnapshot(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	info, err := Write(context.Background(), vfs.OS(), from, benchMeta(1), newSlab(400_000, true), WriteOptions{})
 	check(t, err)
@@ -428,7 +428,7 @@ func unfinished(name string) bool {
 	return ok
 }
 
-func TestUnfinishedNamesAreRecognisedExactly(t *testing.T) {
+func TestTransfer_UnfinishedNamesAreRecognisedExactly(t *testing.T) {
 	tag := [8]byte{1, 2, 3, 4, 5, 6, 7, 0xFE}
 	for name, want := range map[string]bool{
 		receivedName(0, 7, tag):                true,

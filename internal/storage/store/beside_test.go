@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestImagesOfLargeHashesAreReadWhileWritersRun overwrites the fields of two hashes in order, again and again, and takes
+// TestImages_OfLargeHashesAreReadWhileWritersRun overwrites the fields of two hashes in order, again and again, and takes
 // images meanwhile. Each must show how far the writer had come. Memory comes from the Go heap, so that the race detector
 // sees it.
-func TestImagesOfLargeHashesAreReadWhileWritersRun(t *testing.T) {
+func TestImages_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)
 	leafMost, innerMost = 256, 16
 	const fields, turns = 1000, 15
@@ -85,8 +85,8 @@ func checkTurns(t *testing.T, img *Image, fields, last int, turn uint64) {
 	}
 }
 
-// TestCopiesInOtherTablesChangeIndependently changes a sorted set while goroutines change copies of it.
-func TestCopiesInOtherTablesChangeIndependently(t *testing.T) {
+// TestCopies_InOtherTablesChangeIndependently changes a sorted set while goroutines change copies of it.
+func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 	smallNodes(t)
 	tab := New(Options{source: heapSource{}})
 	defer tab.Close()

@@ -16,9 +16,9 @@ func smallNodes(t testing.TB) {
 	leafMost, innerMost, packedMost, sparseLeast = 160, 8, 100, 4<<10
 }
 
-// TestCollectionsBehaveLikeSlices does random operations on collections of all kinds, and the same on slices. Meanwhile it
+// TestCollections_BehaveLikeSlices does random operations on collections of all kinds, and the same on slices. Meanwhile it
 // takes images, loads them into other tables and compares them, deletes and clears.
-func TestCollectionsBehaveLikeSlices(t *testing.T) {
+func TestCollections_BehaveLikeSlices(t *testing.T) {
 	smallNodes(t)
 	seeds := uint64(60)
 	if testing.Short() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCollectionKeepsItsElements(t *testing.T) {
+func TestCollection_KeepsItsElements(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
 	key := []byte("k")
@@ -34,7 +34,7 @@ func TestCollectionKeepsItsElements(t *testing.T) {
 	}
 }
 
-func TestAMemberMovesWithItsScore(t *testing.T) {
+func TestCollection_MemberMovesWithItsScore(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
 	key := []byte("k")

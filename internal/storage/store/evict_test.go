@@ -126,7 +126,7 @@ func lruRatio(next func() uint64, most, reads int) float64 {
 }
 
 // Eviction keeps what is used, nearly as well as an exact LRU list or better.
-func TestEvictionKeepsWhatIsUsed(t *testing.T) {
+func TestEviction_KeepsWhatIsUsed(t *testing.T) {
 	t.Parallel()
 	const reads = 300_000
 	mine := traces()

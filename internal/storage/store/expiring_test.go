@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestExpiryOfFieldsIsEncoded(t *testing.T) {
+func TestFieldExpiry_IsEncoded(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
 	h := table.Hash([]byte("k"))

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestSortPlacesIsASort(t *testing.T) {
+func TestSortPlaces_IsASort(t *testing.T) {
 	compare := func(a, b placed) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
 	rapid.Check(t, func(t *rapid.T) {
 		var places []placed

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestFillDoesWhatSingleElementsDo(t *testing.T) {
+func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -66,7 +66,7 @@ func TestFillDoesWhatSingleElementsDo(t *testing.T) {
 	}
 }
 
-func TestFillStreamDoesWhatSingleElementsDo(t *testing.T) {
+func TestFillStream_DoesWhatSingleElementsDo(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(1000) {
 		rng := rand.New(rand.NewPCG(seed, 2))

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestReplicasHaveTheSameOrder does the same changes in two tables. One of them has images, which make its nodes different,
+// TestCollection_ReplicasHaveTheSameOrder does the same changes in two tables. One of them has images, which make its nodes different,
 // and is loaded anew from an image several times. Form and order must stay the same.
-func TestReplicasHaveTheSameOrder(t *testing.T) {
+func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -92,8 +92,8 @@ func sameOrder(t *testing.T, a, b *Table, name string) {
 	})
 }
 
-// TestAScanSeesWhatStays scans collections while elements come and go, so that they also change their form.
-func TestAScanSeesWhatStays(t *testing.T) {
+// TestCollection_ScanSeesWhatStays scans collections while elements come and go, so that they also change their form.
+func TestCollection_ScanSeesWhatStays(t *testing.T) {
 	smallNodes(t)
 	for _, name := range []string{"h0", "s0", "z0"} {
 		for seed := range uint64(50) {

@@ -6,7 +6,7 @@ import (
 )
 
 // A request waits for all splits of the requests before it, so their number in a row of inserts decides the latency of a growing node.
-func TestSplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
+func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 	const keys, window = 400_000, 4000
 	table := New(Options{})
 	defer table.Close()

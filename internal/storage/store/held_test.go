@@ -7,7 +7,7 @@ import (
 )
 
 // A table keeps a copy and its image although both tables are cleared, and in the end all memory is free.
-func TestNodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
+func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	mem := NewMemory(0)
 	a, b, loaded := New(Options{Memory: mem}), New(Options{Memory: mem}), New(Options{})
 	defer loaded.Close()

@@ -8,7 +8,7 @@ import (
 )
 
 // The model test has leaves that are too small for a long element beside others.
-func TestShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
+func TestList_ShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
 	rng, x := rand.New(rand.NewPCG(1, 2)), newBenchCollection(KindList)
 	defer x.table.Close()
 	lengths := []int{0, 1, 16, 253, longElement - 1, longElement, longElement + 1, 257, 700, 1<<16 + 5}

@@ -352,7 +352,7 @@ func (m *tableModel) checkAll(t *rapid.T) {
 	}
 }
 
-func TestTableBehavesLikeAMapWithImagesScansAndExpiry(t *testing.T) {
+func TestTable_BehavesLikeAMapWithImagesScansAndExpiry(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := Options{
 			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: NewMemory(0),

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// TestSparseNodesAreGivenBack deletes most elements of large collections in no order. Sweep must give nearly all of the memory
+// TestSparseNodes_AreGivenBack deletes most elements of large collections in no order. Sweep must give nearly all of the memory
 // back, while the elements stay.
-func TestSparseNodesAreGivenBack(t *testing.T) {
+func TestSparseNodes_AreGivenBack(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	const n = 300_000

@@ -131,7 +131,7 @@ func scoreOf(b uint64) float64 {
 }
 
 // elementHash orders the elements of hashes and sets. Replicas must agree on the order for ever, so it has no seed and
-// must never change: see TestElementHashIsPartOfTheFormat. It need not resist attackers, because many elements with the same
+// must never change: see TestElementHash_IsPartOfTheFormat. It need not resist attackers, because many elements with the same
 // hash cost little: they are in the order of their bytes.
 //
 // It multiplies 16 bytes at a time and folds the 128 bits of the product, as wyhash does.

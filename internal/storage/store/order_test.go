@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestElementHashIsPartOfTheFormat: the order of hashes and sets depends on this function, on all replicas and in all
+// TestElementHash_IsPartOfTheFormat: the order of hashes and sets depends on this function, on all replicas and in all
 // versions. If it fails, mend the function, not the test.
-func TestElementHashIsPartOfTheFormat(t *testing.T) {
+func TestElementHash_IsPartOfTheFormat(t *testing.T) {
 	for in, want := range map[string]uint64{
 		"":                               0x3bb07a841863dbc2,
 		"a":                              0x318b001b1f9dae49,
@@ -27,7 +27,7 @@ func TestElementHashIsPartOfTheFormat(t *testing.T) {
 	}
 }
 
-func TestScoreBitsHaveTheOrderOfScores(t *testing.T) {
+func TestScoreBits_HaveTheOrderOfScores(t *testing.T) {
 	scores := []float64{math.Inf(-1), -math.MaxFloat64, -1.5, -1, -math.SmallestNonzeroFloat64, 0, math.SmallestNonzeroFloat64, 1, 1.5, math.MaxFloat64, math.Inf(1)}
 	var order []uint64
 	for _, f := range scores {

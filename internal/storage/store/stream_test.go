@@ -6,7 +6,7 @@ import (
 )
 
 // The newest entry of a stream lies between the other entries and the Side. New entries must fill the leaves all the same.
-func TestEntriesOfAStreamFillTheirLeaves(t *testing.T) {
+func TestStream_EntriesOfAStreamFillTheirLeaves(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
 	key := []byte("stream")

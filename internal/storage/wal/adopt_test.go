@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestASegmentWhoseDirectoryWasNotSyncedIsNotLostLater: the process that made the segment ended before it had synced the
+// TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater: the process that made the segment ended before it had synced the
 // directory, the next one finds the segment and appends to it, and then the power is cut.
-func TestASegmentWhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
+func TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 	for seed := range int64(20) {
 		mem, failed := vfs.NewMem(), false
 		o := Options{

@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestABegunLogTakesRecordsOfAnySize: its first segment is too small for most.
-func TestABegunLogTakesRecordsOfAnySize(t *testing.T) {
+// TestBegin_BegunLogTakesRecordsOfAnySize: its first segment is too small for most.
+func TestBegin_BegunLogTakesRecordsOfAnySize(t *testing.T) {
 	fs := vfs.NewMem()
 	if err := vfs.MkdirAllSync(fs, "log"); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestABegunLogTakesRecordsOfAnySize(t *testing.T) {
 	wantRecords(t, got, want)
 }
 
-func TestAMissingDirectoryHoldsNoLog(t *testing.T) {
+func TestBegin_MissingDirectoryHoldsNoLog(t *testing.T) {
 	if there, err := Exists(vfs.NewMem(), "nowhere"); there || err != nil {
 		t.Errorf("there %v, %v", there, err)
 	}

@@ -260,7 +260,7 @@ func (r *crashRun) snapshot() {
 }
 
 // Faults 1, 2, 3, 12 and 14: a power cut at every write, sync and rename boundary of random workloads.
-func TestNothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
+func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
 	seeds, steps := 4, 80
 	if testing.Short() {
 		seeds = 2

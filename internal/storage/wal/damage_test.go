@@ -21,7 +21,7 @@ func openDamaged(tb testing.TB, fs vfs.FS) (got []Record, err error) {
 }
 
 // Fault 4: the last record torn at every byte.
-func TestATornLastBatchIsCutAtEveryByte(t *testing.T) {
+func TestDamage_TornLastBatchIsCutAtEveryByte(t *testing.T) {
 	batches := simpleBatches(5, 60)
 	m := builtLog(t, batches)
 	all := extents(t, m)
@@ -60,7 +60,7 @@ func TestATornLastBatchIsCutAtEveryByte(t *testing.T) {
 }
 
 // Fault 5: a flipped bit with valid batches after it.
-func TestAFlippedBitMidLogIsRefusedAndNamedAtEveryPosition(t *testing.T) {
+func TestDamage_FlippedBitMidLogIsRefusedAndNamedAtEveryPosition(t *testing.T) {
 	m := builtLog(t, simpleBatches(7, 20))
 	all := extents(t, m)
 	before := tree(t, m)
@@ -95,7 +95,7 @@ func TestAFlippedBitMidLogIsRefusedAndNamedAtEveryPosition(t *testing.T) {
 	}
 }
 
-func TestDamageAcrossSegmentsIsNamedWhereItIs(t *testing.T) {
+func TestDamage_AcrossSegmentsIsNamedWhereItIs(t *testing.T) {
 	m := builtLog(t, simpleBatches(60, 900))
 	all := extents(t, m)
 	if all[0].file == all[len(all)-1].file {
@@ -115,7 +115,7 @@ func TestDamageAcrossSegmentsIsNamedWhereItIs(t *testing.T) {
 	}
 }
 
-func TestDamageToTheLastBatchAfterARestartIsRefused(t *testing.T) {
+func TestDamage_ToTheLastBatchAfterARestartIsRefused(t *testing.T) {
 	m := builtLog(t, simpleBatches(3, 60))
 	all := extents(t, m)
 	l, _ := mustOpen(t, small(m, Always)) // from here on, what it has replayed is known to be durable
@@ -127,7 +127,7 @@ func TestDamageToTheLastBatchAfterARestartIsRefused(t *testing.T) {
 	}
 }
 
-func TestDamageToTheLastBatchAfterACleanCloseIsRefused(t *testing.T) {
+func TestDamage_ToTheLastBatchAfterACleanCloseIsRefused(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, EverySec))
 	mustAppend(t, l, rec(1, 1, 100))
@@ -141,7 +141,7 @@ func TestDamageToTheLastBatchAfterACleanCloseIsRefused(t *testing.T) {
 }
 
 // Fault 10: a block written twice or in the wrong place.
-func TestAMisplacedBlockIsNoticed(t *testing.T) {
+func TestDamage_MisplacedBlockIsNoticed(t *testing.T) {
 	const block = 512
 	batches := simpleBatches(60, 900)
 	m := builtLog(t, batches)
@@ -174,7 +174,7 @@ func TestAMisplacedBlockIsNoticed(t *testing.T) {
 	}
 }
 
-func TestABatchCopiedBehindTheEndIsNotReplayed(t *testing.T) {
+func TestDamage_BatchCopiedBehindTheEndIsNotReplayed(t *testing.T) {
 	batches := simpleBatches(4, 60)
 	m := builtLog(t, batches)
 	all := extents(t, m)
@@ -187,7 +187,7 @@ func TestABatchCopiedBehindTheEndIsNotReplayed(t *testing.T) {
 	wantRecords(t, got, flat(batches))
 }
 
-func TestAnOldSegmentInTheWrongPlaceIsRefused(t *testing.T) {
+func TestDamage_OldSegmentInTheWrongPlaceIsRefused(t *testing.T) {
 	m := builtLog(t, simpleBatches(60, 900))
 	one, two := segmentName(testDir, 1), segmentName(testDir, 2)
 	patch(t, m, two, 0, contents(t, m, one))
@@ -198,7 +198,7 @@ func TestAnOldSegmentInTheWrongPlaceIsRefused(t *testing.T) {
 	}
 }
 
-func TestAMissingSegmentIsRefused(t *testing.T) {
+func TestDamage_MissingSegmentIsRefused(t *testing.T) {
 	m := builtLog(t, simpleBatches(60, 900))
 	two := segmentName(testDir, 2)
 	if err := m.Remove(two); err != nil {
@@ -211,7 +211,7 @@ func TestAMissingSegmentIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnOldestSegmentWithoutItsFirstBatchIsRefused(t *testing.T) {
+func TestDamage_OldestSegmentWithoutItsFirstBatchIsRefused(t *testing.T) {
 	m := builtLog(t, simpleBatches(60, 900))
 	for _, e := range extents(t, m) {
 		if e.file == segmentName(testDir, 1) {
@@ -228,7 +228,7 @@ func TestAnOldestSegmentWithoutItsFirstBatchIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnUnknownFormatVersionIsSaidAsSuch(t *testing.T) {
+func TestDamage_UnknownFormatVersionIsSaidAsSuch(t *testing.T) {
 	m := builtLog(t, simpleBatches(3, 60))
 	name := segmentName(testDir, 1)
 	h := contents(t, m, name)[:headerBytes]
@@ -247,7 +247,7 @@ func TestAnUnknownFormatVersionIsSaidAsSuch(t *testing.T) {
 	}
 }
 
-func TestUnfinishedFilesAreRemovedAndForeignOnesLeftAlone(t *testing.T) {
+func TestDamage_UnfinishedFilesAreRemovedAndForeignOnesLeftAlone(t *testing.T) {
 	batches := simpleBatches(3, 60)
 	m := builtLog(t, batches)
 	for _, base := range []string{"0000000000000009.wal.tmp", "notes.txt", "1.wal", "0000000000000001.wal.4096.cut"} {
@@ -269,7 +269,7 @@ func TestUnfinishedFilesAreRemovedAndForeignOnesLeftAlone(t *testing.T) {
 }
 
 // Repair must make every damaged log open again, with everything before the damage, and delete nothing.
-func TestRepairCutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
+func TestRepair_CutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
 	batches := simpleBatches(60, 900)
 	m := builtLog(t, batches)
 	all := extents(t, m)
@@ -322,7 +322,7 @@ func TestRepairCutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
 	}
 }
 
-func TestCheckOfASoundLogSaysSoAndRepairLeavesItAlone(t *testing.T) {
+func TestCheck_OfASoundLogSaysSoAndRepairLeavesItAlone(t *testing.T) {
 	batches := simpleBatches(30, 900)
 	m := builtLog(t, batches)
 	before := tree(t, m)
@@ -337,7 +337,7 @@ func TestCheckOfASoundLogSaysSoAndRepairLeavesItAlone(t *testing.T) {
 }
 
 // A repair interrupted anywhere leaves a log that a second repair finishes.
-func TestARepairSurvivesACrashAtEveryStep(t *testing.T) {
+func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 	batches := simpleBatches(60, 900)
 	m := builtLog(t, batches)
 	all := extents(t, m)

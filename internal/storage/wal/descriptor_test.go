@@ -57,7 +57,7 @@ func (f *reportedOnceFile) Sync() error {
 }
 
 // Fault 7: whoever else syncs the log's files must not take the report of a failure from the one who acknowledges.
-func TestNobodyElseTakesTheReportOfAFailedWriteFromTheWriter(t *testing.T) {
+func TestDescriptors_NobodyElseTakesTheReportOfAFailedWriteFromTheWriter(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
 	o := small(disk, Always)
 	o.SegmentBytes = 1 << 20 // room for zeros ahead

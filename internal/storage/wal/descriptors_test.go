@@ -12,7 +12,7 @@ import (
 
 // Too many open files say nothing about the disk. The log goes on in the room it has, refuses what finds none, and
 // accepts writes again when files can be opened.
-func TestTooManyOpenFilesNeverEndTheLog(t *testing.T) {
+func TestDescriptors_TooManyOpenFilesNeverEndTheLog(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			var short atomic.Bool

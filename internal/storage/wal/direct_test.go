@@ -38,7 +38,7 @@ func (f *cacheCountingFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // With the other policies, a reply waits for the write but must not wait for the disk.
-func TestOnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
+func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	for _, policy := range []SyncPolicy{Always, EverySec, Never} {
 		fs := &cacheCountingFS{FS: vfs.NewMem()}
 		for start := range uint64(2) { // a new log, and one that was recovered; both need several segments
@@ -56,7 +56,7 @@ func TestOnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 }
 
 // An event loop syncs by itself only while SyncTime is short. On a disk without a write cache, all the time is in the direct write.
-func TestTheTimeOfASyncIncludesItsWrite(t *testing.T) {
+func TestDirectIO_TimeOfASyncIncludesItsWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow = 5 * time.Millisecond
 		fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {

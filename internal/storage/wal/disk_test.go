@@ -15,13 +15,13 @@ import (
 )
 
 // Fault 7: fsync returns EIO once.
-func TestAFailedFsyncIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
+func TestDisk_FailedFsyncIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) { failOnce(t, p, vfs.OpSync) })
 	}
 }
 
-func TestAFailedWriteIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
+func TestDisk_FailedWriteIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) { failOnce(t, p, vfs.OpWrite) })
 	}
@@ -100,7 +100,7 @@ func quiet(l *Log) {
 }
 
 // Fault 8: no space.
-func TestAFullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *testing.T) {
+func TestDisk_FullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
@@ -140,7 +140,7 @@ func TestAFullDiskRefusesAppendsBeforeTheyAreAdmittedAndRecoversByItself(t *test
 	}
 }
 
-func TestTruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
+func TestDisk_TruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(64 << 10)
 	l, _ := mustOpen(t, small(m, Always))
@@ -175,7 +175,7 @@ func TestTruncationGivesAFullDiskItsSpaceBack(t *testing.T) {
 }
 
 // A node on a full disk must start, so that it can be read from and repaired.
-func TestALogOnAFullDiskOpens(t *testing.T) {
+func TestDisk_LogOnAFullDiskOpens(t *testing.T) {
 	m := vfs.NewMem()
 	o := small(m, Always)
 	l, _ := mustOpen(t, o)
@@ -197,7 +197,7 @@ func TestALogOnAFullDiskOpens(t *testing.T) {
 	}
 }
 
-func TestANewLogOnAFullDiskSaysSo(t *testing.T) {
+func TestDisk_NewLogOnAFullDiskSaysSo(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(4096)
 	if _, err := Open(small(m, Always), func(Record) error { return nil }); !errors.Is(err, ErrNoSpace) {
@@ -208,7 +208,7 @@ func TestANewLogOnAFullDiskSaysSo(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestWithoutAllocationZerosReserveTheRoom(t *testing.T) {
+func TestDisk_WithoutAllocationZerosReserveTheRoom(t *testing.T) {
 	m := vfs.NewMem()
 	fs := vfs.Inject(m, func(op vfs.Op) error {
 		if op.Kind == vfs.OpAllocate {
@@ -228,7 +228,7 @@ func TestWithoutAllocationZerosReserveTheRoom(t *testing.T) {
 }
 
 // Fault 9: the disk stalls.
-func TestAStalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *testing.T) {
+func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		var stalling atomic.Bool
@@ -266,7 +266,7 @@ func TestAStalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *testing.
 	})
 }
 
-func TestTheBackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
+func TestDisk_BackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
 	release, entered := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	var armed atomic.Bool
@@ -294,7 +294,7 @@ func TestTheBackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
 
 // A process that is killed leaves what only the operating system holds. Once a restart has shown it, a power cut
 // must not take it back.
-func TestWhatARestartHasShownIsDurable(t *testing.T) {
+func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	m := vfs.NewMem()
 	var stalling atomic.Bool
 	release := make(chan struct{})
@@ -341,7 +341,7 @@ func (l *Log) closeWithoutWriting() {
 
 // Batches after a gap that a power cut has left were never promised. They must not come back when the gap is filled
 // by something of the same size.
-func TestWhatWasCutDoesNotComeBackLater(t *testing.T) {
+func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Never))
 	for i := range 4 {

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestRecordsReadBackAsWritten(t *testing.T) {
+func TestFormat_RecordsReadBackAsWritten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var buf []byte
 		var want []Record
@@ -42,7 +42,7 @@ func TestRecordsReadBackAsWritten(t *testing.T) {
 
 // What verifies at one place must verify nowhere else: not at another offset, not in another segment, not in
 // an earlier life of the file.
-func TestABatchVerifiesInItsOwnPlaceOnly(t *testing.T) {
+func TestFormat_BatchVerifiesInItsOwnPlaceOnly(t *testing.T) {
 	id := newIdentity(3, 0xABCDEF)
 	const off = headerBytes + 64
 	records := appendRecord(nil, rec(1, 1, 50))
@@ -70,7 +70,7 @@ func TestABatchVerifiesInItsOwnPlaceOnly(t *testing.T) {
 	}
 }
 
-func TestHeadersReadBackAsWritten(t *testing.T) {
+func TestFormat_HeadersReadBackAsWritten(t *testing.T) {
 	want := header{identity: newIdentity(42, 4711), created: 1_700_000_000_000}
 	b := want.encode()
 	got, err := decodeHeader(b, "f", 42)
@@ -89,8 +89,8 @@ func TestHeadersReadBackAsWritten(t *testing.T) {
 	}
 }
 
-// TestTheLayoutStaysTheSame fails when the bytes on disk change: that needs a new format version.
-func TestTheLayoutStaysTheSame(t *testing.T) {
+// TestFormat_LayoutStaysTheSame fails when the bytes on disk change: that needs a new format version.
+func TestFormat_LayoutStaysTheSame(t *testing.T) {
 	id := newIdentity(1, 2)
 	b := appendCommit(appendRecord(nil, &Record{Group: 3, Type: 4, Term: 5, Index: 6, Payload: []byte("abc")}), id, headerBytes, 7, 6)
 	want := []byte{

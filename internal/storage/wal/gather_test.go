@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestASingleCallerNeverWaits(t *testing.T) {
+func TestGather_SingleCallerNeverWaits(t *testing.T) {
 	var g gather
 	for range 100 {
 		if g.more(1, 0, 0) {
@@ -15,7 +15,7 @@ func TestASingleCallerNeverWaits(t *testing.T) {
 	}
 }
 
-func TestALockstepCrowdIsWaitedForUpToHalf(t *testing.T) {
+func TestGather_LockstepCrowdIsWaitedForUpToHalf(t *testing.T) {
 	var g gather
 	g.synced(50, 0, 200*time.Microsecond)
 	for pending := 1; pending < 25; pending++ {
@@ -28,7 +28,7 @@ func TestALockstepCrowdIsWaitedForUpToHalf(t *testing.T) {
 	}
 }
 
-func TestWaitingEndsWhenNobodyComesOrTimeIsUp(t *testing.T) {
+func TestGather_WaitingEndsWhenNobodyComesOrTimeIsUp(t *testing.T) {
 	var g gather
 	g.synced(50, 0, 200*time.Microsecond)
 	if g.more(3, 60*time.Microsecond, gatherQuiet) {
@@ -43,7 +43,7 @@ func TestWaitingEndsWhenNobodyComesOrTimeIsUp(t *testing.T) {
 	}
 }
 
-func TestACrowdThatLeftIsForgottenSoon(t *testing.T) {
+func TestGather_CrowdThatLeftIsForgottenSoon(t *testing.T) {
 	var g gather
 	g.synced(1000, 0, 100*time.Microsecond)
 	rounds := 0

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var policies = []SyncPolicy{Always, EverySec, Never}
 
-func TestEverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
+func TestLog_EverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
@@ -44,7 +44,7 @@ func TestEverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
 	}
 }
 
-func TestTheLogWorksOnARealDisk(t *testing.T) {
+func TestLog_WorksOnARealDisk(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			o := Options{FS: vfs.OS(), Dir: t.TempDir() + "/wal", Policy: p, SegmentBytes: 64 << 10, MaxRecordBytes: 20000}
@@ -66,7 +66,7 @@ func TestTheLogWorksOnARealDisk(t *testing.T) {
 	}
 }
 
-func TestDurablePositionsAscendAndReachTheEnd(t *testing.T) {
+func TestLog_DurablePositionsAscendAndReachTheEnd(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			var mu sync.Mutex
@@ -106,7 +106,7 @@ func TestDurablePositionsAscendAndReachTheEnd(t *testing.T) {
 	}
 }
 
-func TestFlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
+func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 	for _, p := range []SyncPolicy{EverySec, Never} {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
@@ -145,7 +145,7 @@ func TestFlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 	}
 }
 
-func TestEverySecSyncsWithinASecondAndAHalf(t *testing.T) {
+func TestEverySec_SyncsWithinASecondAndAHalf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
 		l, _ := mustOpen(t, small(m, EverySec))
@@ -161,7 +161,7 @@ func TestEverySecSyncsWithinASecondAndAHalf(t *testing.T) {
 	})
 }
 
-func TestNeverSyncsOnlyWhenAsked(t *testing.T) {
+func TestLog_NeverSyncsOnlyWhenAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := mustOpen(t, small(vfs.NewMem(), Never))
 		pos := mustAppend(t, l, rec(1, 1, 10))
@@ -180,7 +180,7 @@ func TestNeverSyncsOnlyWhenAsked(t *testing.T) {
 	})
 }
 
-func TestNotifyDurableCallsEachWaiterOnce(t *testing.T) {
+func TestNotifyDurable_CallsEachWaiterOnce(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			l, _ := mustOpen(t, small(vfs.NewMem(), p))
@@ -206,7 +206,7 @@ func TestNotifyDurableCallsEachWaiterOnce(t *testing.T) {
 	}
 }
 
-func TestSyncEndsWithItsContext(t *testing.T) {
+func TestSync_EndsWithItsContext(t *testing.T) {
 	release := make(chan struct{})
 	stall := func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && op.Len < headerBytes && op.Off >= headerBytes {
@@ -225,7 +225,7 @@ func TestSyncEndsWithItsContext(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestAppendRefusesWhatDoesNotFit(t *testing.T) {
+func TestAppend_RefusesWhatDoesNotFit(t *testing.T) {
 	o := small(vfs.NewMem(), Never)
 	l, _ := mustOpen(t, o)
 	if _, err := l.Append(rec(1, 1, int(o.MaxRecordBytes)+1)); !errors.Is(err, ErrTooLarge) {
@@ -255,7 +255,7 @@ func TestAppendRefusesWhatDoesNotFit(t *testing.T) {
 }
 
 // A record that another node has admitted is taken whatever the options here say, and replayed whatever they say by then.
-func TestARecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
+func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 	for _, p := range policies {
 		o := small(vfs.NewMem(), p)
 		l, _ := mustOpen(t, o)
@@ -275,7 +275,7 @@ func TestARecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 }
 
 // A caller of AppendReserved, which runs many groups, does not wait for the disk at once.
-func TestAFullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
+func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	o := small(vfs.NewMem(), Always)
 	o.QueueBytes, o.SegmentBytes = 4<<10, 64<<10
 	l, _ := mustOpen(t, o)
@@ -301,7 +301,7 @@ func TestAFullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	}
 }
 
-func TestAFullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {
+func TestAppend_FullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {
 	o := small(vfs.NewMem(), Never)
 	o.QueueBytes = 4 << 10
 	l, _ := mustOpen(t, o)
@@ -335,7 +335,7 @@ func TestAFullQueueIsBusyAndNothingIsHalfAppended(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestAppendAllocatesNothing(t *testing.T) {
+func TestAppend_AllocatesNothing(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			l, _ := mustOpen(t, Options{FS: vfs.OS(), Dir: t.TempDir(), Policy: p, SegmentBytes: 32 << 20})
@@ -367,7 +367,7 @@ func TestAppendAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestReplayErrorsStopOpen(t *testing.T) {
+func TestLog_ReplayErrorsStopOpen(t *testing.T) {
 	m := builtLog(t, simpleBatches(3, 50))
 	stop := errors.New("stop")
 	if _, err := Open(small(m, Always), func(r Record) error {
@@ -380,7 +380,7 @@ func TestReplayErrorsStopOpen(t *testing.T) {
 	}
 }
 
-func TestSegmentSizeMayChangeBetweenRuns(t *testing.T) {
+func TestLog_SegmentSizeMayChangeBetweenRuns(t *testing.T) {
 	m := vfs.NewMem()
 	var want []Record
 	for round, size := range []int64{16 << 10, 64 << 10, 16 << 10, 32 << 10} {
@@ -400,7 +400,7 @@ func TestSegmentSizeMayChangeBetweenRuns(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
+func TestLog_OptionsThatCannotWorkAreRefused(t *testing.T) {
 	for i, o := range []Options{
 		{}, {FS: vfs.NewMem()}, {FS: vfs.NewMem(), Dir: "/x", Policy: 9},
 		{FS: vfs.NewMem(), Dir: "/x", MaxRecordBytes: FormatRecordBytes + 1},
@@ -411,7 +411,7 @@ func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
 	}
 }
 
-func TestConcurrentUseOfEverything(t *testing.T) {
+func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()

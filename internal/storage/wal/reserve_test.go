@@ -11,9 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// TestTheLastRoomOfAFullDiskIsKeptForWhatMustGoOn fills a log on a full disk: what may be refused is refused while
+// TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn fills a log on a full disk: what may be refused is refused while
 // the reserve is left, what must go on goes on to the very end, and space that returns ends both.
-func TestTheLastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
+func TestReserve_LastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserve = 2000
 		disk := vfs.NewMem()
@@ -55,9 +55,9 @@ func TestTheLastRoomOfAFullDiskIsKeptForWhatMustGoOn(t *testing.T) {
 	})
 }
 
-// TestASegmentIsNotMadeOfWhatIsKeptForSnapshots lowers what is free below a segment and the spare bytes: none is
+// TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots lowers what is free below a segment and the spare bytes: none is
 // made; one is as soon as less is to be kept.
-func TestASegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
+func TestReserve_SegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		o := small(disk, Always)
@@ -84,9 +84,9 @@ func TestASegmentIsNotMadeOfWhatIsKeptForSnapshots(t *testing.T) {
 	})
 }
 
-// TestRoomIsPreparedBeforeRecordsAreAccepted asks for more than there is: further segments are made as long as the disk has
+// TestReserve_RoomIsPreparedBeforeRecordsAreAccepted asks for more than there is: further segments are made as long as the disk has
 // space, one that is large enough among them, and then all the records find room.
-func TestRoomIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
+func TestReserve_RoomIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		o := small(disk, Always)

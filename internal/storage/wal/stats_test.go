@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-func TestTheHistogramPutsDurationsInTheirBuckets(t *testing.T) {
+func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	var h histogram
 	for _, us := range []int64{0, 50, 51, 10_000_000, 10_000_001} {
 		h.observe(time.Duration(us) * time.Microsecond)
@@ -27,7 +27,7 @@ func TestTheHistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	}
 }
 
-func TestStatsCountWhatHappened(t *testing.T) {
+func TestStats_CountWhatHappened(t *testing.T) {
 	l, _ := mustOpen(t, small(vfs.NewMem(), Never))
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))
 	s := l.Stats()

@@ -11,7 +11,7 @@ import (
 )
 
 // What SyncHere has made durable survives a power cut, and a failed sync ends the log.
-func TestSyncHereMakesDurableInTheCallersGoroutine(t *testing.T) {
+func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 	disk := vfs.NewMem()
 	var fails atomic.Bool
 	fs := vfs.Inject(disk, func(op vfs.Op) error {

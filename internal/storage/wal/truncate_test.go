@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-func TestTruncateFollowsTheFloors(t *testing.T) {
+func TestTruncate_FollowsTheFloors(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Always))
 	for i := range 60 {
@@ -63,7 +63,7 @@ func TestTruncateFollowsTheFloors(t *testing.T) {
 
 // A snapshot may cover records that are not yet durable in the log. Their segment must stay until the log goes on
 // durably after it, or a power cut would leave a log without a beginning.
-func TestTruncateKeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
+func TestTruncate_KeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Never))
 	index := uint64(0)
@@ -91,7 +91,7 @@ func TestTruncateKeepsASegmentUntilTheNextHoldsSomethingDurable(t *testing.T) {
 }
 
 // A record of index 0 that ends a segment is kept with it, if what it says is needed.
-func TestTruncateBeforeKeepsWhatWasAppendedSince(t *testing.T) {
+func TestTruncateBefore_KeepsWhatWasAppendedSince(t *testing.T) {
 	m := vfs.NewMem()
 	l, _ := mustOpen(t, small(m, Always))
 	index := uint64(0)
@@ -123,7 +123,7 @@ func TestTruncateBeforeKeepsWhatWasAppendedSince(t *testing.T) {
 	mustClose(t, l)
 }
 
-func TestGroupIndexesAreAMap(t *testing.T) {
+func TestGroupIndexes_AreAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var g, floors groupIndexes
 		model, floorModel := map[uint32]uint64{}, map[uint32]uint64{}

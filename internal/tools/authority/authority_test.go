@@ -56,7 +56,7 @@ func load(t *testing.T, dir, pair, ca string) *certs.Certificates {
 }
 
 // What the authority creates must be accepted where it belongs, by the code of the server, and nowhere else.
-func TestCertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
+func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 	dir := t.TempDir()
 	a := open(t, dir, time.Now())
 	if err := errors.Join(a.Node("db1", []string{"db1.example", "10.0.0.1"}), a.Node("db2", []string{"db2.example"}), a.Client("shop")); err != nil {
@@ -99,7 +99,7 @@ func TestCertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
+func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	renewed := func(now time.Time, within time.Duration) (files []string) {
 		t.Helper()
@@ -149,7 +149,7 @@ func TestOnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 	}
 }
 
-func TestACAIsNeverReplaced(t *testing.T) {
+func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	a := open(t, dir, now)
 	if err := a.Node("db1", nil); err != nil {
@@ -174,7 +174,7 @@ func TestACAIsNeverReplaced(t *testing.T) {
 	}
 }
 
-func TestNamesThatAreNoFoldersAreRefused(t *testing.T) {
+func TestAuthority_NamesThatAreNoFoldersAreRefused(t *testing.T) {
 	a := open(t, t.TempDir(), time.Now())
 	for _, name := range []string{"", "../x", "a/b", "clients", ".", "-x"} {
 		if a.Node(name, nil) == nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-func TestABackupHoldsWhatTheClusterHeld(t *testing.T) {
+func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 	for name, options := range map[string][]func(*vegadb.Config){
 		"in memory": nil,
 		"on disk":   {func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() }},
@@ -60,7 +60,7 @@ func TestABackupHoldsWhatTheClusterHeld(t *testing.T) {
 	}
 }
 
-func TestAnEmptyClusterCanBeBackedUp(t *testing.T) {
+func TestBackup_EmptyClusterCanBeBackedUp(t *testing.T) {
 	db := serve(t, 3)
 	fs := vfs.NewMem()
 	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); err != nil {
@@ -69,7 +69,7 @@ func TestAnEmptyClusterCanBeBackedUp(t *testing.T) {
 	equal(t, contents(t, open(t, fs, "/b")), nil)
 }
 
-func TestNothingIsOverwritten(t *testing.T) {
+func TestBackup_NothingIsOverwritten(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
 	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); err != nil {
@@ -94,7 +94,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedBackupIsKnownAndResumed(t *testing.T) {
+func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 	db := serve(t, 6)
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
@@ -138,7 +138,7 @@ func TestAnInterruptedBackupIsKnownAndResumed(t *testing.T) {
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
-func TestABackupIsResumedFromItsOwnClusterAlone(t *testing.T) {
+func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 	fs := vfs.NewMem()
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := backup.Take(ctx, hooked{serve(t, 2), func(p int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
@@ -155,7 +155,7 @@ func TestABackupIsResumedFromItsOwnClusterAlone(t *testing.T) {
 	}
 }
 
-func TestABackupOutlivesLeadersThatChange(t *testing.T) {
+func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 	// On disk: there what is forgotten is no obstacle to what is begun anew.
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, 300)
@@ -185,7 +185,7 @@ func TestABackupOutlivesLeadersThatChange(t *testing.T) {
 	equal(t, contents(t, open(t, fs, "/b")), want)
 }
 
-func TestABackupEndsWhenAPartitionCannotBeServed(t *testing.T) {
+func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 	db := serve(t, 3)
 	for name, answer := range map[string]func(reply *wire.Response) error{
 		"no leader": func(*wire.Response) error { return &client.Error{Status: client.Status(wire.Unavailable)} },
@@ -226,7 +226,7 @@ func piece(token, size uint64, data string) []byte {
 	return append(p.AppendHeader(nil), data...)
 }
 
-func TestABackupThatCannotBeginLeavesNothing(t *testing.T) {
+func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
 	if err := fs.MkdirAll("/there"); err != nil {
@@ -252,9 +252,9 @@ func TestABackupThatCannotBeginLeavesNothing(t *testing.T) {
 	}
 }
 
-// TestABackupThatCouldNotBeginIsTakenAgainAfterAPowerCut cuts the power before every operation that changes the
+// TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut cuts the power before every operation that changes the
 // disk. No file may be left that backup.Take then takes for somebody else's.
-func TestABackupThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
+func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 	db := serve(t, 2)
 	refused := hooked{db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
@@ -282,9 +282,9 @@ func TestABackupThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 	}
 }
 
-// TestAPowerCutLeavesACompleteBackupOrNone cuts the power before every operation
+// TestBackup_PowerCutLeavesACompleteBackupOrNone cuts the power before every operation
 // that changes the disk.
-func TestAPowerCutLeavesACompleteBackupOrNone(t *testing.T) {
+func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 	db := serve(t, 3)
 	want := fill(t, db, 50)
 	disk := vfs.NewMem()
@@ -331,7 +331,7 @@ func TestAPowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 	}
 }
 
-func TestAFullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
+func TestBackup_FullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 2000)
 	m, err := backup.Take(t.Context(), db, vfs.NewMem(), "/b", backup.Options{})
@@ -348,7 +348,7 @@ func TestAFullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
 	}
 }
 
-func TestDamageIsNamedByFile(t *testing.T) {
+func TestBackup_DamageIsNamedByFile(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 300)
 	taken := vfs.NewMem()
@@ -440,7 +440,7 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 	return text, err
 }
 
-func TestManifestsThatCannotBeAreRefused(t *testing.T) {
+func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
 	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); err != nil {

@@ -36,7 +36,7 @@ func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
 	}
 }
 
-func TestOldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
+func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	db, fs := serve(t, 2), vfs.NewMem()
 	fill(t, db, 10)
 	for day := 1; day <= 3; day++ {
@@ -69,7 +69,7 @@ func TestOldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	wantSeries(t, fs, "2030-01-03T040000Z", "2030-01-05T040000Z")
 }
 
-func TestASeriesLeavesOtherFilesAlone(t *testing.T) {
+func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	db, other, fs := serve(t, 1), serve(t, 1), vfs.NewMem()
 	if _, _, err := backup.TakeNext(t.Context(), other, fs, "/b", 1, daily(1)); err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func TestASeriesLeavesOtherFilesAlone(t *testing.T) {
 	open(t, fs, "/b/2030-01-04T040000Z")
 }
 
-func TestOneBackupOfASeriesAtATime(t *testing.T) {
+func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	db, fs := serve(t, 1), vfs.NewMem()
 	second := hooked{db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
 		if _, _, err := backup.TakeNext(t.Context(), db, fs, "/b", 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
@@ -109,8 +109,8 @@ func TestOneBackupOfASeriesAtATime(t *testing.T) {
 	}
 }
 
-// TestAPowerCutKeepsACompleteBackup cuts the power before each change of the disk while a new backup replaces an old one.
-func TestAPowerCutKeepsACompleteBackup(t *testing.T) {
+// TestSeries_PowerCutKeepsACompleteBackup cuts the power before each change of the disk while a new backup replaces an old one.
+func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 	db, disk := serve(t, 2), vfs.NewMem()
 	fill(t, db, 10)
 	if _, _, err := backup.TakeNext(t.Context(), db, disk, "/b", 1, daily(1)); err != nil {
@@ -152,7 +152,7 @@ func TestAPowerCutKeepsACompleteBackup(t *testing.T) {
 	wantSeries(t, clones[len(clones)-1], "2030-01-03T040000Z")
 }
 
-func TestTheMetricsOfABackup(t *testing.T) {
+func TestMetrics_DescribeABackup(t *testing.T) {
 	begun := time.Unix(1_900_000_000, 0)
 	m := backup.Manifest{ClusterID: "2ece69755a3c4f0d8d6a7f0b1c2d3e4f", Begun: begun, Completed: begun.Add(90 * time.Second), Entries: 300_000, Bytes: 36_384_512}
 	var got bytes.Buffer

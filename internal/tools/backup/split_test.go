@@ -42,7 +42,7 @@ func split(t *testing.T, db *client.Client, partition string) {
 	t.Fatal("no new partition within a minute")
 }
 
-func TestABackupAfterOrDuringASplitLacksNothing(t *testing.T) {
+func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
 	nodes := vegadbtest.StartCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: nodes.Addrs(), Timeout: 30 * time.Second})
 	if err != nil {

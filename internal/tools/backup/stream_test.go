@@ -40,7 +40,7 @@ func extract(t *testing.T, archive io.Reader, fs vfs.FS, dir string) error {
 	}
 }
 
-func TestAnArchiveIsABackupAlsoWhenLeadersChange(t *testing.T) {
+func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, 300)
 	var forgotten atomic.Int64

@@ -29,7 +29,7 @@ func (e *entries) Next(dst []store.Entry) []store.Entry {
 
 // A newer server may store other types than byte strings. A backup keeps them, and a program that does not know them
 // says so before it has restored half of the entries.
-func TestABackupKeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
+func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	db := serve(t, 1)
 	fill(t, db, 10)
 	fs := vfs.NewMem()
@@ -83,7 +83,7 @@ func TestABackupKeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 }
 
 // Small collections are one entry of a snapshot, and large ones several parts.
-func TestABackupRestoresAllTypes(t *testing.T) {
+func TestBackup_RestoresAllTypes(t *testing.T) {
 	from, to := serve(t, 2), serve(t, 3)
 	do := func(db *client.Client, args ...string) string {
 		t.Helper()

@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestAnAppendOnlyDirectory loads commands that are older than the time to live of their keys.
-func TestAnAppendOnlyDirectory(t *testing.T) {
+// TestAppendOnlyFiles_AreReadFromADirectory loads commands that are older than the time to live of their keys.
+func TestAppendOnlyFiles_AreReadFromADirectory(t *testing.T) {
 	past, future := time.Now().Add(-time.Hour).UnixMilli(), time.Now().Add(time.Hour).UnixMilli()
 	dir := t.TempDir()
 	write := func(name string, lines ...string) {

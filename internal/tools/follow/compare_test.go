@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestASampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
+func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 	const keys = 200
 	var sides [2]redis.Server
 	for i := range sides {

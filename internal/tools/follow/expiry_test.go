@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestUntilWhenCommandsMustArrive gives commands one after the other. The number is the time before which VegaDB must execute the command.
-func TestUntilWhenCommandsMustArrive(t *testing.T) {
+// TestExpiry_TellsUntilWhenCommandsMustArrive gives commands one after the other. The number is the time before which VegaDB must execute the command.
+func TestExpiry_TellsUntilWhenCommandsMustArrive(t *testing.T) {
 	e := newExpiries()
 	for _, step := range []struct {
 		command string

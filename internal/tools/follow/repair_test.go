@@ -49,7 +49,7 @@ func refusing(t *testing.T, answer chan struct{}) redis.Server {
 }
 
 // A Follower that ends now would never look at the key again if the state were behind it.
-func TestTheStateWaitsForRepairs(t *testing.T) {
+func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	answer := make(chan struct{})
 	f := New(Options{Target: refusing(t, answer), Tell: t.Logf})
 	f.ctx, f.id, f.offset = t.Context(), "history", 200

@@ -126,8 +126,8 @@ func snapshotWith(t *testing.T, key, value string) string {
 	return file.String()
 }
 
-// TestAReplayThatIsKilledAnywhereExecutesEachCommandOnce cuts a first Run off after each number of commands, and then loads the files again.
-func TestAReplayThatIsKilledAnywhereExecutesEachCommandOnce(t *testing.T) {
+// TestReplay_ThatIsKilledAnywhereExecutesEachCommandOnce cuts a first Run off after each number of commands, and then loads the files again.
+func TestReplay_ThatIsKilledAnywhereExecutesEachCommandOnce(t *testing.T) {
 	future := time.Now().Add(time.Hour).UnixMilli()
 	r := newReplayRig(t, vegadbtest.Start(t).Addr(),
 		snapshotWith(t, "n", "10")+encode([]string{"INCR n", "SELECT 1", "RPUSH l a", "SWAPDB 0 1", "INCR n", "SELECT 0", "RPUSH l b"}),
@@ -151,7 +151,7 @@ func TestAReplayThatIsKilledAnywhereExecutesEachCommandOnce(t *testing.T) {
 	}
 }
 
-func TestALateTransactionOfAKilledReplayIsNotExecuted(t *testing.T) {
+func TestReplay_LateTransactionOfAKilledReplayIsNotExecuted(t *testing.T) {
 	r := newReplayRig(t, vegadbtest.Start(t).Addr(), encode([]string{"SET x 1", "FLUSHALL", "INCR n"}))
 	late, second := false, error(nil)
 	address, wait := r.intercept(func(name string) bool {
@@ -168,7 +168,7 @@ func TestALateTransactionOfAKilledReplayIsNotExecuted(t *testing.T) {
 	r.expect("GET n", `$"1"`, "DBSIZE", ":1")
 }
 
-func TestAReplayContinuesAfterARefusedCommandOnlyWithTheSameFiles(t *testing.T) {
+func TestReplay_ContinuesAfterARefusedCommandOnlyWithTheSameFiles(t *testing.T) {
 	r := newReplayRig(t, vegadbtest.Start(t).Addr(), encode([]string{"INCR n", "JSON.SET j . 1", "INCR n"}))
 	for range 2 {
 		if err := r.run(); err == nil || !strings.Contains(err.Error(), "JSON.SET") || !strings.Contains(err.Error(), "same command again") {
@@ -187,7 +187,7 @@ func TestAReplayContinuesAfterARefusedCommandOnlyWithTheSameFiles(t *testing.T) 
 	}
 }
 
-func TestAReplayIntoSeveralPartitionsContinuesOnlyAfterAnOrderlyEnd(t *testing.T) {
+func TestReplay_IntoSeveralPartitionsContinuesOnlyAfterAnOrderlyEnd(t *testing.T) {
 	r := newReplayRig(t, vegadbtest.StartCluster(t, 3).Nodes()[0].ProxyAddr(), encode(append([]string{"FLUSHDB"}, slices.Repeat([]string{"INCR a", "INCR b"}, 600)...)))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestASpoolKeepsTheOrder writes more than fits into memory, and reads pieces of any size meanwhile.
-func TestASpoolKeepsTheOrder(t *testing.T) {
+// TestSpool_KeepsTheOrder writes more than fits into memory, and reads pieces of any size meanwhile.
+func TestSpool_KeepsTheOrder(t *testing.T) {
 	s := newSpool()
 	defer s.close()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -46,7 +46,7 @@ func TestASpoolKeepsTheOrder(t *testing.T) {
 	}
 }
 
-func TestASpoolEndsAfterItsData(t *testing.T) {
+func TestSpool_EndsAfterItsData(t *testing.T) {
 	s := newSpool()
 	go s.fill(io.MultiReader(bytes.NewReader([]byte("abc")), brokenReader{}))
 	got, err := io.ReadAll(s)

@@ -97,7 +97,7 @@ func reply(t *rapid.T, op *Op, entry State, version uint64) State {
 	return next
 }
 
-func TestTheSearchAgreesWithTryingEveryOrder(t *testing.T) {
+func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 	for name, kinds := range map[string][]Kind{
 		"registers": {Get, Get, Put, Put, Delete, CompareAndPut},
 		"counters":  {Get, Increment, Increment, Increment},
@@ -123,7 +123,7 @@ func TestTheSearchAgreesWithTryingEveryOrder(t *testing.T) {
 	}
 }
 
-func TestAMinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
+func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 	smaller := 0
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))

@@ -46,7 +46,7 @@ func brokenIn(h History) string {
 	return strings.Join(names, "; ")
 }
 
-func TestEachPromiseIsJudgedByItself(t *testing.T) {
+func TestCheck_EachPromiseIsJudgedByItself(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		h    History
@@ -92,7 +92,7 @@ func TestEachPromiseIsJudgedByItself(t *testing.T) {
 	}
 }
 
-func TestASearchGivenUpIsUnknownAndNeverLegal(t *testing.T) {
+func TestCheck_SearchGivenUpIsUnknownAndNeverLegal(t *testing.T) {
 	s := newSimulation(1, "")
 	h := s.run()
 	for name, o := range map[string]Options{
@@ -111,7 +111,7 @@ func TestASearchGivenUpIsUnknownAndNeverLegal(t *testing.T) {
 	}
 }
 
-func TestTheSmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
+func TestCheck_SmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
 	var h History
 	for i := range int64(200) {
 		v := uint64(i + 1)
@@ -124,7 +124,7 @@ func TestTheSmallestHistoryOfAStaleReadIsAWriteAndTheRead(t *testing.T) {
 	}
 }
 
-func TestAReportCanBeReadByPeopleProgramsAndBrowsers(t *testing.T) {
+func TestCheck_ReportCanBeReadByPeopleProgramsAndBrowsers(t *testing.T) {
 	h := History{at(0, 1, put("old", 1)), at(2, 3, by(1, put("new", 2))), at(4, 5, by(2, got("old", 1)))}
 	r := Check(h, Options{})
 	text := r.String()

@@ -63,7 +63,7 @@ func (m *mapStore) apply(op Op) Reply {
 	return r
 }
 
-func TestAWorkloadOnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
+func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	rec := NewRecorder(Monotonic())
 	store := &mapStore{entries: map[string]State{}, nth: 50}
 	w := Workload{Seed: 3, MaxOps: 6000, OpsPerKey: 100, ValueSize: 40, Levels: []Level{Linearizable, Session, Bounded, Local, Lease}}
@@ -96,7 +96,7 @@ func TestAWorkloadOnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	}
 }
 
-func TestAWorkloadEndsWithItsContextAndLeavesNothingBehind(t *testing.T) {
+func TestWorkload_EndsWithItsContextAndLeavesNothingBehind(t *testing.T) {
 	rec := NewRecorder(Monotonic())
 	ctx, cancel := context.WithCancelCause(t.Context())
 	store := &mapStore{entries: map[string]State{}}
@@ -129,7 +129,7 @@ func (s stopAfter) Do(ctx context.Context, op Op) Reply {
 	return r
 }
 
-func TestWhatIsInFlightBelongsToTheHistory(t *testing.T) {
+func TestWorkload_WhatIsInFlightBelongsToTheHistory(t *testing.T) {
 	var now time.Duration
 	rec := NewRecorder(func() time.Duration { now++; return now })
 	flying := rec.Begin(Op{Client: 1, Kind: Put, Key: "k", Value: "a"})

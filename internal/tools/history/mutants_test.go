@@ -4,7 +4,7 @@ import "testing"
 
 const simSeeds = 60
 
-func TestHistoriesOfACorrectStoreAreLegal(t *testing.T) {
+func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
 	for name, set := range map[string]func(*simulation){
 		"with versions":    func(*simulation) {},
 		"without versions": func(s *simulation) { s.silent = true },
@@ -22,7 +22,7 @@ func TestHistoriesOfACorrectStoreAreLegal(t *testing.T) {
 	}
 }
 
-func TestEachBugIsCaughtInEveryHistoryThatShowsIt(t *testing.T) {
+func TestCheck_EachBugIsCaughtInEveryHistoryThatShowsIt(t *testing.T) {
 	for _, bug := range []string{
 		"stale read", "lost acknowledged write", "early acknowledgement", "double increment", "version used twice",
 		"compare-and-put without the comparison", "read of a write that is then lost", "read of a refused write",
@@ -34,7 +34,7 @@ func TestEachBugIsCaughtInEveryHistoryThatShowsIt(t *testing.T) {
 	})
 }
 
-func TestBugsAreCaughtWithoutVersionsToo(t *testing.T) {
+func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 	for _, bug := range []string{
 		"stale read", "lost acknowledged write", "early acknowledgement", "double increment",
 		"read of a write that is then lost", "read of a refused write",

@@ -16,7 +16,7 @@ func bank(state, request string) (reply, next string) {
 	return "nothing left", state
 }
 
-func TestTransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
+func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 	do := func(reply string) Op {
 		return Op{Kind: Do, Value: "move", Reply: Reply{Got: reply}}
 	}

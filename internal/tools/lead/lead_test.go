@@ -21,8 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestAVegaDBFollowsAnother writes to one node while another copies it, and compares both.
-func TestAVegaDBFollowsAnother(t *testing.T) {
+// TestLead_VegaDBFollowsAnother writes to one node while another copies it, and compares both.
+func TestLead_VegaDBFollowsAnother(t *testing.T) {
 	first, second := redis.Server{Address: vegadbtest.Start(t).Addr()}, redis.Server{Address: vegadbtest.Start(t).Addr()}
 	open := func(s redis.Server) *client.Client {
 		db, err := client.Open(t.Context(), client.Options{Addresses: []string{s.Address}})
@@ -99,7 +99,7 @@ func TestAVegaDBFollowsAnother(t *testing.T) {
 	}
 }
 
-func TestNothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
+func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.T) {
 	node := redis.Server{Address: vegadbtest.Start(t).Addr()}
 	must := func(err error) {
 		t.Helper()

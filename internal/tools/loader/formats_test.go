@@ -19,7 +19,7 @@ func show(records []Record, bad []*LineError) string {
 	return strings.Join(parts, " ")
 }
 
-func TestFormatsAreReadAsDescribed(t *testing.T) {
+func TestFormats_AreReadAsDescribed(t *testing.T) {
 	for _, c := range []struct {
 		name, text, want string
 		o                Options
@@ -68,7 +68,7 @@ func TestFormatsAreReadAsDescribed(t *testing.T) {
 	}
 }
 
-func TestUnknownColumnIsRefusedWithTheOnesThereAre(t *testing.T) {
+func TestFormats_UnknownColumnIsRefusedWithTheOnesThereAre(t *testing.T) {
 	in, err := NewInput(strings.NewReader("id,name\n1,2\n"), Options{Name: "f.csv", KeyColumn: "ident"})
 	if err != nil {
 		t.Fatal(err)
@@ -80,7 +80,7 @@ func TestUnknownColumnIsRefusedWithTheOnesThereAre(t *testing.T) {
 	}
 }
 
-func TestLineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
+func TestFormats_LineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
 	const limit = 100_000 // above the reader's own buffer
 	for _, c := range []struct {
 		format Format
@@ -107,20 +107,20 @@ func TestLineAboveTheLimitIsNamedAndTheNextOneRead(t *testing.T) {
 	}
 }
 
-func TestCSVNewlinesInQuotesDoNotShiftLineNumbers(t *testing.T) {
+func TestFormats_CSVNewlinesInQuotesDoNotShiftLineNumbers(t *testing.T) {
 	records, bad := readAll(t, []byte("\"a\n\n\nb\",1\nc,2\nd\n"), Options{Format: CSV})
 	if got := show(records, bad); got != "1:a\n\n\nb=1 5:c=2 !6" {
 		t.Fatal(got)
 	}
 }
 
-func TestDamagedCompressionIsAnError(t *testing.T) {
+func TestFormats_DamagedCompressionIsAnError(t *testing.T) {
 	if _, err := NewInput(strings.NewReader("\x1F\x8Bnot really"), Options{Name: "f.gz"}); err == nil {
 		t.Fatal("opened")
 	}
 }
 
-func TestDetectFormat(t *testing.T) {
+func TestDetectFormat_RecognisesEachFormat(t *testing.T) {
 	for name, want := range map[string]Format{
 		"a.jsonl": JSONL, "a.NDJSON.gz": JSONL, "a.csv.zst": CSV, "dir.csv/a.tsv": TSV,
 		"words.txt": Lines, "words": Auto, "/usr/share/dict/american-english": Auto, "-": Auto,

@@ -67,7 +67,7 @@ func manyLines(n int) string {
 	return b.String()
 }
 
-func TestLoadStoresEveryRecordOnce(t *testing.T) {
+func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 	m := newMemory()
 	p, err := loadText(t, manyLines(1003), Lines, m, func(o *LoadOptions) { o.Prefix = "p:" })
 	if err != nil {
@@ -78,7 +78,7 @@ func TestLoadStoresEveryRecordOnce(t *testing.T) {
 	}
 }
 
-func TestLoadStopsAtABadLineWithAllBeforeItStored(t *testing.T) {
+func TestLoad_StopsAtABadLineWithAllBeforeItStored(t *testing.T) {
 	m := newMemory()
 	_, err := loadText(t, "a\t1\nb\t2\nbad\nc\t3\n", TSV, m, nil)
 	var bad *LineError
@@ -90,7 +90,7 @@ func TestLoadStopsAtABadLineWithAllBeforeItStored(t *testing.T) {
 	}
 }
 
-func TestLoadSkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
+func TestLoad_SkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
 	m := newMemory()
 	m.refuse = func(key string) error {
 		if key == "b" {
@@ -113,7 +113,7 @@ func TestLoadSkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
 	}
 }
 
-func TestLoadStopsAtARefusedRecordAndNamesItsLine(t *testing.T) {
+func TestLoad_StopsAtARefusedRecordAndNamesItsLine(t *testing.T) {
 	m := newMemory()
 	m.refuse = func(key string) error {
 		if key == "key500" {
@@ -128,7 +128,7 @@ func TestLoadStopsAtARefusedRecordAndNamesItsLine(t *testing.T) {
 	}
 }
 
-func TestLoadRetriesABatchWhereAllowed(t *testing.T) {
+func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 	m := newMemory()
 	m.failing = 5
 	retry := func(err error, attempt int) (time.Duration, bool) { return 0, errors.Is(err, errDown) && attempt < 10 }
@@ -145,7 +145,7 @@ func TestLoadRetriesABatchWhereAllowed(t *testing.T) {
 	}
 }
 
-func TestLoadSettlesExpiry(t *testing.T) {
+func TestLoad_SettlesExpiry(t *testing.T) {
 	m := newMemory()
 	text := "key\tvalue\texpire_at_ms\tttl_ms\n" + "past\t1\t999\t\n" + "future\t1\t5000\t\n" + "own\t1\t\t70\n" + "none\t1\t\t\n"
 	p, err := loadText(t, text, TSV, m, func(o *LoadOptions) { o.TTL = time.Second })
@@ -160,7 +160,7 @@ func TestLoadSettlesExpiry(t *testing.T) {
 	}
 }
 
-func TestLoadEndsWhenItsContextDoes(t *testing.T) {
+func TestLoad_EndsWhenItsContextDoes(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	in, err := NewInput(endless{}, Options{Name: "f", Format: Lines})
 	if err != nil {
@@ -192,7 +192,7 @@ func (endless) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestLoadKeepsMemoryBounded(t *testing.T) {
+func TestLoad_KeepsMemoryBounded(t *testing.T) {
 	const size = 32 << 20
 	in, err := NewInput(io.LimitReader(endless{}, size), Options{Name: "f", Format: Lines})
 	if err != nil {

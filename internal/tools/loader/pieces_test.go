@@ -49,7 +49,7 @@ func manyPieces(t rdb.Type) *rdb.Value {
 	return v
 }
 
-func TestEachTypeIsTheSameInPieces(t *testing.T) {
+func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
 	db := openNode(t)
 	for kind := rdb.List; kind <= rdb.StreamType; kind++ {
 		want := manyPieces(kind)
@@ -67,7 +67,7 @@ func TestEachTypeIsTheSameInPieces(t *testing.T) {
 	}
 }
 
-func TestAStreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
+func TestPieces_StreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
 	k := &remoteKey{ctx: t.Context(), db: openNode(t), key: []byte("large")}
 	k.addEntries(manyPieces(rdb.StreamType).Stream)
 	for _, command := range []string{
@@ -83,7 +83,7 @@ func TestAStreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
 	}
 }
 
-func TestAListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
+func TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
 	db, v := openNode(t), rdb.Value{Type: rdb.List}
 	for i := range 130 {
 		v.Elements = append(v.Elements, rdb.Element{Value: bytes.Repeat([]byte{byte(i)}, 1<<20)})

@@ -9,7 +9,7 @@ import (
 )
 
 // Redis does not start on a file that has a key twice.
-func TestASnapshotForRedisHasEachKeyOnce(t *testing.T) {
+func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 	var file bytes.Buffer
 	w, err := NewWriter(&file, RDB)
 	if err != nil {
@@ -34,7 +34,7 @@ func TestASnapshotForRedisHasEachKeyOnce(t *testing.T) {
 	}
 }
 
-func TestAPrefixLeavesAKeyInItsDatabase(t *testing.T) {
+func TestRDB_PrefixLeavesAKeyInItsDatabase(t *testing.T) {
 	var b batch
 	b.add("old:", &Record{Key: database.AppendKey(nil, 3, []byte("a"))})
 	b.seal()

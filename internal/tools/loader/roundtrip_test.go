@@ -48,7 +48,7 @@ func anyBytes() *rapid.Generator[[]byte] {
 	)
 }
 
-func TestWhatIsDumpedIsLoadedByteByByte(t *testing.T) {
+func TestDump_WhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 	for _, f := range []Format{JSONL, TSV, CSV} {
 		for _, extension := range []string{"", ".gz", ".zst"} {
 			t.Run(string(f)+extension, rapid.MakeCheck(func(t *rapid.T) {
@@ -91,7 +91,7 @@ func TestWhatIsDumpedIsLoadedByteByByte(t *testing.T) {
 	}
 }
 
-func TestDumpGetsItsNameOnlyWhenItIsWhole(t *testing.T) {
+func TestDump_GetsItsNameOnlyWhenItIsWhole(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "dump.jsonl")
 	record := Record{Key: []byte("k"), Value: []byte("v")}

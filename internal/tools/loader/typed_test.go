@@ -17,7 +17,7 @@ const typedLines = `{"key":"l","value_type":"list","value":["a","","b"],"expire_
 {"key":"text","value":"v"}
 `
 
-func TestTypedValuesKeepTheirForm(t *testing.T) {
+func TestTypedValues_KeepTheirForm(t *testing.T) {
 	for _, format := range []Format{JSONL, RDB} {
 		in, err := NewInput(strings.NewReader(typedLines), Options{Name: "x.jsonl"})
 		if err != nil {
@@ -59,7 +59,7 @@ func copyAll(t *testing.T, in Reader, out io.Writer, f Format) {
 	}
 }
 
-func TestWhatJSONCannotHoldIsAPayload(t *testing.T) {
+func TestTypedValues_WhatJSONCannotHoldIsAPayload(t *testing.T) {
 	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}})
 	var file bytes.Buffer
 	w := newJSONLWriter(&file)
@@ -88,7 +88,7 @@ func TestWhatJSONCannotHoldIsAPayload(t *testing.T) {
 	}
 }
 
-func TestDescribeShowsTheElements(t *testing.T) {
+func TestDescribe_ShowsTheElements(t *testing.T) {
 	entries := []rdb.StreamEntry{
 		{ID: rdb.StreamID{Ms: 1}, Fields: bytes.Fields([]byte("b 1 a 2"))},
 		{ID: rdb.StreamID{Ms: 1, Seq: 1}, Fields: bytes.Fields([]byte("c 3"))},

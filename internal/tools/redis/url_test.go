@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAddresses(t *testing.T) {
+func TestAddress_IsParsedInEachForm(t *testing.T) {
 	for text, want := range map[string]string{
 		"old":                          "old:6379  ",
 		"redis://old:7000":             "old:7000  ",

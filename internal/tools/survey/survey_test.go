@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestASurveyOfVegaDB uses VegaDB as the old server, because it has all commands that a survey needs.
-func TestASurveyOfVegaDB(t *testing.T) {
+// TestSurvey_DescribesVegaDB uses VegaDB as the old server, because it has all commands that a survey needs.
+func TestSurvey_DescribesVegaDB(t *testing.T) {
 	server := redis.Server{Address: vegadbtest.Start(t).Addr()}
 	c, err := server.Dial(t.Context())
 	if err != nil {

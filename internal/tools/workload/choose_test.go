@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestZipfianRanksFollowTheLaw(t *testing.T) {
+func TestZipfian_RanksFollowTheLaw(t *testing.T) {
 	const n, draws = 1000, 2_000_000
 	z := newZipf(ZipfExponent)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -32,7 +32,7 @@ func TestZipfianRanksFollowTheLaw(t *testing.T) {
 	}
 }
 
-func TestZipfianIsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
+func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 	z := newZipf(ZipfExponent)
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int64{1, 2, 3, 1e6, 1e12} {
@@ -63,7 +63,7 @@ func TestZipfianIsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 	}
 }
 
-func TestPermutationReachesEveryRecordOnce(t *testing.T) {
+func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(1, 5000).Draw(t, "n")
 		p := newPermutation(n)
@@ -78,7 +78,7 @@ func TestPermutationReachesEveryRecordOnce(t *testing.T) {
 	})
 }
 
-func TestPopularRecordsAreScattered(t *testing.T) {
+func TestPopularRecords_AreScattered(t *testing.T) {
 	// The hundred most popular of a million must not stand together.
 	p := newPermutation(1e6)
 	var tenths [10]int
@@ -92,7 +92,7 @@ func TestPopularRecordsAreScattered(t *testing.T) {
 	}
 }
 
-func TestLatestPrefersTheNewest(t *testing.T) {
+func TestLatest_PrefersTheNewest(t *testing.T) {
 	c := newChooser(Latest, rand.New(rand.NewPCG(5, 6)), 1000)
 	newest, oldHalf := 0, 0
 	for range 100_000 {
@@ -109,7 +109,7 @@ func TestLatestPrefersTheNewest(t *testing.T) {
 	}
 }
 
-func TestUniformIsFlat(t *testing.T) {
+func TestUniform_IsFlat(t *testing.T) {
 	c := newChooser(Uniform, rand.New(rand.NewPCG(7, 8)), 100)
 	var counts [100]int
 	for range 100_000 {
@@ -122,7 +122,7 @@ func TestUniformIsFlat(t *testing.T) {
 	}
 }
 
-func TestMixesHaveTheProportionsOfYCSB(t *testing.T) {
+func TestMixes_HaveTheProportionsOfYCSB(t *testing.T) {
 	for name, want := range map[string]map[Kind]float64{
 		"a": {Read: .5, Update: .5}, "b": {Read: .95, Update: .05}, "C": {Read: 1},
 		"d": {Read: .95, Insert: .05}, "e": {Scan: .95, Insert: .05}, "F": {Read: .5, ReadModifyWrite: .5},

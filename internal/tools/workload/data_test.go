@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestKeysHaveTheSizeAskedForAndDiffer(t *testing.T) {
+func TestKeys_HaveTheSizeAskedForAndDiffer(t *testing.T) {
 	if got := string(appendKey(nil, 42, 16)); got != "user000000000042" {
 		t.Fatal(got)
 	}
@@ -21,7 +21,7 @@ func TestKeysHaveTheSizeAskedForAndDiffer(t *testing.T) {
 	}
 }
 
-func TestSizesParse(t *testing.T) {
+func TestSizes_Parse(t *testing.T) {
 	for text, want := range map[string]Sizes{"0": {0, 0}, "100": {100, 100}, "64-1024": {64, 1024}} {
 		got, err := ParseSizes(text)
 		if err != nil || got != want || got.String() != text {
@@ -35,7 +35,7 @@ func TestSizesParse(t *testing.T) {
 	}
 }
 
-func TestVerificationNoticesEveryChange(t *testing.T) {
+func TestVerification_NoticesEveryChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sizes := Sizes{checksumBytes, 200}
 		v := newValues(sizes, true, rand.New(rand.NewPCG(1, rapid.Uint64().Draw(t, "seed"))), newPool(1, sizes))
@@ -54,7 +54,7 @@ func TestVerificationNoticesEveryChange(t *testing.T) {
 	})
 }
 
-func TestRecordsBecomeVisibleInOrder(t *testing.T) {
+func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	r := newRecords(10)
 	a, b, c := r.claim(), r.claim(), r.claim()
 	r.settle(c)
@@ -68,7 +68,7 @@ func TestRecordsBecomeVisibleInOrder(t *testing.T) {
 	}
 }
 
-func TestReceiptsKeepTheHighestVersion(t *testing.T) {
+func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	var r receipts
 	var callers sync.WaitGroup
 	for i := range uint64(4) {

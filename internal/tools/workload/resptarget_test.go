@@ -143,7 +143,7 @@ func (s *respServer) execute(w *resp.Writer, args [][]byte) {
 	}
 }
 
-func TestMixesRunOverRESP(t *testing.T) {
+func TestRESP_MixesRunOverRESP(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		mix         string
@@ -182,7 +182,7 @@ func cmpOr(n, otherwise int) int {
 	return otherwise
 }
 
-func TestRESPConnectsAnewAfterAnError(t *testing.T) {
+func TestRESP_ConnectsAnewAfterAnError(t *testing.T) {
 	for _, connections := range []int{0, 1} {
 		server := startRESPServer(t)
 		target := NewRESP(RESPOptions{Address: server.listener.Addr().String(), Connections: connections}, 2)
@@ -211,7 +211,7 @@ func TestRESPConnectsAnewAfterAnError(t *testing.T) {
 	}
 }
 
-func TestRESPAuthenticates(t *testing.T) {
+func TestRESP_Authenticates(t *testing.T) {
 	server := startRESPServer(t)
 	server.password = "right"
 	for password, want := range map[string]string{"right": "", "wrong": "WRONGPASS"} {
@@ -231,7 +231,7 @@ func TestRESPAuthenticates(t *testing.T) {
 	}
 }
 
-func TestLargePipelinesDoNotWaitForEachOther(t *testing.T) {
+func TestRESP_LargePipelinesDoNotWaitForEachOther(t *testing.T) {
 	// Requests and replies of many MiB at once: whoever only writes, or only
 	// reads, is stuck when the buffers between are full.
 	server := startRESPServer(t)

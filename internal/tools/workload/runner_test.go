@@ -90,7 +90,7 @@ func testConfig(t *testing.T, mix string) Config {
 	return Config{Mix: m, Records: 500, KeySize: 16, ValueSizes: Sizes{16, 64}, Callers: 4, Load: true, Count: 4000, Seed: 1}
 }
 
-func TestRunDoesWhatWasAskedFor(t *testing.T) {
+func TestRun_DoesWhatWasAskedFor(t *testing.T) {
 	for _, mix := range []string{"a", "b", "c", "d", "e", "f"} {
 		for _, group := range []struct{ batch, pipeline int }{{1, 1}, {10, 1}, {1, 10}} {
 			if mix == "e" && group.batch > 1 {
@@ -125,7 +125,7 @@ func TestRunDoesWhatWasAskedFor(t *testing.T) {
 	}
 }
 
-func TestTheSameSeedAsksForTheSame(t *testing.T) {
+func TestRun_SameSeedAsksForTheSame(t *testing.T) {
 	run := func(seed uint64) [kinds]int64 {
 		server := newFakeServer()
 		cfg := testConfig(t, "a")
@@ -144,7 +144,7 @@ func TestTheSameSeedAsksForTheSame(t *testing.T) {
 	}
 }
 
-func TestVerificationFindsLostWrites(t *testing.T) {
+func TestVerification_FindsLostWrites(t *testing.T) {
 	server := newFakeServer()
 	server.forget = true
 	cfg := testConfig(t, "a")
@@ -158,7 +158,7 @@ func TestVerificationFindsLostWrites(t *testing.T) {
 	}
 }
 
-func TestVerificationFindsVanishedAndDamagedRecords(t *testing.T) {
+func TestVerification_FindsVanishedAndDamagedRecords(t *testing.T) {
 	server := newFakeServer()
 	cfg := testConfig(t, "c")
 	cfg.Verify = true
@@ -180,7 +180,7 @@ func TestVerificationFindsVanishedAndDamagedRecords(t *testing.T) {
 	}
 }
 
-func TestOpenLoopCountsTheTimeRequestsHadToWait(t *testing.T) {
+func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		// One caller, 100 requests per second, 1 ms each, but the 50th takes a second.
@@ -210,7 +210,7 @@ func TestOpenLoopCountsTheTimeRequestsHadToWait(t *testing.T) {
 	})
 }
 
-func TestClosedLoopHoldsItsDurationAndWarmsUp(t *testing.T) {
+func TestClosedLoop_HoldsItsDurationAndWarmsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.delay = func(int64) time.Duration { return time.Millisecond }
@@ -234,7 +234,7 @@ func TestClosedLoopHoldsItsDurationAndWarmsUp(t *testing.T) {
 	})
 }
 
-func TestErrorsAreCountedAndTheLoadGoesOn(t *testing.T) {
+func TestRun_ErrorsAreCountedAndTheLoadGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.err = func(call int64) error {
@@ -259,7 +259,7 @@ func TestErrorsAreCountedAndTheLoadGoesOn(t *testing.T) {
 	})
 }
 
-func TestRunIsGivenUpWhenNothingSucceedsAnyMore(t *testing.T) {
+func TestRun_IsGivenUpWhenNothingSucceedsAnyMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := errors.New("server down")
 		server := newFakeServer()
@@ -285,7 +285,7 @@ func TestRunIsGivenUpWhenNothingSucceedsAnyMore(t *testing.T) {
 	})
 }
 
-func TestLoadPhaseInsistsUntilEveryRecordIsThere(t *testing.T) {
+func TestLoadPhase_InsistsUntilEveryRecordIsThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.err = func(call int64) error {
@@ -303,7 +303,7 @@ func TestLoadPhaseInsistsUntilEveryRecordIsThere(t *testing.T) {
 	})
 }
 
-func TestInterruptedRunReportsWhatItDid(t *testing.T) {
+func TestRun_InterruptedRunReportsWhatItDid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.delay = func(int64) time.Duration { return time.Millisecond }
@@ -322,7 +322,7 @@ func TestInterruptedRunReportsWhatItDid(t *testing.T) {
 	})
 }
 
-func TestContradictionsAreRefused(t *testing.T) {
+func TestRun_ContradictionsAreRefused(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"no records": func(c *Config) { c.Records = 0 }, "no callers": func(c *Config) { c.Callers = 0 },
 		"batch and pipeline": func(c *Config) { c.Batch, c.Pipeline = 2, 2 },
@@ -338,7 +338,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 	}
 }
 
-func TestReportIsJSONAndPlots(t *testing.T) {
+func TestReport_IsJSONAndPlots(t *testing.T) {
 	cfg := testConfig(t, "f")
 	report, err := Run(context.Background(), newFakeServer(), cfg)
 	if err != nil {

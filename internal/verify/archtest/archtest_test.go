@@ -8,7 +8,7 @@ import (
 // The module's root, seen from this package.
 const root = "../../.."
 
-func TestImportsPointOneWay(t *testing.T) {
+func TestImports_PointOneWay(t *testing.T) {
 	files, err := readModule(root)
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
-func TestEveryPackageHasItsContractInOnePlace(t *testing.T) {
+func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
 	files, err := readModule(root)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestEveryPackageHasItsContractInOnePlace(t *testing.T) {
 	}
 }
 
-func TestTheRulesCatchEachKindOfViolation(t *testing.T) {
+func TestRules_CatchEachKindOfViolation(t *testing.T) {
 	file := func(pkg string, imports ...string) sourceFile {
 		return sourceFile{Path: pkg + "/x.go", Package: pkg, Imports: imports}
 	}

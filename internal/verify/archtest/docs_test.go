@@ -11,7 +11,7 @@ import (
 // link matches the target of a Markdown link.
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
-func TestLinksBetweenThePagesLeadSomewhere(t *testing.T) {
+func TestLinks_BetweenThePagesLeadSomewhere(t *testing.T) {
 	var pages []string
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
@@ -44,7 +44,7 @@ func TestLinksBetweenThePagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-func TestEachDecisionHasItsOwnNumber(t *testing.T) {
+func TestDecisions_EachDecisionHasItsOwnNumber(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(root, "docs/decisions/*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no decisions found (%v)", err)

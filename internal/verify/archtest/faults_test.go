@@ -45,7 +45,7 @@ func testsOfModule(t *testing.T) map[string][]string {
 	return packages
 }
 
-func TestPagesNameOnlyTestsThatExist(t *testing.T) {
+func TestPages_NameOnlyTestsThatExist(t *testing.T) {
 	packages := testsOfModule(t)
 	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
 	if err != nil {
@@ -72,7 +72,7 @@ func TestPagesNameOnlyTestsThatExist(t *testing.T) {
 	}
 }
 
-func TestEachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
+func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 	page := filepath.Join(root, "docs/reliability.md")
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -83,7 +83,7 @@ func TestEachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 	}
 }
 
-func TestAFaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
+func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test"}}
 	var rows strings.Builder
 	rows.WriteString("| fault | guarantee | test | command | last run |\n| --- | --- | --- | --- | --- |\n")

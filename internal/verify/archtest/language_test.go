@@ -29,9 +29,9 @@ var riddles = []struct {
 
 func riddle(phrase string) *regexp.Regexp { return regexp.MustCompile(`(?i)\b(` + phrase + `)\b`) }
 
-// TestCommentsMessagesAndPagesAreNoRiddles looks for the phrases in comments, strings and pages. Tests and decisions,
+// TestLanguage_CommentsMessagesAndPagesAreNoRiddles looks for the phrases in comments, strings and pages. Tests and decisions,
 // which are kept as they were written, are left out.
-func TestCommentsMessagesAndPagesAreNoRiddles(t *testing.T) {
+func TestLanguage_CommentsMessagesAndPagesAreNoRiddles(t *testing.T) {
 	found := map[string][]string{}
 	check := func(place, where, text string) {
 		text = strings.Join(strings.Fields(text), " ")

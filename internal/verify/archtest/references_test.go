@@ -13,8 +13,8 @@ import (
 // reference matches "see Name" in a comment, where Name is an exported identifier.
 var reference = regexp.MustCompile(`\bsee ([A-Z][a-z]+[A-Z]\w*)\b`)
 
-// TestCommentsReferToIdentifiersThatExist holds "see Name" to a declaration of that name somewhere in the module.
-func TestCommentsReferToIdentifiersThatExist(t *testing.T) {
+// TestComments_ReferToIdentifiersThatExist holds "see Name" to a declaration of that name somewhere in the module.
+func TestComments_ReferToIdentifiersThatExist(t *testing.T) {
 	files, err := readModule(root)
 	if err != nil {
 		t.Fatal(err)

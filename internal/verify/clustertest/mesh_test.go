@@ -86,7 +86,7 @@ const (
 	short = 100 * time.Millisecond
 )
 
-func TestTheMeshHoldsOneDirectionAndDeliversLater(t *testing.T) {
+func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
@@ -114,7 +114,7 @@ func TestTheMeshHoldsOneDirectionAndDeliversLater(t *testing.T) {
 	}
 }
 
-func TestTheMeshBreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
+func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
@@ -134,7 +134,7 @@ func TestTheMeshBreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	}
 }
 
-func TestTheMeshDelaysAndSlows(t *testing.T) {
+func TestMesh_DelaysAndSlows(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
@@ -161,7 +161,7 @@ func TestTheMeshDelaysAndSlows(t *testing.T) {
 	}
 }
 
-func TestTheMeshPassesOnWhereAStreamEnds(t *testing.T) {
+func TestMesh_PassesOnWhereAStreamEnds(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
@@ -175,7 +175,7 @@ func TestTheMeshPassesOnWhereAStreamEnds(t *testing.T) {
 	}
 }
 
-func TestAClosedMeshLeavesNothingBehind(t *testing.T) {
+func TestMesh_ClosedMeshLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	to := peer(t, m, 2)

@@ -45,7 +45,7 @@ func echoIfAsked() {
 	}
 }
 
-func TestNamespacesDropPacketsInOneDirection(t *testing.T) {
+func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	t.Parallel()
 	ns, err := newNamespaces(t)
 	if err != nil {

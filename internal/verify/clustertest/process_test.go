@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// panicEnv makes TestDies start a server and panic.
+// panicEnv makes TestHelper_Dies start a server and panic.
 const panicEnv = "VEGADB_TEST_PANIC"
 
-func TestDies(t *testing.T) {
+func TestHelper_Dies(t *testing.T) {
 	if os.Getenv(panicEnv) == "" {
-		t.Skip("for TestAServerDiesWithATestThatPanics only")
+		t.Skip("for TestServer_DiesWithATestThatPanics only")
 	}
 	c := Start(t, Options{})
 	fmt.Printf("\nserver %d\n", c.Node(1).process.cmd.Process.Pid)
@@ -28,11 +28,11 @@ func TestDies(t *testing.T) {
 	select {}
 }
 
-func TestAServerDiesWithATestThatPanics(t *testing.T) {
+func TestServer_DiesWithATestThatPanics(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run", "^TestDies$")
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run", "^TestHelper_Dies$")
 	cmd.Env = append(os.Environ(), panicEnv+"=1", "TMPDIR="+t.TempDir())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -61,7 +61,7 @@ func TestAServerDiesWithATestThatPanics(t *testing.T) {
 	}
 }
 
-func TestAServerThatEndsByItselfIsNoticed(t *testing.T) {
+func TestServer_ThatEndsByItselfIsNoticed(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	n := c.Node(1)

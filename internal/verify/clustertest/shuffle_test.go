@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestFramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
+func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 	hello := make([]byte, helloBytes)
 	copy(hello, helloMagic)
 	hello[helloPurpose] = forFrames

@@ -26,7 +26,7 @@ var (
 // atMost is the number of reported differences after which the test ends.
 const atMost = 100
 
-func TestRepliesAndDataAreRediss(t *testing.T) {
+func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
 	g, c := readGrammar(t), newComparison(t)
 	c.skipUnknown(g)
 	seed := *firstSeed

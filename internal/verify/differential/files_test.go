@@ -85,9 +85,9 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 // setsInAFile is the number of data sets that share the files of one server.
 const setsInAFile = 500
 
-// TestRandomDataMovesByFiles lets real servers write snapshots and append-only files of generated data sets, loads both into VegaDB, and
+// TestFiles_RandomDataMovesByFiles lets real servers write snapshots and append-only files of generated data sets, loads both into VegaDB, and
 // starts a real server on VegaDB's dump.
-func TestRandomDataMovesByFiles(t *testing.T) {
+func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		g, first, keys := readGrammar(t), cmp.Or(*firstSeed, uint64(time.Now().UnixMilli())), int64(0)
 		for seed := first; seed < first+uint64(*sequences) && !t.Failed(); seed += setsInAFile {
@@ -175,7 +175,7 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 }
 
 // Redis 8 has the module vectorset built in.
-func TestFilesWithValuesOfModules(t *testing.T) {
+func TestFiles_MayHaveValuesOfModules(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir())
 		old.Do("DEBUG", "POPULATE", "100")
@@ -191,7 +191,7 @@ func TestFilesWithValuesOfModules(t *testing.T) {
 }
 
 // Nodes of a cluster write the size of each slot.
-func TestFilesOfClusterNodes(t *testing.T) {
+func TestFiles_OfClusterNodesAreRead(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", freePort(t))
 		old.Do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")

@@ -18,7 +18,7 @@ import (
 )
 
 // The old server names the database of its commands only when it changes. A Follower that continues after another one must know it.
-func TestANewFollowerContinuesInTheSameDatabase(t *testing.T) {
+func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 	for _, program := range servers() {
 		t.Run(strings.ReplaceAll(strings.Trim(filepath.Dir(filepath.Dir(program)), "/"), "/", "-"), func(t *testing.T) {
 			port := freePort(t)

@@ -25,7 +25,7 @@ func servers() []string {
 	return strings.FieldsFunc(os.Getenv("MIGRATE_SERVERS"), func(r rune) bool { return r == ':' })
 }
 
-func TestAFollowerHasWhatTheOldServerHas(t *testing.T) {
+func TestFollower_HasWhatTheOldServerHas(t *testing.T) {
 	eachServer(t, followGenerated)
 }
 

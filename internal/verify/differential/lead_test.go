@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestRealReplicasFollowVegaDB lets an old server follow VegaDB (REPLICAOF) while VegaDB executes generated commands, and compares both.
-func TestRealReplicasFollowVegaDB(t *testing.T) {
+// TestLead_RealReplicasFollowVegaDB lets an old server follow VegaDB (REPLICAOF) while VegaDB executes generated commands, and compares both.
+func TestLead_RealReplicasFollowVegaDB(t *testing.T) {
 	eachServer(t, leadGenerated)
 }
 

@@ -29,9 +29,9 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
 
-// TestEveryKeyMovesInAndOut moves keys of all types by files: from an old server to VegaDB (--import), and from there to a new server of the old
+// TestMove_EveryKeyMovesInAndOut moves keys of all types by files: from an old server to VegaDB (--import), and from there to a new server of the old
 // kind. Then it compares all keys of the first server and of the last one.
-func TestEveryKeyMovesInAndOut(t *testing.T) {
+func TestMove_EveryKeyMovesInAndOut(t *testing.T) {
 	eachServer(t, moveAll)
 }
 

@@ -136,9 +136,9 @@ func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
 	return goredis.NewClient(o)
 }
 
-// TestSwitchingUnderLoadLosesNoWrite moves from an old server to VegaDB with vega-client follow and --switch, while programs with go-redis and ioredis
+// TestSwitch_UnderLoadLosesNoWrite moves from an old server to VegaDB with vega-client follow and --switch, while programs with go-redis and ioredis
 // increment counters all the time. Afterwards the counters must have the sum of all acknowledged increments, and no program may have waited for a second.
-func TestSwitchingUnderLoadLosesNoWrite(t *testing.T) {
+func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 	for _, program := range servers() {
 		for name, start := range oldWorlds {
 			t.Run(filepath.Base(filepath.Dir(filepath.Dir(program)))+"/"+name, func(t *testing.T) { switchUnderLoad(t, start(t, program)) })

@@ -195,7 +195,7 @@ func show(all map[string]string) string {
 }
 
 // The strictest power cut of a real directory leaves what the model in memory says.
-func TestAPowerCutLeavesWhatTheModelSays(t *testing.T) {
+func TestPowerCut_LeavesWhatTheModelSays(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -222,7 +222,7 @@ func TestAPowerCutLeavesWhatTheModelSays(t *testing.T) {
 }
 
 // A lax cut keeps what was synced, and of each sector and name what was or what is.
-func TestALaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
+func TestPowerCut_LaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(60) {
 		root := filepath.Join(t.TempDir(), "data")
@@ -288,7 +288,7 @@ func TestALaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
 }
 
 // What is written while a sync is under way belongs to the next one.
-func TestWhatIsWrittenDuringASyncIsKeptByTheNextOne(t *testing.T) {
+func TestPowerCut_WhatIsWrittenDuringASyncIsKeptByTheNextOne(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "data")
 	if err := os.MkdirAll(root, 0o700); err != nil {
 		t.Fatal(err)

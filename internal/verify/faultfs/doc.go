@@ -6,7 +6,7 @@
 //	go build -tags faultfs ./cmd/server
 //
 // Only one file of package app, with this build tag, imports this package
-// (TestAReleaseContainsNothingOfIt). A server built in this way has +faultfs in its version and prints a
+// (TestRelease_ContainsNothingOfIt). A server built in this way has +faultfs in its version and prints a
 // warning at start. It behaves like any other server unless the environment variable [Variable] contains
 // the path of a unix socket. A test listens on this socket ([Listen]). The server gets its [Orders] from
 // the test before it uses its data directory, and obeys new orders at once. If the socket closes, the last

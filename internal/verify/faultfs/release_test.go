@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestAReleaseContainsNothingOfIt lists what the programs are made of, as they are released and with the tag.
-func TestAReleaseContainsNothingOfIt(t *testing.T) {
+// TestRelease_ContainsNothingOfIt lists what the programs are made of, as they are released and with the tag.
+func TestRelease_ContainsNothingOfIt(t *testing.T) {
 	const us = "github.com/prakashpandey/vegadb/internal/verify/faultfs"
 	for tags, want := range map[string]bool{"": false, "faultfs": true} {
 		out, err := exec.Command("go", "list", "-deps", "-tags", tags, "github.com/prakashpandey/vegadb/cmd/...").CombinedOutput()

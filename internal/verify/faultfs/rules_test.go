@@ -35,7 +35,7 @@ func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 	return c, w
 }
 
-func TestRulesStrikeTheOperationsThatTheyName(t *testing.T) {
+func TestRules_StrikeTheOperationsThatTheyName(t *testing.T) {
 	root := t.TempDir()
 	c, w := connected(t, root, Orders{Rules: []Rule{
 		{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Skip: 1, Count: 1, Action: Fail, Errno: syscall.EIO},
@@ -70,7 +70,7 @@ func TestRulesStrikeTheOperationsThatTheyName(t *testing.T) {
 	}
 }
 
-func TestAnOperationStallsUntilOtherOrdersCome(t *testing.T) {
+func TestRules_OperationStallsUntilOtherOrdersCome(t *testing.T) {
 	root := t.TempDir()
 	c, w := connected(t, root, Orders{Rules: []Rule{{Kinds: []vfs.Kind{vfs.OpCreate}, Action: Stall}}})
 	var created sync.WaitGroup
@@ -101,7 +101,7 @@ func TestAnOperationStallsUntilOtherOrdersCome(t *testing.T) {
 	}
 }
 
-func TestAKillStrikesBeforeTheOperationOrAfterIt(t *testing.T) {
+func TestRules_KillStrikesBeforeTheOperationOrAfterIt(t *testing.T) {
 	for _, after := range []bool{false, true} {
 		root := t.TempDir()
 		r := newRules(root)
@@ -133,7 +133,7 @@ func TestAKillStrikesBeforeTheOperationOrAfterIt(t *testing.T) {
 	}
 }
 
-func TestTheWallClockIsMovedAndTheMonotonicIsNot(t *testing.T) {
+func TestRules_WallClockIsMovedAndTheMonotonicIsNot(t *testing.T) {
 	c, w := connected(t, t.TempDir(), Orders{})
 	before := w.Elapsed()
 	c.Order(Orders{ClockMs: -time.Hour.Milliseconds()})

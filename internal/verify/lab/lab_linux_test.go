@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func TestTheSameOrderBringsTheSameStory(t *testing.T) {
+func TestStory_SameOrderBringsTheSameStory(t *testing.T) {
 	a, b := simulator.Run(t, click()), simulator.Run(t, click())
 	if !reflect.DeepEqual(a, b) {
 		t.Error("two runs of one order differ")
@@ -36,7 +36,7 @@ func TestTheSameOrderBringsTheSameStory(t *testing.T) {
 }
 
 // What links rely on: a change at a moment leaves everything before it as it was.
-func TestAFaultChangesNothingBeforeIt(t *testing.T) {
+func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	later := click()
 	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
 	a, b := simulator.Run(t, click()), simulator.Run(t, later)
@@ -50,7 +50,7 @@ func TestAFaultChangesNothingBeforeIt(t *testing.T) {
 	}
 }
 
-func TestAStoryTellsOfALostAnswer(t *testing.T) {
+func TestStory_TellsOfALostAnswer(t *testing.T) {
 	s := simulator.Run(t, click())
 	var text strings.Builder
 	for _, step := range s.Steps {
@@ -67,7 +67,7 @@ func TestAStoryTellsOfALostAnswer(t *testing.T) {
 }
 
 // A follower often sends the same acknowledgement twice, and the arrows of the two must not be mixed up.
-func TestACommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
+func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 	for o := click(); o.Seed < 17; o.Seed++ {
 		s := simulator.Run(t, o)
 		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
@@ -78,7 +78,7 @@ func TestACommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 }
 
 // A reader follows one key: nothing else is told, and it is still the same run.
-func TestAStoryFollowsOneKey(t *testing.T) {
+func TestStory_FollowsOneKey(t *testing.T) {
 	o := click()
 	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
 	all := simulator.Run(t, o)
@@ -94,7 +94,7 @@ func TestAStoryFollowsOneKey(t *testing.T) {
 }
 
 // The link of a failed seed shows that run: the observer changes nothing, and neither does the other program.
-func TestAStoryOfFlagsIsTheRunOfTheSimulator(t *testing.T) {
+func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
 	p, err := runner.Build(t.Context(), "mutants")
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestAStoryOfFlagsIsTheRunOfTheSimulator(t *testing.T) {
 }
 
 // Free play offers these sizes and faults.
-func TestEveryNodeShowsTheValueAfterEachFault(t *testing.T) {
+func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	for _, nodes := range []int{1, 5} {
 		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {
 			o := click()
@@ -125,7 +125,7 @@ func TestEveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	}
 }
 
-func TestAnOrderThatAsksForTooMuchIsRefused(t *testing.T) {
+func TestOrder_ThatAsksForTooMuchIsRefused(t *testing.T) {
 	for name, change := range map[string]func(*lab.Order){
 		"no scenario":       func(o *lab.Order) { o.Scenario = nil },
 		"many nodes":        func(o *lab.Order) { o.Nodes = 100 },

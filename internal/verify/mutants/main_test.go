@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-func TestEveryMutantHasATestThatIsThere(t *testing.T) {
+func TestCatalogue_EveryMutantHasATestThatIsThere(t *testing.T) {
 	var bugs []mutant.Bug
 	for _, e := range catalogue {
 		bugs = append(bugs, e.bug)
@@ -48,7 +48,7 @@ func hasTest(t *testing.T, dir, test string) bool {
 	return false
 }
 
-func TestTheTableTakesThePlaceOfTheOneBeforeIt(t *testing.T) {
+func TestTable_TakesThePlaceOfTheOneBeforeIt(t *testing.T) {
 	rows := []row{{entry: catalogue[0], clusters: search{tried: 12, caught: true}, groups: search{tried: 7}, byTest: true}}
 	got, err := replaceTable("before\n"+tableFrom+"\nold\n"+tableTo+"\nafter\n", table(rows))
 	if err != nil {
@@ -63,7 +63,7 @@ func TestTheTableTakesThePlaceOfTheOneBeforeIt(t *testing.T) {
 	}
 }
 
-func TestSeedsOfHistoriesAreCountedFromZero(t *testing.T) {
+func TestSeeds_OfHistoriesAreCountedFromZero(t *testing.T) {
 	if n, err := lastSeed([]byte("=== RUN\nseed 0\nseed 1\n--- FAIL\n    seed 1: broken\n")); n != 2 || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}

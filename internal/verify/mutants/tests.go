@@ -27,7 +27,7 @@ const (
 	// testPatience is the time limit for one test. A mutant also counts as found if the test hangs.
 	testPatience = 90 * time.Second
 	// histories is the test that simulates single groups. It has the flag -seeds.
-	histories = "TestRandomHistoriesOfAGroup"
+	histories = "TestGroup_KeepsItsPromisesInRandomHistories"
 	mostSeeds = 100_000
 )
 

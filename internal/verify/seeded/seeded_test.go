@@ -49,7 +49,7 @@ func run(t *testing.T, seed uint64, task string, args ...string) string {
 }
 
 // The runs of a seed compete for the processors with each other.
-func TestASeedGivesTheSameRunOnABusyMachine(t *testing.T) {
+func TestSeeded_SeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 	for _, task := range []string{"everything", "memory", "surroundings", "clock", "machines"} {
 		for seed := range uint64(3) {
 			want := run(t, seed, task)
@@ -67,7 +67,7 @@ func TestASeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 	}
 }
 
-func TestSeedsDiffer(t *testing.T) {
+func TestSeeded_SeedsDiffer(t *testing.T) {
 	for _, task := range []string{"everything", "memory", "surroundings"} {
 		seen := map[string]uint64{}
 		for seed := range uint64(5) {
@@ -81,7 +81,7 @@ func TestSeedsDiffer(t *testing.T) {
 }
 
 // A failed run can be looked at again with more output.
-func TestGarbageCollectionsDoNotChangeTheRun(t *testing.T) {
+func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	for seed := range uint64(5) {
 		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {
 			t.Errorf("seed %d: %s; with more garbage: %s", seed, quiet, noisy)
@@ -89,20 +89,20 @@ func TestGarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	}
 }
 
-func TestTimeJumpsToTheNextTimer(t *testing.T) {
+func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
 	if got, want := run(t, 1, "clock"), "1000h0m0s\n1000h0m0s"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestAStoppedMachineStands(t *testing.T) {
+func TestSeeded_StoppedMachineStands(t *testing.T) {
 	want := "10 11\n10 11\n20 21\nstops itself\nwas resumed"
 	if got := run(t, 1, "machines"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestADeadlockEndsTheProgram(t *testing.T) {
+func TestSeeded_DeadlockEndsTheProgram(t *testing.T) {
 	run(t, 1, "clock")
 	text, err := seeded.Command(t.Context(), 1, program, "deadlock").CombinedOutput()
 	if err == nil || !strings.Contains(string(text), "all goroutines are asleep") {
@@ -110,7 +110,7 @@ func TestADeadlockEndsTheProgram(t *testing.T) {
 	}
 }
 
-func TestTheUsersFlagsDoNotMatter(t *testing.T) {
+func TestSeeded_UsersFlagsDoNotMatter(t *testing.T) {
 	want := run(t, 1, "memory")
 	t.Setenv("GOFLAGS", "-race -tags=other -buildmode=pie")
 	other := filepath.Join(t.TempDir(), "program")
@@ -123,14 +123,14 @@ func TestTheUsersFlagsDoNotMatter(t *testing.T) {
 	}
 }
 
-func TestAfterARestartThePastDoesNotMatter(t *testing.T) {
+func TestSeeded_AfterARestartThePastDoesNotMatter(t *testing.T) {
 	if a, b := run(t, 1, "restart"), run(t, 2, "restart"); a != b {
 		t.Errorf("%s, and after another past: %s", a, b)
 	}
 }
 
 // An older go command downloads the version that go.mod names into the module cache.
-func TestGoMayBeInTheModuleCache(t *testing.T) {
+func TestSeeded_GoMayBeInTheModuleCache(t *testing.T) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +147,7 @@ func TestGoMayBeInTheModuleCache(t *testing.T) {
 	}
 }
 
-func TestAnotherGoVersionIsRefused(t *testing.T) {
+func TestSeeded_AnotherGoVersionIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '{\"GOVERSION\":\"go1.99\"}'\n"), 0o700); err != nil {
 		t.Fatal(err)

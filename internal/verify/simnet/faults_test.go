@@ -79,7 +79,7 @@ func (w *world) ends(c net.Conn, want error, after time.Duration) {
 	w.took(time.Since(began), after)
 }
 
-func TestBytesArriveAfterTheLatencyAtTheBandwidth(t *testing.T) {
+func TestFaults_BytesArriveAfterTheLatencyAtTheBandwidth(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.send(w.caller, 1)
 		w.took(w.receive(w.server, 1), time.Millisecond)
@@ -91,7 +91,7 @@ func TestBytesArriveAfterTheLatencyAtTheBandwidth(t *testing.T) {
 	})
 }
 
-func TestAfterACutOneWayTheBytesArriveLate(t *testing.T) {
+func TestFaults_AfterACutOneWayTheBytesArriveLate(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond, Cut: true})
 		w.send(w.caller, 3)
@@ -106,7 +106,7 @@ func TestAfterACutOneWayTheBytesArriveLate(t *testing.T) {
 	})
 }
 
-func TestALongCutBreaksTheSideThatSends(t *testing.T) {
+func TestFaults_LongCutBreaksTheSideThatSends(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(two, one, Path{Cut: true})
 		w.send(w.caller, 1)
@@ -114,7 +114,7 @@ func TestALongCutBreaksTheSideThatSends(t *testing.T) {
 	})
 }
 
-func TestWithoutAcknowledgementsWritesBlock(t *testing.T) {
+func TestFaults_WithoutAcknowledgementsWritesBlock(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(one, two, Path{Cut: true})
 		w.caller.SetWriteDeadline(time.Now().Add(time.Minute))
@@ -126,7 +126,7 @@ func TestWithoutAcknowledgementsWritesBlock(t *testing.T) {
 	})
 }
 
-func TestASlowReaderSlowsTheWriter(t *testing.T) {
+func TestFaults_SlowReaderSlowsTheWriter(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.caller.SetWriteDeadline(time.Now().Add(time.Second))
 		n, _ := w.caller.Write(make([]byte, 10<<20))
@@ -140,7 +140,7 @@ func TestASlowReaderSlowsTheWriter(t *testing.T) {
 	})
 }
 
-func TestLargePacketsVanishAndSmallOnesArrive(t *testing.T) {
+func TestFaults_LargePacketsVanishAndSmallOnesArrive(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(two, one, Path{Latency: time.Millisecond, MTU: 1400})
 		w.send(w.caller, 1000)
@@ -153,7 +153,7 @@ func TestLargePacketsVanishAndSmallOnesArrive(t *testing.T) {
 	})
 }
 
-func TestASwitchedOffMachineIsFoundByKeepalive(t *testing.T) {
+func TestFaults_SwitchedOffMachineIsFoundByKeepalive(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.PowerOff(one)
 		w.ends(w.caller, syscall.ETIMEDOUT, usualIdle+usualProbes*usualIdle-time.Millisecond)
@@ -163,7 +163,7 @@ func TestASwitchedOffMachineIsFoundByKeepalive(t *testing.T) {
 	})
 }
 
-func TestAMachineThatIsOnAgainKnowsNoConnection(t *testing.T) {
+func TestFaults_MachineThatIsOnAgainKnowsNoConnection(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.PowerOff(one)
 		w.send(w.caller, 1)
@@ -173,7 +173,7 @@ func TestAMachineThatIsOnAgainKnowsNoConnection(t *testing.T) {
 	})
 }
 
-func TestAKilledProcessHasItsSocketsClosed(t *testing.T) {
+func TestFaults_KilledProcessHasItsSocketsClosed(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.send(w.server, 100_000)
 		w.server.(*conn).process.Kill()
@@ -188,7 +188,7 @@ func TestAKilledProcessHasItsSocketsClosed(t *testing.T) {
 	})
 }
 
-func TestAClosedConnectionAnswersWithAReset(t *testing.T) {
+func TestFaults_ClosedConnectionAnswersWithAReset(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.server.Close()
 		w.ends(w.caller, nil, time.Millisecond)
@@ -200,7 +200,7 @@ func TestAClosedConnectionAnswersWithAReset(t *testing.T) {
 	})
 }
 
-func TestHalfAConnectionStaysOpen(t *testing.T) {
+func TestFaults_HalfAConnectionStaysOpen(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.caller.(*conn).CloseWrite()
 		w.ends(w.server, nil, time.Millisecond)
@@ -212,7 +212,7 @@ func TestHalfAConnectionStaysOpen(t *testing.T) {
 	})
 }
 
-func TestResetBreaksBothSides(t *testing.T) {
+func TestFaults_ResetBreaksBothSides(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.Reset(one, two)
 		w.ends(w.caller, syscall.ECONNRESET, 0)
@@ -220,7 +220,7 @@ func TestResetBreaksBothSides(t *testing.T) {
 	})
 }
 
-func TestDialing(t *testing.T) {
+func TestDial_FailsAsInARealNetwork(t *testing.T) {
 	simulate(t, func(w *world) {
 		server, caller := w.net.Start(one), w.net.Start(two)
 		l, err := server.Listen(":700", net.KeepAliveConfig{})
@@ -265,7 +265,7 @@ func TestDialing(t *testing.T) {
 	})
 }
 
-func TestAPortIsFreeAgainAfterClose(t *testing.T) {
+func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
 	simulate(t, func(w *world) {
 		p := w.net.Start(one)
 		for range 2 {
@@ -284,7 +284,7 @@ func TestAPortIsFreeAgainAfterClose(t *testing.T) {
 	})
 }
 
-func TestAProcessHasALimitOfSockets(t *testing.T) {
+func TestFaults_ProcessHasALimitOfSockets(t *testing.T) {
 	simulate(t, func(w *world) {
 		server, caller := w.net.Start(one), w.net.Start(two)
 		server.SetDescriptors(2)
@@ -321,7 +321,7 @@ func TestAProcessHasALimitOfSockets(t *testing.T) {
 	})
 }
 
-func TestTheSeedDecidesTheJitter(t *testing.T) {
+func TestFaults_SeedDecidesTheJitter(t *testing.T) {
 	arrivals := func(seed uint64) (all []byte) {
 		synctest.Test(t, func(t *testing.T) {
 			w := &world{T: t, net: New(seed)}

@@ -62,7 +62,7 @@ func page(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr()
 // texts is a JavaScript expression: the texts of all buttons that can be seen.
 const texts = `[...document.querySelectorAll('main:not([hidden]) button')].map(b => b.textContent).join('|')`
 
-func TestChartsMoveUnderLoad(t *testing.T) {
+func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 	n := node(t)
 	db := connect(t, n.Addr(), client.Options{})
 	ctx, stop := context.WithCancel(t.Context())
@@ -85,7 +85,7 @@ func TestChartsMoveUnderLoad(t *testing.T) {
 	}
 }
 
-func TestADrainThatItsButtonStartsEnds(t *testing.T) {
+func TestConsole_DrainThatItsButtonStartsEnds(t *testing.T) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Partitions, cfg.Console, cfg.Replicas = 8, config.ConsoleWrite, 2
 	c := cluster(t, 3, cfg)
@@ -107,7 +107,7 @@ func TestADrainThatItsButtonStartsEnds(t *testing.T) {
 	p.Wait(last + `.textContent.includes('active')`)
 }
 
-func TestTheKeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
+func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	n := node(t)
 	db := connect(t, n.Addr(), client.Options{})
 	put(t, db, "cart:1", "shop:1", "shop:2")
@@ -130,7 +130,7 @@ func TestTheKeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	p.Wait(`document.querySelector('.list').textContent.includes('No key begins like this')`)
 }
 
-func TestTheKeyBrowserShowsElements(t *testing.T) {
+func TestConsole_KeyBrowserShowsElements(t *testing.T) {
 	n := node(t)
 	p := browser.Open(t, page(n, "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
@@ -147,7 +147,7 @@ func TestTheKeyBrowserShowsElements(t *testing.T) {
 	}
 }
 
-func TestCommandsAreExecuted(t *testing.T) {
+func TestConsole_CommandsAreExecuted(t *testing.T) {
 	p := browser.Open(t, page(node(t), "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
 	for _, c := range []struct{ line, want string }{{`SET k "two words"`, "OK"}, {"GET k", `"two words"`}, {"NONSENSE", "(error) ERR unknown command"}} {
@@ -156,7 +156,7 @@ func TestCommandsAreExecuted(t *testing.T) {
 	}
 }
 
-func TestAUserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
+func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	if err != nil {
 		t.Fatal(err)

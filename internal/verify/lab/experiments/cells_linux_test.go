@@ -13,7 +13,7 @@ var seeds = flag.Int("seeds", 1, "run each cell with this many seeds, from its o
 
 // Every cell of every table is run. Its text was written for this outcome and no other. Each change of the product changes what
 // a seed brings, so an outcome must not depend on the seed: try a new experiment with -seeds 50.
-func TestEveryCellEndsAsItsTextSays(t *testing.T) {
+func TestCells_EveryCellEndsAsItsTextSays(t *testing.T) {
 	var runner labtest.Runner
 	defer runner.Remove()
 	for _, e := range All() {

@@ -13,7 +13,7 @@ import (
 const root = "../../../.."
 
 // What an experiment names exists: functions, pages, and the tests that notice its bugs.
-func TestWhatTheTextsNameIsThere(t *testing.T) {
+func TestTexts_WhatTheTextsNameIsThere(t *testing.T) {
 	has := func(pattern, text string) bool {
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
 		for _, name := range files {

@@ -23,7 +23,7 @@ var papers = []Paper{
 			"Why is that enough? The next leader needs the votes of two of three nodes. Any two of three share one with any other two, so at least one voter has the note. And a voter refuses a candidate whose log ends before its own. So nobody can win who lacks the note.",
 			"A change that is not committed may survive or vanish. That is why Ana's app was not told “done” before, and why “unknown” is an honest answer.",
 		},
-		Break: []Break{{"early-ack", "Host.respond", "./internal/cluster/replica", "TestNothingIsAcknowledgedWhileAMajorityOfDisksStalls"}},
+		Break: []Break{{"early-ack", "Host.respond", "./internal/cluster/replica", "TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls"}},
 		Puzzles: []string{
 			"With five nodes, how many disks must have a change before it is committed? How many nodes may fail at the same time?",
 			"In free play, make Ana's app say “unknown” although her note is there in the end.",
@@ -33,7 +33,7 @@ var papers = []Paper{
 			"A copy that is cut off does not know it: from inside, silence looks the same as an idle afternoon. So node 2 cannot say “my copy is old”. It can only say how far its copy goes.",
 			"For a **session** read the client says how far it has seen: each answer carries a position in the log, and the next request names it. A node that has not come as far does not answer. For a **linearizable** read that is not enough, since somebody else may have changed the value. The leader answers those, after it has made sure that it still leads.",
 		},
-		Break: []Break{{"lease-checked-first", "LeaseHolds", "./internal/node", "TestALeaseIsCheckedAfterTheValueIsRead"}},
+		Break: []Break{{"lease-checked-first", "LeaseHolds", "./internal/node", "TestLease_IsCheckedAfterTheValueIsRead"}},
 		Puzzles: []string{
 			"A page shows how many people have read it. Which level would you choose? Which one for the balance of an account?",
 			"In free play, let Ben see “away” first and “home” afterwards. Which level forbids that?",
@@ -43,7 +43,7 @@ var papers = []Paper{
 			"`write` hands data to the operating system, which keeps it in memory and writes it to the disk when it suits it. If the program crashes, nothing is lost. If the **power** fails, all that was only in memory is gone. `fsync` waits until the disk has it.",
 			"An fsync takes long, compared with everything else that a database does for one change. VegaDB lets many clients share one (**group commit**): while the disk is busy, their changes gather, and the next fsync takes all of them.",
 		},
-		Break: []Break{{"skipped-fsync", "Log.syncSegment", "./internal/storage/wal", "TestNothingPromisedIsLostInACrashAtAnyBoundary"}},
+		Break: []Break{{"skipped-fsync", "Log.syncSegment", "./internal/storage/wal", "TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary"}},
 		Puzzles: []string{
 			"Three nodes stand in three cities, each with its own power. Does `never` still lose Ana's note?",
 			"In free play, let the power of only one node fail, with `never`. What happens to the note, and why?",
@@ -54,8 +54,8 @@ var papers = []Paper{
 			"A **lease** saves the question. Each “yes” is also a promise not to vote for anybody else for a while. As long as that lasts, nobody else can lead, and the leader answers at once. The price is an assumption: that clocks run about equally fast. VegaDB allows for a difference of ten percent.",
 		},
 		Break: []Break{
-			{"local-read", "Host.Read", "./internal/cluster/replica", "TestACutOffLeaderNeitherCommitsNorConfirmsReads"},
-			{"long-lease", "Host.leaseMs", "./internal/cluster/replica", "TestALeaseEndsBeforeAVoterForgetsTheLeader"},
+			{"local-read", "Host.Read", "./internal/cluster/replica", "TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads"},
+			{"long-lease", "Host.leaseMs", "./internal/cluster/replica", "TestLease_EndsBeforeAVoterForgetsTheLeader"},
 		},
 		Puzzles: []string{"With the bug, how long after the cut can Ben still read an old price? Find the moment in free play, to a hundredth of a second. What ends it?"},
 	}, {
@@ -64,8 +64,8 @@ var papers = []Paper{
 			"So the app sends the request again, and the cluster has to recognise it. Each client has a **session** with an id, and numbers its changes. All nodes remember the answers to recent numbers. That memory is part of the replicated data: a new leader has it too.",
 		},
 		Break: []Break{
-			{"retry-without-session", "Group.Apply", "./internal/cluster/replica", "TestIncrementsRetriedThroughFaultsCountOnce"},
-			{"repeat-as-new", "State.Resend", "./internal/retry", "TestNothingIsExecutedTwice"},
+			{"retry-without-session", "Group.Apply", "./internal/cluster/replica", "TestGroup_IncrementsRetriedThroughFaultsCountOnce"},
+			{"repeat-as-new", "State.Resend", "./internal/retry", "TestRetry_NothingIsExecutedTwice"},
 		},
 		Puzzles: []string{
 			"Why does `SET likes 1` need no number, and `INCR likes` does? (Careful: think of a second client.)",
@@ -76,21 +76,21 @@ var papers = []Paper{
 			"Each election has a number, its **term**. A node votes once in a term, so a term has one leader at most. And a node that hears of a newer term follows it at once: that is how an old leader learns that it is one.",
 			"The rule has a side effect. A node that is cut off cannot win, but it can count. When it is back, its term is the highest, and the leader, which everybody could reach all the time, steps down. **Pre-vote** asks first: “would you vote for me?” Only if a majority would, the term goes up.",
 		},
-		Break:   []Break{{"no-pre-vote", "Host.raftConfig", "./internal/cluster/replica", "TestAReplicaThatHearsNobodyKeepsItsTerm"}},
+		Break:   []Break{{"no-pre-vote", "Host.raftConfig", "./internal/cluster/replica", "TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm"}},
 		Puzzles: []string{"In free play, turn pre-vote off, and cut the **leader** off for two seconds. Does Ana wait longer than with pre-vote? Why not?"},
 	}, {
 		Behind: []string{
 			"We like to think that the network works or does not. Real networks fail in part: one cable, one rule in a firewall, one direction. Then two nodes disagree about whether a third one is alive, and both are right.",
 			"Two rules keep the cluster calm. A node asks before it begins an election, and a node that hears its leader refuses to help another one. The second rule is also what makes leases safe.",
 		},
-		Break:   []Break{{"vote-after-restart", "Raft.acceptable", "./internal/cluster/replica", "TestAReplicaThatHasJustStartedGivesNoVote"}},
+		Break:   []Break{{"vote-after-restart", "Raft.acceptable", "./internal/cluster/replica", "TestLease_ReplicaThatHasJustStartedGivesNoVote"}},
 		Puzzles: []string{"The leader hears nobody, but everybody hears the leader. What should it do? Look for `CheckQuorum` in experiment 4."},
 	}, {
 		Behind: []string{
 			"The list of the members is data, and nodes learn of a change one after the other. Between the first and the last of them, there are two lists. If a majority of the old list and a majority of the new one can be different nodes, there can be two leaders, and both can say “done”.",
 			"Raft's answer is a state in between, the **joint configuration**: a decision needs a majority of the old list and a majority of the new one. Only when that state is committed itself, the old list is dropped. A new node is a **learner** before that: it receives the data and does not count.",
 		},
-		Break:   []Break{{"naive-swap", "Raft.change", "./internal/cluster/replica", "TestWhileVotersAreReplacedAnEntryNeedsBothMajorities"}},
+		Break:   []Break{{"naive-swap", "Raft.change", "./internal/cluster/replica", "TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities"}},
 		Puzzles: []string{"Adding a single node to three (and removing none) is safe without a joint configuration. Draw all majorities of three and of four nodes, and see why."},
 	}, {
 		Behind: []string{
@@ -98,8 +98,8 @@ var papers = []Paper{
 			"Snapshots are written while the node serves. And the order matters: the old log may be deleted only when the snapshot is safely on the disk.",
 		},
 		Break: []Break{
-			{"unsynced-snapshot", "fileWriter.finish", "./internal/storage/snapshot", "TestACrashLeavesTheOldSnapshotOrTheNew"},
-			{"log-truncated-first", "Log.pinned", "./internal/storage/wal", "TestTruncateFollowsTheFloors"},
+			{"unsynced-snapshot", "fileWriter.finish", "./internal/storage/snapshot", "TestCrash_LeavesTheOldSnapshotOrTheNew"},
+			{"log-truncated-first", "Log.pinned", "./internal/storage/wal", "TestTruncate_FollowsTheFloors"},
 		},
 		Puzzles: []string{"A follower was away for a week, and the leader has deleted the log that it needs. How does it catch up?"},
 	}, {
@@ -107,7 +107,7 @@ var papers = []Paper{
 			"Disks, cables and memory change bits, rarely. A **checksum** is computed when data is written, and again when it is read. If the two differ, the data is damaged. VegaDB has one on each batch of its log, on each block of a snapshot, and on each message between nodes.",
 			"What then? Dropping the damaged end of the log would be wrong: the node may have promised that it has those changes, and a majority may depend on it. So it stops, and says which file is damaged. The others have copies, and the operator can give it a new one.",
 		},
-		Break:   []Break{{"no-checksum", "verifyBatch", "./internal/node", "TestAFlippedBitInTheLogIsRefusedAndNamed"}},
+		Break:   []Break{{"no-checksum", "verifyBatch", "./internal/node", "TestDamage_FlippedBitInTheLogIsRefusedAndNamed"}},
 		Puzzles: []string{"A crash can also leave half a batch at the end of the log. How can a node tell that from damage? The comment of package `wal` has the answer."},
 	}, {
 		Behind: []string{
@@ -123,7 +123,7 @@ var papers = []Paper{
 			"Ana's app looks at its lock, sees that it is valid, and writes. Between the look and the write, the laptop may sleep, the program may be paused, the network may hold the request back. No look is late enough.",
 			"So the check has to be where the data is. Each entry has a **version** that grows with every change. Ana's app names the version that it has read, and the cluster compares it at the moment of the change, as part of the same step. A lock is still useful, so that people do not waste their time. But it is the version that protects the data.",
 		},
-		Break:   []Break{{"local-expiry", "Table.Sweep", "./internal/storage/store", "TestSweepAgreesWithTheLogsTime"}},
+		Break:   []Break{{"local-expiry", "Table.Sweep", "./internal/storage/store", "TestSweep_AgreesWithTheLogsTime"}},
 		Puzzles: []string{"The lock has a version, too. How could a **printer**, which has no versions, refuse a job that comes too late?"},
 	},
 }

@@ -38,13 +38,13 @@ func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	return sum
 }
 
-func TestSeeds(t *testing.T) {
+func TestSeeds_Pass(t *testing.T) {
 	if sum := pass(t, 20, ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
 		t.Errorf("too little has happened:\n%v", &sum)
 	}
 }
 
-func TestSeedsWithMembership(t *testing.T) {
+func TestSeeds_PassWithMembership(t *testing.T) {
 	sum := pass(t, 5, "-nodes 5 -faults kill -features members,zones,splits,addresses")
 	for _, event := range []string{"join", "remove", "split", "new address"} {
 		if sum.Events[event] == 0 {
@@ -53,22 +53,22 @@ func TestSeedsWithMembership(t *testing.T) {
 	}
 }
 
-func TestTwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
+func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 	if sum := pass(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100"); sum.Events["split"] == 0 {
 		t.Errorf("no split:\n%v", &sum)
 	}
 }
 
-func TestSeedsWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
+func TestSeeds_PassWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
 
-func TestTheSameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
+func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
 	first, again := pass(t, 3, ""), pass(t, 3, "-v")
 	if first.Hash == 0 || first.String() != again.String() {
 		t.Errorf("%v\nand then\n%v", &first, &again)
 	}
 }
 
-func TestFaultsFromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
+func TestFaults_FromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
 	for _, bug := range []mutant.Bug{
 		mutant.SecondCluster, mutant.StuckClock, mutant.FollowerLimit, mutant.FatalShortage,
 		mutant.QueuedHeartbeats, mutant.LeaderAgain, mutant.UntoldDamage, mutant.EarlyVersion,
@@ -88,7 +88,7 @@ func TestFaultsFromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
 	}
 }
 
-func TestAProcessWithoutAResultIsAFailedRun(t *testing.T) {
+func TestRunner_ProcessWithoutAResultIsAFailedRun(t *testing.T) {
 	if r := program.Run(t.Context(), 7, "-no-such-flag"); !r.Failed() || r.Why() == "" || !strings.Contains(r.Report, "-seed 7 -no-such-flag") {
 		t.Errorf("%+v", r)
 	}

@@ -2,7 +2,7 @@ package runner
 
 import "testing"
 
-func TestEveryWorkloadGetsItsWorkDone(t *testing.T) {
+func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
 	sum := pass(t, 3, "-rate 10 -faults links,kill -features transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups")
 	for _, event := range []string{
 		"transactions: ok", "scripts: ok", "queues: ok", "sorted: ok", "streams: ok", "pubsub: delivered", "expiry: found", "expiry: gone",
@@ -14,6 +14,6 @@ func TestEveryWorkloadGetsItsWorkDone(t *testing.T) {
 	}
 }
 
-func TestScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
+func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
 	pass(t, 20, "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }
