@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // acceptPause is the pause after a failed accept. Usually there are no free descriptors, and trying again
@@ -86,16 +88,16 @@ type door[C comparable] struct {
 
 // Admit adds a new connection, or returns why it is refused. It calls enter to create the connection while
 // the door is locked.
-func (d *door[C]) Admit(from netip.Addr, most, mostPerAddress int, enter func() C) (c C, refused CloseReason) {
+func (d *door[C]) Admit(from netip.Addr, most, mostPerAddress int, enter func() C) (c C, refused metrics.CloseReason) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
 	case d.closed:
-		return c, ClosedShutdown
+		return c, metrics.ClosedShutdown
 	case most > 0 && len(d.open) >= most:
-		return c, ClosedTooMany
+		return c, metrics.ClosedTooMany
 	case mostPerAddress > 0 && d.perAddress[from] >= mostPerAddress:
-		return c, ClosedTooManyFromAddress
+		return c, metrics.ClosedTooManyFromAddress
 	}
 	if d.open == nil {
 		d.open, d.perAddress = make(map[C]struct{}), make(map[netip.Addr]int)
@@ -103,7 +105,7 @@ func (d *door[C]) Admit(from netip.Addr, most, mostPerAddress int, enter func() 
 	c = enter()
 	d.open[c] = struct{}{}
 	d.perAddress[from]++
-	return c, ClosedNot
+	return c, metrics.ClosedNot
 }
 
 // Leave removes a connection. It reports whether the connection was there.

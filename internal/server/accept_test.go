@@ -9,37 +9,39 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 var here, there = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 
 func TestAccept_KeepsToItsLimits(t *testing.T) {
 	var d door[int]
-	enter := func(from netip.Addr, id int, want CloseReason) {
+	enter := func(from netip.Addr, id int, want metrics.CloseReason) {
 		t.Helper()
 		entered := false
 		c, refused := d.Admit(from, 3, 2, func() int { entered = true; return id })
-		if refused != want || entered != (want == ClosedNot) || (entered && c != id) {
+		if refused != want || entered != (want == metrics.ClosedNot) || (entered && c != id) {
 			t.Fatalf("connection %d from %s: %d, refused %q (made: %v), want %q", id, from, c, refused, entered, want)
 		}
 	}
-	enter(here, 1, ClosedNot)
-	enter(here, 2, ClosedNot)
-	enter(here, 3, ClosedTooManyFromAddress)
-	enter(there, 4, ClosedNot)
-	enter(there, 5, ClosedTooMany)
+	enter(here, 1, metrics.ClosedNot)
+	enter(here, 2, metrics.ClosedNot)
+	enter(here, 3, metrics.ClosedTooManyFromAddress)
+	enter(there, 4, metrics.ClosedNot)
+	enter(there, 5, metrics.ClosedTooMany)
 	if n := len(d.Open()); n != 3 {
 		t.Fatalf("%d connections are in, want 3", n)
 	}
 	if !d.Leave(1, here) || d.Leave(1, here) || d.Leave(3, here) {
 		t.Fatal("who leaves is not counted once")
 	}
-	enter(here, 6, ClosedNot)
+	enter(here, 6, metrics.ClosedNot)
 	if d.Closed() {
 		t.Fatal("the door is closed")
 	}
 	d.Close()
-	enter(there, 7, ClosedShutdown)
+	enter(there, 7, metrics.ClosedShutdown)
 	if !d.Closed() {
 		t.Fatal("the door is open")
 	}
@@ -59,7 +61,7 @@ func TestAccept_KeepsToItsLimits(t *testing.T) {
 func TestAccept_AdmitsEverybodyWithoutLimits(t *testing.T) {
 	var d door[int]
 	for i := range 1000 {
-		if _, refused := d.Admit(here, 0, 0, func() int { return i }); refused != ClosedNot {
+		if _, refused := d.Admit(here, 0, 0, func() int { return i }); refused != metrics.ClosedNot {
 			t.Fatalf("connection %d: %s", i, refused)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // This file decides who gets memory when buffer-limit is used up. session_memory.go counts the
@@ -104,7 +105,7 @@ func (s *Server) evictAbove(least, lack int64) bool {
 		return false
 	}
 	if !largest.cut.Swap(true) {
-		s.noteClose(largest, ClosedBufferLimit, fmt.Errorf("%s: %d bytes", errEvicted.Text, most))
+		s.noteClose(largest, metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", errEvicted.Text, most))
 		go largest.evict() // it may lock the session, and the caller may have locked another one
 	}
 	return most >= lack

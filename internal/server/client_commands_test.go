@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // argsOf splits a command into arguments.
@@ -105,7 +106,7 @@ func TestClientList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
 			work := &clientWork{}
 			work.queued.Store(-1)
 			work.unsent.Store(5)
-			list = append(list, clientEntry{ID: id, Remote: at, Local: at, OpenedAt: 1000, LastActive: 3000, Protocol: ProtocolRESP, clientInfo: info, clientWork: work})
+			list = append(list, clientEntry{ID: id, Remote: at, Local: at, OpenedAt: 1000, LastActive: 3000, Protocol: metrics.ProtocolRESP, clientInfo: info, clientWork: work})
 		}
 		return list
 	}

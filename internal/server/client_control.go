@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // Commands that change what other connections, or this one, may do.
@@ -76,7 +77,7 @@ func handleClientKill(s *respSession, _ *command.Spec, args [][]byte) {
 		if killed++; other == s.Session {
 			suicide = true
 		} else {
-			s.srv.cutOff(other, ClosedKilled, "CLIENT KILL")
+			s.srv.cutOff(other, metrics.ClosedKilled, "CLIENT KILL")
 		}
 	}
 	switch {
@@ -88,6 +89,6 @@ func handleClientKill(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.OK()
 	}
 	if suicide {
-		s.fail(ClosedKilled, errors.New("CLIENT KILL by the client itself"))
+		s.fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -41,7 +42,7 @@ type clientEntry struct {
 	ID                   uint64
 	Remote, Local        netip.AddrPort
 	OpenedAt, LastActive int64
-	Protocol             Protocol
+	Protocol             metrics.Protocol
 	Listening            bool // to channels
 	Blocked, Monitor     bool
 	*clientInfo

@@ -294,7 +294,7 @@ func TestCluster_WriteThatIsExecutedInPartIsUnknown(t *testing.T) {
 		p.setLone(true)
 		c.ses.look() // and then the peer comes
 		p.setLone(false)
-		c.ses.batch.begin()
+		c.ses.batch.Begin()
 		c.ses.resp.consume([]byte(command))
 	}
 	a, b := h.keyIn(0), h.keyIn(1)
@@ -370,7 +370,7 @@ func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 		}
 	}
 	turn()
-	c.ses.batch.begin()
+	c.ses.batch.Begin()
 	c.ses.resp.consume([]byte("SET a 2\r\nMSET {a}1 1 {a}2 2\r\nINCR a\r\n"))
 	n.ses.native.consume(request(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "b", "1", 0, 0)))
 	n.ses.native.consume(request(2, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "b", 1, 0)})))

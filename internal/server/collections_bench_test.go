@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // BenchmarkCollections sends pipelines of 100 commands, with the work of the rows about data types in bench. It reports CPU time, which other
@@ -35,12 +37,12 @@ func BenchmarkCollections(b *testing.B) {
 				c.sent()
 			}
 			pipelines := pipelinesOf(work.request, work.numbers)
-			user, system := cpuSeconds()
+			user, system := metrics.CPUSeconds()
 			for i := 0; b.Loop(); i++ {
 				c.ses.Input(pipelines[i%len(pipelines)])
 				c.sent()
 			}
-			userAfter, systemAfter := cpuSeconds()
+			userAfter, systemAfter := metrics.CPUSeconds()
 			b.ReportMetric((userAfter-user+systemAfter-system)*1e9/float64(b.N)/100, "cpu-ns/command")
 		})
 	}

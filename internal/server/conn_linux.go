@@ -103,7 +103,7 @@ func (c *conn) read() {
 		c.touch()
 		return
 	}
-	c.loop.srv.stats.bytesIn.Add(uint64(n))
+	c.loop.srv.stats.BytesIn.Add(uint64(n))
 	c.ses.meta.work.in.Add(int64(n))
 	if c.ses.closing {
 		if c.held > 0 {
@@ -173,7 +173,7 @@ func (c *conn) send() {
 		out := c.ses.next()
 		more = out != nil && len(c.ses.gate.held) > 0
 		taken += len(out)
-		c.loop.srv.stats.bytesOut.Add(uint64(len(out)))
+		c.loop.srv.stats.BytesOut.Add(uint64(len(out)))
 		c.ses.meta.work.out.Add(int64(len(out)))
 		if !c.transmit(out) {
 			c.end()

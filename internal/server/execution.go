@@ -363,7 +363,7 @@ func (x *execution) write(w *resp.Writer) {
 				w.Buf = append(w.Buf, value...)
 			}
 		}
-		x.s.counts.commands[c.spec.ID].Observe(0, len(c.reply.Buf) > 0 && c.reply.Buf[0] == '-')
+		x.s.counts.Commands[c.spec.ID].Observe(0, len(c.reply.Buf) > 0 && c.reply.Buf[0] == '-')
 	}
 }
 

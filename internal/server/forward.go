@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
@@ -192,7 +193,7 @@ func (s *forwarding) track(f *forward) {
 // roomToForward reports whether the session may send another request.
 func (s *forwarding) roomToForward() bool {
 	most := maxForwards
-	if s.proto == ProtocolNative {
+	if s.proto == metrics.ProtocolNative {
 		most = maxNativeForwards
 	}
 	return s.queue.open < s.window.size(most, s.srv.replyBudget()) && int64(s.bytes) < s.srv.live.Current().MaxPipelineBytes
@@ -202,8 +203,8 @@ func (s *forwarding) roomToForward() bool {
 // quarter of the connection's limit, and at most its share of a quarter of the total limit.
 func (s *Server) replyBudget() int64 {
 	open := int64(0)
-	for p := range s.stats.connections {
-		open += s.stats.connections[p].Load()
+	for p := range s.stats.Connections {
+		open += s.stats.Connections[p].Load()
 	}
 	c := s.live.Current()
 	return min(c.OutputLimit/4, c.BufferLimit/4/max(open, 1))

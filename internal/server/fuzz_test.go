@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // What one fuzzed input may allocate in all, over its whole run. It bounds what a
@@ -105,8 +106,8 @@ func commandFrame(id uint32, flags, version uint8, args ...string) []byte {
 }
 
 // wellFormed reports what a client could not read in a session's whole output.
-func wellFormed(p Protocol, out []byte) error {
-	if p == ProtocolNative {
+func wellFormed(p metrics.Protocol, out []byte) error {
+	if p == metrics.ProtocolNative {
 		_, n, err := wire.ParseHello(out)
 		if err != nil || n == 0 && len(out) > 0 {
 			return fmt.Errorf("server hello: %w", errors.Join(err, errShort))

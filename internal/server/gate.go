@@ -48,9 +48,9 @@ func (s *Session) lookUp(at place, key []byte) bool {
 		s.depend(at.p.Missing())
 	}
 	if found = found && !command.Expired(s.entry.ExpireAt, s.now); found {
-		s.batch.hits++
+		s.batch.Hits++
 	} else {
-		s.batch.misses++
+		s.batch.Misses++
 	}
 	return found
 }

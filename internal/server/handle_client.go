@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func clientHandlers() map[string]handler {
@@ -79,7 +80,7 @@ func (s *Session) publishWork() {
 func (s *Session) describe() clientEntry {
 	return clientEntry{
 		ID: s.id, Remote: s.remote, Local: s.local, OpenedAt: s.meta.openedAt, LastActive: s.meta.lastActive.Load(),
-		Protocol: Protocol(s.meta.proto.Load()), Listening: s.meta.listening.Load(), clientInfo: s.meta.info.Load(),
+		Protocol: metrics.Protocol(s.meta.proto.Load()), Listening: s.meta.listening.Load(), clientInfo: s.meta.info.Load(),
 		Blocked: len(s.meta.blocked.list()) > 0, Monitor: s.meta.monitor.Load(), clientWork: &s.meta.work,
 	}
 }

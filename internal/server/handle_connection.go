@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func connectionHandlers() map[string]handler {
@@ -35,7 +36,7 @@ func handlePing(s *respSession, spec *command.Spec, args [][]byte) {
 
 func handleQuit(s *respSession, _ *command.Spec, _ [][]byte) {
 	s.w.OK()
-	s.fail(ClosedByPeer, nil)
+	s.fail(metrics.ClosedByPeer, nil)
 }
 
 // handleReset sets the connection back to its initial state.
@@ -88,7 +89,7 @@ func (s *respSession) authenticate(spec *command.Spec, name, password string, su
 	w.asyncFn = func() {
 		s.barrier = false
 		if user == nil {
-			s.srv.stats.authFailures.Add(1)
+			s.srv.stats.AuthFailures.Add(1)
 			s.srv.refusals.add(s.Session, "auth", strings.ToUpper(spec.Name), name)
 			return
 		}

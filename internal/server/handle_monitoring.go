@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func monitoringHandlers() map[string]handler {
@@ -23,7 +24,7 @@ func monitoringHandlers() map[string]handler {
 		"wait": handleWait, "waitaof": handleWaitAOF,
 		"slowlog|get":    handleSlowlogGet,
 		"slowlog|len":    func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Int(int64(len(s.srv.SlowCommands()))) },
-		"slowlog|reset":  func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.slow.reset(); s.w.OK() },
+		"slowlog|reset":  func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.slow.Reset(); s.w.OK() },
 		"latency|latest": handleLatencyLatest, "latency|history": handleLatencyHistory, "latency|reset": handleLatencyReset,
 		"latency|histogram": handleLatencyHistogram, "latency|doctor": handleLatencyDoctor,
 		"memory|stats": handleMemoryStats, "memory|doctor": handleMemoryDoctor, "memory|purge": handleMemoryPurge,
@@ -165,19 +166,19 @@ func handleSlowlogGet(s *respSession, _ *command.Spec, args [][]byte) {
 // latencyEvent is the one kind of event that LATENCY knows: a slow command.
 const latencyEvent = "command"
 
-func (c *SlowCommand) ms() int64 { return int64(c.Seconds * 1000) }
+func slowMs(c metrics.SlowCommand) int64 { return int64(c.Seconds * 1000) }
 
 // latencies returns the events since the last LATENCY RESET, the oldest first.
-func (s *Server) latencies() []SlowCommand {
-	since := s.slow.forgotten.Load()
-	all := slices.DeleteFunc(s.SlowCommands(), func(c SlowCommand) bool { return c.ID <= since })
+func (s *Server) latencies() []metrics.SlowCommand {
+	since := s.slow.Forgotten.Load()
+	all := slices.DeleteFunc(s.SlowCommands(), func(c metrics.SlowCommand) bool { return c.ID <= since })
 	slices.Reverse(all)
 	return all
 }
 
-func longest(all []SlowCommand) (ms int64) {
+func longest(all []metrics.SlowCommand) (ms int64) {
 	for i := range all {
-		ms = max(ms, all[i].ms())
+		ms = max(ms, slowMs(all[i]))
 	}
 	return ms
 }
@@ -193,12 +194,12 @@ func handleLatencyLatest(s *respSession, _ *command.Spec, _ [][]byte) {
 	s.w.Array(4)
 	s.w.BulkString(latencyEvent)
 	s.w.Int(last.At / 1000)
-	s.w.Int(last.ms())
+	s.w.Int(slowMs(*last))
 	s.w.Int(longest(all))
 }
 
 func handleLatencyHistory(s *respSession, _ *command.Spec, args [][]byte) {
-	var all []SlowCommand
+	var all []metrics.SlowCommand
 	if string(args[2]) == latencyEvent {
 		all = s.srv.latencies()
 	}
@@ -206,7 +207,7 @@ func handleLatencyHistory(s *respSession, _ *command.Spec, args [][]byte) {
 	for i := range all {
 		s.w.Array(2)
 		s.w.Int(all[i].At / 1000)
-		s.w.Int(all[i].ms())
+		s.w.Int(slowMs(all[i]))
 	}
 }
 
@@ -217,7 +218,7 @@ func handleLatencyReset(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.Int(0)
 		return
 	}
-	s.srv.slow.forgotten.Store(all[len(all)-1].ID)
+	s.srv.slow.Forgotten.Store(all[len(all)-1].ID)
 	s.w.Int(1)
 }
 
@@ -233,7 +234,7 @@ func handleLatencyDoctor(s *respSession, _ *command.Spec, _ [][]byte) {
 }
 
 func handleLatencyHistogram(s *respSession, _ *command.Spec, args [][]byte) {
-	var all []CommandStats
+	var all []metrics.CommandStats
 	for _, c := range s.srv.Stats().Commands {
 		asked := func(name []byte) bool {
 			container, _, _ := strings.Cut(c.Name, "|")

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func serverHandlers() map[string]handler {
@@ -29,7 +30,7 @@ func serverHandlers() map[string]handler {
 			s.w.BulkString("VegaDB ver. " + s.srv.opts.Version + "\n")
 		},
 		"module|list":      func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Array(0) },
-		"config|resetstat": func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.stats.reset(); s.w.OK() },
+		"config|resetstat": func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.stats.Reset(); s.w.OK() },
 		"time":             func(s *respSession, _ *command.Spec, _ [][]byte) { writeTime(&s.w, s.srv.opts.Clock()) },
 		"shutdown":         handleShutdown,
 	}
@@ -40,7 +41,7 @@ func (s *Server) lastSaveUnix() int64 {
 	if at := s.node.SnapshotStatus().LastOK; !at.IsZero() {
 		return at.Unix()
 	}
-	return s.stats.startedAt.Unix()
+	return s.stats.StartedAt.Unix()
 }
 
 func handleSave(s *respSession, spec *command.Spec, _ [][]byte) {
@@ -109,7 +110,7 @@ func handleShutdown(s *respSession, spec *command.Spec, args [][]byte) {
 			}
 		}
 		s.srv.opts.Shutdown()
-	}, func() { s.fail(ClosedShutdown, nil) })
+	}, func() { s.fail(metrics.ClosedShutdown, nil) })
 }
 
 func handleConfigSet(s *respSession, _ *command.Spec, args [][]byte) {
@@ -166,7 +167,7 @@ func (s *Server) applySettings(old, now *config.Server) error {
 }
 
 // uptime returns how long the server has been running.
-func (s *Server) uptime() time.Duration { return s.opts.Clock().Sub(s.stats.startedAt) }
+func (s *Server) uptime() time.Duration { return s.opts.Clock().Sub(s.stats.StartedAt) }
 
 // writeTime answers TIME.
 func writeTime(w *resp.Writer, now time.Time) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func trackingHandlers() map[string]handler {
@@ -178,7 +179,7 @@ func (t *tracker) setRedirect(arg []byte) *resp.Error {
 // flood another user's connection, and would destroy the frames of the native protocol.
 func (t *tracker) mayRedirectTo(other *Session) bool {
 	user, owner := t.s.login.user, other.sharedUser()
-	return Protocol(other.meta.proto.Load()) == ProtocolRESP &&
+	return metrics.Protocol(other.meta.proto.Load()) == metrics.ProtocolRESP &&
 		(user.MayAdmin() || owner != nil && owner.Name == user.Name)
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
-
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -280,7 +280,7 @@ func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 		open = append(open, h.connect())
 	}
 	addr := open[0].ses.remote
-	if ses, why := h.srv.admit(addr, addr, open[0]); ses != nil || why != ClosedTooManyFromAddress {
+	if ses, why := h.srv.admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
 		t.Errorf("a fourth connection of one address: %v", why.String())
 	}
 	h.srv.forget(open[0].ses)

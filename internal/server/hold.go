@@ -24,10 +24,10 @@ func (s *respSession) resumeHeld() bool {
 	h.full = false
 	args := h.args
 	h.args = nil // this command may stop the session again
-	s.batch.begin()
+	s.batch.Begin()
 	spec, err := command.Resolve(args)
 	s.executeAs(spec, args, err)
-	s.batch.end(s.Session)
+	s.endBatch()
 	if !h.full && len(args) <= keepArgs {
 		clear(args) // they would keep the buffer in memory
 		h.args = args[:0]

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
@@ -32,41 +30,13 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 		t.Errorf("%.0f writes of warm", writes)
 	}
 
-	h.clock.Advance(hotFor + time.Second)
+	h.clock.Advance(31 * time.Second)
 	c.send(strings.Repeat("GET hot\r\n", 1000))
-	if h.srv.hot.sampling() {
+	if h.srv.hot.Sampling() {
 		t.Error("commands are still counted after everybody has gone")
 	}
 	if found := h.srv.HotKeys(); len(found) != 0 {
 		t.Errorf("old counts are shown: %+v", found)
-	}
-}
-
-func TestHotKeys_TakeLimitedMemory(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.srv.HotKeys()
-	now := h.srv.nowMs()
-	for i := range 10_000 {
-		h.srv.hot.note(fmt.Appendf(nil, "key:%d", i), now, false, 1)
-		h.srv.hot.note([]byte("hot"), now, true, 1)
-	}
-	h.srv.hot.note(make([]byte, hotKeyBytes+1), now, false, 1)
-	if n := len(h.srv.hot.now.keys); n != hotTracked {
-		t.Errorf("%d keys are counted", n)
-	}
-	if found := h.srv.HotKeys(); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotEvery*.9 {
-		t.Errorf("%+v", found[0])
-	}
-}
-
-func TestHotKeys_OfTheNativeProtocolAreCounted(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.srv.HotKeys()
-	for range 2000 {
-		h.srv.hot.noteRequest(&wire.Request{Op: wire.OpGet, Body: []byte("k")}, h.srv.nowMs())
-	}
-	if found := h.srv.HotKeys(); len(found) != 1 || string(found[0].Key) != "k" || found[0].Reads == 0 {
-		t.Errorf("%+v", found)
 	}
 }
 

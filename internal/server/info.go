@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -74,7 +75,7 @@ func infoClients(s *Server, b *infoText) {
 	}
 	b.Field("connected_clients", connected)
 	b.Field("maxclients", s.live.Current().MaxConnections)
-	for _, p := range []Protocol{ProtocolRESP, ProtocolNative, ProtocolUnknown} {
+	for _, p := range []metrics.Protocol{metrics.ProtocolRESP, metrics.ProtocolNative, metrics.ProtocolUnknown} {
 		b.Field("clients_"+p.String(), st.Connections[p.String()])
 	}
 	b.Field("blocked_clients", s.blockedClients.Load())
@@ -156,12 +157,12 @@ func infoStats(s *Server, b *infoText) {
 	st, n := s.Stats(), s.node.Stats()
 	b.Field("total_connections_received", st.Accepted)
 	b.Field("total_commands_processed", st.Calls)
-	b.Field("instantaneous_ops_per_sec", s.rates.perSecond.Load())
+	b.Field("instantaneous_ops_per_sec", s.rates.Calls.Load())
 	b.Field("total_net_input_bytes", st.BytesIn)
 	b.Field("total_net_output_bytes", st.BytesOut)
-	b.Field("instantaneous_input_kbps", s.rates.kbIn.Load())
-	b.Field("instantaneous_output_kbps", s.rates.kbOut.Load())
-	b.Field("rejected_connections", st.Closed[ClosedTooMany.String()]+st.Closed[ClosedTooManyFromAddress.String()])
+	b.Field("instantaneous_input_kbps", s.rates.KBIn.Load())
+	b.Field("instantaneous_output_kbps", s.rates.KBOut.Load())
+	b.Field("rejected_connections", st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
 	b.Field("expired_keys", n.Expired)
 	b.Field("evicted_keys", n.Evicted)
 	b.Field("keyspace_hits", st.Hits)
@@ -202,14 +203,14 @@ func infoReplication(s *Server, b *infoText) {
 }
 
 func infoCPU(_ *Server, b *infoText) {
-	user, system := cpuSeconds()
+	user, system := metrics.CPUSeconds()
 	b.Field("used_cpu_sys", fmt.Sprintf("%.6f", system))
 	b.Field("used_cpu_user", fmt.Sprintf("%.6f", user))
 }
 
 func infoCommandStats(s *Server, b *infoText) {
 	st := s.Stats()
-	slices.SortFunc(st.Commands, func(x, y CommandStats) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(st.Commands, func(x, y metrics.CommandStats) int { return strings.Compare(x.Name, y.Name) })
 	for _, c := range st.Commands {
 		b.CommandStats(strings.ToLower(c.Name), c.Calls, c.Errors, time.Duration(c.Seconds*1e9))
 	}
@@ -271,7 +272,7 @@ func infoKeyspace(s *Server, b *infoText) {
 	}
 }
 
-func errorsOf(commands []CommandStats) (n uint64) {
+func errorsOf(commands []metrics.CommandStats) (n uint64) {
 	for i := range commands {
 		n += commands[i].Errors
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
@@ -51,10 +53,10 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	if log.Len() > 0 {
 		t.Errorf("quick commands: %s", log.String())
 	}
-	c.ses.batch.begin()
-	c.ses.batch.began = time.Now().Add(-2 * slowAfter)
+	c.ses.batch.Begin()
+	c.ses.batch.Began = time.Now().Add(-2 * metrics.SlowAfter)
 	c.ses.resp.execute([][]byte{[]byte("MGET"), []byte("secret-key")})
-	c.ses.batch.end(c.ses)
+	c.ses.endBatch()
 	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) || !strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
 		t.Errorf("%s", line)
 	}

@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
 // lateCalls are calls of one command that were executed, and whose replies wait for a sync of the log. Their latency includes that time. Other
 // fsync policies than always do not let a reply wait for the disk.
 type lateCalls struct {
-	batchRun
+	metrics.Run
 	pos  uint64        // in the log, that the replies wait for
 	each time.Duration // of the execution
 	done time.Time     // when they had been executed
@@ -20,15 +21,15 @@ type lateCalls struct {
 
 // postpone takes those calls out of a batch that will be counted when their replies are sent. Replies to RESP requests keep their order, so one
 // that waits holds up all of the batch.
-func (s *Session) postpone(runs []batchRun, each time.Duration) {
+func (s *Session) postpone(runs []metrics.Run, each time.Duration) {
 	if s.srv.durability != wire.DurabilityAlways || s.srv.node.Safe(s.gate.until) {
 		return
 	}
 	now := time.Now()
 	for i := range runs {
-		if r := &runs[i]; r.calls > 0 && (r.late || s.proto == ProtocolRESP) {
+		if r := &runs[i]; r.Calls > 0 && (r.Late || s.proto == metrics.ProtocolRESP) {
 			s.gate.late = append(s.gate.late, lateCalls{*r, s.gate.until, each, now, s.parent})
-			r.calls, r.errors = 0, 0
+			r.Calls, r.Errors = 0, 0
 		}
 	}
 }
@@ -42,13 +43,13 @@ func (s *Session) countLate() {
 		synced := now.Sub(l.done)
 		took := l.each + synced
 		if took > s.srv.slowLimit() && !s.timesEach() {
-			s.srv.noteSlow(s, s.counts.nameOf(l.stats), nil, took)
+			s.srv.noteSlow(s, l.Command.Name(), nil, took)
 		}
-		if s.srv.tracer.wants(l.parent, l.calls, took) {
-			s.trace(traced{name: s.counts.nameOf(l.stats), calls: l.calls, took: took, synced: synced, failed: l.errors > 0, parent: l.parent})
+		if s.srv.tracer.Wants(l.parent, l.Calls, took) {
+			s.trace(metrics.Traced{Name: l.Command.Name(), Calls: l.Calls, Took: took, Synced: synced, Failed: l.Errors > 0, Parent: l.parent})
 		}
-		l.stats.Add(l.calls, took, latencyBucket(took))
-		l.stats.Fail(l.errors)
+		l.Command.Add(l.Calls, took)
+		l.Command.Fail(l.Errors)
 	}
 	if g.late = append(g.late[:0], g.late[n:]...); len(g.late) == 0 && cap(g.late) > keepHeld {
 		g.late = nil

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net/netip"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // reapEvery is the interval at which time limits of connections are checked.
@@ -18,8 +20,8 @@ const refusedTimeout = 5 * time.Second
 
 // noteRefusal counts a refused connection. It logs at most one line per second, so that an attacker cannot
 // fill the disk.
-func (s *Server) noteRefusal(remote netip.AddrPort, reason CloseReason) {
-	count := s.stats.closed[reason].Add(1)
+func (s *Server) noteRefusal(remote netip.AddrPort, reason metrics.CloseReason) {
+	count := s.stats.Closed[reason].Add(1)
 	if !s.door.WorthLogging(s.nowMs()) {
 		return
 	}
@@ -28,20 +30,20 @@ func (s *Server) noteRefusal(remote netip.AddrPort, reason CloseReason) {
 
 // refusal returns the reply to a refused connection. Its protocol is still unknown, so it gets a RESP
 // error, which people can read too. The Go client knows these texts.
-func (s *Server) refusal(reason CloseReason) []byte {
+func (s *Server) refusal(reason metrics.CloseReason) []byte {
 	switch reason {
-	case ClosedTooMany, ClosedTooManyFromAddress:
+	case metrics.ClosedTooMany, metrics.ClosedTooManyFromAddress:
 		return []byte(tooManyClients)
-	case ClosedShutdown:
+	case metrics.ClosedShutdown:
 		return []byte("-ERR the server is shutting down\r\n")
 	}
 	return nil
 }
 
 // noteClose counts and logs a connection that the server closes.
-func (s *Server) noteClose(ses *Session, reason CloseReason, err error) {
-	s.stats.closed[reason].Add(1)
-	if reason == ClosedByPeer {
+func (s *Server) noteClose(ses *Session, reason metrics.CloseReason, err error) {
+	s.stats.Closed[reason].Add(1)
+	if reason == metrics.ClosedByPeer {
 		return // QUIT is normal, so it is not logged
 	}
 	s.logger.Info("connection closed", "remote", ses.remote, "client", ses.id, "reason", reason.String(), "err", err)
@@ -52,9 +54,9 @@ func (s *Server) noteEnd(ses *Session) {
 	switch {
 	case ses.closing, ses.cut.Load():
 	case s.door.Closed():
-		s.stats.closed[ClosedShutdown].Add(1)
+		s.stats.Closed[metrics.ClosedShutdown].Add(1)
 	default:
-		s.stats.closed[ClosedByPeer].Add(1)
+		s.stats.Closed[metrics.ClosedByPeer].Add(1)
 	}
 }
 
@@ -71,7 +73,7 @@ func (s *Server) runReaper() {
 		}
 		s.reapAll(s.nowMs())
 		s.checkLeaders()
-		s.rates.update(s)
+		s.rates.Update(&s.stats)
 	}
 }
 
@@ -88,17 +90,17 @@ func (s *Server) reap(ses *Session, now int64) {
 	}
 	switch m := &ses.meta; {
 	case !m.greeted.Load() && over(m.openedAt, c.HandshakeTimeout):
-		s.cutOff(ses, ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
+		s.cutOff(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case over(m.frameSince.Load(), c.FrameTimeout):
-		s.cutOff(ses, ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")
+		s.cutOff(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")
 	case m.refused.Load() && over(m.outSince.Load(), refusedTimeout):
 		if !ses.cut.Swap(true) {
 			ses.link.close() // already counted and logged
 		}
 	case over(m.outSince.Load(), c.WriteTimeout):
-		s.cutOff(ses, ClosedWriteTimeout, "replies were not read in time (write-timeout)")
+		s.cutOff(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
 	case over(m.lastActive.Load(), c.IdleTimeout) && m.forwards.Load() == 0 && !m.listening.Load() && len(m.blocked.list()) == 0:
-		s.cutOff(ses, ClosedIdle, "idle (idle-timeout)")
+		s.cutOff(ses, metrics.ClosedIdle, "idle (idle-timeout)")
 	case over(m.lastActive.Load(), trimAfter) && m.trimmed.Load() <= m.lastActive.Load():
 		m.trimmed.Store(now)
 		ses.link.trim()
@@ -106,43 +108,12 @@ func (s *Server) reap(ses *Session, now int64) {
 }
 
 // cutOff closes a connection from a goroutine that is not its driver's.
-func (s *Server) cutOff(ses *Session, reason CloseReason, why string) {
+func (s *Server) cutOff(ses *Session, reason metrics.CloseReason, why string) {
 	if ses.cut.Swap(true) {
 		return // the driver will close it soon
 	}
 	s.noteClose(ses, reason, errors.New(why))
 	go ses.link.close() // it may lock the session, and so may the caller: PUBLISH to a channel of its own
-}
-
-// CloseReason is why a connection was closed.
-type CloseReason uint8
-
-const (
-	ClosedNot CloseReason = iota
-	ClosedByPeer
-	ClosedRefused
-	ClosedTooMany
-	ClosedTooManyFromAddress
-	ClosedShutdown
-	ClosedProtocolError
-	ClosedHTTP
-	ClosedInputLimit // only in a server; a router stops reading instead
-	ClosedOutputLimit
-	ClosedBufferLimit
-	ClosedIdle
-	ClosedHandshakeTimeout
-	ClosedFrameTimeout
-	ClosedWriteTimeout
-	ClosedKilled // CLIENT KILL
-	CloseReasons // number of reasons
-)
-
-// String returns the value of the metric's label.
-func (r CloseReason) String() string {
-	return [CloseReasons]string{
-		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown", "protocol_error", "http",
-		"input_limit", "output_limit", "buffer_limit", "idle_timeout", "handshake_timeout", "frame_timeout", "write_timeout", "killed",
-	}[r]
 }
 
 // tooManyClients is the reply to a connection above the limit. Its protocol is still unknown, so it gets the RESP

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -34,12 +35,12 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\n")
-	c.ses.batch.began = time.Now().Add(-time.Hour) // the command before has taken so long
+	c.ses.batch.Began = time.Now().Add(-time.Hour) // the command before has taken so long
 	c.ses.resp.consume([]byte("SET k v\r\n"))
 	p.commit(1)
 	c.settle()
 	slow := h.srv.SlowCommands()
-	if last := slow[slices.IndexFunc(slow, func(s SlowCommand) bool { return slices.Contains(s.Args, "k") })]; last.Seconds >= time.Hour.Seconds() {
+	if last := slow[slices.IndexFunc(slow, func(s metrics.SlowCommand) bool { return slices.Contains(s.Args, "k") })]; last.Seconds >= time.Hour.Seconds() {
 		t.Errorf("%+v", last)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // nativeSession is the part of a session that parses and executes native requests. It writes their replies to
@@ -69,7 +70,7 @@ func (s *nativeSession) tooManyWait() bool {
 func (s *nativeSession) lastWords(err error) {
 	status, text := statusOf(err)
 	s.w.Buf = wire.AppendErrorReply(s.w.Buf, 0, status, 0, text)
-	s.fail(ClosedProtocolError, err)
+	s.fail(metrics.ClosedProtocolError, err)
 }
 
 // executeFrame executes one request.
@@ -81,7 +82,7 @@ func (s *nativeSession) executeFrame(frame []byte) {
 	} else if req.Flags&wire.FlagEpoch != 0 {
 		s.compareEpochs(req)
 	}
-	st, waits := &s.counts.native[req.Op], s.queue.open
+	st, waits := &s.counts.Native[req.Op], s.queue.open
 	start, until := s.apart()
 	if err == nil {
 		err = s.admitRequest(req)
@@ -93,14 +94,14 @@ func (s *nativeSession) executeFrame(frame []byte) {
 		err = s.serveOp(req)
 	}
 	if s.queue.open == waits {
-		s.batch.count(st) // otherwise emit counts it
+		s.batch.Count(st) // otherwise emit counts it
 	}
 	if err != nil {
-		s.batch.find(st).errors++
+		s.batch.Fail(st)
 		s.w.Buf = appendFailure(s.w.Buf, req, err)
 	}
-	if waits := s.join(start, until); waits && s.batch.lastRun != nil {
-		s.batch.lastRun.late = true
+	if waits := s.join(start, until); waits {
+		s.batch.MarkLate()
 	}
 	req.Body = nil
 }
@@ -145,8 +146,8 @@ func (s *nativeSession) admitRequest(req *wire.Request) error {
 }
 
 func (s *nativeSession) serveOp(req *wire.Request) error {
-	if s.srv.hot.sampling() {
-		s.srv.hot.noteRequest(req, s.now)
+	if s.srv.hot.Sampling() {
+		s.srv.hot.NoteRequest(req, s.now)
 	}
 	s.auditOp(req)
 	if s.forwards != nil && req.Op != wire.OpPing && req.Op != wire.OpStats && req.Op != wire.OpTopology {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
@@ -22,7 +23,7 @@ func (s *nativeSession) greet(data []byte) int {
 	}
 	if err != nil {
 		s.refuseHello(err)
-		s.fail(ClosedProtocolError, err)
+		s.fail(metrics.ClosedProtocolError, err)
 		return len(data)
 	}
 	if took == 0 {
@@ -30,7 +31,7 @@ func (s *nativeSession) greet(data []byte) int {
 	}
 	if hello.Negotiate() == 0 {
 		s.refuseHello(&wire.Error{Status: wire.UnsupportedVersion, Text: "this server speaks protocol version 1"})
-		s.fail(ClosedProtocolError, errors.New("unknown protocol version"))
+		s.fail(metrics.ClosedProtocolError, errors.New("unknown protocol version"))
 		return took
 	}
 	s.resp.names.Name = hello.ClientName
@@ -72,7 +73,7 @@ func (s *nativeSession) checkPassword(hello *wire.ClientHello) {
 	if hello.Auth != wire.AuthPassword {
 		err := &wire.Error{Status: wire.Unauthenticated, Text: "this server requires a user name and a password"}
 		s.refuseHello(err)
-		s.fail(ClosedRefused, err)
+		s.fail(metrics.ClosedRefused, err)
 		return
 	}
 	name, password := hello.Username, hello.Password
@@ -88,9 +89,9 @@ func (s *nativeSession) checkPassword(hello *wire.ClientHello) {
 	}, func() {
 		s.barrier = false // Resume processes the input after the hello
 		if loginErr != nil {
-			s.srv.stats.authFailures.Add(1)
+			s.srv.stats.AuthFailures.Add(1)
 			s.refuseHello(loginErr)
-			s.fail(ClosedRefused, loginErr)
+			s.fail(metrics.ClosedRefused, loginErr)
 			return
 		}
 		s.logIn(user)
@@ -114,14 +115,14 @@ func (s *nativeSession) understands(t *wire.Topology) bool {
 func (s *nativeSession) welcome(hello *wire.ClientHello) {
 	if s.forwards != nil && s.forwards.cluster.View() == nil {
 		s.refuseHello(remote.ErrNotConnected)
-		s.fail(ClosedRefused, remote.ErrNotConnected)
+		s.fail(metrics.ClosedRefused, remote.ErrNotConnected)
 		return
 	}
 	nodeID, clusterID := s.srv.node.Identity()
 	topology, version := s.topology()
 	if s.readsSlots = hello.Features&wire.FeatureSlots != 0; !s.understands(topology) {
 		s.refuseHello(errOldClient)
-		s.fail(ClosedRefused, errOldClient)
+		s.fail(metrics.ClosedRefused, errOldClient)
 		return
 	}
 	s.greeted = true

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // receiptFlags are the flags with which a client requests additional information in the reply.
@@ -278,7 +279,7 @@ func (n *nativeWait) result(w *wait, _ int, r *command.Result) {
 // LeaderAcks reports whether only the leader must acknowledge the write.
 func (w *wait) LeaderAcks() bool {
 	req := &w.native.req
-	return w.s.proto == ProtocolNative && req.Flags&wire.FlagDurability != 0 && req.Acks == wire.AcksLeader
+	return w.s.proto == metrics.ProtocolNative && req.Flags&wire.FlagDurability != 0 && req.Acks == wire.AcksLeader
 }
 
 // AckedByLeader records that only the leader has acknowledged the write.

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // outputRoom limits the output that may wait for a client. Above the limit, the session executes no more of
@@ -65,14 +66,14 @@ func (r *outputRoom) look(s *Server, taken int64) *outputError {
 		r.last = true
 		return nil
 	case more > size:
-		return &outputError{ClosedBufferLimit, fmt.Sprintf("replies that clients do not read use up buffer-limit (%d bytes)", c.BufferLimit)}
+		return &outputError{metrics.ClosedBufferLimit, fmt.Sprintf("replies that clients do not read use up buffer-limit (%d bytes)", c.BufferLimit)}
 	}
-	return &outputError{ClosedOutputLimit, fmt.Sprintf("more replies wait than output-limit allows (%d bytes)", c.OutputLimit)}
+	return &outputError{metrics.ClosedOutputLimit, fmt.Sprintf("more replies wait than output-limit allows (%d bytes)", c.OutputLimit)}
 }
 
 // outputError is why a client that does not read its replies is disconnected.
 type outputError struct {
-	reason CloseReason
+	reason metrics.CloseReason
 	text   string
 }
 
@@ -167,9 +168,9 @@ func (s *Session) limitOutput(held int) {
 	switch {
 	case s.exceedsBuffers():
 		s.abrupt = true
-		s.fail(ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, s.account.Held()))
+		s.fail(metrics.ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, s.account.Held()))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
-		s.refuseOutput(&outputError{ClosedOutputLimit, fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit)})
+		s.refuseOutput(&outputError{metrics.ClosedOutputLimit, fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit)})
 	}
 }
 
@@ -178,7 +179,7 @@ func (s *Session) refuseOutput(err *outputError) {
 	if s.closing {
 		return
 	}
-	if s.proto == ProtocolNative {
+	if s.proto == metrics.ProtocolNative {
 		s.w.Buf = wire.AppendErrorReply(s.w.Buf, 0, wire.TooLarge, 0, err.Error())
 	} else {
 		s.resp.writer().Error(&resp.Error{Code: "ERR", Text: err.Error()})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // Many clients do: both sides would only write if the server stopped reading.
@@ -35,10 +36,10 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 	const size, gets = 4 << 10, 20_000
 	for name, test := range map[string]struct {
 		settings func(*config.Server)
-		reason   CloseReason
+		reason   metrics.CloseReason
 	}{
-		"output-limit": {func(c *config.Server) { c.OutputLimit = 4 << 20 }, ClosedOutputLimit},
-		"buffer-limit": {func(c *config.Server) { c.BufferLimit = 16 << 20 }, ClosedBufferLimit},
+		"output-limit": {func(c *config.Server) { c.OutputLimit = 4 << 20 }, metrics.ClosedOutputLimit},
+		"buffer-limit": {func(c *config.Server) { c.BufferLimit = 16 << 20 }, metrics.ClosedBufferLimit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
@@ -47,7 +48,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
-				h.await("the refusal", func() bool { return h.srv.stats.closed[test.reason].Load() > 0 })
+				h.await("the refusal", func() bool { return h.srv.stats.Closed[test.reason].Load() > 0 })
 				if held := h.srv.Stats().OutputHeld; held < 3<<20 || held > 12<<20 {
 					t.Errorf("%d bytes count as held", held)
 				}
@@ -58,7 +59,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") || !strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
 					t.Errorf("%d replies, then %q, %v", whole, last, err)
 				}
-				if n := h.srv.stats.closed[test.reason].Load(); n != 1 {
+				if n := h.srv.stats.Closed[test.reason].Load(); n != 1 {
 					t.Errorf("%d connections are counted as closed for %s", n, test.reason)
 				}
 			})
@@ -84,13 +85,13 @@ func TestOutput_OnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
 	if r.patience() != lastSilence {
 		t.Errorf("the last wait is %v", r.patience())
 	}
-	if err := r.look(h.srv, 100); err == nil || err.reason != ClosedOutputLimit {
+	if err := r.look(h.srv, 100); err == nil || err.reason != metrics.ClosedOutputLimit {
 		t.Errorf("at the limit: %v", err)
 	}
 	r = outputRoom{}
 	h.srv.buffers.Add(90 << 20)
 	r.look(h.srv, 0)
-	if err := r.look(h.srv, 0); r.size() != pauseOutput || err == nil || err.reason != ClosedBufferLimit {
+	if err := r.look(h.srv, 0); r.size() != pauseOutput || err == nil || err.reason != metrics.ClosedBufferLimit {
 		t.Errorf("when others use most of the total: %d bytes, %v", r.size(), err)
 	}
 }

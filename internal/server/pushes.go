@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // maxUnreadMessages is how many bytes of messages may wait for a client, as by default in Redis. A
@@ -27,14 +28,14 @@ func (s *Session) queueMessage(n int) bool {
 	switch waiting := m.queued.Add(int64(n)) + m.written.Load(); {
 	case s.cut.Load():
 	case waiting > maxUnreadMessages:
-		s.srv.cutOff(s, ClosedOutputLimit, slowSubscriber)
+		s.srv.cutOff(s, metrics.ClosedOutputLimit, slowSubscriber)
 	case s.account.Take(n):
 		return true
 	case waiting <= budget.Small: // a client that keeps up is not the cause of the shortage
 		s.account.Add(n)
 		return true
 	default:
-		s.srv.cutOff(s, ClosedBufferLimit, "buffer-limit has no room for the client's messages")
+		s.srv.cutOff(s, metrics.ClosedBufferLimit, "buffer-limit has no room for the client's messages")
 	}
 	m.queued.Add(-int64(n))
 	return false
@@ -55,7 +56,7 @@ func (s *Session) dequeueMessages(n int) {
 func (s *Session) wroteMessages(n int) {
 	if n > 0 && s.meta.unread.written.Add(int64(n)) > maxUnreadMessages {
 		s.closing, s.abrupt = true, true
-		s.srv.cutOff(s, ClosedOutputLimit, slowSubscriber)
+		s.srv.cutOff(s, metrics.ClosedOutputLimit, slowSubscriber)
 	}
 }
 

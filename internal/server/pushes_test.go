@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func encoded(args ...string) string {
@@ -64,7 +65,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
 				}
 				absent.conn.Close()
-				h.srv.cutOff(ses, ClosedKilled, "the test is over")
+				h.srv.cutOff(ses, metrics.ClosedKilled, "the test is over")
 				h.await("the memory is returned", func() bool { return h.srv.buffers.Used() < 1<<20 })
 			})
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // Reads in a cluster. Before a read, the session needs permission from the node: ReadIndex or a lease
@@ -95,7 +96,7 @@ func (r *reading) stalled() bool {
 // postponeRead delivers the first read of the queue again after a moment. A native read leaves the queue
 // until then: many clients may share its connection.
 func (s *Session) postponeRead(w *wait) {
-	if s.proto == ProtocolNative {
+	if s.proto == metrics.ProtocolNative {
 		s.queue.pop()
 	}
 	w.done = false
@@ -302,7 +303,7 @@ func (s *respSession) showRead(w *wait, args [][]byte) {
 func (s *Session) serveRead(w *wait) {
 	s.reads.bytes -= w.read.bytes
 	s.reads.holdParts(w)
-	if s.proto != ProtocolNative {
+	if s.proto != metrics.ProtocolNative {
 		s.resp.showRead(w, w.read.args.args)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // maxWaits is how many writes of one RESP connection may wait for the disk before the session reads no more
@@ -90,7 +91,7 @@ func (s *respSession) consume(data []byte) int {
 		}
 		if s.login.user == nil {
 			if told += len(s.w.Buf) - mark; told > unauthenticatedOutput {
-				s.fail(ClosedOutputLimit, errors.New("too many requests before authentication"))
+				s.fail(metrics.ClosedOutputLimit, errors.New("too many requests before authentication"))
 			}
 		}
 	}
@@ -110,7 +111,7 @@ func (s *respSession) dropArgs() {
 
 func (s *respSession) protocolError(err error) {
 	if errors.Is(err, resp.ErrHTTP) {
-		s.fail(ClosedHTTP, err)
+		s.fail(metrics.ClosedHTTP, err)
 		return
 	}
 	var e *resp.Error
@@ -118,7 +119,7 @@ func (s *respSession) protocolError(err error) {
 		s.writer().Error(e)
 		s.drain()
 	}
-	s.fail(ClosedProtocolError, err)
+	s.fail(metrics.ClosedProtocolError, err)
 }
 
 // writer returns the writer for an immediate reply: the output, or a wait at the end of the queue if
@@ -222,8 +223,8 @@ func (s *respSession) serve(spec *command.Spec, args [][]byte) {
 func (s *respSession) serveNow(spec *command.Spec, args [][]byte) {
 	s.last = spec.ID + 1
 	s.calls++
-	if s.srv.hot.sampling() {
-		s.srv.hot.noteCommand(spec, args, s.now)
+	if s.srv.hot.Sampling() {
+		s.srv.hot.NoteCommand(spec, args, s.now)
 	}
 	s.audit(spec, args)
 	if spec.Wait != nil && s.block(spec, args) {
@@ -251,11 +252,11 @@ func (s *respSession) serveNow(spec *command.Spec, args [][]byte) {
 	if s.queue.open != waits || s.resp.held.full {
 		return // emit counts it when it is answered
 	}
-	st := &s.counts.commands[spec.ID]
-	s.batch.count(st)
+	st := &s.counts.Commands[spec.ID]
+	s.batch.Count(st)
 	if len(s.w.Buf) > mark && s.w.Buf[mark] == '-' {
-		s.batch.find(st).errors++
-		s.counts.errorCodes.count(s.w.Buf[mark:])
+		s.batch.Fail(st)
+		s.counts.ErrorCodes.Count(s.w.Buf[mark:])
 	}
 }
 
@@ -314,7 +315,7 @@ func (s *respSession) mayRunWhileLoading(spec *command.Spec) bool {
 
 func (s *respSession) replyError(spec *command.Spec, err error) {
 	if spec != nil {
-		s.counts.commands[spec.ID].Fail(1)
+		s.counts.Commands[spec.ID].Fail(1)
 		if s.transaction.open && spec.FullName() == "exec" {
 			err = s.abortTransaction(err)
 		}
@@ -322,7 +323,7 @@ func (s *respSession) replyError(spec *command.Spec, err error) {
 	w := s.writer()
 	mark := len(w.Buf)
 	writeError(w, err)
-	s.counts.errorCodes.count(w.Buf[mark:])
+	s.counts.ErrorCodes.Count(w.Buf[mark:])
 	s.drain()
 }
 

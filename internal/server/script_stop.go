@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // A script may run for as long as its client waits for it and no other client does. Ending it is
@@ -50,7 +52,7 @@ func (x *scripts) othersWait(d *scriptData, j *job) bool {
 	if x.srv.pausesInput(int(j.client.meta.work.unread.Load())) {
 		return true // its own requests wait, and the server would not notice that the client has left
 	}
-	native := Protocol(j.client.meta.proto.Load()) == ProtocolNative
+	native := metrics.Protocol(j.client.meta.proto.Load()) == metrics.ProtocolNative
 	other := func(o *job) bool { return o.client != j.client || native && o != j.whole() }
 	if x.starved.Load() > 0 || slices.ContainsFunc(d.taken, other) {
 		return true

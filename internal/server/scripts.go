@@ -347,7 +347,7 @@ func (x *scripts) run(d *scriptData, j *job, s *script.Script, in script.Input, 
 }
 
 // elapsed is the time since the start of the server, for os.clock.
-func (x *scripts) elapsed() time.Duration { return x.srv.opts.Clock().Sub(x.srv.stats.startedAt) }
+func (x *scripts) elapsed() time.Duration { return x.srv.opts.Clock().Sub(x.srv.stats.StartedAt) }
 
 // log passes the texts of redis.log to the server's log.
 func (x *scripts) log(level int, text string) {

@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/keyqueue"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
@@ -91,8 +92,8 @@ type Server struct {
 	topologyChanged chan struct{}
 
 	descriptors descriptors
-	slow        slowLog
-	tracer      *tracer // nil: no traces
+	slow        metrics.SlowLog
+	tracer      *metrics.Tracer // nil: no traces
 	broker      *pubsub.Broker
 	keyQueues   keyqueue.Queues // of requests that wait for keys
 	tracking    trackingTable
@@ -101,7 +102,7 @@ type Server struct {
 	led           []bool        // partitions at the last call of checkLeaders
 	ledBy         *ring.Table   // the slots at that time
 	swaps         atomic.Uint64 // calls of Swapped
-	hot           hotKeys
+	hot           metrics.HotKeys
 	watchers      watchers
 	follows       follows
 	refusals      refusals
@@ -116,9 +117,9 @@ type Server struct {
 	proxyAddr netip.AddrPort
 	master    atomic.Pointer[string] // data address of the node that leads the first partition; see sentinel.go
 	told      string                 // the address that subscribers of switchChannel know; only the pusher uses it
-	stats     stats
-	unlisted  stats // commands of the console, which are not part of the load
-	rates     rates
+	stats     metrics.Counters
+	unlisted  metrics.Counters // commands of the console, which are not part of the load
+	rates     metrics.Rates
 	nextID    atomic.Uint64
 
 	inFlight atomic.Int64 // requests whose replies are not in an output buffer yet
@@ -171,16 +172,16 @@ func New(o Options) *Server {
 	s.tracking.budget = s.buffers
 	s.node.ChargeTo(s.buffers)
 	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
-	s.slow.account.Open(s.buffers)
+	s.slow.Init(s.buffers)
 	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
 	s.descriptors = divideDescriptors(descriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {
-		s.tracer = &tracer{exporter: o.Traces, every: uint64(o.TraceEvery)}
+		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
 	}
 	s.follows.ctx, s.follows.end = context.WithCancel(s.ctx)
-	s.stats.init(o.Clock())
-	s.unlisted.init(o.Clock())
+	s.stats.Init(o.Clock())
+	s.unlisted.Init(o.Clock())
 	s.lookAtTopology()
 	o.Node.OnTopology(s.noteTopology)
 	o.Node.Observation().Begin(s)
@@ -297,7 +298,7 @@ func (s *Server) partition(key []byte) *node.Partition {
 func (s *Server) nowMs() int64 { return s.node.Now() }
 
 // admit adds a new connection, or returns why it is refused.
-func (s *Server) admit(from, to netip.AddrPort, l link) (*Session, CloseReason) {
+func (s *Server) admit(from, to netip.AddrPort, l link) (*Session, metrics.CloseReason) {
 	c := s.live.Current()
 	return s.door.Admit(from.Addr(), s.maxConnections(c), c.MaxConnectionsPerAddress, func() *Session {
 		return s.enter(l, from, to)
@@ -307,8 +308,8 @@ func (s *Server) admit(from, to netip.AddrPort, l link) (*Session, CloseReason) 
 // enter counts a connection and makes its session.
 func (s *Server) enter(l link, from, to netip.AddrPort) *Session {
 	s.buffers.Add(s.connectionBytes())
-	s.stats.accepted.Add(1)
-	s.stats.connections[ProtocolUnknown].Add(1)
+	s.stats.Accepted.Add(1)
+	s.stats.Connections[metrics.ProtocolUnknown].Add(1)
 	return s.newSession(l, from, to)
 }
 
@@ -332,7 +333,7 @@ func (s *Server) forget(ses *Session) {
 	ses.account.Close()
 	if s.door.Leave(ses, ses.remote.Addr()) {
 		s.buffers.Give(s.connectionBytes())
-		s.stats.connections[ses.meta.proto.Load()].Add(-1)
+		s.stats.Connections[ses.meta.proto.Load()].Add(-1)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -32,7 +33,7 @@ type Session struct {
 	remote netip.AddrPort
 	local  netip.AddrPort
 
-	proto   Protocol
+	proto   metrics.Protocol
 	closing bool        // send the output, then close
 	abrupt  bool        // close at once, because the client does not read its replies
 	closed  atomic.Bool // the driver has closed the connection
@@ -64,9 +65,9 @@ type Session struct {
 
 	entry store.Entry // buffer for reads, stored here to avoid an allocation
 	enc   []byte      // buffer for the entry that is being encoded
-	batch batchTimer
+	batch metrics.Batch
 	// counts has the counters for this session's commands.
-	counts *stats
+	counts *metrics.Counters
 	parent *otlp.Parent // trace of the client that the commands belong to; nil: none
 
 	w     resp.Writer // w.Buf is the session's output, in both protocols
@@ -172,25 +173,25 @@ func (s *Session) consume(data []byte) int {
 	if len(data) == 0 || s.parked || s.closing {
 		return 0
 	}
-	if s.proto == ProtocolUnknown {
+	if s.proto == metrics.ProtocolUnknown {
 		s.recognise(data[0])
 	}
-	s.batch.begin()
+	s.batch.Begin()
 	n := 0
-	if s.proto == ProtocolNative {
+	if s.proto == metrics.ProtocolNative {
 		n = s.native.consume(data)
 	} else {
 		n = s.resp.consume(data)
 	}
-	s.batch.end(s)
+	s.endBatch()
 	return n
 }
 
 func (s *Session) recognise(first byte) {
-	s.proto = ProtocolOf(first)
+	s.proto = metrics.ProtocolOf(first)
 	s.meta.proto.Store(uint32(s.proto))
-	s.srv.stats.connections[s.proto].Add(1)
-	s.srv.stats.connections[ProtocolUnknown].Add(-1)
+	s.srv.stats.Connections[s.proto].Add(1)
+	s.srv.stats.Connections[metrics.ProtocolUnknown].Add(-1)
 }
 
 // keep copies input that was not processed.
@@ -232,7 +233,7 @@ func (s *Session) finishInput(progress bool) {
 	unread := len(s.input.buf) - s.input.off
 	limit := s.srv.live.Current()
 	if max := limit.MaxQueryBytes + limit.MaxPipelineBytes; int64(unread) > max {
-		s.fail(ClosedInputLimit, errors.New("unread input exceeds max-query-bytes + max-pipeline-bytes"))
+		s.fail(metrics.ClosedInputLimit, errors.New("unread input exceeds max-query-bytes + max-pipeline-bytes"))
 	}
 	switch {
 	case unread == 0 || s.parked:
@@ -301,33 +302,13 @@ func (s *Session) trim() {
 }
 
 // fail ends the connection for a reason that the operator should see.
-func (s *Session) fail(reason CloseReason, err error) {
+func (s *Session) fail(reason metrics.CloseReason, err error) {
 	if s.closing {
 		return
 	}
 	s.closing = true
 	s.srv.noteClose(s, reason, err)
 }
-
-// Protocol is the protocol of a connection. The first byte determines it.
-type Protocol uint8
-
-const (
-	ProtocolUnknown Protocol = iota
-	ProtocolRESP
-	ProtocolNative
-	Protocols // number of protocols
-)
-
-// ProtocolOf returns the protocol for a connection's first byte.
-func ProtocolOf(first byte) Protocol {
-	if first >= 0x80 {
-		return ProtocolNative
-	}
-	return ProtocolRESP
-}
-
-func (p Protocol) String() string { return [...]string{"unknown", "resp", "native"}[p] }
 
 // place is the location of a key: its partition, and its hash in the partition's table.
 type place struct {

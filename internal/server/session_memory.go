@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // sessionMemory counts the memory of a connection's requests, in bytes. Only the session's goroutine
@@ -187,7 +188,7 @@ func (s *Session) makeRoomForInput(n int) bool {
 	if err == nil {
 		return true
 	}
-	s.fail(ClosedBufferLimit, err)
+	s.fail(metrics.ClosedBufferLimit, err)
 	s.dropInput(err)
 	return false
 }
@@ -203,7 +204,7 @@ func (s *Session) chargeUnread() {
 		s.memory.request = 0
 	}
 	if err := s.charge(0); err != nil {
-		s.fail(ClosedBufferLimit, err)
+		s.fail(metrics.ClosedBufferLimit, err)
 		s.dropInput(err)
 	}
 }
@@ -216,7 +217,7 @@ func (s *Session) dropInput(err error) {
 	s.resp.held = heldCommand{}
 	s.memory.request = 0
 	var refusal *wire.Error
-	if s.proto == ProtocolNative && errors.As(err, &refusal) {
+	if s.proto == metrics.ProtocolNative && errors.As(err, &refusal) {
 		s.w.Buf = wire.AppendErrorReply(s.w.Buf, 0, refusal.Status, 0, refusal.Text)
 	} else {
 		writeError(s.resp.writer(), err)

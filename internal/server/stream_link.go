@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // streamLink is one connection of a streamDriver, with two goroutines. The reader passes input to the
@@ -134,7 +135,7 @@ func (l *streamLink) read() {
 			l.ses.hangUp()
 			return
 		}
-		l.driver.srv.stats.bytesIn.Add(uint64(n))
+		l.driver.srv.stats.BytesIn.Add(uint64(n))
 		l.ses.meta.work.in.Add(int64(n))
 		if !l.feed(buf[:n]) {
 			l.discard()
@@ -260,7 +261,7 @@ func (l *streamLink) handshake() bool {
 	defer l.mu.Unlock()
 	switch {
 	case err != nil && !l.stopping:
-		l.ses.fail(ClosedHandshakeTimeout, err)
+		l.ses.fail(metrics.ClosedHandshakeTimeout, err)
 		l.broken = true
 	case l.stopping:
 		l.broken = true
@@ -363,7 +364,7 @@ func (l *streamLink) settle() {
 func (l *streamLink) send(out []byte) bool {
 	srv := l.driver.srv
 	c := srv.live.Current()
-	srv.stats.bytesOut.Add(uint64(len(out)))
+	srv.stats.BytesOut.Add(uint64(len(out)))
 	l.ses.meta.work.out.Add(int64(len(out)))
 	for len(out) > 0 {
 		if c.WriteTimeout > 0 {
@@ -392,7 +393,7 @@ const streamWriteBytes = 64 << 10
 func (l *streamLink) fail() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ses.fail(ClosedWriteTimeout, errors.New("the client did not read its replies in time, or has disconnected"))
+	l.ses.fail(metrics.ClosedWriteTimeout, errors.New("the client did not read its replies in time, or has disconnected"))
 	l.broken = true
 	signal(l.more)
 }

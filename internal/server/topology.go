@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // noteTopology wakes the pusher after a change of the topology. The node calls it, so it must return
@@ -128,11 +129,11 @@ func (s *nativeSession) pushTopology(p *push) {
 		return
 	}
 	if s.currentUser() == nil {
-		s.fail(ClosedRefused, errUserGone)
+		s.fail(metrics.ClosedRefused, errUserGone)
 		return
 	}
 	if !s.understands(t) {
-		s.fail(ClosedRefused, errOldClient) // when it connects again, it learns why
+		s.fail(metrics.ClosedRefused, errOldClient) // when it connects again, it learns why
 		return
 	}
 	p.version.Store(version)

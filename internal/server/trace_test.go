@@ -38,21 +38,3 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 		t.Errorf("%+v, want %+v", spans, want)
 	}
 }
-
-func TestTracing_OneInSoManyCommandsIsTraced(t *testing.T) {
-	tr := tracer{every: 10}
-	traced := 0
-	for range 25 {
-		for _, calls := range []uint64{1, 3} {
-			if tr.wants(nil, calls, 0) {
-				traced++
-			}
-		}
-	}
-	if traced != 10 || !tr.wants(nil, 1, 2*slowAfter) {
-		t.Errorf("%d of 100 are traced", traced)
-	}
-	if off := (*tracer)(nil); off.wants(nil, 1, 2*slowAfter) {
-		t.Error("a server without a collector makes spans")
-	}
-}

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
@@ -102,7 +103,7 @@ func (c *countdown) failure() error {
 
 // Result encodes the result of a write. The applier calls it.
 func (w *wait) Result(i int, r *command.Result) {
-	if w.s.proto == ProtocolNative {
+	if w.s.proto == metrics.ProtocolNative {
 		w.native.result(w, i, r)
 		w.bound()
 		return
@@ -130,7 +131,7 @@ func (w *wait) bound() {
 	}
 	w.s.holdOutput(&w.held, 0)
 	w.reply.Buf = nil
-	if w.s.proto == ProtocolNative {
+	if w.s.proto == metrics.ProtocolNative {
 		w.failed, w.native.dropped = true, true
 		w.reply.Buf = appendFailure(nil, &w.native.req, errReplyDropped)
 		return
@@ -169,7 +170,7 @@ func (w *wait) complete() {
 	case w.isRead(): // the read writes its reply directly to the output
 	case err != nil:
 		w.fail(err)
-	case w.s.proto == ProtocolNative:
+	case w.s.proto == metrics.ProtocolNative:
 		w.native.complete(w)
 	case w.resp.spec != nil && w.resp.spec.Merge != command.MergeNone:
 		w.resp.merged.reply(w.resp.spec, &w.reply)
@@ -184,7 +185,7 @@ func (w *wait) fail(err error) {
 	w.failed = true
 	w.s.holdOutput(&w.held, 0)
 	w.reply.Buf = w.reply.Buf[:0]
-	if w.s.proto == ProtocolNative {
+	if w.s.proto == metrics.ProtocolNative {
 		w.reply.Buf = appendFailure(w.reply.Buf, &w.native.req, err)
 		return
 	}
@@ -218,7 +219,7 @@ func (s *Session) newWait() *wait {
 	w.native = nativeWait{}
 	w.reply.Buf, w.reply.Proto = w.reply.Buf[:0], s.w.Proto
 	w.parts.expect(1)
-	w.began, w.parent = s.batch.arrival(), s.parent
+	w.began, w.parent = s.batch.Arrival(), s.parent
 	w.keep(s.memory.request + waitBytes)
 	s.queue.open++
 	s.srv.inFlight.Add(1)
@@ -301,7 +302,7 @@ func (s *Session) receive(w *wait) (queued bool) {
 	if w.forward != nil {
 		w.forward.r.answered(w.forward)
 	}
-	if s.proto == ProtocolNative {
+	if s.proto == metrics.ProtocolNative {
 		if !w.isRead() {
 			s.emit(w)
 			return false
@@ -325,7 +326,7 @@ func (s *Session) drain() {
 			}
 			if head.read.stalled() {
 				s.postponeRead(head)
-				if s.proto == ProtocolNative {
+				if s.proto == metrics.ProtocolNative {
 					continue
 				}
 				break
@@ -344,7 +345,7 @@ func (s *Session) drain() {
 		s.emit(head)
 	}
 	if reads {
-		s.batch.endReads(s.counts)
+		s.batch.EndReads(s.counts)
 	}
 }
 
@@ -371,15 +372,15 @@ func (s *Session) emit(w *wait) {
 	if st := w.stats(); st != nil {
 		took := time.Since(w.began)
 		if logins := w.resp.spec != nil && w.resp.spec.Flags&command.FlagNoAuth != 0; took >= s.srv.slowLimit() && !logins && (w.words != nil || !s.timesEach()) { // logins are slow on purpose
-			s.srv.noteSlow(s, s.counts.nameOf(st), w.words, took)
+			s.srv.noteSlow(s, st.Name(), w.words, took)
 		}
-		failed := w.failed || s.proto == ProtocolRESP && len(w.reply.Buf) > 0 && w.reply.Buf[0] == '-'
+		failed := w.failed || s.proto == metrics.ProtocolRESP && len(w.reply.Buf) > 0 && w.reply.Buf[0] == '-'
 		st.Observe(took, failed)
-		if failed && s.proto == ProtocolRESP {
-			s.counts.errorCodes.count(w.reply.Buf)
+		if failed && s.proto == metrics.ProtocolRESP {
+			s.counts.ErrorCodes.Count(w.reply.Buf)
 		}
-		if s.srv.tracer.wants(w.parent, 1, took) {
-			s.trace(traced{name: s.counts.nameOf(st), calls: 1, took: took, failed: failed, parent: w.parent})
+		if s.srv.tracer.Wants(w.parent, 1, took) {
+			s.trace(metrics.Traced{Name: st.Name(), Calls: 1, Took: took, Failed: failed, Parent: w.parent})
 		}
 	}
 	if b := w.native.batch; b != nil {
@@ -390,12 +391,12 @@ func (s *Session) emit(w *wait) {
 }
 
 // stats returns the counters of the wait's command, or nil if it is not a command.
-func (w *wait) stats() *callStats {
+func (w *wait) stats() *metrics.Calls {
 	switch {
 	case w.resp.spec != nil:
-		return &w.s.counts.commands[w.resp.spec.ID]
+		return &w.s.counts.Commands[w.resp.spec.ID]
 	case w.native.req.Op != 0:
-		return &w.s.counts.native[w.native.req.Op]
+		return &w.s.counts.Native[w.native.req.Op]
 	}
 	return nil
 }
@@ -412,7 +413,7 @@ func (s *Session) canResume() bool {
 		return false
 	case s.queue.head != nil && (s.forwards == nil || s.resp.held.full):
 		return false
-	case s.proto == ProtocolNative && s.native.tooManyWait():
+	case s.proto == metrics.ProtocolNative && s.native.tooManyWait():
 		return false
 	}
 	return !s.muchOutput()
@@ -447,7 +448,7 @@ func (s *Session) resumeSoon() { s.resumeAfter(busyRetry) }
 func (s *Session) resumeAfter(d time.Duration) {
 	s.parked = true
 	nothing := s.newWait() // it has no reply
-	if s.proto != ProtocolNative {
+	if s.proto != metrics.ProtocolNative {
 		s.queue.push(nothing)
 	}
 	time.AfterFunc(d, nothing.Done)

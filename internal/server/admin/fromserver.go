@@ -1,11 +1,11 @@
 package admin
 
 import (
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // ServerOf converts a server's statistics.
-func ServerOf(st *server.Stats) Server {
+func ServerOf(st *metrics.Stats) Server {
 	return Server{
 		Connections: st.Connections, Accepted: st.Accepted, Closed: st.Closed,
 		ReceivedBytes: st.BytesIn, SentBytes: st.BytesOut, OutputBytes: st.OutputHeld, InFlight: st.InFlight, Blocked: st.Blocked,
@@ -15,9 +15,9 @@ func ServerOf(st *server.Stats) Server {
 }
 
 // CommandsOf converts the statistics of all commands that were called.
-func CommandsOf(st *server.Stats) []Command {
+func CommandsOf(st *metrics.Stats) []Command {
 	var all []Command
-	bounds := server.LatencyBounds()
+	bounds := metrics.LatencyBounds()
 	for _, c := range st.Commands {
 		all = append(all, Command{
 			Name: c.Name, Errors: c.Errors,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // hotMost is the number of hot keys that a reply lists.
@@ -22,8 +22,8 @@ type HotKey struct {
 
 // Activity is the reply to /console/activity.
 type Activity struct {
-	Hot  []HotKey             `json:"hot"` // only keys that the user may read
-	Slow []server.SlowCommand `json:"slow"`
+	Hot  []HotKey              `json:"hot"` // only keys that the user may read
+	Slow []metrics.SlowCommand `json:"slow"`
 }
 
 // nameOf returns a stored key as text: user:1 of database 3 as "3 › user:1".

@@ -16,9 +16,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/theme"
-	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 const (
@@ -39,8 +39,8 @@ type Options struct {
 	// Backup writes a backup of the whole cluster as a tar archive.
 	Backup func(ctx context.Context, w io.Writer) error
 	// HotKeys and SlowCommands are those of the server.
-	HotKeys      func() []server.HotKey
-	SlowCommands func() []server.SlowCommand
+	HotKeys      func() []metrics.HotKey
+	SlowCommands func() []metrics.SlowCommand
 	Logger       *slog.Logger
 	Clock        func() time.Time // default: time.Now
 }

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
@@ -91,7 +91,7 @@ func startRouter(t testing.TB, b remote.Client, change ...func(*config.Router)) 
 		if n := r.server.Stats().OutputHeld; n != 0 {
 			t.Errorf("%d bytes of replies are counted as held behind the end", n)
 		}
-		for p := range server.Protocols {
+		for p := range metrics.Protocols {
 			if n := r.server.Stats().Connections[p.String()]; n != 0 {
 				t.Errorf("%d connections of protocol %s are counted behind the end", n, p)
 			}

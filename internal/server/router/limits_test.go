@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // wantClosedFor waits until the only connection is closed for a reason and nothing is left of what it asked for.
-func (r *testRouter) wantClosedFor(reason server.CloseReason) {
+func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
 	r.eventually("a connection is closed for "+reason.String(), func() bool { return r.server.Stats().Closed[reason.String()] == 1 })
 	r.eventually("its requests and replies are given up", func() bool {
@@ -106,7 +106,7 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 		b.wait(t)
 	}
 	close(b.release)
-	r.wantClosedFor(server.ClosedOutputLimit)
+	r.wantClosedFor(metrics.ClosedOutputLimit)
 	r.eventually("the log says why", func() bool { return strings.Contains(r.log.String(), "output-limit is 16777216") })
 }
 
@@ -137,7 +137,7 @@ func TestLimits_PeerThatDoesNotReadIsGivenUp(t *testing.T) {
 	r := startRouter(t, f, func(s *config.Router) { s.Front.WriteTimeout = 200 * time.Millisecond })
 	c := r.dial()
 	c.send(slices.Repeat([]string{"GET big"}, 64)...)
-	r.wantClosedFor(server.ClosedWriteTimeout)
+	r.wantClosedFor(metrics.ClosedWriteTimeout)
 }
 
 func TestLimits_ReaderThatIsSlowGetsEverything(t *testing.T) {

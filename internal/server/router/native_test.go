@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 // frames is a native connection without the client library.
@@ -385,7 +385,7 @@ func TestNative_FrameThatIsTooLargeIsTheLastWord(t *testing.T) {
 	if _, err := io.ReadAll(c); err != nil && !isReset(err) {
 		t.Error(err)
 	}
-	r.wantClosedFor(server.ClosedProtocolError)
+	r.wantClosedFor(metrics.ClosedProtocolError)
 }
 
 func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {

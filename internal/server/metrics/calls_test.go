@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestCallStats_BucketsHoldWhatTheirBoundsSay(t *testing.T) {
+func TestLatencyBuckets_MatchTheirBounds(t *testing.T) {
 	bounds := LatencyBounds()
 	if len(bounds) != latencyBuckets-1 {
 		t.Fatalf("%d bounds for %d buckets", len(bounds), latencyBuckets)
@@ -25,37 +25,35 @@ func TestCallStats_BucketsHoldWhatTheirBoundsSay(t *testing.T) {
 	}
 }
 
-func TestCallStats_CallsAreCounted(t *testing.T) {
-	var c callStats
-	if _, called := c.Figures(); called {
+func TestCalls_CountsCallsErrorsAndTime(t *testing.T) {
+	var c Calls
+	if _, called := c.Stats(); called {
 		t.Error("calls before the first")
 	}
 	c.Observe(3*time.Microsecond, true)
 	c.Observe(-time.Second, false) // a clock that went back
-	c.Add(5, time.Second, latencyBucket(time.Second))
-	f, called := c.Figures()
+	c.Add(5, time.Second)
+	f, called := c.Stats()
 	buckets := make([]uint64, latencyBuckets)
 	buckets[0], buckets[1], buckets[latencyBucket(time.Second)] = 1, 1, 5
-	if !called || f.Calls != 7 || f.Errors != 1 || f.Spent != 5*time.Second+3*time.Microsecond || !slices.Equal(f.Buckets, buckets) {
+	if !called || f.Calls != 7 || f.Errors != 1 || !slices.Equal(f.Buckets, buckets) ||
+		f.Seconds != (5*time.Second+3*time.Microsecond).Seconds() {
 		t.Errorf("got %+v (%v)", f, called)
 	}
-	if c.Count() != 7 {
-		t.Errorf("count %d", c.Count())
-	}
 	c.Reset()
-	if f, called := c.Figures(); called {
+	if f, called := c.Stats(); called {
 		t.Errorf("after a reset: %+v", f)
 	}
 	c.Fail(1) // refused before it became a call
-	if f, called := c.Figures(); !called || f.Calls != 0 || f.Errors != 1 {
+	if f, called := c.Stats(); !called || f.Calls != 0 || f.Errors != 1 {
 		t.Errorf("an error without a call: %+v (%v)", f, called)
 	}
-	if n := testing.AllocsPerRun(100, func() { c.Observe(1, true); c.Add(2, 3, 0) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { c.Observe(1, true); c.Add(2, 3) }); n != 0 {
 		t.Errorf("counting allocates %v times", n)
 	}
 }
 
-func TestCallStats_EveryReasonAndProtocolHasAName(t *testing.T) {
+func TestCloseReason_EveryReasonAndProtocolHasAName(t *testing.T) {
 	seen := map[string]bool{}
 	for r := ClosedByPeer; r < CloseReasons; r++ {
 		if r.String() == "" || seen[r.String()] {

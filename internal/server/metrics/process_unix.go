@@ -1,6 +1,6 @@
 //go:build unix
 
-package server
+package metrics
 
 import (
 	"runtime"
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuSeconds returns the process's CPU time so far.
-func cpuSeconds() (user, system float64) {
+// CPUSeconds returns the process's CPU time so far.
+func CPUSeconds() (user, system float64) {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
 		return 0, 0
@@ -18,8 +18,8 @@ func cpuSeconds() (user, system float64) {
 	return seconds(u.Utime), seconds(u.Stime)
 }
 
-// peakBytes returns the most physical memory that the process has used.
-func peakBytes() int64 {
+// PeakBytes returns the most physical memory that the process has used.
+func PeakBytes() int64 {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
 		return 0

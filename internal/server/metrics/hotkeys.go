@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"cmp"
@@ -23,16 +23,16 @@ const (
 	hotKeyBytes = 1 << 10
 	// hotWindow is how long one round of counting takes. The result covers the last round and the present one.
 	hotWindow = 10 * time.Second
-	// hotFor is how long keys are sampled after the last call of HotKeys.
+	// hotFor is how long keys are sampled after the last call of Top.
 	hotFor = 30 * time.Second
 )
 
-// hotKeys estimates which keys clients use most, while somebody looks. A command costs one atomic read otherwise.
+// HotKeys estimates which keys clients use most, while somebody looks. A command costs one atomic read otherwise.
 //
 // It counts the keys of sampled commands with the Space-Saving algorithm (Metwally et al., 2005): a key that is not
 // counted yet replaces one with a low count, and continues from there. So a hot key stays, and a crowd of
 // rare keys cannot push it out.
-type hotKeys struct {
+type HotKeys struct {
 	until atomic.Int64 // unix ms up to which commands are sampled; 0: no sampling
 
 	mu       sync.Mutex
@@ -55,11 +55,11 @@ type HotKey struct {
 
 func (k *HotKey) uses() float64 { return k.Reads + k.Writes + k.floor }
 
-// sampling reports whether commands are sampled now.
-func (h *hotKeys) sampling() bool { return h.until.Load() != 0 }
+// Sampling reports whether commands are sampled now.
+func (h *HotKeys) Sampling() bool { return h.until.Load() != 0 }
 
-// noteCommand counts a key of some RESP commands.
-func (h *hotKeys) noteCommand(spec *command.Spec, args [][]byte, now int64) {
+// NoteCommand counts a key of some RESP commands.
+func (h *HotKeys) NoteCommand(spec *command.Spec, args [][]byte, now int64) {
 	if rand.Uint32()%hotEvery == 0 {
 		if keys := spec.KeysOf(args); keys.Len() > 0 {
 			h.note(keys.At(rand.IntN(keys.Len())), now, spec.Flags&command.FlagWrite != 0, float64(keys.Len()))
@@ -67,8 +67,8 @@ func (h *hotKeys) noteCommand(spec *command.Spec, args [][]byte, now int64) {
 	}
 }
 
-// noteRequest is noteCommand for requests of the native protocol with one key. Batches are not counted.
-func (h *hotKeys) noteRequest(req *wire.Request, now int64) {
+// NoteRequest is NoteCommand for requests of the native protocol with one key. Batches are not counted.
+func (h *HotKeys) NoteRequest(req *wire.Request, now int64) {
 	if rand.Uint32()%hotEvery == 0 {
 		if key := wire.KeyOf(req.Op, req.OpFlags, req.Body); len(key) > 0 {
 			h.note(key, now, req.Writes(), 1)
@@ -76,7 +76,7 @@ func (h *hotKeys) noteRequest(req *wire.Request, now int64) {
 	}
 }
 
-func (h *hotKeys) note(key []byte, now int64, write bool, uses float64) {
+func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	if len(key) > hotKeyBytes {
 		return
 	}
@@ -119,7 +119,7 @@ func (r *hotRound) lowest() (lowest *HotKey) {
 }
 
 // rotate begins a new round when the present one is over. mu is held.
-func (h *hotKeys) rotate(now int64) {
+func (h *HotKeys) rotate(now int64) {
 	if age := now - h.now.began; age >= hotWindow.Milliseconds() {
 		h.was = h.now
 		if age >= 2*hotWindow.Milliseconds() {
@@ -129,10 +129,9 @@ func (h *hotKeys) rotate(now int64) {
 	}
 }
 
-// HotKeys returns the keys that clients use most, those used most first, and lets the server sample commands for the
-// next 30 s. So the first call returns nothing.
-func (s *Server) HotKeys() []HotKey {
-	h, now := &s.hot, s.nowMs()
+// Top returns the keys that clients use most, the hottest first, and turns sampling on for the next 30 s.
+// So the first call returns nothing. now is in unix ms.
+func (h *HotKeys) Top(now int64) []HotKey {
 	h.until.Store(now + hotFor.Milliseconds())
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -156,6 +155,8 @@ func (s *Server) HotKeys() []HotKey {
 	for _, k := range found {
 		all = append(all, *k)
 	}
-	slices.SortFunc(all, func(a, b HotKey) int { return cmp.Or(cmp.Compare(b.uses(), a.uses()), slices.Compare(a.Key, b.Key)) })
+	slices.SortFunc(all, func(a, b HotKey) int {
+		return cmp.Or(cmp.Compare(b.uses(), a.uses()), slices.Compare(a.Key, b.Key))
+	})
 	return all
 }

@@ -1,15 +1,13 @@
-package server
+package metrics
 
 import (
 	"bytes"
-	"fmt"
-	"maps"
-	"slices"
 	"sync"
 )
 
-// errorCodes counts the error replies to RESP clients by their first word, for INFO errorstats. It is safe for concurrent use.
-type errorCodes struct {
+// ErrorCodes counts the error replies to RESP clients by their first word, for INFO errorstats.
+// It is safe for concurrent use.
+type ErrorCodes struct {
 	mu     sync.Mutex
 	counts map[string]*uint64 // guarded by mu
 }
@@ -20,8 +18,8 @@ const (
 	maxErrorCode  = 32
 )
 
-// count counts a reply that begins with a minus sign.
-func (e *errorCodes) count(reply []byte) {
+// Count counts a reply that begins with a minus sign.
+func (e *ErrorCodes) Count(reply []byte) {
 	code := []byte("ERR")
 	if end := bytes.IndexAny(reply[:min(len(reply), maxErrorCode)], " :\r"); end > 1 && reply[end] == ' ' {
 		code = reply[1:end]
@@ -33,7 +31,8 @@ func (e *errorCodes) count(reply []byte) {
 		if len(e.counts) == maxErrorCodes {
 			return
 		}
-		if n = new(uint64); e.counts == nil {
+		n = new(uint64)
+		if e.counts == nil {
 			e.counts = map[string]*uint64{}
 		}
 		e.counts[string(code)] = n
@@ -41,17 +40,19 @@ func (e *errorCodes) count(reply []byte) {
 	*n++
 }
 
-func (e *errorCodes) reset() {
+func (e *ErrorCodes) reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.counts = nil
 }
 
-func infoErrorStats(s *Server, b *infoText) {
-	e := &s.stats.errorCodes
+// Counts returns the number of replies for each code.
+func (e *ErrorCodes) Counts() map[string]uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, code := range slices.Sorted(maps.Keys(e.counts)) {
-		b.Field("errorstat_"+code, fmt.Sprint("count=", *e.counts[code]))
+	counts := make(map[string]uint64, len(e.counts))
+	for code, n := range e.counts {
+		counts[code] = *n
 	}
+	return counts
 }

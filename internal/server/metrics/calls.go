@@ -1,0 +1,85 @@
+package metrics
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Calls holds the counters of a command or operation. It is safe for concurrent use.
+type Calls struct {
+	name                 string
+	calls, errors, nanos atomic.Uint64
+	buckets              [latencyBuckets]atomic.Uint64
+}
+
+// Observe counts one call. took is the time from its arrival to its reply.
+func (c *Calls) Observe(took time.Duration, failed bool) {
+	c.Add(1, took)
+	if failed {
+		c.Fail(1)
+	}
+}
+
+// Add counts several calls with the same duration.
+func (c *Calls) Add(calls uint64, each time.Duration) {
+	c.calls.Add(calls)
+	c.nanos.Add(calls * uint64(max(each, 0)))
+	c.buckets[latencyBucket(each)].Add(calls)
+}
+
+// Fail counts errors of calls that are counted separately, and of refused requests.
+func (c *Calls) Fail(errors uint64) { c.errors.Add(errors) }
+
+// Reset sets all counters to zero.
+func (c *Calls) Reset() {
+	c.calls.Store(0)
+	c.errors.Store(0)
+	c.nanos.Store(0)
+	for i := range c.buckets {
+		c.buckets[i].Store(0)
+	}
+}
+
+// Name returns the name of the command, such as "get", "config|set" or "native.PUT".
+func (c *Calls) Name() string { return c.name }
+
+// Stats returns a copy of the counters. called is false if all of them are zero.
+func (c *Calls) Stats() (st CommandStats, called bool) {
+	st = CommandStats{Name: c.name, Calls: c.calls.Load(), Errors: c.errors.Load()}
+	if st.Calls == 0 && st.Errors == 0 {
+		return st, false
+	}
+	st.Seconds = time.Duration(c.nanos.Load()).Seconds()
+	st.Buckets = make([]uint64, latencyBuckets)
+	for i := range st.Buckets {
+		st.Buckets[i] = c.buckets[i].Load()
+	}
+	return st, true
+}
+
+// latencyBuckets is the number of buckets in a latency histogram. Their upper limits are powers of four
+// from 1 µs to about 4 s, and infinity.
+const latencyBuckets = 13
+
+// latencyBucket returns the bucket of a duration.
+func latencyBucket(d time.Duration) int {
+	bound := time.Microsecond
+	for i := range latencyBuckets - 1 {
+		if d <= bound {
+			return i
+		}
+		bound *= 4
+	}
+	return latencyBuckets - 1
+}
+
+// LatencyBounds returns the upper limits of all buckets except the last, in seconds.
+func LatencyBounds() []float64 {
+	bounds := make([]float64, latencyBuckets-1)
+	bound := time.Microsecond
+	for i := range bounds {
+		bounds[i] = bound.Seconds()
+		bound *= 4
+	}
+	return bounds
+}

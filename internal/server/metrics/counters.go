@@ -1,0 +1,109 @@
+package metrics
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Counters holds the counters of a server. It is safe for concurrent use after Init.
+type Counters struct {
+	StartedAt    time.Time
+	Accepted     atomic.Uint64
+	Connections  [Protocols]atomic.Int64 // open now
+	Closed       [CloseReasons]atomic.Uint64
+	BytesIn      atomic.Uint64
+	BytesOut     atomic.Uint64
+	AuthFailures atomic.Uint64
+	Hits, Misses atomic.Uint64 // keys that reads have found, and not found
+	Commands     []Calls       // index: Spec.ID
+	Native       [256]Calls    // index: wire.Op
+	ErrorCodes   ErrorCodes
+}
+
+// Init sets the start time and makes the counters of all commands.
+func (c *Counters) Init(now time.Time) {
+	c.StartedAt = now
+	c.Commands = make([]Calls, command.MaxID()+1)
+	for id := range c.Commands {
+		c.Commands[id].name = command.ByID(uint16(id)).FullName()
+	}
+	for op := range c.Native {
+		c.Native[op].name = "native." + wire.Op(op).Name()
+	}
+}
+
+// eachCommand calls f for the counters of every command and every native operation.
+func (c *Counters) eachCommand(f func(*Calls)) {
+	for i := range c.Commands {
+		f(&c.Commands[i])
+	}
+	for i := range c.Native {
+		f(&c.Native[i])
+	}
+}
+
+// CommandStats holds the statistics of one command.
+type CommandStats struct {
+	Name    string   `json:"name"`
+	Calls   uint64   `json:"calls"`
+	Errors  uint64   `json:"errors"`
+	Seconds float64  `json:"seconds"` // sum of all calls
+	Buckets []uint64 `json:"buckets"` // number of calls per bucket, not cumulative; see LatencyBounds
+}
+
+// Stats holds the server's statistics for INFO, the admin API and metrics.
+type Stats struct {
+	StartedAt    time.Time         `json:"started_at"`
+	Addr         string            `json:"addr"`
+	Connections  map[string]int64  `json:"connections"` // by protocol
+	Accepted     uint64            `json:"accepted"`
+	Closed       map[string]uint64 `json:"closed"` // by reason
+	BytesIn      uint64            `json:"bytes_in"`
+	BytesOut     uint64            `json:"bytes_out"`
+	OutputHeld   int64             `json:"output_held_bytes"`
+	InFlight     int64             `json:"in_flight"`
+	Blocked      int64             `json:"blocked_clients"`
+	Watching     int64             `json:"watching"`        // requests that wait for changes of keys
+	ChangesSent  uint64            `json:"watch_changes"`   // to them
+	Compacted    uint64            `json:"watch_compacted"` // requests whose changes were not known any more
+	AuthFailures uint64            `json:"auth_failures"`
+	Slow         uint64            `json:"slow"` // commands that took 100 ms or more
+	Hits         uint64            `json:"hits"`
+	Misses       uint64            `json:"misses"`
+	Calls        uint64            `json:"calls"`
+	Commands     []CommandStats    `json:"commands"` // only commands that were called
+}
+
+// Stats returns a copy of the counters. The caller fills in the fields that have no counter here.
+func (c *Counters) Stats() Stats {
+	out := Stats{
+		StartedAt: c.StartedAt, Accepted: c.Accepted.Load(), AuthFailures: c.AuthFailures.Load(),
+		Connections: map[string]int64{}, Closed: map[string]uint64{},
+		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(),
+		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
+	}
+	for p := range Protocols {
+		out.Connections[p.String()] = c.Connections[p].Load()
+	}
+	for r := ClosedByPeer; r < CloseReasons; r++ {
+		out.Closed[r.String()] = c.Closed[r].Load()
+	}
+	c.eachCommand(func(calls *Calls) {
+		if st, called := calls.Stats(); called {
+			out.Calls += st.Calls
+			out.Commands = append(out.Commands, st)
+		}
+	})
+	return out
+}
+
+// Reset clears the counters that CONFIG RESETSTAT clears.
+func (c *Counters) Reset() {
+	c.ErrorCodes.reset()
+	c.Hits.Store(0)
+	c.Misses.Store(0)
+	c.eachCommand((*Calls).Reset)
+}

@@ -1,0 +1,37 @@
+package metrics
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestHotKeys_TakeLimitedMemory(t *testing.T) {
+	var h HotKeys
+	const now = 1_000_000
+	h.Top(now)
+	for i := range 10_000 {
+		h.note(fmt.Appendf(nil, "key:%d", i), now, false, 1)
+		h.note([]byte("hot"), now, true, 1)
+	}
+	h.note(make([]byte, hotKeyBytes+1), now, false, 1)
+	if n := len(h.now.keys); n != hotTracked {
+		t.Errorf("%d keys are counted", n)
+	}
+	if found := h.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotEvery*.9 {
+		t.Errorf("%+v", found[0])
+	}
+}
+
+func TestHotKeys_CountsNativeRequests(t *testing.T) {
+	var h HotKeys
+	const now = 1_000_000
+	h.Top(now)
+	for range 2000 {
+		h.NoteRequest(&wire.Request{Op: wire.OpGet, Body: []byte("k")}, now)
+	}
+	if found := h.Top(now); len(found) != 1 || string(found[0].Key) != "k" || found[0].Reads == 0 {
+		t.Errorf("%+v", found)
+	}
+}

@@ -1,0 +1,148 @@
+package metrics
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// SlowAfter is the duration from which on a command is traced, and logged if the setting is not changed.
+const SlowAfter = config.DefaultSlowAfter * time.Microsecond
+
+// SlowLog remembers the last slow commands for SLOWLOG and LATENCY. It is safe for concurrent use after Init.
+type SlowLog struct {
+	last   atomic.Int64 // unix ms of the last line
+	passed atomic.Int64 // commands since then that were not logged
+	// Forgotten is the ID of the last command that LATENCY does not show.
+	Forgotten atomic.Int64
+
+	mu   sync.Mutex
+	id   int64         // of the last command; guarded by mu
+	kept []SlowCommand // guarded by mu; the newest is the last
+	// account holds the memory of kept.
+	account budget.Account
+}
+
+// SlowCommand is a command that has taken long.
+type SlowCommand struct {
+	ID      int64    `json:"id"`      // from 1
+	At      int64    `json:"t"`       // unix ms at which it ended
+	Command string   `json:"command"` // its name, or the names of a pipelined batch
+	Args    []string `json:"-"`       // all words of the request, shortened; nil: not known
+	Seconds float64  `json:"seconds"`
+	Client  uint64   `json:"client"` // as in CLIENT LIST
+	Remote  string   `json:"remote"` // address of the client
+	Name    string   `json:"name"`   // that the client has given itself
+}
+
+// The memory of a SlowCommand and of each of its words, without the text.
+const (
+	slowCommandBytes = 256
+	slowWordOverhead = 32
+)
+
+// Init charges the memory of the commands to a budget.
+func (l *SlowLog) Init(memory *budget.Budget) { l.account.Open(memory) }
+
+// MayLog reports whether a log line may be written at the time now (unix ms). It allows one each second, so that
+// a slow disk does not fill itself with log lines. skipped is the number of refusals since the last line.
+func (l *SlowLog) MayLog(now int64) (skipped int64, ok bool) {
+	last := l.last.Load()
+	if now-last < time.Second.Milliseconds() || !l.last.CompareAndSwap(last, now) {
+		l.passed.Add(1)
+		return 0, false
+	}
+	return l.passed.Swap(0), true
+}
+
+// size returns the memory of the command in bytes, roughly.
+func (c *SlowCommand) size() int {
+	n := slowCommandBytes + len(c.Command) + len(c.Name)
+	for _, arg := range c.Args {
+		n += slowWordOverhead + len(arg)
+	}
+	return n
+}
+
+// Keep remembers a command. It forgets the oldest ones above most commands or mostBytes.
+func (l *SlowLog) Keep(c SlowCommand, most int, mostBytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.id++
+	c.ID = l.id
+	l.kept = append(l.kept, c)
+	l.account.Add(c.size())
+	for len(l.kept) > most || l.account.Held() > mostBytes {
+		l.account.Give(l.kept[0].size())
+		l.kept[0] = SlowCommand{}
+		l.kept = l.kept[1:]
+	}
+}
+
+// Count returns the number of slow commands since the start.
+func (l *SlowLog) Count() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return uint64(l.id)
+}
+
+// Reset forgets all commands.
+func (l *SlowLog) Reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.kept = nil
+	l.account.Give(int(l.account.Held()))
+}
+
+// Commands returns the last slow commands, the newest first.
+func (l *SlowLog) Commands() []SlowCommand {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := append([]SlowCommand{}, l.kept...)
+	slices.Reverse(all)
+	return all
+}
+
+// SLOWLOG has this many words of a request, and this many bytes of each, as in Redis.
+const (
+	slowWordsMost = 32
+	slowWordBytes = 128
+)
+
+// SlowWords returns a request for SLOWLOG. Administrators' commands and logins can have passwords,
+// so only their names are shown.
+func SlowWords(spec *command.Spec, args [][]byte) []string {
+	secret := len(args)
+	if spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
+		secret = len(strings.Fields(strings.ReplaceAll(spec.FullName(), "|", " ")))
+	}
+	keys := spec.KeysOf(args)
+	place := 0
+	words := make([]string, 0, min(len(args), slowWordsMost))
+	for i, arg := range args {
+		if i == slowWordsMost-1 && len(args) > slowWordsMost {
+			return append(words, fmt.Sprintf("... (%d more arguments)", len(args)-i))
+		}
+		if place < keys.Len() && keys.Place(place) == i {
+			_, arg = database.Split(arg)
+			place++
+		}
+		switch more := len(arg) - slowWordBytes; {
+		case i >= secret:
+			words = append(words, "(redacted)")
+		case more > 0:
+			words = append(words, fmt.Sprintf("%s... (%d more bytes)", arg[:slowWordBytes], more))
+		default:
+			words = append(words, string(arg))
+		}
+	}
+	return words
+}

@@ -1,0 +1,23 @@
+package metrics
+
+import (
+	"testing"
+)
+
+func TestTracer_SamplesOneInSoManyCommands(t *testing.T) {
+	tr := Tracer{every: 10}
+	traced := 0
+	for range 25 {
+		for _, calls := range []uint64{1, 3} {
+			if tr.Wants(nil, calls, 0) {
+				traced++
+			}
+		}
+	}
+	if traced != 10 || !tr.Wants(nil, 1, 2*SlowAfter) {
+		t.Errorf("%d of 100 are traced", traced)
+	}
+	if off := (*Tracer)(nil); off.Wants(nil, 1, 2*SlowAfter) {
+		t.Error("a server without a collector makes spans")
+	}
+}
