@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
@@ -122,7 +123,7 @@ func (m *measured) run(requests ...[]string) (succeeded int) {
 var disturbing = []string{"shutdown", "client|pause", "wait", "waitaof", "acl|setuser", "migrate"}
 
 func allCommands() (all []*command.Spec) {
-	for _, spec := range command.All() {
+	for _, spec := range types.Table().All() {
 		all = append(append(all, spec), spec.Subs...)
 	}
 	return slices.DeleteFunc(all, func(s *command.Spec) bool { return slices.Contains(disturbing, s.FullName()) })

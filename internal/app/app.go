@@ -22,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Config has the fields of vegadb.Config, which describes them.
@@ -168,7 +169,8 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
 	so := server.Options{
-		Network: n.network, Node: n.node, Cluster: n.proxy, Live: n.live, Users: n.users, Logger: n.cfg.Logger, Version: version.Build(),
+		Commands: types.Table(),
+		Network:  n.network, Node: n.node, Cluster: n.proxy, Live: n.live, Users: n.users, Logger: n.cfg.Logger, Version: version.Build(),
 		Shutdown: n.cfg.OnShutdown, SettingsChanged: n.cfg.OnSettings, RewriteSettings: n.cfg.OnRewrite, Facts: func() any { return n.Facts() },
 		Traces: n.traces, TraceEvery: n.cfg.TraceEvery,
 	}
@@ -195,7 +197,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 func (n *Node) nodeOptions() (node.Options, error) {
 	c := &n.cfg
 	o := node.Options{
-		Machine:    *c.Machine,
+		Commands: types.Table(), Machine: *c.Machine,
 		Partitions: c.Partitions, Durability: durability(c.Fsync), MemoryLimit: c.MemoryLimit,
 		MaxRecordBytes: maxRecordBytes(&c.Server), LogSegmentBytes: c.LogSegmentBytes, LogQueueBytes: c.LogQueueBytes,
 		SnapshotLogBytes: c.SnapshotLogBytes, SnapshotKeep: c.SnapshotKeep, SnapshotRate: c.SnapshotRate,

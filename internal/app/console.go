@@ -12,12 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // newConsole returns the page for people on the admin port.
 func (n *Node) newConsole() *console.Console {
 	return console.New(console.Options{
-		Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.node.Admin,
+		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.node.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowCommands, Logger: n.cfg.Logger,
 	})
 }

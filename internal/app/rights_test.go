@@ -26,6 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // testUser is a user of a guardedCluster. Its password is its name.
@@ -205,7 +206,7 @@ func (c *guardedCluster) ways(user string) map[string]way {
 				conn = c.dial(addr, user)
 			}
 			text := exchange(conn, commands...)
-			if spec, _ := command.Resolve(asBytes(args)); len(commands) > 1 && spec.Name == "watch" ||
+			if spec, _ := types.Table().Resolve(asBytes(args)); len(commands) > 1 && spec.Name == "watch" ||
 				slices.Equal(commands[len(commands)/2], args) && spec.Kind == command.KindServer {
 				conn.Close() // the command may have changed the connection
 				conn = nil
@@ -343,13 +344,13 @@ func unavailable(reply string) bool {
 
 // eachRequest calls f with a request of each command and subcommand.
 func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []string, named bool)) {
-	for id := range command.MaxID() + 1 {
-		spec := command.ByID(uint16(id))
+	for id := range types.Table().MaxID() + 1 {
+		spec := types.Table().ByID(uint16(id))
 		if len(spec.Subs) > 0 && spec.Name != "command" {
 			continue
 		}
 		args, named := shortestRequest(spec, name)
-		resolved, err := command.Resolve(asBytes(args))
+		resolved, err := types.Table().Resolve(asBytes(args))
 		if err != nil || spec.Keyed() && spec.Kind != command.KindScript && !named {
 			t.Fatalf("%q is no request with the keys of %s: %v", args, spec.FullName(), err)
 		}
@@ -460,7 +461,7 @@ func TestAudit_NamesUserAndAddressOnEveryWayIn(t *testing.T) {
 			"CONFIG SET slowlog-max-len 100", "ACL SETUSER bob +hunter2", "ACL DELUSER bob"} {
 			args := strings.Fields(line)
 			if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
-				spec, _ := command.Resolve(asBytes(args))
+				spec, _ := types.Table().Resolve(asBytes(args))
 				logged(line+" at the "+wayName, spec.FullName())
 			}
 		}

@@ -1,7 +1,7 @@
 package command
 
-// allCommands returns the commands by their groups.
-func allCommands() [][]*Spec {
+// AllCommands returns the commands by their groups.
+func AllCommands() [][]*Spec {
 	return [][]*Spec{
 		connectionCommands(),
 		stringCommands(),

@@ -17,22 +17,22 @@ const KindString = store.KindString
 // is, if both are equal.
 func Expired(expireAt, now int64) bool { return expireAt != 0 && expireAt <= now }
 
-// Apply applies an entry of a group's log, at the given index, to table t. sink receives the results and
+// Apply applies an entry of a group's log, at the given index, to data. sink receives the results and
 // may be nil. The package comment lists the guarantees. After an error nothing was changed, and the node
 // must halt.
 //
 // Apply allocates an Applier. Callers that apply many entries should keep one instead.
-func Apply(t *store.Table, index uint64, entry []byte, sink Sink) error {
-	return new(Applier).Apply(t, index, entry, sink)
+func (t *Table) Apply(data *store.Table, index uint64, entry []byte, sink Sink) error {
+	return NewApplier(t).Apply(data, index, entry, sink)
 }
 
 // Validate reports whether this version can apply entry.
-func Validate(entry []byte) error {
+func (t *Table) Validate(entry []byte) error {
 	h, ops, err := decodeHeader(entry)
 	if err != nil {
 		return fmt.Errorf("command: %w", err)
 	}
-	var o op
+	o := op{commands: t}
 	if err := o.check(h, ops, nil); err != nil {
 		return fmt.Errorf("command: %w", err)
 	}
@@ -40,7 +40,6 @@ func Validate(entry []byte) error {
 }
 
 // Applier applies entries, one at a time. It reuses the memory for the results that it passes to a Sink.
-// The zero value is ready to use.
 type Applier struct {
 	h       header
 	index   uint64
@@ -67,7 +66,13 @@ type Applier struct {
 	hash    uint64
 }
 
-// Apply is the function Apply without its allocation.
+// NewApplier returns an Applier for entries with these commands.
+func NewApplier(commands *Table) *Applier { return &Applier{op: op{commands: commands}} }
+
+// Commands returns the argument of NewApplier.
+func (a *Applier) Commands() *Table { return a.op.commands }
+
+// Apply is Table.Apply without its allocation.
 func (a *Applier) Apply(t *store.Table, index uint64, entry []byte, sink Sink) error {
 	ops, err := a.h.decode(entry)
 	if err != nil {

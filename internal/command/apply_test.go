@@ -28,7 +28,7 @@ func mustApply(t testing.TB, table *store.Table, index uint64, stamp int64, ops 
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)
 	SetCount(entry, len(ops))
 	SetStamp(entry, stamp)
-	if err := Apply(table, index, entry, keepOutcomes(&results)); err != nil {
+	if err := theTable.Apply(table, index, entry, keepOutcomes(&results)); err != nil {
 		t.Fatal(err)
 	}
 	return results
@@ -225,7 +225,7 @@ func TestEncode_DoesNotAllocate(t *testing.T) {
 	entry := make([]byte, 0, 1024)
 	if allocs := testing.AllocsPerRun(100, func() {
 		for _, args := range requests {
-			spec, err := Resolve(args)
+			spec, err := theTable.Resolve(args)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -253,14 +253,14 @@ func FuzzApply(f *testing.F) {
 		before := Fingerprint(table, 0)
 		var m0, m1 runtime.MemStats
 		runtime.ReadMemStats(&m0)
-		var applier Applier
+		applier := NewApplier(theTable)
 		err := applier.Apply(table, 2, entry, nil)
 		runtime.ReadMemStats(&m1)
 		if taken, ceiling := m1.TotalAlloc-m0.TotalAlloc, uint64(16<<10+4*len(entry)); taken > ceiling {
 			t.Fatalf("%d bytes made Apply allocate %d, ceiling %d", len(entry), taken, ceiling)
 		}
-		if (err == nil) != (Validate(entry) == nil) {
-			t.Fatalf("Apply: %v, Validate: %v", err, Validate(entry))
+		if (err == nil) != (theTable.Validate(entry) == nil) {
+			t.Fatalf("Apply: %v, Validate: %v", err, theTable.Validate(entry))
 		}
 		if err != nil && Fingerprint(table, 0) != before {
 			t.Fatalf("%v, and yet the table has changed", err)
@@ -283,7 +283,7 @@ func BenchmarkApply(b *testing.B) {
 			table := store.New(store.Options{})
 			defer table.Close()
 			key := []byte("key:000000")
-			var applier Applier
+			applier := NewApplier(theTable)
 			var entry []byte
 			sink := &countSink{}
 			b.ReportAllocs()
@@ -307,7 +307,7 @@ func BenchmarkResolveAndEncodeSET(b *testing.B) {
 	var entry []byte
 	b.ReportAllocs()
 	for b.Loop() {
-		spec, _ := Resolve(args)
+		spec, _ := theTable.Resolve(args)
 		entry, _ = spec.Encode(Begin(entry[:0]), args, 1)
 	}
 }
@@ -361,7 +361,7 @@ func TestBatch_IsInvisibleUntilAllOfItIsDone(t *testing.T) {
 	}
 	SetCount(e, 20)
 	l := &locks{t: table}
-	if err := Apply(table, 1, e, l); err != nil {
+	if err := theTable.Apply(table, 1, e, l); err != nil {
 		t.Fatal(err)
 	}
 	if len(l.taken) != 20 || slices.Contains(l.taken, false) {

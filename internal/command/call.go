@@ -42,6 +42,7 @@ type Call struct {
 	borrowed   int64       // the part of scratch that Account has paid
 	refusal    *resp.Error // the limit that the command has exceeded; nil: none
 	replyLimit resp.Limit
+	unlimited  bool // W has no limit yet: see readShort
 	// counter only counts bytes, because its limit is 0.
 	counter      resp.Writer
 	counterLimit resp.Limit
@@ -108,11 +109,54 @@ type openKey struct {
 
 // Read executes a command that only reads. seed decides its random choices.
 func (c *Call) Read(spec *Spec, args [][]byte, w *resp.Writer, data Data, now int64, seed uint64) {
+	if spec.ShortRead {
+		c.readShort(spec, args, w, data, now)
+		return
+	}
 	c.begin(spec, args, w, data, now, 0)
 	c.seed, c.MaxValue = seed, MaxValueBytes
 	c.used = Usage{}
 	c.run(true)
 	c.end()
+}
+
+// readShort is Read for Spec.ShortRead. It sets only the fields that such a command uses.
+func (c *Call) readShort(spec *Spec, args [][]byte, w *resp.Writer, data Data, now int64) {
+	c.spec, c.Args = spec, args
+	c.W, c.data = w, data
+	c.Now = now
+	c.unlimited = true
+	start := len(w.Buf)
+	spec.Do(c)
+	size := int64(len(w.Buf) - start)
+	if size > c.Limits.Reply && c.Limits.Reply != 0 {
+		w.Buf = w.Buf[:start]
+		w.Error(ErrReplyLimit)
+		size = 0
+	}
+	c.used = Usage{Reply: size, Work: size / bytesPerStep}
+	c.unlimited = false
+	c.Args, c.data = nil, nil
+}
+
+// smallValue is the size in bytes up to which a Spec.ShortRead replies without asking Call.Account.
+const smallValue = 64 << 10
+
+// ReplyValue replies with a string of any length.
+func (c *Call) ReplyValue(value []byte) {
+	if len(value) <= smallValue || !c.unlimited {
+		c.W.Bulk(value)
+		return
+	}
+	start := len(c.W.Buf)
+	c.used, c.refusal = Usage{}, nil
+	c.beginReply(true)
+	c.W.Bulk(value)
+	c.endReply(true)
+	if c.refusal != nil {
+		c.W.Buf = c.W.Buf[:start]
+		c.W.Error(c.refusal)
+	}
 }
 
 // Write executes a command that may write. Changed entries get this version.

@@ -73,7 +73,7 @@ func TestLongReads_HoldNoLocks(t *testing.T) {
 		d := &overwritten{T: t, table: store.New(store.Options{})}
 		d.fill("first")
 		args := bytes.Fields([]byte(line))
-		spec, err := Resolve(args)
+		spec, err := theTable.Resolve(args)
 		if err != nil {
 			t.Fatal(line, err)
 		}

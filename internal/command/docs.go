@@ -29,7 +29,7 @@ var groups = []struct{ name, title string }{
 }
 
 // WriteMarkdown writes docs/commands.md: every command with its arguments.
-func WriteMarkdown(out io.Writer) error {
+func (t *Table) WriteMarkdown(out io.Writer) error {
 	var b strings.Builder
 	b.WriteString(`# RESP commands
 
@@ -49,7 +49,7 @@ single node its keys can be any; in a cluster they must be in one partition. A c
 `)
 	for _, g := range groups {
 		var names []string
-		for _, s := range All() {
+		for _, s := range t.All() {
 			if s.Group == g.name {
 				names = append(names, fmt.Sprintf("[%s](#%s)", strings.ToUpper(s.Name), s.Name))
 			}
@@ -58,7 +58,7 @@ single node its keys can be any; in a cluster they must be in one partition. A c
 	}
 	for _, g := range groups {
 		fmt.Fprintf(&b, "\n## %s\n", g.title)
-		for _, s := range All() {
+		for _, s := range t.All() {
 			if s.Group == g.name {
 				s.writeMarkdown(&b)
 			}

@@ -12,7 +12,7 @@ var update = flag.Bool("update", false, "write docs/commands.md")
 func TestTable_MatchesTheDocumentation(t *testing.T) {
 	const path = "../../docs/commands.md"
 	var want bytes.Buffer
-	if err := WriteMarkdown(&want); err != nil {
+	if err := theTable.WriteMarkdown(&want); err != nil {
 		t.Fatal(err)
 	}
 	if *update {
@@ -34,8 +34,8 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 	for _, g := range groups {
 		documented[g.name] = true
 	}
-	for id := range MaxID() + 1 {
-		s := ByID(uint16(id))
+	for id := range theTable.MaxID() + 1 {
+		s := theTable.ByID(uint16(id))
 		if s.Summary == "" || s.Since == "" || s.Complexity == "" {
 			t.Errorf("%s lacks a summary, a version or its complexity", s.FullName())
 		}
@@ -50,8 +50,8 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 
 // Least arguments by the syntax are least arguments by the arity.
 func TestTable_ArityAgreesWithSyntax(t *testing.T) {
-	for id := range MaxID() + 1 {
-		s := ByID(uint16(id))
+	for id := range theTable.MaxID() + 1 {
+		s := theTable.ByID(uint16(id))
 		if len(s.Subs) > 0 || s.Name == "quit" {
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 // with locks, limits and partitions around it.
 type executor struct {
 	table   *store.Table
-	applier Applier
+	applier *Applier
 	index   uint64
 	now     int64
 	w       resp.Writer
@@ -22,7 +22,7 @@ type executor struct {
 }
 
 func newExecutor(t testing.TB, proto int) *executor {
-	x := &executor{table: store.New(store.Options{}), now: 1_700_000_000_000}
+	x := &executor{applier: NewApplier(theTable), table: store.New(store.Options{}), now: 1_700_000_000_000}
 	x.w.Proto = proto
 	x.parser.Limits = resp.DefaultLimits()
 	t.Cleanup(x.table.Close)
@@ -44,7 +44,7 @@ func (x *executor) line(line string) string {
 
 func (x *executor) run(args [][]byte) string {
 	x.w.Buf = x.w.Buf[:0]
-	spec, err := Resolve(args)
+	spec, err := theTable.Resolve(args)
 	if err == nil && spec.Check != nil {
 		err = spec.Check(args)
 	}
@@ -55,7 +55,7 @@ func (x *executor) run(args [][]byte) string {
 		case spec.Kind == KindWrite:
 			err = x.write(spec, args)
 		case spec.Name == "command" || spec.Parent != nil && spec.Parent.Name == "command":
-			WriteCommand(&x.w, args)
+			theTable.WriteCommand(&x.w, args)
 		default:
 			err = resp.Errorf("ERR", "%s needs a server", spec.FullName())
 		}
@@ -157,3 +157,5 @@ func (d testData) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, f
 	s = d.table.Stripe(h)
 	return s, h, s.Find(h, key, e) && !Expired(e.ExpireAt, d.now)
 }
+
+var theTable = NewTable(AllCommands()...)

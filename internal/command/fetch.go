@@ -6,10 +6,10 @@ import "github.com/prakashpandey/vegadb/internal/storage/store"
 // processor would run out of buffers for outstanding loads.
 const FetchAtOnce = 16
 
-// Fetch loads the memory that applying entries to t will read into the processor's cache. The memory
+// Fetch loads the memory that applying entries to data will read into the processor's cache. The memory
 // accesses then overlap; they are most of the cost of applying when the data is larger than the cache.
 // Fetch changes nothing, and ignores invalid entries: Apply refuses them.
-func Fetch(t *store.Table, entries [][]byte) {
+func (t *Table) Fetch(data *store.Table, entries [][]byte) {
 	var ahead store.Prefetcher
 	n := 0
 	for _, entry := range entries {
@@ -17,7 +17,7 @@ func Fetch(t *store.Table, entries [][]byte) {
 		if err != nil {
 			continue
 		}
-		var o op
+		o := op{commands: t}
 		for range h.count {
 			if n == FetchAtOnce {
 				break
@@ -27,7 +27,7 @@ func Fetch(t *store.Table, entries [][]byte) {
 			}
 			o.eachKey(func(key []byte) {
 				if n < FetchAtOnce {
-					ahead.Add(t, t.Hash(key))
+					ahead.Add(data, data.Hash(key))
 					n++
 				}
 			})
@@ -38,12 +38,12 @@ func Fetch(t *store.Table, entries [][]byte) {
 
 // EachKey calls each with the keys of every op of an entry, in order. For an op without a key, which affects
 // all keys or none, it calls each with nil. The keys are views into the entry.
-func EachKey(entry []byte, each func(key []byte)) error {
+func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
 	h, ops, err := decodeHeader(entry)
 	if err != nil {
 		return err
 	}
-	var o op
+	o := op{commands: t}
 	for range h.count {
 		if ops, err = o.decode(ops); err != nil {
 			return err
@@ -58,9 +58,9 @@ func EachKey(entry []byte, each func(key []byte)) error {
 }
 
 // Grows reports whether an entry may add data: whether it has a put, an append or an increment. The entry must be valid.
-func Grows(entry []byte) bool {
+func (t *Table) Grows(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
-	var o op
+	o := op{commands: t}
 	for range h.count {
 		if err != nil {
 			return false

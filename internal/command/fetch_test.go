@@ -30,11 +30,11 @@ func TestFetch_IsHarmless(t *testing.T) {
 		nil, {1}, entry(AppendPut(nil, []byte("here"), []byte("w"), PutOp{})), entry(AppendDelete(nil, []byte("absent"), DeleteOp{})),
 		entry([]byte{0xff, 0, 0}), AppendFlush(Begin(nil), database.All), entry(many...), entry(many...)[:HeaderBytes+3],
 	}
-	Fetch(x.table, entries)
+	theTable.Fetch(x.table, entries)
 	if e, ok := find(x.table, "here"); !ok || string(e.Value) != "v" || x.table.Stats().Entries != 1 {
 		t.Errorf("the table holds %+v, %d entries", e, x.table.Stats().Entries)
 	}
-	if n := testing.AllocsPerRun(10, func() { Fetch(x.table, entries[2:4]) }); n != 0 {
+	if n := testing.AllocsPerRun(10, func() { theTable.Fetch(x.table, entries[2:4]) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -49,7 +49,7 @@ func BenchmarkFetch(b *testing.B) {
 			all[i] = store.New(store.Options{})
 			defer all[i].Close()
 		}
-		var a Applier
+		a := NewApplier(theTable)
 		var entries [batch][]byte
 		key := make([]byte, 16)
 		fill := func(i int, dst []byte) []byte {
@@ -73,7 +73,7 @@ func BenchmarkFetch(b *testing.B) {
 						entries[j] = fill(k*tables+t, entries[j])
 					}
 					if fetch {
-						Fetch(all[t], entries[:])
+						theTable.Fetch(all[t], entries[:])
 					}
 					for j := range batch {
 						index[t]++
@@ -93,13 +93,13 @@ func TestEachKey_NamesTheKeysOfAnEntryInOrder(t *testing.T) {
 	e = AppendClock(e)
 	SetCount(e, 3)
 	var keys []string
-	if err := EachKey(e, func(key []byte) { keys = append(keys, fmt.Sprintf("%s/%v", key, key == nil)) }); err != nil {
+	if err := theTable.EachKey(e, func(key []byte) { keys = append(keys, fmt.Sprintf("%s/%v", key, key == nil)) }); err != nil {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(keys); got != "[a/false b/false /true]" {
 		t.Error(got)
 	}
-	if err := EachKey(e[:len(e)-5], func([]byte) {}); err == nil {
+	if err := theTable.EachKey(e[:len(e)-5], func([]byte) {}); err == nil {
 		t.Error("an entry that is cut off is taken")
 	}
 }

@@ -36,15 +36,18 @@ type Growth struct {
 	Offered bool
 }
 
-// Estimator estimates the Growth of entries without allocations. The zero value is ready to use.
+// Estimator estimates the Growth of entries without allocations.
 type Estimator struct {
 	op   op
 	ends map[string]int64 // lengths of the strings that earlier ops of the entry have made much longer
 }
 
+// NewEstimator returns an Estimator for entries with these commands.
+func NewEstimator(commands *Table) *Estimator { return &Estimator{op: op{commands: commands}} }
+
 // Plain reports whether an entry is certainly a single op that adds no more than its own length. It is
 // much faster than Estimate.
-func Plain(entry []byte) bool {
+func (t *Table) Plain(entry []byte) bool {
 	var h header
 	ops, err := h.decode(entry)
 	if err != nil || h.count != 1 || len(ops) < 2 {
@@ -58,7 +61,7 @@ func Plain(entry []byte) bool {
 	if !ok {
 		return false
 	}
-	spec := Lookup(name)
+	spec := t.Lookup(name)
 	return spec != nil && spec.Variant == nil && !spec.amplifies()
 }
 

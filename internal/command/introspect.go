@@ -7,24 +7,24 @@ import (
 )
 
 // WriteCommand executes COMMAND and its subcommands. Resolve has already accepted the request.
-func WriteCommand(w *resp.Writer, args [][]byte) {
+func (t *Table) WriteCommand(w *resp.Writer, args [][]byte) {
 	if len(args) == 1 {
-		writeInfoOfAll(w)
+		t.writeInfoOfAll(w)
 		return
 	}
 	names := args[2:]
-	switch container := Lookup(args[0]); container.Sub(args[1]).Name {
+	switch container := t.Lookup(args[0]); container.Sub(args[1]).Name {
 	case "count":
-		w.Int(int64(len(All())))
+		w.Int(int64(len(t.All())))
 	case "docs":
-		writeDocsOf(w, names)
+		t.writeDocsOf(w, names)
 	case "getkeys":
-		writeKeysOf(w, names, false)
+		t.writeKeysOf(w, names, false)
 	case "getkeysandflags":
-		writeKeysOf(w, names, true)
+		t.writeKeysOf(w, names, true)
 	case "info":
 		if len(names) == 0 {
-			writeInfoOfAll(w)
+			t.writeInfoOfAll(w)
 			return
 		}
 		w.Array(len(names))
@@ -32,31 +32,31 @@ func WriteCommand(w *resp.Writer, args [][]byte) {
 			if w.Exceeded() {
 				return
 			}
-			WriteInfo(w, lookupFull(name))
+			WriteInfo(w, t.Find(string(name)))
 		}
 	case "list":
-		writeList(w, names)
+		t.writeList(w, names)
 	case "help":
 		WriteHelp(w, container)
 	}
 }
 
-func writeInfoOfAll(w *resp.Writer) {
-	w.Array(len(All()))
-	for _, s := range All() {
+func (t *Table) writeInfoOfAll(w *resp.Writer) {
+	w.Array(len(t.All()))
+	for _, s := range t.All() {
 		WriteInfo(w, s)
 	}
 }
 
-func writeDocsOf(w *resp.Writer, names [][]byte) {
+func (t *Table) writeDocsOf(w *resp.Writer, names [][]byte) {
 	var specs []*Spec
 	for _, name := range names {
-		if s := lookupFull(name); s != nil {
+		if s := t.Find(string(name)); s != nil {
 			specs = append(specs, s)
 		}
 	}
 	if len(names) == 0 {
-		specs = All()
+		specs = t.All()
 	}
 	w.Map(len(specs))
 	for _, s := range specs {
@@ -67,22 +67,8 @@ func writeDocsOf(w *resp.Writer, names [][]byte) {
 	}
 }
 
-// lookupFull finds a command, or a subcommand by a name like "client|list".
-func lookupFull(name []byte) *Spec {
-	for i, c := range name {
-		if c != '|' {
-			continue
-		}
-		if container := Lookup(name[:i]); container != nil {
-			return container.Sub(name[i+1:])
-		}
-		return nil
-	}
-	return Lookup(name)
-}
-
-func writeKeysOf(w *resp.Writer, request [][]byte, flags bool) {
-	s := Lookup(request[0])
+func (t *Table) writeKeysOf(w *resp.Writer, request [][]byte, flags bool) {
+	s := t.Lookup(request[0])
 	if s != nil && len(s.Subs) > 0 && len(request) > 1 {
 		s = s.Sub(request[1])
 	}
@@ -109,7 +95,7 @@ func writeKeysOf(w *resp.Writer, request [][]byte, flags bool) {
 }
 
 // writeList executes COMMAND LIST [FILTERBY how what].
-func writeList(w *resp.Writer, filter [][]byte) {
+func (t *Table) writeList(w *resp.Writer, filter [][]byte) {
 	keep := func(*Spec) bool { return true }
 	if len(filter) > 0 {
 		if len(filter) != 3 || !resp.EqualFold(filter[0], "filterby") {
@@ -131,7 +117,7 @@ func writeList(w *resp.Writer, filter [][]byte) {
 		}
 	}
 	var names []string
-	for _, s := range theTable.byID {
+	for _, s := range t.byID {
 		// Without a filter Redis lists only commands; with a filter, subcommands too.
 		if (s.Parent == nil || len(filter) > 0) && keep(s) {
 			names = append(names, s.FullName())

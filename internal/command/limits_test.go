@@ -101,7 +101,7 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 		before := Fingerprint(leader.table, leader.now)
 		for _, line := range c.lines {
 			name := line[:min(len(line), 50)]
-			if spec, _ := Resolve(words(line)); !spec.NeedsLimits(words(line)) {
+			if spec, _ := theTable.Resolve(words(line)); !spec.NeedsLimits(words(line)) {
 				t.Errorf("%s: its entry would get no limits", name)
 			}
 			var replies []string
@@ -138,7 +138,7 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	} {
 		var replies []string
 		x.applyLimited(Limits{Work: 20_000}, &replies, line)
-		if spec, _ := Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(ErrWorkLimit) {
+		if spec, _ := theTable.Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(ErrWorkLimit) {
 			t.Errorf("%.50s gets no limits, or the reply %.50q", line, replies[0])
 		}
 		if Fingerprint(x.table, x.now) != before {
@@ -174,7 +174,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 
 func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 	const line = "SORT list BY store GET store GET #"
-	if spec, _ := Resolve(words(line)); spec.Kind != KindRead {
+	if spec, _ := theTable.Resolve(words(line)); spec.Kind != KindRead {
 		t.Error("it would enter the log, and its reply would have no limit")
 	}
 	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
@@ -270,7 +270,7 @@ func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
 		"XREAD STREAMS" + times(" stream", 100) + times(" 0", 100),
 	} {
 		args := words(line)
-		spec, _ := Resolve(args)
+		spec, _ := theTable.Resolve(args)
 		call, w := Call{Limits: Limits{Reply: 200_000}}, resp.Writer{Proto: 2}
 		allocated := allocatedBy(func() { call.Read(spec, args, &w, testData{x}, x.now, 1) })
 		if string(w.Buf) != replyOf(ErrReplyLimit) || allocated > 1<<20 { // the reply would have 10 MB

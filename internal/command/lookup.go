@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -95,13 +96,23 @@ func (x *nameIndex) findLong(name []byte) *Spec {
 }
 
 // Lookup finds a command by its name, in upper or lower case. It returns nil if there is none.
-func Lookup(name []byte) *Spec { return theTable.index.find(name) }
+func (t *Table) Lookup(name []byte) *Spec { return t.index.find(name) }
 
 // All returns every command, without subcommands, in the order of the table. The slice must not be changed.
-func All() []*Spec { return theTable.commands }
+func (t *Table) All() []*Spec { return t.commands }
 
 // MaxID returns the greatest ID of a command or subcommand.
-func MaxID() int { return len(theTable.byID) - 1 }
+func (t *Table) MaxID() int { return len(t.byID) - 1 }
 
 // ByID returns the command or subcommand with this ID. The ID must be valid.
-func ByID(id uint16) *Spec { return theTable.byID[id] }
+func (t *Table) ByID(id uint16) *Spec { return t.byID[id] }
+
+// Find finds a command, or a subcommand by a name like "client|list". It returns nil if there is none.
+func (t *Table) Find(fullName string) *Spec {
+	name, sub, isSub := strings.Cut(fullName, "|")
+	s := t.Lookup([]byte(name))
+	if s == nil || !isSub {
+		return s
+	}
+	return s.Sub([]byte(sub))
+}

@@ -10,14 +10,14 @@ import (
 
 func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := rapid.SampledFrom(All()).Draw(t, "command")
+		want := rapid.SampledFrom(theTable.All()).Draw(t, "command")
 		name := []byte(want.Name)
 		for i := range name {
 			if rapid.Bool().Draw(t, "upper") {
 				name[i] = bytes.ToUpper(name[i : i+1])[0]
 			}
 		}
-		if got := Lookup(name); got != want {
+		if got := theTable.Lookup(name); got != want {
 			t.Fatalf("%q: %v", name, got)
 		}
 	})
@@ -25,11 +25,11 @@ func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
 
 func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 	names := map[string]bool{}
-	for _, s := range All() {
+	for _, s := range theTable.All() {
 		names[s.Name] = true
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		name := []byte(rapid.SampledFrom(All()).Draw(t, "command").Name)
+		name := []byte(rapid.SampledFrom(theTable.All()).Draw(t, "command").Name)
 		switch rapid.IntRange(0, 3).Draw(t, "damage") {
 		case 0:
 			name[rapid.IntRange(0, len(name)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
@@ -40,7 +40,7 @@ func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 		case 3:
 			name = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "name")
 		}
-		got := Lookup(name)
+		got := theTable.Lookup(name)
 		if want := names[strings.ToLower(string(name))] && isASCII(name); want != (got != nil) {
 			t.Fatalf("%q: %v", name, got)
 		}
@@ -51,8 +51,8 @@ func isASCII(b []byte) bool { return bytes.IndexFunc(b, func(r rune) bool { retu
 
 func TestLookup_IDsAreDense(t *testing.T) {
 	seen := 0
-	for id := range MaxID() + 1 {
-		s := ByID(uint16(id))
+	for id := range theTable.MaxID() + 1 {
+		s := theTable.ByID(uint16(id))
 		if int(s.ID) != id {
 			t.Fatalf("%s has ID %d at %d", s.FullName(), s.ID, id)
 		}
@@ -60,8 +60,8 @@ func TestLookup_IDsAreDense(t *testing.T) {
 			seen++
 		}
 	}
-	if seen != len(All()) {
-		t.Fatalf("%d commands by ID, %d in all", seen, len(All()))
+	if seen != len(theTable.All()) {
+		t.Fatalf("%d commands by ID, %d in all", seen, len(theTable.All()))
 	}
 }
 
@@ -69,7 +69,7 @@ func TestLookup_DoesNotAllocate(t *testing.T) {
 	names := [][]byte{[]byte("GET"), []byte("pExpireTime"), []byte("nosuch"), nil, []byte("averylongnamethatisnocommand")}
 	if allocs := testing.AllocsPerRun(100, func() {
 		for _, name := range names {
-			Lookup(name)
+			theTable.Lookup(name)
 		}
 	}); allocs != 0 {
 		t.Fatalf("%v allocations", allocs)
@@ -82,7 +82,7 @@ func BenchmarkLookup(b *testing.B) {
 			b.ReportAllocs()
 			word := []byte(name)
 			for b.Loop() {
-				Lookup(word)
+				theTable.Lookup(word)
 			}
 		})
 	}

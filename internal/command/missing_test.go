@@ -24,7 +24,7 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 func TestMissing_NoCommandOfTheTableIsListedAsMissing(t *testing.T) {
 	for _, m := range missing {
 		for name := range strings.FieldsSeq(m.names) {
-			if Lookup([]byte(name)) != nil {
+			if theTable.Lookup([]byte(name)) != nil {
 				t.Errorf("%s exists: remove it from missing.go", name)
 			}
 		}

@@ -278,7 +278,7 @@ func TestApply_DoesWhatTheModelSays(t *testing.T) {
 		defer replica.Close()
 		m := model{}
 		now := int64(1000)
-		var applier Applier
+		applier := NewApplier(theTable)
 		var log [][]byte
 		for index := uint64(1); index <= uint64(rapid.IntRange(1, 30).Draw(t, "entries")); index++ {
 			now += rapid.Int64Range(0, 5).Draw(t, "elapsed")
@@ -309,7 +309,7 @@ func TestApply_DoesWhatTheModelSays(t *testing.T) {
 			compareWithModel(t, table, m, now)
 		}
 		for i, entry := range log { // a follower, or this node after a restart
-			if err := Apply(replica, uint64(i+1), entry, nil); err != nil {
+			if err := theTable.Apply(replica, uint64(i+1), entry, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -375,7 +375,7 @@ func TestFingerprint_SeesEveryDifference(t *testing.T) {
 		x := newExecutor(t, 2)
 		entry := append(append(Begin(nil), base...), ops.more...)
 		SetCount(entry, 2+ops.n)
-		if err := Apply(x.table, ops.index, entry, nil); err != nil {
+		if err := theTable.Apply(x.table, ops.index, entry, nil); err != nil {
 			t.Fatal(err)
 		}
 		sum := Fingerprint(x.table, ops.now)

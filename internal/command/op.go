@@ -283,6 +283,7 @@ func appendBytes(dst, b []byte) []byte {
 
 // op is a decoded op. Its slices are views into the entry.
 type op struct {
+	commands   *Table // finds spec; nil: the user of the op ignores calls
 	key, value []byte
 	expireAt   int64 // put, expire
 	ifVersion  uint64
@@ -381,7 +382,11 @@ func (o *op) decodeArgs(b []byte) (rest []byte, err error) {
 		}
 		o.args, b = append(o.args, arg), rest
 	}
-	if o.spec, err = Resolve(o.args); err != nil || o.spec.Do == nil {
+	if o.commands == nil {
+		return b, nil
+	}
+	o.spec, err = o.commands.Resolve(o.args)
+	if err != nil || o.spec.Do == nil {
 		return nil, fmt.Errorf("the command %.32q is unknown to this version: run the version that wrote it, or a newer one", o.args[0])
 	}
 	return b, nil

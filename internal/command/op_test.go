@@ -64,7 +64,7 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 		for range count {
 			entry = AppendClock(entry)
 		}
-		if err := Validate(entry); err != nil {
+		if err := theTable.Validate(entry); err != nil {
 			t.Fatal(err)
 		}
 		if Stamp(entry) != stamp || Count(entry) != count {
@@ -98,7 +98,7 @@ func TestEntry_CanBeGivenASession(t *testing.T) {
 		if got := SetSession(with, session); !bytes.Equal(got, want) {
 			t.Fatalf("of an entry with another: %x, want %x", got, want)
 		}
-		if err := Validate(want); err != nil {
+		if err := theTable.Validate(want); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -169,11 +169,11 @@ func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 		{"endless key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
 	} {
 		x := newExecutor(t, 2)
-		err := Apply(x.table, 42, c.entry, nil)
+		err := theTable.Apply(x.table, 42, c.entry, nil)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "entry 42") {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if Validate(c.entry) == nil {
+		if theTable.Validate(c.entry) == nil {
 			t.Errorf("%s: Validate accepts what Apply refuses", c.name)
 		}
 		if x.table.Len() != 0 {
@@ -181,7 +181,7 @@ func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 		}
 	}
 	for n := range sound {
-		if Validate(sound[:n]) == nil {
+		if theTable.Validate(sound[:n]) == nil {
 			t.Errorf("cut at %d of %d bytes: accepted", n, len(sound))
 		}
 	}

@@ -33,35 +33,49 @@ func readLength(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
 
 // readRange executes GETRANGE.
 func readRange(w *resp.Writer, args [][]byte, e *store.Entry, _ int64) {
+	part, err := substring(args, e)
+	if err != nil {
+		w.Error(err)
+		return
+	}
+	w.Bulk(part)
+}
+
+func doGetRange(c *Call) {
+	part, err := substring(c.Args, c.Entry(c.Args[1]))
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	c.ReplyValue(part)
+}
+
+// substring returns the part of a string that GETRANGE asks for. e is nil if the key is absent.
+func substring(args [][]byte, e *store.Entry) ([]byte, *resp.Error) {
 	from, ok1 := resp.ParseInt(args[2])
 	to, ok2 := resp.ParseInt(args[3])
 	switch {
 	case !ok1 || !ok2:
-		w.Error(errNotInteger)
-		return
+		return nil, errNotInteger
 	case e == nil:
-		w.Bulk(nil)
-		return
+		return nil, nil
 	case e.Kind != KindString:
-		w.Error(errWrongType)
-		return
+		return nil, errWrongType
+	case from < 0 && to < 0 && from > to:
+		return nil, nil
 	}
 	n := int64(len(e.Value))
-	if from < 0 && to < 0 && from > to {
-		w.Bulk(nil)
-		return
-	}
 	if from < 0 {
 		from = max(from+n, 0)
 	}
 	if to < 0 {
 		to = max(to+n, 0)
 	}
-	if to = min(to, n-1); from > to {
-		w.Bulk(nil)
-		return
+	to = min(to, n-1)
+	if from > to {
+		return nil, nil
 	}
-	w.Bulk(e.Value[from : to+1])
+	return e.Value[from : to+1], nil
 }
 
 func readExists(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
@@ -138,3 +152,56 @@ func writeExpiry(w *resp.Writer, e *store.Entry, since int64, seconds bool) {
 		w.Int(e.ExpireAt - since)
 	}
 }
+
+func doGet(c *Call) {
+	switch e := c.Entry(c.Args[1]); {
+	case e == nil:
+		c.W.Null()
+	case e.Kind == KindString:
+		c.ReplyValue(e.Value)
+	default:
+		c.W.Error(errWrongType)
+	}
+}
+
+// doMGet executes MGET, for which a value of another type counts as absent.
+func doMGet(c *Call) {
+	c.W.Array(len(c.Args) - 1)
+	for _, key := range c.Args[1:] {
+		if e := c.Entry(key); e != nil && e.Kind == KindString {
+			c.W.Bulk(e.Value)
+		} else {
+			c.W.Null()
+		}
+	}
+}
+
+func doStrLen(c *Call) {
+	if value, _, ok := c.String(c.Args[1]); ok {
+		c.W.Int(int64(len(value)))
+	}
+}
+
+func doExists(c *Call) {
+	var present int64
+	for _, key := range c.Args[1:] {
+		if c.Entry(key) != nil {
+			present++
+		}
+	}
+	c.W.Int(present)
+}
+
+func doType(c *Call) {
+	e := c.Entry(c.Args[1])
+	if e == nil {
+		c.W.Simple("none")
+		return
+	}
+	c.W.Simple(TypeName(e.Kind))
+}
+
+func doTTL(c *Call)         { writeExpiry(c.W, c.Entry(c.Args[1]), c.Now, true) }
+func doPTTL(c *Call)        { writeExpiry(c.W, c.Entry(c.Args[1]), c.Now, false) }
+func doExpireTime(c *Call)  { writeExpiry(c.W, c.Entry(c.Args[1]), 0, true) }
+func doPExpireTime(c *Call) { writeExpiry(c.W, c.Entry(c.Args[1]), 0, false) }

@@ -61,7 +61,7 @@ func (a *Applier) ReturnedBytes(t *store.Table, index uint64, entry []byte) (byt
 		return false
 	})
 	sum := SinkFunc(func(_ int, r *Result) { bytes += int64(len(r.Bytes)) })
-	_ = Apply(copies, index, entry, sum) // the entry was checked above
+	_ = a.Commands().Apply(copies, index, entry, sum) // the entry was checked above
 	return bytes
 }
 

@@ -38,14 +38,15 @@ const (
 	KindScript
 )
 
-// Merge determines how the replies for several keys are combined.
+// Merge says that a command may be split into parts with some of its keys each, and how the replies
+// of the parts are joined. Example: MGET a b has the elements of the replies of MGET a and MGET b.
 type Merge uint8
 
 const (
-	MergeNone  Merge = iota // one key
-	MergeSum                // writes: the sum of Result.Int; reads: the number of keys present
+	MergeNone  Merge = iota // the command cannot be split
+	MergeSum                // the sum of the integers
 	MergeOK                 // OK
-	MergeArray              // reads: an array with the output of Read for each key
+	MergeArray              // an array with one element for each key
 )
 
 // Spec is the complete definition of one command.
@@ -88,6 +89,10 @@ type Spec struct {
 	// Do executes a command on one or more keys (see Call). The other functions are then not needed.
 	Do func(c *Call)
 
+	// ShortRead marks a read that opens no collection, and replies with a few bytes or with one call
+	// of Call.ReplyValue. Call.Read then skips most of its work. Example: GET.
+	ShortRead bool
+
 	// Unbounded overrides the flags in NeedsLimits. Example: LPOP has FlagFast, but can return a whole list. May be nil.
 	Unbounded func(args [][]byte) bool
 
@@ -126,6 +131,9 @@ func (s *Spec) FullName() string {
 	return s.Name
 }
 
+// IsCall reports whether Do is the command's only form.
+func (s *Spec) IsCall() bool { return s.Do != nil && s.Read == nil }
+
 // ArityOK reports whether n is a valid number of arguments, including the name.
 func (s *Spec) ArityOK(n int) bool {
 	if s.Arity >= 0 {
@@ -146,8 +154,8 @@ func (s *Spec) Sub(name []byte) *Spec {
 
 // Resolve finds the command or subcommand of a request and checks the number of arguments. The error is an
 // *resp.Error with the same text as in Redis.
-func Resolve(args [][]byte) (*Spec, error) {
-	s := Lookup(args[0])
+func (t *Table) Resolve(args [][]byte) (*Spec, error) {
+	s := t.Lookup(args[0])
 	if s == nil {
 		return nil, unknownCommand(args)
 	}

@@ -54,7 +54,7 @@ func TestStreamEntry_BothFormatsOfStreamsCanBeReadAndContinued(t *testing.T) {
 		"\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + numbers + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a",
 	} {
 		x := newExecutor(t, 2)
-		if err := Apply(x.table, 1, AppendStore(Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {
+		if err := theTable.Apply(x.table, 1, AppendStore(Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {
 			t.Fatal(err)
 		}
 		x.line("XADD s 5-* a 8")

@@ -71,7 +71,7 @@ func withStream(x *executor, fn func(s *stream)) {
 	x.table.LockMask(x.table.AllStripes())
 	defer x.table.UnlockMask(x.table.AllStripes())
 	var c Call
-	c.begin(Lookup([]byte("XLEN")), [][]byte{[]byte("XLEN"), []byte("s")}, &x.w, testData{x}, x.now, 0)
+	c.begin(theTable.Lookup([]byte("XLEN")), [][]byte{[]byte("XLEN"), []byte("s")}, &x.w, testData{x}, x.now, 0)
 	fn(c.stream(c.Args[1]))
 	c.end()
 }

@@ -19,7 +19,7 @@ func moreStringCommands() []*Spec {
 			Name: "substr", Arity: 4, Flags: FlagReadOnly, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(N), N being the number of bytes returned", Syntax: "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
-			Kind:    KindRead, Read: readRange,
+			Kind:    KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
 		},
 		{
 			Name: "incrbyfloat", Arity: 3, Flags: FlagWrite | FlagDenyOOM | FlagFast, KeyFlags: "RW access update",

@@ -2,20 +2,17 @@ package command
 
 import "fmt"
 
-// table holds the commands and data derived from them.
-type table struct {
+// Table holds all commands. It never changes, so all goroutines may share it. Package types builds it.
+type Table struct {
 	commands []*Spec // top-level commands
 	byID     []*Spec // commands and subcommands
 	index    *nameIndex
 }
 
-// theTable is built at program start and never changes.
-var theTable = newTable(allCommands()...)
-
-// newTable checks the specs and computes the derived fields. An invalid spec is a programming error; every
+// NewTable checks the specs and computes the derived fields. An invalid spec is a programming error; every
 // test of this package finds it.
-func newTable(groups ...[]*Spec) *table {
-	t := &table{}
+func NewTable(groups ...[]*Spec) *Table {
+	t := &Table{}
 	for _, group := range groups {
 		for _, s := range group {
 			t.commands = append(t.commands, s)
@@ -30,7 +27,7 @@ func newTable(groups ...[]*Spec) *table {
 	return t
 }
 
-func (t *table) add(s *Spec) {
+func (t *Table) add(s *Spec) {
 	s.ID = uint16(len(t.byID))
 	t.byID = append(t.byID, s)
 	s.derive()

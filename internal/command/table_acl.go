@@ -8,11 +8,11 @@ var categoryNames = []string{"keyspace", "read", "write", "set", "sortedset", "l
 func CategoryNames() []string { return categoryNames }
 
 // NamesInCategory returns the commands of a category; known is false if there is no such category.
-func NamesInCategory(category string) (names []string, known bool) {
+func (t *Table) NamesInCategory(category string) (names []string, known bool) {
 	for _, name := range categoryNames {
 		known = known || name == category
 	}
-	for _, s := range theTable.byID {
+	for _, s := range t.byID {
 		if known && len(s.Subs) == 0 && s.InCategory(category) {
 			names = append(names, s.FullName())
 		}

@@ -9,7 +9,7 @@ func stringCommands() []*Spec {
 			Name: "get", Arity: 2, Flags: FlagReadOnly | FlagFast, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the value of a key.",
-			Kind:    KindRead, Read: readValue,
+			Kind:    KindRead, Read: readValue, Do: doGet, ShortRead: true,
 		},
 		{
 			Name: "set", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeyFlags: "RW access update variable_flags",
@@ -61,7 +61,7 @@ func stringCommands() []*Spec {
 			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Returns the values of several keys.",
 			Tips:    []string{"request_policy:multi_shard"},
-			Kind:    KindRead, Merge: MergeArray, Read: readValue,
+			Kind:    KindRead, Merge: MergeArray, Read: readValue, Do: doMGet,
 		},
 		{
 			Name: "mset", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeyFlags: "OW update",
@@ -81,13 +81,13 @@ func stringCommands() []*Spec {
 			Name: "strlen", Arity: 2, Flags: FlagReadOnly | FlagFast, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of the value of a key.",
-			Kind:    KindRead, Read: readLength,
+			Kind:    KindRead, Read: readLength, Do: doStrLen, ShortRead: true,
 		},
 		{
 			Name: "getrange", Arity: 4, Flags: FlagReadOnly, KeyFlags: "RO access",
 			Since: "2.4.0", Complexity: "O(N), N being the number of bytes returned", Syntax: "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key. Negative positions count from the end.",
-			Kind:    KindRead, Read: readRange,
+			Kind:    KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
 		},
 	}
 	specs = append(specs, counterCommands()...)

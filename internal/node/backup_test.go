@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // readAll reads an open backup in pieces of an odd size.
@@ -232,7 +233,7 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 }
 
 func TestBackup_ThatNobodyReadsIsLetGo(t *testing.T) {
-	n := open(t, Options{Partitions: 4})
+	n := open(t, Options{Commands: types.Table(), Partitions: 4})
 	defer n.Close()
 	now := time.Now()
 	bs := &n.backups.open

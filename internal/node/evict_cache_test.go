@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 const cacheLimit = 4 << 20
@@ -21,7 +22,7 @@ type cacheNodes struct {
 }
 
 func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
-	n := open(t, Options{Partitions: partitions, MemoryLimit: cacheLimit})
+	n := open(t, Options{Commands: types.Table(), Partitions: partitions, MemoryLimit: cacheLimit})
 	t.Cleanup(func() { n.Close() })
 	n.SetEviction(policy)
 	return &cacheNodes{t, []*Node{n}, func(string) *Node { return n }}
@@ -45,7 +46,7 @@ func callEntry(t *testing.T, commands ...string) []byte {
 		for arg := range strings.FieldsSeq(text) {
 			args = append(args, []byte(arg))
 		}
-		spec, err := command.Resolve(args)
+		spec, err := types.Table().Resolve(args)
 		if err == nil {
 			entry, err = spec.Encode(entry, args, 0)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // putPatiently writes a value, and waits like a session while the node is busy.
@@ -22,7 +23,7 @@ func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 }
 
 func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
-	n := open(t, Options{Partitions: 4, MemoryLimit: 2 << 20})
+	n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 2 << 20})
 	n.SetEviction("allkeys-lru")
 	value := make([]byte, 100)
 	put := func(key string) {
@@ -67,7 +68,7 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 // A write does not fail because the evictor is slower than the clients, whatever the size of the values.
 func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	for _, size := range []int{1 << 10, 200 << 10} {
-		n := open(t, Options{Partitions: 4, MemoryLimit: 4 << 20})
+		n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 4 << 20})
 		n.SetEviction("allkeys-lru")
 		value := make([]byte, size)
 		for i := range 20_000 << 10 / size {
@@ -121,7 +122,7 @@ func (e *evictions) KeyChanged(c *store.Change) {
 }
 
 func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
-	n := open(t, Options{Partitions: 1, MemoryLimit: 1 << 20})
+	n := open(t, Options{Commands: types.Table(), Partitions: 1, MemoryLimit: 1 << 20})
 	seen := &evictions{events: map[string]int{}}
 	n.Observation().Begin(seen)
 	n.Observation().Interest(1)

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // BenchmarkForkFill copies the upper half of a partition with 500,000 entries of 100 bytes.
@@ -24,7 +25,7 @@ func BenchmarkForkFill(b *testing.B) {
 		s.Unlock()
 	}
 	for b.Loop() {
-		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: replica.NewGroup(2, replica.State{}), Image: parent.Image()}
+		f := &fork{Split: command.Split{At: ring.Slots / 2}, Group: replica.NewGroup(types.Table(), 2, replica.State{}), Image: parent.Image()}
 		child := store.New(store.Options{Stripes: 16})
 		if err := f.fill(child, func() error { return nil }); err != nil {
 			b.Fatal(err)

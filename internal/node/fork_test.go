@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Every key is in one of the two tables afterwards, with its version, whatever happens to the parent meanwhile.
@@ -17,7 +18,7 @@ func TestSplit_DividesTheEntries(t *testing.T) {
 	parent, child := store.New(store.Options{}), store.New(store.Options{})
 	defer parent.Close()
 	defer child.Close()
-	g := replica.NewGroup(1, replica.State{})
+	g := replica.NewGroup(types.Table(), 1, replica.State{})
 	g.SetConfiguration(replica.Among(replica.Replica{ID: 1, Node: ring.NodeID{1}, Role: replica.Voter}))
 	index := uint64(0)
 	apply := func(entry []byte) (*fork, error) {
@@ -76,7 +77,7 @@ func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	s.Lock()
 	s.Put(h, []byte("k"), nil, store.Meta{Version: 1})
 	s.Unlock()
-	f := &fork{Group: replica.NewGroup(2, replica.State{}), Image: table.Image()}
+	f := &fork{Group: replica.NewGroup(types.Table(), 2, replica.State{}), Image: table.Image()}
 	defer f.Image.Close()
 	into := store.New(store.Options{})
 	defer into.Close()

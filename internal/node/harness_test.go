@@ -18,12 +18,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // smallOptions are those of a node whose segments fill after a few hundred writes.
 func smallOptions(fs vfs.FS, policy wal.SyncPolicy) Options {
 	return Options{
-		Machine: Machine{FS: fs}, Dir: "data", Partitions: 4, Durability: policy,
+		Commands: types.Table(), Machine: Machine{FS: fs}, Dir: "data", Partitions: 4, Durability: policy,
 		LogSegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10, LogQueueBytes: 64 << 10, SnapshotKeep: 2,
 	}
 }

@@ -155,7 +155,7 @@ func (i *importer) read(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}
 	for _, p := range i.partitions {
-		p.group = replica.NewGroup(p.group.ID(), replica.State{Term: p.group.Term(), Index: importIndex, Stamp: i.now})
+		p.group = replica.NewGroup(p.commands, p.group.ID(), replica.State{Term: p.group.Term(), Index: importIndex, Stamp: i.now})
 		p.Table.SetTime(i.now)
 	}
 	i.libraries = r.Libraries

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 var returnOld = command.DeleteOp{Flags: command.ReturnOld}
@@ -77,7 +78,7 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 }
 
 func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
-	n := open(t, Options{Partitions: 2})
+	n := open(t, Options{Commands: types.Table(), Partitions: 2})
 	defer closeNode(t, n)
 	n.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
 	mustPut(t, n, "k", strings.Repeat("j", 100<<10))
@@ -96,7 +97,7 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 }
 
 func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
-	n := open(t, Options{Partitions: 4})
+	n := open(t, Options{Commands: types.Table(), Partitions: 4})
 	defer closeNode(t, n)
 	for i := range 20 {
 		mustPut(t, n, strconv.Itoa(i), "v")
@@ -119,7 +120,7 @@ func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
 }
 
 func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
-	n := open(t, Options{Partitions: 4})
+	n := open(t, Options{Commands: types.Table(), Partitions: 4})
 	defer closeNode(t, n)
 	b := budget.New(func() int64 { return 1 << 20 })
 	n.ChargeTo(b)

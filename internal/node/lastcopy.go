@@ -185,7 +185,7 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 	self := replica.Alone(ring.NodeID(dir.Node))
 	for _, p := range f.partitions[:report.Partitions] {
 		if p.Number >= old.Partitions && p.group.State().Index == 0 { // without a snapshot it would not begin
-			p.group = replica.NewGroup(groupID(p.Number), replica.State{Term: 1, Index: 1})
+			p.group = replica.NewGroup(p.commands, groupID(p.Number), replica.State{Term: 1, Index: 1})
 		}
 		p.group.SetConfiguration(self)
 		p.snapshotIndex.Store(0)

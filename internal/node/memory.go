@@ -116,7 +116,7 @@ func (l *memoryLimit) admitSolo(parts ...Part) error {
 	}
 	// Sessions evict by themselves (makesRoom), but only for a bounded time.
 	strained := l.memory.Strained() || l.memory.Data() > ceiling(limit) && l.evictor.working()
-	if len(parts) == 1 && !strained && int64(len(parts[0].Entry)) <= slack(limit) && command.Plain(parts[0].Entry) {
+	if len(parts) == 1 && !strained && int64(len(parts[0].Entry)) <= slack(limit) && parts[0].Partition.commands.Plain(parts[0].Entry) {
 		return nil
 	}
 	var all command.Growth
@@ -147,7 +147,7 @@ func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, 
 		return r, nil
 	}
 	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
-	small := len(entry) <= smallEntry && p.reserved.bytes <= slack(limit)/4 && command.Plain(entry)
+	small := len(entry) <= smallEntry && p.reserved.bytes <= slack(limit)/4 && p.commands.Plain(entry)
 	if !small && p.Stalled() {
 		return r, wal.ErrBusy
 	}

@@ -63,7 +63,7 @@ func (c *cluster) watchMemory() {
 
 // peersAdmit returns an error if another node with a copy of p has no memory for a write.
 func (r *raftRequests) peersAdmit(p *Partition, entry []byte) (err error) {
-	if !r.peers.any(leadersOver|leadersStrained) || !command.Grows(entry) {
+	if !r.peers.any(leadersOver|leadersStrained) || !p.commands.Grows(entry) {
 		return nil
 	}
 	evicts := r.evictor.makesRoom()

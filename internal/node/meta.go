@@ -47,7 +47,7 @@ const metaStampBytes = 8
 
 func newMetaReplica() *metaReplica {
 	return &metaReplica{
-		group: replica.NewGroup(0, replica.State{}), waiting: make(map[meta.RequestID]chan meta.Result), changed: func() {},
+		group: replica.NewGroup(nil, 0, replica.State{}), waiting: make(map[meta.RequestID]chan meta.Result), changed: func() {},
 	}
 }
 
@@ -76,7 +76,7 @@ func (m *metaReplica) restore(at replica.State, b []byte) error {
 		return errors.New("the state of the meta group is incomplete")
 	}
 	n := binary.LittleEndian.Uint32(b)
-	group, err := replica.RestoreGroup(0, at, b[4:4+n])
+	group, err := replica.RestoreGroup(nil, 0, at, b[4:4+n])
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (m *metaReplica) restore(at replica.State, b []byte) error {
 func (m *metaReplica) bootstrap(state *meta.State, conf *replica.Configuration, now int64) {
 	m.mu.Lock()
 	m.state, m.stamp = state, now
-	m.group = replica.NewGroup(0, replica.State{Term: 1, Index: 1, Stamp: now})
+	m.group = replica.NewGroup(nil, 0, replica.State{Term: 1, Index: 1, Stamp: now})
 	m.group.SetConfiguration(conf)
 	m.view.Store(state.Clone())
 	m.mu.Unlock()
@@ -108,7 +108,7 @@ func (m *metaReplica) bootstrap(state *meta.State, conf *replica.Configuration, 
 // void empties the replica.
 func (m *metaReplica) void() {
 	m.mu.Lock()
-	m.group, m.state = replica.NewGroup(0, replica.State{}), nil
+	m.group, m.state = replica.NewGroup(nil, 0, replica.State{}), nil
 	m.view.Store(nil)
 	m.mu.Unlock()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -48,6 +49,9 @@ func (m *Machine) stopwatch() func() time.Duration {
 
 // Options configure a node. A zero value means the default, if there is one.
 type Options struct {
+	// Commands executes the entries of the logs. It is required.
+	Commands *command.Table
+
 	Machine
 	Dir        string // data directory; "": store nothing on disk
 	Import     string // a snapshot file of Redis or Valkey, whose data a new node begins with
@@ -167,7 +171,9 @@ func (n *Node) makeParts() {
 	}
 	n.partitions = make([]*Partition, room)
 	for i := range n.partitions {
-		p := &Partition{Number: i, group: replica.NewGroup(groupID(i), replica.State{}), allKept: &n.kept}
+		p := &Partition{Number: i, group: replica.NewGroup(n.opts.Commands, groupID(i), replica.State{}), allKept: &n.kept}
+		p.commands = n.opts.Commands
+		p.estimator = command.NewEstimator(p.commands)
 		if i < n.opts.Partitions {
 			p.Table = n.newTable(0)
 		} else {

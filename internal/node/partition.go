@@ -29,9 +29,10 @@ type Partition struct {
 	// proposing orders the writes of a Raft group. They do not take mu, which is held while an entry is
 	// applied: that can take seconds. See lockWrites.
 	proposing sync.Mutex
-	hold      *Hold             // guarded by lockWrites; nil: everybody may write
-	estimator command.Estimator // guarded by lockWrites
-	reserved  reservations      // guarded by proposing
+	hold      *Hold // guarded by lockWrites; nil: everybody may write
+	commands  *command.Table
+	estimator *command.Estimator // guarded by lockWrites
+	reserved  reservations       // guarded by proposing
 
 	// snapshotting is held while a snapshot is written, by the snapshotter or for a backup. To remove the
 	// partition, the node holds both snapshotting and publishing.

@@ -152,7 +152,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 }
 
 // Fetch prefetches the memory that the next entries will need.
-func (m *partitionMachine) Fetch(entries [][]byte) { command.Fetch(m.p.Table, entries) }
+func (m *partitionMachine) Fetch(entries [][]byte) { m.p.commands.Fetch(m.p.Table, entries) }
 
 // Advance records an entry without data.
 func (m *partitionMachine) Advance(index, term uint64, conf *replica.Configuration) {

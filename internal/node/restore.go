@@ -56,7 +56,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			continue
 		}
 		p := r.partitions[l.Group-1]
-		if p.group, err = replica.RestoreGroup(l.Group, state, l.Meta.State); err != nil {
+		if p.group, err = replica.RestoreGroup(p.commands, l.Group, state, l.Meta.State); err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
 		if r.dir.Joined.IsZero() && len(p.group.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
@@ -117,7 +117,7 @@ func (p *Partition) void() {
 	p.splitting.Store(0)
 	p.Table.Clear()
 	p.Table.SetTime(0)
-	p.group = replica.NewGroup(p.group.ID(), replica.State{})
+	p.group = replica.NewGroup(p.commands, p.group.ID(), replica.State{})
 	p.snapshotIndex.Store(0)
 }
 

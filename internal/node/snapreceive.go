@@ -145,7 +145,7 @@ func configurationOf(group uint32, m snapshot.Meta) (*replica.Configuration, err
 		}
 		state = state[4 : 4+binary.LittleEndian.Uint32(state)]
 	}
-	g, err := replica.RestoreGroup(group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, state)
+	g, err := replica.RestoreGroup(nil, group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, state)
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +193,7 @@ func (t *snapshotReceiver) load(a arrival) error {
 	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path, func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
 	}
-	g, err := replica.RestoreGroup(m.Group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
+	g, err := replica.RestoreGroup(p.commands, m.Group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
 	if err != nil {
 		return err
 	}

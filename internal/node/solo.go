@@ -140,7 +140,7 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	}
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
-		err := command.Validate(entry)
+		err := p.commands.Validate(entry)
 		invariants.Check(err == nil, "an entry that cannot be applied is never proposed: %v", err)
 	}
 }

@@ -133,7 +133,7 @@ func (s *respSession) fetchAhead(a *ahead, n int) {
 		c := &a.commands[i]
 		a.places[i] = place{}
 		args := a.args[c.arg0:c.arg1]
-		if c.spec, c.err = command.Resolve(args); c.err != nil {
+		if c.spec, c.err = s.srv.table.Resolve(args); c.err != nil {
 			continue
 		}
 		if s.storeKeys(c.spec, args); c.spec.Kind == command.KindServer {

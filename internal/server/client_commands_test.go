@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // argsOf splits a command into arguments.
@@ -250,7 +251,7 @@ func TestConfigGet_MatchesInAnyCase(t *testing.T) {
 func TestRights_EveryKeyOfACommandMustBePermitted(t *testing.T) {
 	spec := func(line string) (*command.Spec, [][]byte) {
 		args := argsOf(line)
-		spec, err := command.Resolve(args)
+		spec, err := types.Table().Resolve(args)
 		if err != nil {
 			t.Fatal(err)
 		}

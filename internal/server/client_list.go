@@ -39,6 +39,7 @@ type clientWork struct {
 
 // clientEntry is a connection in CLIENT LIST and CLIENT INFO. Times are in unix ms.
 type clientEntry struct {
+	table                *command.Table
 	ID                   uint64
 	Remote, Local        netip.AddrPort
 	OpenedAt, LastActive int64
@@ -79,7 +80,7 @@ func (c *clientEntry) flags() string {
 func (c *clientEntry) line(now int64) string {
 	name := "NULL"
 	if id := c.command.Load(); id > 0 {
-		name = command.ByID(uint16(id - 1)).FullName()
+		name = c.table.ByID(uint16(id - 1)).FullName()
 	}
 	unread, unsent, transaction := c.unread.Load(), c.unsent.Load(), c.transaction.Load()
 	chunks := 0

@@ -72,19 +72,14 @@ func databaseHandlers() map[string]handler {
 	}
 }
 
-var (
-	moveSpec   = command.Lookup([]byte("move"))
-	renameSpec = command.Lookup([]byte("vega")).Sub([]byte("move"))
-)
-
 // moved returns the command that executes MOVE key db: the same key of another database has another stored key, in the same slot. If the
 // database is wrong, it returns MOVE itself, whose handler tells the error.
-func moved(args [][]byte) (*command.Spec, [][]byte) {
+func moved(table *command.Table, args [][]byte) (*command.Spec, [][]byte) {
 	own, key := database.Split(args[1])
 	if db, err := parseDatabase(args[2]); err == nil && db != own {
-		return renameSpec, [][]byte{[]byte("vega"), []byte("move"), args[1], database.AppendKey(nil, db, key)}
+		return table.Find("vega|move"), [][]byte{[]byte("vega"), []byte("move"), args[1], database.AppendKey(nil, db, key)}
 	}
-	return moveSpec, args
+	return table.Find("move"), args
 }
 
 func handleMove(s *respSession, _ *command.Spec, args [][]byte) {
@@ -147,3 +142,6 @@ func (s *respSession) choose(db int) {
 		s.publishInfo()
 	}
 }
+
+// isMove reports whether spec, which may be nil, is MOVE.
+func isMove(spec *command.Spec) bool { return spec != nil && spec.Name == "move" && spec.Parent == nil }

@@ -171,7 +171,7 @@ func (x *execution) part(key []byte) int {
 func (x *execution) encode(i int, c *transactionReply) error {
 	keys := c.spec.KeysOf(c.args)
 	count := keys.Len()
-	if c.spec.Do != nil {
+	if c.spec.IsCall() {
 		count = 1 // all keys are in one partition: see runTransaction
 	}
 	if c.spec.Merge == command.MergeArray {
@@ -185,7 +185,7 @@ func (x *execution) encode(i int, c *transactionReply) error {
 		part := x.part(keys.At(n))
 		entry := &x.parts[part].Entry
 		switch {
-		case c.spec.Do != nil:
+		case c.spec.IsCall():
 			command.SetProto(*entry, c.reply.Proto)
 			*entry = command.AppendCall(*entry, c.args)
 			x.results[part].calls = true

@@ -13,7 +13,7 @@ import (
 // session executes them itself, with the stripes of all keys locked. In a cluster it first gets the
 // permission for a linearizable read.
 
-var readAppliers = sync.Pool{New: func() any { return new(command.Applier) }}
+var readAppliers sync.Pool
 
 // onlyReads reports whether no command of the transaction can change data.
 func (t *transaction) onlyReads() bool {
@@ -70,7 +70,10 @@ func (x *execution) readGranted(part *readPart) error {
 // readTables executes the entries of all parts at one moment.
 func (x *execution) readTables() error {
 	s := x.s
-	applier := readAppliers.Get().(*command.Applier)
+	applier, ok := readAppliers.Get().(*command.Applier)
+	if !ok {
+		applier = command.NewApplier(s.srv.table)
+	}
 	defer readAppliers.Put(applier)
 	defer s.multi.unlock()
 	for _, part := range x.parts {

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // oneNodeCluster is a remote.Client in front of one node, which executes the requests that a session forwards.
@@ -74,7 +75,7 @@ func newForwardingHarness(t testing.TB, change func(*Options)) *harness {
 		}
 	}
 	clock := newTestClock()
-	o := Options{Cluster: cluster, Live: config.NewLive(config.Default()), Clock: clock.Now, Version: "test", Facts: func() any { return nil }}
+	o := Options{Commands: types.Table(), Cluster: cluster, Live: config.NewLive(config.Default()), Clock: clock.Now, Version: "test", Facts: func() any { return nil }}
 	change(&o)
 	h := &harness{t: t, srv: New(o), clock: clock}
 	t.Cleanup(func() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
@@ -144,7 +145,7 @@ func (p *forwardPart) sendApart(executed [][]byte) {
 
 // restrictedBefore returns how many arguments of a request come before the script.
 func restrictedBefore(args [][]byte) int {
-	if spec, err := command.Resolve(args); err == nil && spec.FullName() == "vega|as" {
+	if len(args) > 4 && resp.EqualFold(args[0], "vega") && resp.EqualFold(args[1], "as") {
 		return command.Restricted(args)
 	}
 	return 0

@@ -171,7 +171,7 @@ func (s *forwarding) commandRequest(req *wire.Request) error {
 		args := s.forwardable(c.args)
 		req.Body = appendCommandBody(make([]byte, 0, commandBytes(args)), c.proto, args)
 	}
-	if c.spec.Kind == command.KindScript && c.spec != migrateSpec {
+	if c.spec.Kind == command.KindScript && c.spec.Name != "migrate" {
 		s.limitDeadline(req)
 	}
 	return s.asIs(req, c.partition, (*forward).replyNative)

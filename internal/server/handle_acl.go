@@ -115,7 +115,7 @@ func handleACLCat(s *respSession, _ *command.Spec, args [][]byte) {
 	names := command.CategoryNames()
 	if len(args) > 2 {
 		var known bool
-		if names, known = command.NamesInCategory(strings.ToLower(string(args[2]))); !known {
+		if names, known = s.srv.table.NamesInCategory(strings.ToLower(string(args[2]))); !known {
 			s.w.Errorf("ERR", "Unknown category '%s'", args[2])
 			return
 		}
@@ -133,9 +133,9 @@ func handleACLDryRun(s *respSession, _ *command.Spec, args [][]byte) {
 		return
 	}
 	request := args[3:]
-	spec, err := command.Resolve(request)
+	spec, err := s.srv.table.Resolve(request)
 	switch {
-	case spec == nil && command.Lookup(request[0]) == nil:
+	case spec == nil && s.srv.table.Lookup(request[0]) == nil:
 		s.w.Errorf("ERR", "Command '%s' not found", request[0])
 		return
 	case err != nil:

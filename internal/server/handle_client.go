@@ -79,7 +79,8 @@ func (s *Session) publishWork() {
 // describe returns the session for CLIENT LIST. It is safe for concurrent use.
 func (s *Session) describe() clientEntry {
 	return clientEntry{
-		ID: s.id, Remote: s.remote, Local: s.local, OpenedAt: s.meta.openedAt, LastActive: s.meta.lastActive.Load(),
+		table: s.srv.table,
+		ID:    s.id, Remote: s.remote, Local: s.local, OpenedAt: s.meta.openedAt, LastActive: s.meta.lastActive.Load(),
 		Protocol: metrics.Protocol(s.meta.proto.Load()), Listening: s.meta.listening.Load(), clientInfo: s.meta.info.Load(),
 		Blocked: len(s.meta.blocked.list()) > 0, Monitor: s.meta.monitor.Load(), clientWork: &s.meta.work,
 	}

@@ -11,8 +11,6 @@ import (
 // SWAPDB. On a single node, one write to the log exchanges the databases in all partitions, and no reader sees only a part of that. A cluster with one
 // partition does it with one entry of its log. With several partitions there is no moment that is the same for all.
 
-var swapSpec = command.Lookup([]byte("swapdb"))
-
 func handleSwap(s *respSession, spec *command.Spec, args [][]byte) {
 	a, b, err := swapped(args)
 	switch {

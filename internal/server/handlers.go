@@ -20,7 +20,7 @@ func (h handlers) serve(s *respSession, spec *command.Spec, args [][]byte) { h[s
 // all tests of this package fail.
 //
 // Without a node (in vega-router), commands about a single node are refused.
-func newHandlers(hasNode bool) handlers {
+func newHandlers(table *command.Table, hasNode bool) handlers {
 	named := map[string]handler{}
 	for _, group := range []map[string]handler{
 		connectionHandlers(),
@@ -49,9 +49,9 @@ func newHandlers(hasNode bool) handlers {
 			named[name] = func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Error(refusal) }
 		}
 	}
-	h := make(handlers, command.MaxID()+1)
+	h := make(handlers, table.MaxID()+1)
 	for id := range h {
-		spec := command.ByID(uint16(id))
+		spec := table.ByID(uint16(id))
 		if spec.Kind != command.KindServer {
 			continue
 		}
@@ -77,6 +77,6 @@ func newHandlers(hasNode bool) handlers {
 // handleCommand executes COMMAND. Its reply grows by kilobytes with each name in the request.
 func handleCommand(s *respSession, _ *command.Spec, args [][]byte) {
 	beginReply(&s.w, &s.multi.limit, s.srv.live.Current().OutputLimit, payer{s.Session})
-	command.WriteCommand(&s.w, args)
+	s.srv.table.WriteCommand(&s.w, args)
 	endReply(&s.w, &s.multi.limit)
 }

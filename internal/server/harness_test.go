@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // harness drives sessions without sockets: what a driver does, in the test's own
@@ -65,7 +66,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	}
 	clock := newTestClock()
 	n, err := node.Open(node.Options{
-		Machine: node.Machine{FS: o.fs, Clock: clock.Now}, Dir: o.dir, Partitions: settings.Partitions, Durability: o.policy, MemoryLimit: settings.MemoryLimit,
+		Commands: types.Table(), Machine: node.Machine{FS: o.fs, Clock: clock.Now}, Dir: o.dir, Partitions: settings.Partitions, Durability: o.policy, MemoryLimit: settings.MemoryLimit,
 		LogSegmentBytes: cmp.Or(o.segment, 4<<20), MaxRecordBytes: 1 << 20, LogQueueBytes: 4 << 20,
 		OnFatal: func(err error) { t.Errorf("node: %v", err) },
 	})
@@ -75,7 +76,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if err := n.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	options := Options{Node: n, Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
+	options := Options{Commands: types.Table(), Node: n, Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
 	if o.peer != nil {
 		o.peer.Node = n
 		options.Node = o.peer
@@ -96,7 +97,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 
 // beforeLoad gives the server a node that has not loaded its data yet.
 func (h *harness) beforeLoad() *node.Node {
-	n, err := node.Open(node.Options{Partitions: 8, Machine: node.Machine{Clock: h.clock.Now}})
+	n, err := node.Open(node.Options{Commands: types.Table(), Partitions: 8, Machine: node.Machine{Clock: h.clock.Now}})
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -1,7 +1,5 @@
 package server
 
-import "github.com/prakashpandey/vegadb/internal/command"
-
 // heldCommand is a parsed command, with stored keys, that must wait until the commands before it are complete.
 type heldCommand struct {
 	full bool
@@ -25,7 +23,7 @@ func (s *respSession) resumeHeld() bool {
 	args := h.args
 	h.args = nil // this command may stop the session again
 	s.batch.Begin()
-	spec, err := command.Resolve(args)
+	spec, err := s.srv.table.Resolve(args)
 	s.executeAs(spec, args, err)
 	s.endBatch()
 	if !h.full && len(args) <= keepArgs {

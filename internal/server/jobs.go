@@ -328,7 +328,7 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 	from := s.origin()
 	if spec.FullName() == "vega|as" {
 		from.claimed = claimedOrigin(args)
-		if user, spec, args, err = restrict(user, args); err != nil {
+		if user, spec, args, err = restrict(s.srv.table, user, args); err != nil {
 			return nil, err
 		}
 	}
@@ -359,7 +359,7 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 		j.run, err = s.srv.scripts.parseEval(spec, args)
 	case spec.FullName() == "vega|exec", spec.FullName() == "vega|commit":
 		t := transaction{whole: spec.FullName() == "vega|commit"}
-		if err = t.decode(args[2:]); err == nil {
+		if err = t.decode(s.srv.table, args[2:]); err == nil {
 			j.run = t.run
 		}
 	default:
@@ -435,7 +435,7 @@ func (s *respSession) runScript(spec *command.Spec, args [][]byte) {
 		s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.runFunctionCommand(ctx, w, spec, own, user, nil) }, nil)
 		return
 	}
-	if spec == migrateSpec {
+	if spec.Name == "migrate" {
 		m, keys, err := s.newMigration(cloneArgs(args))
 		if err != nil {
 			s.writer().Error(respError(err, slotOf(spec, args)))

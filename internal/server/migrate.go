@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -21,8 +20,6 @@ import (
 //
 // Redis does nothing else meanwhile. Here, other clients may change a key between the steps. Then it is copied again, so the target has the last
 // value before the key disappears here. After any error, a key is still here, and perhaps at both places.
-
-var migrateSpec = command.Lookup([]byte("migrate"))
 
 // migration is a MIGRATE that is being executed.
 type migration struct {
@@ -58,12 +55,12 @@ func (s *Session) newMigration(args [][]byte) (*migration, []migrant, error) {
 	if err := m.parse(args); err != nil {
 		return nil, nil, err
 	}
-	j, err := s.newJob(migrateSpec, args, nil)
+	j, err := s.newJob(s.srv.table.Find("migrate"), args, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 	m.job = *j
-	list := migrateSpec.KeysOf(args)
+	list := s.srv.table.Find("migrate").KeysOf(args)
 	keys := make([]migrant, list.Len())
 	for i := range keys {
 		keys[i].key = list.At(i)

@@ -54,7 +54,7 @@ func (s *nativeSession) decodeCommand(req *wire.Request) (c redisCommand, err er
 		c.args = append(c.args, arg)
 	}
 	s.resp.args = c.args
-	if c.spec, err = command.Resolve(c.args); err != nil {
+	if c.spec, err = s.srv.table.Resolve(c.args); err != nil {
 		return c, err
 	}
 	if err := c.spec.Validate(c.args, s.srv.live.Current().MaxValueBytes); err != nil {
@@ -70,7 +70,7 @@ func (c *redisCommand) check(s *nativeSession, req *wire.Request) error {
 	}
 	keys := c.spec.KeysOf(c.args)
 	switch {
-	case c.spec == swapSpec && req.OpFlags == 0:
+	case c.spec.Name == "swapdb" && req.OpFlags == 0:
 		s.audit(c.spec, c.args)
 		return c.checkSwap(s)
 	case broadcastOf(c.spec) != nil && req.OpFlags == 0:
@@ -143,7 +143,7 @@ func (s *nativeSession) serveCommand(req *wire.Request) error {
 	switch {
 	case err != nil:
 		return err
-	case c.spec == swapSpec:
+	case c.spec.Name == "swapdb":
 		swap := c // the others need no memory
 		return s.swapDatabases(req, &swap)
 	case c.spec.Kind == command.KindServer:
@@ -165,10 +165,10 @@ func (s *nativeSession) runScript(req *wire.Request, c *redisCommand) error {
 		s.manageFunctions(req, c)
 		return nil
 	}
-	if c.spec == migrateSpec {
+	if c.spec.Name == "migrate" {
 		return s.migrate(req, c)
 	}
-	if c.spec == execSpec {
+	if c.spec.Name == "exec" && c.spec.Parent != nil {
 		if done, err := s.execWrites(req, c); done {
 			return err
 		}
@@ -263,7 +263,7 @@ func (s *nativeSession) readCommand(req *wire.Request, w *wait) error {
 	start := len(s.w.Buf)
 	var version uint64
 	switch {
-	case c.spec.Do != nil:
+	case c.spec.IsCall():
 		if keys := c.spec.KeysOf(c.args); keys.Len() == 1 { // looked up before the read, so it is never newer than the reply
 			version = s.resp.versionOf(keys.At(0))
 		}
@@ -305,7 +305,7 @@ func (s *nativeSession) writeCommand(req *wire.Request, c *redisCommand) error {
 	}
 	entry := beginEntry(s.enc[:0], req)
 	command.SetValueLimit(entry, s.srv.live.Current().MaxValueBytes)
-	if c.spec.Do != nil {
+	if c.spec.IsCall() {
 		if !s.srv.node.MayCall() {
 			return errOldNodes
 		}

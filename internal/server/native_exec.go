@@ -17,7 +17,7 @@ func (s *nativeSession) execWrites(req *wire.Request, c *redisCommand) (done boo
 	if c.apart || req.Flags&wire.FlagSession == 0 || !s.srv.node.KeepsReplies() {
 		return false, nil // the session limits the size of all replies together
 	}
-	if t.decode(c.args[2:]) != nil || len(t.watched) > 0 || len(t.queue) < 2 {
+	if t.decode(s.srv.table, c.args[2:]) != nil || len(t.watched) > 0 || len(t.queue) < 2 {
 		return false, nil
 	}
 	entry := beginEntry(nil, req)

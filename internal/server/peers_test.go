@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // realCluster is three nodes with peers, with disks in memory and sockets on the
@@ -34,7 +35,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		}
 		peers := &node.ClusterOptions{PeerAddr: "127.0.0.1:0", Replicas: 3, Version: "test"}
 		o := node.Options{
-			Machine: node.Machine{FS: vfs.NewMem()}, Dir: "data", Partitions: 8, Durability: policy, LogSegmentBytes: 1 << 20, LogQueueBytes: 4 << 20, MaxRecordBytes: 1 << 20, Cluster: peers,
+			Commands: types.Table(), Machine: node.Machine{FS: vfs.NewMem()}, Dir: "data", Partitions: 8, Durability: policy, LogSegmentBytes: 1 << 20, LogQueueBytes: 4 << 20, MaxRecordBytes: 1 << 20, Cluster: peers,
 			OnFatal: func(err error) { t.Errorf("node %d: %v", i, err) },
 		}
 		if first != nil {
@@ -47,7 +48,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Node: n, Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
+		s := New(Options{Commands: types.Table(), Node: n, Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -247,7 +247,7 @@ func (s *respSession) readWhenGranted(spec *command.Spec, args [][]byte) {
 	w.resp.spec, w.resp.slot = spec, s.routed.slot
 	w.read.forPartitions(1)
 	w.read.parts[0] = readPart{p: p}
-	if spec.Merge == command.MergeNone && spec.Do == nil {
+	if spec.Merge == command.MergeNone && !spec.IsCall() {
 		if w.read.place = s.place; s.place.p == nil {
 			w.read.place = place{p, p.Table.Hash(args[spec.FirstKey])}
 		}

@@ -30,7 +30,7 @@ func (p *forwardPart) redivide() {
 	for arg, ok, err := in.Next(); ok && err == nil; arg, ok, err = in.Next() {
 		args = append(args, arg)
 	}
-	spec, err := command.Resolve(args)
+	spec, err := p.f.r.srv.table.Resolve(args)
 	if err != nil || spec.Merge == command.MergeNone {
 		return
 	}

@@ -136,7 +136,7 @@ func (s *respSession) writer() *resp.Writer {
 
 // execute executes one command, or holds it until the session may continue.
 func (s *respSession) execute(args [][]byte) {
-	spec, err := command.Resolve(args)
+	spec, err := s.srv.table.Resolve(args)
 	if err == nil {
 		s.storeKeys(spec, args)
 	}
@@ -153,8 +153,8 @@ func (s *respSession) executeAs(spec *command.Spec, args [][]byte, err error) {
 }
 
 func (s *respSession) executeAloud(spec *command.Spec, args [][]byte, err error) {
-	if spec == moveSpec && err == nil && !s.clusterMode() {
-		spec, args = moved(args)
+	if isMove(spec) && err == nil && !s.clusterMode() {
+		spec, args = moved(s.srv.table, args)
 	}
 	if err == nil && s.needed() > s.memory.charged && !s.makeRoomForCommand(spec, args) {
 		return
@@ -390,7 +390,7 @@ func (s *respSession) route(spec *command.Spec, args [][]byte) error {
 	if err := s.srv.node.Leader(s.routed.p); err != nil {
 		return s.keyError(err, slot)
 	}
-	if spec.Do != nil && !s.srv.node.MayCall() {
+	if spec.IsCall() && !s.srv.node.MayCall() {
 		return errOldNodes
 	}
 	return nil

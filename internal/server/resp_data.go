@@ -18,7 +18,7 @@ import (
 // readKey executes a read of one key, or of Spec.Do.
 func (s *respSession) readKey(spec *command.Spec, args [][]byte) {
 	switch {
-	case spec.Do == nil:
+	case !spec.IsCall():
 	case !s.clustered && len(spec.PatternsOf(args)) > 0 && !s.together(spec, args):
 		s.callApart(spec, args)
 		return
@@ -59,7 +59,7 @@ func (s *respSession) readEntry(spec *command.Spec, args [][]byte, e *store.Entr
 func (s *respSession) writeKey(spec *command.Spec, args [][]byte) {
 	entry := command.Begin(s.enc[:0])
 	command.SetValueLimit(entry, s.srv.live.Current().MaxValueBytes)
-	if spec.Do != nil {
+	if spec.IsCall() {
 		if !s.clustered && !spec.OneKey() && !s.together(spec, args) {
 			s.callApart(spec, args)
 			return
@@ -67,7 +67,7 @@ func (s *respSession) writeKey(spec *command.Spec, args [][]byte) {
 		command.SetProto(entry, s.w.Proto)
 	}
 	entry, err := spec.Encode(entry, args, s.now)
-	if spec.Do != nil {
+	if spec.IsCall() {
 		entry = s.srv.limitCommand(entry, spec, args)
 	}
 	s.keepEncoded(entry)

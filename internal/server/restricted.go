@@ -30,7 +30,7 @@ func (s *Session) forwardable(args [][]byte) [][]byte {
 		if user.MayAdmin() && !resp.EqualFold(args[2], "admin") {
 			return args
 		}
-		narrowed, _, inner, err := restrict(user, args)
+		narrowed, _, inner, err := restrict(s.srv.table, user, args)
 		if err == nil {
 			user, args = narrowed, inner
 		}
@@ -51,14 +51,14 @@ func (s *Session) forwardable(args [][]byte) [][]byte {
 
 // runsCommands reports whether a command is a script, VEGA EXEC, VEGA COMMIT or VEGA AS.
 func runsCommands(spec *command.Spec) bool {
-	return spec.Kind == command.KindScript && spec.Keyed() && spec != migrateSpec
+	return spec.Kind == command.KindScript && spec.Keyed() && spec.Name != "migrate"
 }
 
 var errNotRestricted = &resp.Error{Code: "ERR", Text: "VEGA AS needs a role, the number of key prefixes, the prefixes, and a script or VEGA EXEC"}
 
 // restrict decodes the arguments of VEGA AS. by is the user who sent the command, or nil if the server
 // has no users. The returned user never has a right that by lacks.
-func restrict(by *auth.User, args [][]byte) (user *auth.User, spec *command.Spec, inner [][]byte, err error) {
+func restrict(table *command.Table, by *auth.User, args [][]byte) (user *auth.User, spec *command.Spec, inner [][]byte, err error) {
 	at := command.Restricted(args)
 	role, err := auth.ParseRole(string(bytes.ToLower(args[2])))
 	if at == 0 || err != nil || role == auth.Admin && at != 4 && claimedOrigin(args) == nil {
@@ -73,7 +73,7 @@ func restrict(by *auth.User, args [][]byte) (user *auth.User, spec *command.Spec
 			return nil, nil, nil, ErrNoPerm
 		}
 	}
-	spec, err = command.Resolve(args[at:])
+	spec, err = table.Resolve(args[at:])
 	if err == nil && (!runsCommands(spec) || spec.FullName() == "vega|as") {
 		err = errNotRestricted
 	}

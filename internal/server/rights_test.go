@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // as returns a RESP3 connection of a user of testUsers.
@@ -208,8 +208,8 @@ func TestSetUser_HonoursOrRefusesEachRule(t *testing.T) {
 		if got := root.send("ACL SETUSER default +@all -@" + category + "\r\n"); got != "+OK\r\n" {
 			t.Fatalf("%s: %q", category, got)
 		}
-		for id := range command.MaxID() + 1 {
-			spec := command.ByID(uint16(id))
+		for id := range types.Table().MaxID() + 1 {
+			spec := types.Table().ByID(uint16(id))
 			if spec.InCategory(category) && grants(h.srv.userNamed("default"), spec.Access) {
 				t.Errorf("-@%s allows %s", category, spec.FullName())
 			}

@@ -88,7 +88,7 @@ type scriptMessage struct {
 }
 
 func newScriptData(s *Server) *scriptData {
-	d := &scriptData{srv: s, places: map[string]struct{}{}}
+	d := &scriptData{srv: s, applier: *command.NewApplier(s.table), places: map[string]struct{}{}}
 	d.copies = d.newCopies()
 	d.memory.srv = s
 	d.memory.account.Open(s.buffers)
@@ -151,7 +151,7 @@ func (d *scriptData) forget() {
 	d.used, d.until = d.used[:0], 0
 	if d.memory.bytes > 2*batchBytes { // the lists of a large job would stay uncounted
 		d.used, d.places, d.messages, d.enc = nil, map[string]struct{}{}, nil, nil
-		d.applier, d.reader = command.Applier{}, command.Call{}
+		d.applier, d.reader = *command.NewApplier(d.srv.table), command.Call{}
 	}
 	d.memory.reset()
 	d.memory.copies = int(d.copiesSize.Used())
@@ -177,7 +177,7 @@ func (d *scriptData) claimMemory() error {
 // call executes a command of the script and appends its reply to dst.
 func (d *scriptData) call(dst []byte, version int, args [][]byte) []byte {
 	d.w.Buf, d.w.Proto = dst, version
-	if spec, err := command.Resolve(args); err == nil && d.inScript { // other commands already have stored keys
+	if spec, err := d.srv.table.Resolve(args); err == nil && d.inScript { // other commands already have stored keys
 		d.storeKeys(spec, args)
 		defer d.forgetStored()
 	}
@@ -193,17 +193,17 @@ func (d *scriptData) call(dst []byte, version int, args [][]byte) []byte {
 }
 
 func (d *scriptData) execute(args [][]byte) error {
-	spec, err := command.Resolve(args)
+	spec, err := d.srv.table.Resolve(args)
 	switch {
-	case spec == nil && !exists(args):
+	case spec == nil && !d.exists(args):
 		return errScriptUnknown
 	case spec == nil:
 		return errScriptArity
 	case err != nil:
 		return err
 	}
-	if spec == moveSpec {
-		spec, args = moved(args)
+	if isMove(spec) {
+		spec, args = moved(d.srv.table, args)
 	}
 	if err := d.refuse(spec, args); err != nil {
 		return err
@@ -223,8 +223,8 @@ func (d *scriptData) execute(args [][]byte) error {
 }
 
 // exists reports whether there is a command, or a subcommand, with the request's name.
-func exists(args [][]byte) bool {
-	spec := command.Lookup(args[0])
+func (d *scriptData) exists(args [][]byte) bool {
+	spec := d.srv.table.Lookup(args[0])
 	return spec != nil && (len(spec.Subs) == 0 || len(args) < 2 || spec.Sub(args[1]) != nil)
 }
 
@@ -248,9 +248,9 @@ func (d *scriptData) refuse(spec *command.Spec, args [][]byte) error {
 
 // allowed answers redis.acl_check_cmd.
 func (d *scriptData) allowed(args [][]byte) (allowed, known bool) {
-	spec, err := command.Resolve(args)
+	spec, err := d.srv.table.Resolve(args)
 	if err != nil {
-		return false, exists(args)
+		return false, d.exists(args)
 	}
 	return d.user == nil || Permit(d.user, spec, args) == nil, true
 }
@@ -380,7 +380,7 @@ func (d *scriptData) spend(used command.Usage) {
 }
 
 func (d *scriptData) read(spec *command.Spec, args [][]byte) error {
-	if spec.Do != nil {
+	if spec.IsCall() {
 		if err := d.copyKeys(spec, args); err != nil {
 			return err
 		}
@@ -469,7 +469,7 @@ func (f *finder) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, fo
 
 // write executes a write on the copies and notes its operations for commit.
 func (d *scriptData) write(spec *command.Spec, args [][]byte) error {
-	if spec.Do != nil {
+	if spec.IsCall() {
 		return d.writeCall(spec, args)
 	}
 	if spec.Merge == command.MergeNone {

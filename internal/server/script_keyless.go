@@ -32,7 +32,7 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 		return errMove(args)
 	case "command", "command|count", "command|docs", "command|getkeys", "command|getkeysandflags", "command|info", "command|list":
 		beginReply(&d.w, &d.limit, d.replyRoom(), jobPayer{&d.memory})
-		command.WriteCommand(&d.w, args)
+		d.srv.table.WriteCommand(&d.w, args)
 		endReply(&d.w, &d.limit)
 	case "lastsave":
 		d.w.Int(d.srv.lastSaveUnix())

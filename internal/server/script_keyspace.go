@@ -17,7 +17,6 @@ import (
 // KEYS, SCAN, DBSIZE, FLUSHDB and FLUSHALL in scripts and transactions. They see the node's keys together with the changes of the copies.
 
 var (
-	deleteSpec   = command.Lookup([]byte("del"))
 	errListApart = &resp.Error{Code: "CROSSSLOT", Text: "a script or transaction reaches one partition of this cluster: it can only list keys with a pattern that begins with a {tag}"}
 )
 
@@ -174,7 +173,7 @@ func (d *scriptData) flush(args [][]byte, db int) error {
 			}
 		})
 		for i, key := range keys {
-			if err := d.writeOne(deleteSpec, key, keys[i:i+1], func(int, *command.Result) {}); err != nil {
+			if err := d.writeOne(d.srv.table.Find("del"), key, keys[i:i+1], func(int, *command.Result) {}); err != nil {
 				d.broken = err
 				return err
 			}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // scriptClient is a go-redis client of a server with data on disk.
@@ -257,7 +257,7 @@ func BenchmarkScript(b *testing.B) {
 	h := newHarness(b, harnessOptions{})
 	x := h.srv.scripts
 	args := [][]byte{[]byte("eval"), []byte("return redis.call('INCR', KEYS[1])"), []byte("1"), []byte("k")}
-	run, err := x.parseEval(command.Lookup(args[0]), args)
+	run, err := x.parseEval(types.Table().Lookup(args[0]), args)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
@@ -30,6 +31,8 @@ import (
 
 // Options configure a Server.
 type Options struct {
+	// Commands is required.
+	Commands *command.Table
 	// Node has the partitions of this process; nil in vega-router.
 	Node Node
 	// Cluster executes the requests of the proxy port, and all requests if there is no Node. nil: no proxy
@@ -64,6 +67,7 @@ type Server struct {
 	node     Node
 	live     *config.Live
 	logger   *slog.Logger
+	table    *command.Table
 	commands handlers
 	users    *auth.Users
 	batches  sync.Pool  // of *writeBatch that no session keeps; the garbage collector empties it
@@ -162,6 +166,7 @@ func New(o Options) *Server {
 	c := o.Live.Current()
 	s := &Server{
 		opts: o, node: o.Node, partitions: o.Node.Partitions(), slots: o.Node.Slots(), memory: o.Node.Memory(), live: o.Live, logger: o.Logger, users: o.Users,
+		table:           o.Commands,
 		cursorSpare:     cursorSpare(len(o.Node.Partitions())),
 		topologyChanged: make(chan struct{}, 1),
 		broker:          pubsub.New(),
@@ -180,15 +185,15 @@ func New(o Options) *Server {
 		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
 	}
 	s.follows.ctx, s.follows.end = context.WithCancel(s.ctx)
-	s.stats.Init(o.Clock())
-	s.unlisted.Init(o.Clock())
+	s.stats.Init(o.Commands, o.Clock())
+	s.unlisted.Init(o.Commands, o.Clock())
 	s.lookAtTopology()
 	o.Node.OnTopology(s.noteTopology)
 	o.Node.Observation().Begin(s)
 	s.setNotifications(c.KeyspaceEvents)
 	s.watchers.time(timesEach(c))
 	s.failures = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock)
-	s.commands = newHandlers(s.hasNode())
+	s.commands = newHandlers(o.Commands, s.hasNode())
 	s.scripts = newScripts(s)
 	s.functions.srv = s
 	s.nodes = newStreamDriver(s, nil, false)

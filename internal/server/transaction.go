@@ -150,7 +150,7 @@ func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) err
 		return errNotInMulti
 	case t.bytes+size > int(s.srv.live.Current().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
-	case s.clustered && !s.srv.node.MayCall() && (spec.Do != nil || spec.Kind == command.KindScript || spec.Group == "pubsub" || needsJob(spec)):
+	case s.clustered && !s.srv.node.MayCall() && (spec.IsCall() || spec.Kind == command.KindScript || spec.Group == "pubsub" || needsJob(spec)):
 		return errOldNodes // a read is an entry of the log here, too
 	case !keyed && aboutAllKeys(spec) && (s.clustered || s.forwards != nil):
 		if _, err := listedSlot(s.slots(), spec, args); err != nil {
@@ -169,7 +169,7 @@ func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) err
 // together reports whether each command can be an operation of one partition, or of each key's.
 func (t *transaction) together(s *respSession) bool {
 	for _, c := range t.queue {
-		if c.spec.Kind == command.KindScript || needsJob(c.spec) || s.clustered && c.spec.Group == "pubsub" || c.spec.Do != nil && !s.clustered && !s.together(c.spec, c.args) {
+		if c.spec.Kind == command.KindScript || needsJob(c.spec) || s.clustered && c.spec.Group == "pubsub" || c.spec.IsCall() && !s.clustered && !s.together(c.spec, c.args) {
 			return false
 		}
 	}

@@ -70,8 +70,6 @@ func (t *transaction) runCommand(ctx context.Context, d *scriptData, j *job, c q
 	return nil
 }
 
-var selectSpec = command.Lookup([]byte("select"))
-
 // detachTransaction ends the session's transaction, and returns the part that a job can execute. finish makes the reply of EXEC from the job's reply: it
 // executes the commands that need the session, such as CLIENT SETNAME.
 func (s *respSession) detachTransaction() (t *transaction, finish func(reply []byte) []byte) {
@@ -80,7 +78,7 @@ func (s *respSession) detachTransaction() (t *transaction, finish func(reply []b
 	added, proto := 0, s.w.Proto
 	if slices.ContainsFunc(all, func(c queuedCommand) bool { return c.spec.Kind == command.KindServer }) {
 		// A command without keys does not tell another node its database.
-		first := queuedCommand{selectSpec, [][]byte{[]byte("select"), []byte(strconv.Itoa(part.database))}}
+		first := queuedCommand{s.srv.table.Find("select"), [][]byte{[]byte("select"), []byte(strconv.Itoa(part.database))}}
 		part.queue, added = slices.DeleteFunc(append([]queuedCommand{first}, all...), func(c queuedCommand) bool { return isPersonal(c.spec) }), 1
 	}
 	return &part, func(reply []byte) []byte {
@@ -127,7 +125,7 @@ func (s *forwarding) exec(args [][]byte) {
 			}
 		}
 	}
-	s.divided(execSpec, t.encode(), func(f *forward) []byte { return finish(f.parts[0].replyRESP(f.w.reply.Proto)) })
+	s.divided(s.srv.table.Find("vega|exec"), t.encode(), func(f *forward) []byte { return finish(f.parts[0].replyRESP(f.w.reply.Proto)) })
 }
 
 // encode returns the arguments of VEGA EXEC for the transaction:
@@ -154,19 +152,13 @@ func (t *transaction) encode() [][]byte {
 	return args
 }
 
-// The commands with which a session lets the leader of the keys execute a transaction.
-var (
-	versionSpec = command.Lookup([]byte("vega")).Sub([]byte("version"))
-	execSpec    = command.Lookup([]byte("vega")).Sub([]byte("exec"))
-)
-
 // watch asks for the versions of keys, and watches them when they arrive. EXEC waits for that.
 func (s *forwarding) watch(args [][]byte) {
 	if !s.admit(args) {
 		return
 	}
 	keys := cloneArgs(args[1:])
-	s.divided(versionSpec, append([][]byte{[]byte("vega"), []byte("version")}, keys...), func(f *forward) []byte {
+	s.divided(s.srv.table.Find("vega|version"), append([][]byte{[]byte("vega"), []byte("version")}, keys...), func(f *forward) []byte {
 		reply := f.parts[0].replyRESP(f.w.reply.Proto)
 		if versions := bytes.Split(reply, []byte("\r\n")); reply[0] == '*' && len(versions) > 2*len(keys) {
 			for i, key := range keys { // *2, $1, 7, $2, 14
@@ -192,7 +184,7 @@ var (
 )
 
 // decode reads the arguments after VEGA EXEC or VEGA COMMIT.
-func (t *transaction) decode(args [][]byte) error {
+func (t *transaction) decode(table *command.Table, args [][]byte) error {
 	keys, ok := resp.ParseInt(args[0])
 	if args = args[1:]; !ok || keys < 0 || keys > int64(len(args)/2) {
 		return errNotTransaction
@@ -212,7 +204,7 @@ func (t *transaction) decode(args [][]byte) error {
 		if args = args[1:]; !ok || n < 1 || n > int64(len(args)) {
 			return errNotTransaction
 		}
-		spec, err := command.Resolve(args[:n])
+		spec, err := table.Resolve(args[:n])
 		if err != nil {
 			return err
 		}

@@ -155,8 +155,6 @@ func (m *monitor) receive(line string) {
 	}
 }
 
-var monitorSpec = command.Lookup([]byte("monitor"))
-
 // deliver writes the lines to the output. It ends MONITOR if the user has lost the right to it.
 func (m *monitor) deliver() {
 	m.mu.Lock()
@@ -167,7 +165,7 @@ func (m *monitor) deliver() {
 	written := 0
 	switch {
 	case s.closing || s.monitor != m:
-	case !grants(s.currentUser(), monitorSpec.Access):
+	case !grants(s.currentUser(), s.srv.table.Find("monitor").Access):
 		s.stopMonitor()
 	default:
 		s.w.Buf = append(s.w.Buf, lines...)

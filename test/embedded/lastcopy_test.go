@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -68,20 +69,20 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 
 	from, to := filepath.Join(dir, "node1"), filepath.Join(dir, "recovered")
 	before := contents(t, from)
-	report, err := node.RecoverLastCopy(ctx, node.Options{Dir: from}, "")
+	report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
 	if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
 		t.Fatalf("%+v, %v", report, err)
 	}
 	if _, err := os.Stat(to); err == nil {
 		t.Error("a report writes something")
 	}
-	if _, err := node.RecoverLastCopy(ctx, node.Options{Dir: from}, to); err != nil {
+	if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err != nil {
 		t.Fatal(err)
 	}
 	if !maps.Equal(before, contents(t, from)) {
 		t.Error("the copy has changed")
 	}
-	if _, err := node.RecoverLastCopy(ctx, node.Options{Dir: from}, to); err == nil {
+	if _, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, to); err == nil {
 		t.Error("a directory with data is overwritten")
 	}
 

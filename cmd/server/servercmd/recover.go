@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func newRecover(env *Env) *cobra.Command {
@@ -30,7 +31,7 @@ reports, and take the one with the most data.`,
 			if err := vfs.CheckLocal(to); err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
-			found, err := node.RecoverLastCopy(context.Background(), node.Options{Machine: node.Machine{FS: env.FS}, Dir: args[0]}, to)
+			found, err := node.RecoverLastCopy(context.Background(), node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}, Dir: args[0]}, to)
 			if err != nil {
 				return err
 			}

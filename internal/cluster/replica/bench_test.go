@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // BenchmarkApply is a put of one small entry, without a session and with one that has
@@ -15,7 +16,7 @@ func BenchmarkApply(b *testing.B) {
 		inFlight uint64 // 0: no session
 	}{{"plain", 0}, {"session/1", 1}, {"session/16", 16}, {"session/256", 256}} {
 		b.Run(c.name, func(b *testing.B) {
-			g, tab := NewGroup(1, State{}), table(b)
+			g, tab := NewGroup(types.Table(), 1, State{}), table(b)
 			e := command.Begin(nil)
 			session := command.Session{}
 			binary.BigEndian.PutUint64(session.ID[:], 1000)

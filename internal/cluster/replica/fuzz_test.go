@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // within fails the test if fn allocates more than ceiling bytes.
@@ -133,7 +134,7 @@ func someState() []byte {
 			s.end()
 		}
 	}
-	g := NewGroup(1, State{})
+	g := NewGroup(types.Table(), 1, State{})
 	tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 	defer tab.Close()
 	for i, entry := range [][]byte{begin("k", false, 9), begin("", true, 9), command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})} {

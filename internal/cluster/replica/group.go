@@ -32,7 +32,7 @@ type Group struct {
 	stamp, appliedStamp int64
 
 	groupState
-	applier command.Applier
+	applier *command.Applier
 	locked  uint64 // stripes that Lock has locked
 	fork    *Group // see Fork
 }
@@ -44,20 +44,22 @@ type State struct {
 }
 
 // NewGroup returns a group with the given state. The zero State is a group without entries.
-func NewGroup(id uint32, s State) *Group {
+// commands may be nil if Apply is never called, as in the meta group.
+func NewGroup(commands *command.Table, id uint32, s State) *Group {
 	return &Group{
 		id: id, term: max(s.Term, firstTerm), last: s.Index, applied: s.Index, appliedTerm: s.Term, stamp: s.Stamp, appliedStamp: s.Stamp,
 		groupState: groupState{sessions: NewSessions(), conf: &Configuration{}},
+		applier:    command.NewApplier(commands),
 	}
 }
 
 // RestoreGroup returns the group of a snapshot. replicated is the result of AppendState from that moment.
-func RestoreGroup(id uint32, s State, replicated []byte) (*Group, error) {
+func RestoreGroup(commands *command.Table, id uint32, s State, replicated []byte) (*Group, error) {
 	state, err := decodeState(replicated)
 	if err != nil {
 		return nil, err
 	}
-	g := NewGroup(id, s)
+	g := NewGroup(commands, id, s)
 	g.groupState = state
 	return g, nil
 }
@@ -143,7 +145,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		return ErrMoved
 	}
 	if command.StepsBack(entry) && command.Stamp(entry) < g.appliedStamp {
-		if err := command.Validate(entry); err != nil {
+		if err := g.applier.Commands().Validate(entry); err != nil {
 			return err
 		}
 		t.SetTime(g.appliedStamp) // so that every replica removes the same entries
@@ -228,8 +230,8 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 	if _, ok := command.WatchOf(entry); !ok && g.watches == nil {
 		return g.applier.Apply(t, index, entry, sink) // nearly always
 	}
-	if g.watches != nil && command.Validate(entry) == nil {
-		g.watches.before(t, entry, max(command.Stamp(entry), g.appliedStamp), g.applier.Locked())
+	if g.watches != nil && g.applier.Commands().Validate(entry) == nil {
+		g.watches.before(g.applier.Commands(), t, entry, max(command.Stamp(entry), g.appliedStamp), g.applier.Locked())
 	}
 	if err := g.applier.Apply(t, index, entry, sink); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func entry() []byte { return command.AppendClock(command.Begin(nil)) }
@@ -26,7 +27,7 @@ func table(t testing.TB) *store.Table {
 }
 
 func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
-	g := NewGroup(1, State{Term: 3, Index: 9, Stamp: 1000})
+	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Stamp: 1000})
 	tab := table(t)
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
 		e := entry()
@@ -45,7 +46,7 @@ func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 }
 
 func TestGroup_RefusedRecordLeavesNoTrace(t *testing.T) {
-	g := NewGroup(1, State{})
+	g := NewGroup(types.Table(), 1, State{})
 	first := prepare(g, 10_000, entry())
 	e := entry()
 	again := prepare(g, 10, e)
@@ -60,7 +61,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	var states []string
 	for _, swept := range []bool{false, true} {
-		g, tab := NewGroup(1, State{}), table(t)
+		g, tab := NewGroup(types.Table(), 1, State{}), table(t)
 		apply := func(at int64, e []byte) (r command.Result) {
 			t.Helper()
 			rec := prepare(g, at, e)
@@ -124,7 +125,7 @@ func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r
 
 func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
-	g, tab := NewGroup(1, State{}), table(t)
+	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
 	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
 		incrementAt(t, g, tab, now, at)
 	}
@@ -134,7 +135,7 @@ func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *t
 }
 
 func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
-	g, tab := NewGroup(1, State{}), table(t)
+	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
 	for i := range int64(3 * leapSessions) {
 		at := 1_000_000_000 + i*2*leapMs
 		if incrementAt(t, g, tab, at, at); g.Sessions() > leapSessions+5 {

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // A node is the shell around a Host, as package node is in earnest.
@@ -388,7 +389,7 @@ type machine struct {
 }
 
 func (m *machine) reset() {
-	m.group = NewGroup(testGroup, State{})
+	m.group = NewGroup(types.Table(), testGroup, State{})
 	m.table.Clear()
 }
 
@@ -407,7 +408,7 @@ func (m *machine) image() image {
 }
 
 func (m *machine) load(img *image) {
-	g, err := RestoreGroup(testGroup, img.state, img.replicated)
+	g, err := RestoreGroup(types.Table(), testGroup, img.state, img.replicated)
 	if err != nil {
 		m.n.w.t.Fatal(err)
 	}
@@ -476,7 +477,7 @@ func (m *machine) Lease(until int64) {
 	}
 }
 func (m *machine) Fresh(int64)             {}
-func (m *machine) Fetch(entries [][]byte)  { command.Fetch(m.table, entries) }
+func (m *machine) Fetch(entries [][]byte)  { types.Table().Fetch(m.table, entries) }
 func (m *machine) Refusal(err error) error { return err }
 
 var errEnded = errors.New("the node has ended")

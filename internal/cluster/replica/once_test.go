@@ -7,13 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Two scripts in one entry, of which the first is repeated with another one after it.
 func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()
-	g := NewGroup(1, State{})
+	g := NewGroup(types.Table(), 1, State{})
 	const now = 1_800_000_000_000
 	write := func(seq uint64) command.Session {
 		id := command.Session{Seq: seq}

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // replyGroup applies each entry to two replicas. The second one is restored from its snapshot
@@ -33,7 +34,7 @@ const (
 func newReplyGroup(t *testing.T) *replyGroup {
 	r := &replyGroup{t: t, term: 1, now: replyEpoch}
 	for i := range r.groups {
-		r.groups[i], r.tables[i] = NewGroup(1, State{}), store.New(store.Options{})
+		r.groups[i], r.tables[i] = NewGroup(types.Table(), 1, State{}), store.New(store.Options{})
 		t.Cleanup(r.tables[i].Close)
 	}
 	return r
@@ -55,7 +56,7 @@ func (r *replyGroup) do(id *command.Session, commands ...string) (status wire.St
 	}
 	for _, line := range commands {
 		args := bytes.Fields([]byte(line))
-		spec, err := command.Resolve(args)
+		spec, err := types.Table().Resolve(args)
 		if err == nil {
 			entry, err = spec.Encode(entry, args, r.now)
 		}
@@ -80,7 +81,7 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	if r.room != (command.Room{}) {
 		command.SetRoom(entry, r.room)
 	}
-	restored, err := RestoreGroup(1, r.groups[1].State(), r.groups[1].AppendState(nil))
+	restored, err := RestoreGroup(types.Table(), 1, r.groups[1].State(), r.groups[1].AppendState(nil))
 	if err != nil {
 		r.t.Fatal(err)
 	}

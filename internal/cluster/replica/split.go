@@ -48,7 +48,7 @@ func (g *Group) split(s command.Split) error {
 	conf := *g.conf
 	conf.Index, conf.Revision = g.applied, 0
 	state := groupState{&conf, g.sessions, g.watches, borders{end: g.borders.end}}
-	fork, err := RestoreGroup(uint32(s.Into)+1, g.State(), state.append(nil))
+	fork, err := RestoreGroup(g.applier.Commands(), uint32(s.Into)+1, g.State(), state.append(nil))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // divided is a group with its table.
@@ -19,7 +20,7 @@ type divided struct {
 }
 
 func newDivided(t *testing.T) *divided {
-	d := &divided{t, NewGroup(1, State{}), store.New(store.Options{}), 0}
+	d := &divided{t, NewGroup(types.Table(), 1, State{}), store.New(store.Options{}), 0}
 	t.Cleanup(d.table.Close)
 	d.SetConfiguration(Among(Replica{1, ring.NodeID{1}, Voter}, Replica{2, ring.NodeID{2}, Voter}))
 	return d
@@ -84,7 +85,7 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 		t.Errorf("the new group refuses its key: %v", err)
 	}
 	// All of it is the same after a restart.
-	again, err := RestoreGroup(1, d.State(), d.AppendState(nil))
+	again, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
 	if err != nil || len(again.Splits()) != 1 || again.Splits()[0] != (command.Split{At: at, Into: 5}) {
 		t.Fatalf("%v, %v", again, err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 var update = flag.Bool("update", false, "write the output in testdata/traces anew")
@@ -200,7 +201,7 @@ func (tr *trace) addNodes(count, learners int) {
 		n.host().Now(tr.now)
 		if first {
 			// As all groups, it begins with a snapshot: see package node, givePeers.
-			g := NewGroup(testGroup, State{Term: 1, Index: 1, Stamp: tr.now})
+			g := NewGroup(types.Table(), testGroup, State{Term: 1, Index: 1, Stamp: tr.now})
 			g.SetConfiguration(Among(replicas...))
 			n.add(g, table(tr.t), HardState{Replica: v.ID, Term: 1, Commit: 1}, false)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // traced is a node of a trace.
@@ -138,7 +139,7 @@ func (n *traced) receive(l *letter) {
 		return
 	}
 	if l.m != nil && n.parts[l.group] == nil && !l.asksForVote() && l.group == testGroup {
-		n.add(NewGroup(l.group, State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
+		n.add(NewGroup(types.Table(), l.group, State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
 		n.say("begins a replica without data")
 		n.tell()
 	}
@@ -148,7 +149,7 @@ func (n *traced) receive(l *letter) {
 func (n *traced) install(in Install) {
 	p := n.parts[in.Group]
 	img := p.arrived
-	g, err := RestoreGroup(in.Group, img.state, img.replicated)
+	g, err := RestoreGroup(types.Table(), in.Group, img.state, img.replicated)
 	if err != nil {
 		n.t.Fatal(err)
 	}

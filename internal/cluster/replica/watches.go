@@ -218,7 +218,7 @@ func (w *watched) drop(s *watches) {
 }
 
 // before looks at the watched keys of an entry that is about to be applied.
-func (s *watches) before(t *store.Table, entry []byte, stamp int64, locked bool) {
+func (s *watches) before(commands *command.Table, t *store.Table, entry []byte, stamp int64, locked bool) {
 	s.used, s.seen = s.used[:0], 0
 	if a, b, ok := command.Swaps(entry); ok {
 		for _, w := range s.keys {
@@ -229,7 +229,7 @@ func (s *watches) before(t *store.Table, entry []byte, stamp int64, locked bool)
 		slices.SortFunc(s.used, func(a, b usedKey) int { return bytes.Compare(a.key, b.key) })
 		return
 	}
-	_ = command.EachKey(entry, func(key []byte) { // Apply reports the error
+	_ = commands.EachKey(entry, func(key []byte) { // Apply reports the error
 		if key != nil && s.has(key) && !slices.ContainsFunc(s.used, func(u usedKey) bool { return bytes.Equal(u.key, key) }) {
 			key = bytes.Clone(key)
 			s.used = append(s.used, usedKey{key, look(t, key, stamp, maxOldValue, locked)})

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // watcher is a replica with a table.
@@ -63,7 +64,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 		for i := range replicas {
 			tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 			defer tab.Close()
-			replicas[i] = &watcher{NewGroup(1, State{}), tab}
+			replicas[i] = &watcher{NewGroup(types.Table(), 1, State{}), tab}
 		}
 		index, now := uint64(0), int64(1_000_000)
 		apply := func(entry []byte) {
@@ -125,7 +126,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 				replicas[1].sweep()
 			case 2:
 				state := replicas[2].g.AppendState(nil)
-				g, err := RestoreGroup(1, replicas[2].g.State(), state)
+				g, err := RestoreGroup(types.Table(), 1, replicas[2].g.State(), state)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -204,7 +205,7 @@ func describe(kind uint8, value []byte) string {
 
 // A watcher that reads too slowly gets an error, not a gap, and memory is bounded.
 func TestWatches_ForgetTheOldestChanges(t *testing.T) {
-	w := &watcher{NewGroup(1, State{}), table(t)}
+	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
 	w.apply(t, 1, begin("k", false, 1))
 	value := make([]byte, 100<<10)
 	n := uint64(2 * watchBytes / len(value))
@@ -230,7 +231,7 @@ func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 }
 
 func TestWatch_Ends(t *testing.T) {
-	w := &watcher{NewGroup(1, State{}), table(t)}
+	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
 	put := func(index uint64, at int64) {
 		e := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
 		command.SetStamp(e, at)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // A world is one group on several nodes in one goroutine: networks, disks and clocks are
@@ -92,7 +93,7 @@ func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, hea
 		}
 		w.admin.wanted[uint64(i)] = i
 		// The group begins with what it was on a lone node: one entry, as a snapshot.
-		n.machine.group = NewGroup(testGroup, State{Term: 1, Index: 1, Stamp: w.now})
+		n.machine.group = NewGroup(types.Table(), testGroup, State{Term: 1, Index: 1, Stamp: w.now})
 		n.machine.group.SetConfiguration(conf)
 		n.disk.files = []image{n.machine.image()}
 		n.disk.records = append(n.disk.records, StateRecord(testGroup, HardState{Replica: uint64(i), Term: 1, Commit: 1}))

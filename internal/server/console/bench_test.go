@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -25,7 +26,7 @@ func BenchmarkFacts(b *testing.B) {
 // BenchmarkLive is the cost of the request that an open page sends every second.
 func BenchmarkLive(b *testing.B) {
 	node := vegadbtest.Start(b, func(c *vegadb.Config) { c.Partitions = 64 })
-	c := console.New(console.Options{Source: node, Access: func() string { return config.ConsoleRead }, Logger: slog.New(slog.DiscardHandler)})
+	c := console.New(console.Options{Commands: types.Table(), Source: node, Access: func() string { return config.ConsoleRead }, Logger: slog.New(slog.DiscardHandler)})
 	defer c.Close()
 	user := auth.Everybody()
 	b.ReportAllocs()

@@ -30,7 +30,7 @@ func (c *Console) permit(user *auth.User, args [][]byte) error {
 	if c.opts.Access() == config.ConsoleNone {
 		return errStatisticsOnly
 	}
-	spec, err := command.Resolve(args)
+	spec, err := c.opts.Commands.Resolve(args)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/theme"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -30,8 +31,9 @@ const (
 
 // Options configure a Console.
 type Options struct {
-	Source admin.Source
-	Access func() string // what the console may do now: config.ConsoleNone …
+	Commands *command.Table
+	Source   admin.Source
+	Access   func() string // what the console may do now: config.ConsoleNone …
 	// Connect returns a connection that executes RESP commands on this node as the user.
 	Connect func(user *auth.User, from netip.AddrPort) net.Conn
 	// Admin executes an administrative request and returns the reply, both as JSON.

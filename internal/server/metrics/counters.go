@@ -24,11 +24,11 @@ type Counters struct {
 }
 
 // Init sets the start time and makes the counters of all commands.
-func (c *Counters) Init(now time.Time) {
+func (c *Counters) Init(table *command.Table, now time.Time) {
 	c.StartedAt = now
-	c.Commands = make([]Calls, command.MaxID()+1)
+	c.Commands = make([]Calls, table.MaxID()+1)
 	for id := range c.Commands {
-		c.Commands[id].name = command.ByID(uint16(id)).FullName()
+		c.Commands[id].name = table.ByID(uint16(id)).FullName()
 	}
 	for op := range c.Native {
 		c.Native[op].name = "native." + wire.Op(op).Name()

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func TestDivide_EachPartKeepsTheOrderOfItsKeys(t *testing.T) {
-	spec := command.Lookup([]byte("mset"))
+	spec := types.Table().Lookup([]byte("mset"))
 	args := [][]byte{[]byte("mset")}
 	for i := range 50 {
 		args = append(args, fmt.Appendf(nil, "k%d", i), fmt.Appendf(nil, "v%d", i))

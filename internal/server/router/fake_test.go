@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // fakeCluster is a backend over a map. It refuses what a real cluster would refuse:
@@ -141,7 +142,7 @@ func (f *fakeCluster) execute(partition int, req *wire.Request, args []string, p
 	for i, arg := range args {
 		raw[i] = []byte(arg)
 	}
-	spec, err := command.Resolve(raw)
+	spec, err := types.Table().Resolve(raw)
 	if err != nil {
 		f.t.Errorf("%q: %v", args, err)
 		return nil

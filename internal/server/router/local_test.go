@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
@@ -29,7 +30,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.ask("CLIENT SETNAME me", "OK")
 	c.ask("CLIENT GETNAME", "me")
 	c.ask("CLIENT SETINFO lib-name x", "OK")
-	c.ask("COMMAND COUNT", fmt.Sprint(len(command.All())))
+	c.ask("COMMAND COUNT", fmt.Sprint(len(types.Table().All())))
 	c.ask("COMMAND GETKEYS mset a 1 b 2", "[a b]")
 	c.ask("CLUSTER KEYSLOT foo", "12182")
 	c.ask("CLUSTER MYID", r.server.ID()+"00000000")
@@ -85,8 +86,8 @@ func TestRouter_EveryCommandIsAnsweredOrRefused(t *testing.T) {
 		}
 		return words
 	}
-	for id := range command.MaxID() + 1 {
-		spec := command.ByID(uint16(id))
+	for id := range types.Table().MaxID() + 1 {
+		spec := types.Table().ByID(uint16(id))
 		if len(spec.Subs) > 0 && spec.Arity != -1 {
 			continue
 		}

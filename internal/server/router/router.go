@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Options configure a Router.
@@ -117,7 +118,7 @@ func (r *Router) listen() error {
 	})
 	r.cluster.Connect()
 	o := server.Options{
-		Cluster: r.cluster, Live: config.NewLive(s.Front), Users: r.users, Logger: r.opts.Logger, Clock: r.opts.Clock, Version: r.opts.Version,
+		Commands: types.Table(), Cluster: r.cluster, Live: config.NewLive(s.Front), Users: r.users, Logger: r.opts.Logger, Clock: r.opts.Clock, Version: r.opts.Version,
 		Facts:      func() any { return r.Facts() },
 		Parameters: func(match func(string) bool) []config.Pair { return config.RouterParameters(s, match) },
 	}

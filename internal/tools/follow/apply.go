@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // apply sends a unit to VegaDB. A transaction with a command that VegaDB does not execute in one is
@@ -121,7 +121,7 @@ func (f *Follower) examine(r *request) (places []place, repeatable bool, err err
 
 // placesOf returns the keys of a command. known is false if VegaDB does not have the command.
 func placesOf(r *request) (places []place, known bool) {
-	spec, err := command.Resolve(r.args)
+	spec, err := types.Table().Resolve(r.args)
 	if err != nil {
 		return nil, false
 	}

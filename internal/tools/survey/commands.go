@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // different are commands that VegaDB has, but with a difference that some applications notice. docs/redis-compatibility.md has the details.
@@ -85,7 +85,7 @@ func (s *survey) commands() {
 			continue
 		}
 		main, sub, _ := strings.Cut(name, "|")
-		spec := command.Lookup([]byte(main))
+		spec := types.Table().Lookup([]byte(main))
 		has := spec != nil && (sub == "" || spec.Sub([]byte(sub)) != nil)
 		switch text := s.difference(name); {
 		case !has && slices.Contains(forServers, main):

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 const sampleBatch = 200
@@ -23,7 +24,7 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	if _, err := s.c.Do("SELECT", strconv.Itoa(s.main)); err != nil {
 		return err
 	}
-	m := &measurement{table: store.New(store.Options{}), seen: map[string]bool{}, types: map[string]*Type{}}
+	m := &measurement{applier: command.NewApplier(types.Table()), table: store.New(store.Options{}), seen: map[string]bool{}, types: map[string]*Type{}}
 	defer m.table.Close()
 	empty := m.table.Bytes()
 	began := time.Now()
@@ -78,7 +79,7 @@ func (s *survey) look(keys []string, m *measurement) error {
 // measurement is a table with the sample.
 type measurement struct {
 	table   *store.Table
-	applier command.Applier
+	applier *command.Applier
 	index   uint64
 	seen    map[string]bool
 	types   map[string]*Type

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
 
@@ -31,7 +32,7 @@ type observer struct {
 	frames  map[frameID][]sentFrame // those that have not arrived
 	members map[uint32]uint64       // index of the newest configuration, by group
 	talks   map[talkID]*talk
-	applier command.Applier // only to find the keys of entries
+	applier *command.Applier // only to find the keys of entries
 }
 
 // observe begins to record events, if the run needs them.
@@ -40,6 +41,7 @@ func (w *World) observe() {
 		return
 	}
 	o := &observer{
+		applier: command.NewApplier(types.Table()),
 		Witness: replica.TheWitness, w: w, places: map[ring.NodeID]int{}, frames: map[frameID][]sentFrame{}, members: map[uint32]uint64{},
 		talks: map[talkID]*talk{},
 	}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // ledger is a workload of batches. It writes data that is easy to check, for itself and for scans, watches and backups:
@@ -189,7 +189,7 @@ func (l *ledger) check(ctx context.Context) {
 // checkHidden is called between two writes of a log entry. Goroutines of a simulation are never interrupted there, but real ones are. So the witness tries
 // what a reader could do now.
 func (v *witness) checkHidden(t *store.Table, index uint64, entry []byte) {
-	_ = command.EachKey(entry, func(key []byte) { // the replica reports an invalid entry
+	_ = types.Table().EachKey(entry, func(key []byte) { // the replica reports an invalid entry
 		h := t.Hash(key)
 		if s := t.Stripe(h); s.TryLock() {
 			defer s.Unlock()
