@@ -14,7 +14,7 @@ func TestAllowLists_NameEachCommandOnce(t *testing.T) {
 	seen := map[string]bool{}
 	for _, names := range allowLists {
 		for _, name := range names {
-			if lookupFull([]byte(name)) == nil || seen[name] {
+			if theTable.Find(name) == nil || seen[name] {
 				t.Errorf("%s is unknown, or listed twice", name)
 			}
 			seen[name] = true

@@ -49,7 +49,7 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	}
 	for _, c := range all {
 		name, _, isSub := strings.Cut(c.name, "|")
-		if has := lookupFull([]byte(c.name)) != nil; has != c.has {
+		if has := theTable.Find(c.name) != nil; has != c.has {
 			t.Errorf("%s: the table has it: %v; testdata/redis.txt says %v", c.name, has, c.has)
 		}
 		if !isSub && !c.has && reasonMissing([]byte(name)) == "" {

@@ -81,7 +81,7 @@ func backUp(t testing.TB, n *Node) map[string]string {
 
 func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 	for name, o := range map[string]Options{
-		"always": smallOptions(vfs.NewMem(), wal.Always), "never": smallOptions(vfs.NewMem(), wal.Never), "in memory": {Partitions: 4},
+		"always": smallOptions(vfs.NewMem(), wal.Always), "never": smallOptions(vfs.NewMem(), wal.Never), "in memory": {Commands: types.Table(), Partitions: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := open(t, o)
