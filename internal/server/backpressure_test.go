@@ -200,7 +200,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	if got := c.send("AUTH root root\r\n*1\r\nx"); got != "+OK\r\n-ERR Protocol error: expected '$', got 'x'\r\n" {
 		t.Errorf("%q", got)
 	}
-	if !c.ses.over() || c.ses.queue.open != 0 {
+	if !(&connection{ses: c.ses}).State().Over() || c.ses.queue.open != 0 {
 		t.Error("the session goes on")
 	}
 }

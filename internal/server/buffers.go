@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
 // This file decides who gets memory when buffer-limit is used up. session_memory.go counts the
@@ -140,7 +141,7 @@ const leastConnections = 64
 
 // connectionBytes returns what each connection is charged when it is accepted.
 func (s *Server) connectionBytes() int {
-	if _, streams := s.driver.(*streamDriver); streams {
+	if _, streams := s.driver.(*netloop.Streams); streams {
 		return streamConnectionBytes
 	}
 	return loopConnectionBytes

@@ -10,10 +10,8 @@
 //
 // # Sessions and drivers
 //
-// A Session is the protocol state of one connection. It does no I/O. The driver passes received bytes to
-// Input and results of waiting requests to Complete, and takes replies from Output. There are two drivers.
-// Plain TCP on Linux uses event loops with epoll; in a cluster, a single one waits in Go's network poller (park_linux.go). TLS
-// and other systems use two goroutines per connection.
+// A Session is the protocol state of one connection. It does no I/O. A driver of package netloop passes
+// received bytes and the results of waiting requests to it, and takes its replies (driver.go).
 // If the first byte of a connection is ≥ 0x80, it uses the native protocol, otherwise RESP.
 //
 // A Session has a part for each of its jobs:
@@ -51,8 +49,7 @@
 // records which log position its output depends on (Session.depend): for a write its own, for a read that of the
 // write that it has seen. The driver calls Node.Settle once for all sessions of its turn. Then it takes the
 // output through Session.next, which holds replies back until their position is safe (gate.go). When the log has
-// made progress, it wakes the driver. Held replies count as output that the client has not read. If nearly all
-// sessions of an event loop write, the loop syncs the log itself (sync_linux.go).
+// made progress, it wakes the driver. Held replies count as output that the client has not read.
 //
 // If the node's queue is full (wal.ErrBusy), a RESP client waits until earlier writes are done, and a
 // native client gets BUSY (backpressure). If this node does not lead the partition, the client is
@@ -126,10 +123,7 @@
 //
 // # Goroutines
 //
-//	loop             one per event loop (setting io-threads); the first one also accepts. If a command
-//	                 or a sync takes long, a new goroutine takes over the loop (takeover_linux.go)
-//	accept,          of the other driver: one that accepts, and a reader and a writer for
-//	read, write      each connection
+//	drivers          see package netloop
 //	reaper           closes connections that exceed a time limit, and frees memory of idle ones
 //	pusher           sends new topologies to native clients
 //	async work       one for each command that takes long, such as a login, SAVE, KEYS,
@@ -139,16 +133,10 @@
 //
 // # Locks
 //
-// Only its driver may use a Session, and only one goroutine at a time: the event loop, or the holder of
-// streamLink.mu. Other goroutines may read Session.meta. Results from other goroutines are returned through
+// Only its driver may use a Session, and only one goroutine at a time.
+// Other goroutines may read Session.meta. Results from other goroutines are returned through
 // link.deliver. The node may hold locks when it calls link.deliver, so that code must not call the node.
-// Locks are taken in this order:
-//
-//	streamLink.mu → the node's locks; streamLink.mail
-//	loop.mu, streamLink.mail, wait.mu: the last that is taken, also by the node
-//	streamDriver.mu → the door's
-//
-// An event loop holds no lock while it runs a session.
+// wait.mu is the last lock that is taken, also by the node.
 //
 // # Backpressure
 //
@@ -158,10 +146,7 @@
 // leaves too much output unread. It also stops reading from the socket while the session has much unread
 // input (full).
 //
-// How much unread output is too much depends on the client. For a client that reads slowly, the limit is
-// pauseOutput. But some clients write a whole pipeline before they read the first reply. A client that reads
-// nothing gets more room, up to output-limit (output.go). A single reply is limited by output-limit or the
-// maximum frame size.
+// A single reply is limited by output-limit or the maximum frame size.
 //
 // # Limits
 //
@@ -185,8 +170,6 @@
 // # Closing connections
 //
 // When a session ends (QUIT, a protocol error, a limit), it reads no more input. Its connection is closed
-// after all earlier requests were answered and sent. The socket stays open until the client has closed its
-// side, or for one second, because a TCP reset would destroy replies that the client has not read yet
-// (lingerTime). A server that stops ends all its sessions in this way. It does not wait for
-// clients that read nothing for a second. At the end of shutdown-timeout it closes all connections.
+// after all earlier requests were answered and sent. A server that stops ends all its sessions in this way.
+// At the end of shutdown-timeout it closes all connections.
 package server

@@ -9,7 +9,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -111,11 +110,8 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	h.clock.Advance(2 * trimAfter)
 	h.srv.reapAll(h.srv.nowMs())
 	trimmed := make(chan struct{})
-	l := h.srv.driver.(*loopDriver).loops
-	for _, l := range l { // behind what the reaper has posted
-		l.post(func() { trimmed <- struct{}{} })
-	}
-	for range l {
+	for _, ses := range h.srv.door.Open() { // behind what the reaper has posted
+		ses.link.(*connection).conn.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
 	idle := memoryInUse()
@@ -125,77 +121,9 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	}
 }
 
-// That happens when the loop wants to sync, finds the log's goroutine at work, and has sent all held replies meanwhile.
-func TestEventLoop_LoopThatHasNoRepliesToHoldStillAnswersLaterWrites(t *testing.T) {
-	h := newHarness(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
-	h.listen("loops")
-	conn := h.dial()
-	ask := func(request, want string) {
-		write(t, conn, request)
-		got := make([]byte, len(want))
-		if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
-			t.Fatalf("%q, %v", got, err)
-		}
-	}
-	ask("PING\r\n", "+PONG\r\n")
-	for _, l := range h.srv.driver.(*loopDriver).loops {
-		awaits := make(chan bool)
-		l.post(func() {
-			for _, c := range l.conns {
-				c.holding, l.holding = true, append(l.holding, c)
-			}
-			l.awaitLog()
-			awaits <- l.awaits
-		})
-		if <-awaits {
-			t.Fatal("the loop waits for a position that the log will never reach")
-		}
-	}
-	ask("SET k v\r\n", "+OK\r\n")
-}
-
 func memoryInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapInuse + m.StackInuse)
-}
-
-// Out of descriptors, the server waits and goes on, and does not spin meanwhile.
-func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.listen("loops")
-	l := h.srv.driver.(*loopDriver).loops[0]
-	paused, began := make(chan struct{}), time.Now()
-	l.post(func() { l.pauseAccepting(unix.EMFILE); close(paused) })
-	<-paused
-	conn := h.dial() // the kernel takes it
-	write(t, conn, "PING\r\n")
-	var reply [7]byte
-	if _, err := io.ReadFull(conn, reply[:]); err != nil {
-		t.Fatal(err)
-	}
-	if waited := time.Since(began); waited < acceptAgain/4 {
-		t.Errorf("accepted after %v, the pause is %v", waited, acceptAgain)
-	}
-}
-
-// Whoever is late must not reach a descriptor that is another file's by now.
-func TestEventLoop_EndedLoopTakesNoMail(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.listen("loops")
-	h.dial()
-	h.await("it is open", func() bool { return len(h.srv.door.Open()) == 1 })
-	c := h.srv.door.Open()[0].link.(*conn)
-	h.stop(patience)
-	if c.loop.post(func() { t.Error("ran") }) {
-		t.Error("an ended loop promises to run a function")
-	}
-	c.close()
-	c.trim()
-	w := c.ses.newWait()
-	c.deliver(w)
-	if c.loop.wakeup != -1 || c.loop.epoll != -1 || c.loop.listener != -1 {
-		t.Error("a descriptor is still open")
-	}
 }

@@ -166,8 +166,7 @@ func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.clock.Advance(2 * time.Second)
-		ses := h.srv.door.Open()[0]
-		if !ses.rested() {
+		if idle := h.srv.nowMs() - h.srv.door.Open()[0].meta.lastActive.Load(); idle < 2000 {
 			t.Error("the session counts as busy")
 		}
 		if h.stop(patience); len(h.srv.door.Open()) != 0 {

@@ -2,74 +2,12 @@ package server
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
-
-// outputRoom limits the output that may wait for a client. Above the limit, the session executes no more of
-// its commands.
-//
-// If a client reads slowly, it is slowed down: above pauseOutput bytes, the server stops reading its input
-// (backpressure). But some clients write a whole pipeline before they read the first reply. With a fixed
-// limit, both sides would only write, and would wait for each other forever. Such a client reads nothing at
-// all. So a client that reads nothing gets more room over time, up to output-limit. A slow client does not,
-// so it uses little memory. If a client reads nothing even then, it gets an error, and its connection is
-// closed.
-type outputRoom struct {
-	grown int   // present limit in bytes; 0: pauseOutput
-	taken int64 // bytes that the client's system had received at the last check
-	last  bool  // the limit cannot grow, and this is the last wait
-}
-
-const (
-	// pauseOutput is the limit for a client that reads.
-	pauseOutput = 1 << 20
-	// firstSilence is how long a client must read nothing before its limit first grows. This time doubles
-	// together with the limit.
-	firstSilence = 5 * time.Millisecond
-	// lastSilence is how long a client may read nothing when its limit cannot grow.
-	lastSilence = time.Second
-)
-
-func (r *outputRoom) size() int { return max(r.grown, pauseOutput) }
-
-// patience returns the time until the next check.
-func (r *outputRoom) patience() time.Duration {
-	if r.last {
-		return lastSilence
-	}
-	return firstSilence * time.Duration(r.size()/pauseOutput)
-}
-
-// look checks a client that has reached its limit. taken is how much its system has received so far. If
-// look returns an error, the connection must end.
-func (r *outputRoom) look(s *Server, taken int64) *outputError {
-	silent := taken == r.taken
-	r.taken = taken
-	if !silent {
-		r.last = false
-		return nil
-	}
-	c := s.live.Current()
-	size := int64(r.size())
-	more := min(2*size, c.OutputLimit)
-	scarce := s.buffers.Used()+more-size > c.BufferLimit/4*3 // keep the rest for clients that read
-	switch {
-	case more > size && !scarce:
-		r.grown, r.last = int(more), false
-		return nil
-	case !r.last:
-		r.last = true
-		return nil
-	case more > size:
-		return &outputError{metrics.ClosedBufferLimit, fmt.Sprintf("replies that clients do not read use up buffer-limit (%d bytes)", c.BufferLimit)}
-	}
-	return &outputError{metrics.ClosedOutputLimit, fmt.Sprintf("more replies wait than output-limit allows (%d bytes)", c.OutputLimit)}
-}
 
 // outputError is why a client that does not read its replies is disconnected.
 type outputError struct {
@@ -79,53 +17,6 @@ type outputError struct {
 
 func (e *outputError) Error() string {
 	return e.text + ": read replies while you send, or send fewer commands at once"
-}
-
-// backlog is output that waits for the client. It is a queue of buffers, so adding more does not move the
-// existing bytes.
-type backlog struct {
-	chunks [][]byte
-	off    int // start of the unsent bytes in the first chunk
-	size   int
-}
-
-func (b *backlog) len() int { return b.size }
-
-// add appends p. If p is large, it is kept instead of copied; then add returns true.
-func (b *backlog) add(p []byte) (kept bool) {
-	if len(p) == 0 {
-		return false
-	}
-	b.size += len(p)
-	if len(p) >= backlogChunk {
-		b.chunks = append(b.chunks, p)
-		return true
-	}
-	if last := len(b.chunks) - 1; last >= 0 && len(p) <= cap(b.chunks[last])-len(b.chunks[last]) {
-		b.chunks[last] = append(b.chunks[last], p...)
-		return false
-	}
-	b.chunks = append(b.chunks, append(make([]byte, 0, backlogChunk), p...))
-	return false
-}
-
-// next returns the next bytes to send, or nil.
-func (b *backlog) next() []byte {
-	if b.size == 0 {
-		return nil
-	}
-	return b.chunks[0][b.off:]
-}
-
-// took removes the first n bytes of next.
-func (b *backlog) took(n int) {
-	b.size -= n
-	if b.off += n; b.size == 0 {
-		*b = backlog{}
-	} else if b.off == len(b.chunks[0]) {
-		b.chunks[0] = nil
-		b.chunks, b.off = b.chunks[1:], 0
-	}
 }
 
 // holdOutput updates the total size of unsent output. *held is the connection's old value, now its new one.
@@ -188,6 +79,3 @@ func (s *Session) refuseOutput(err *outputError) {
 	s.meta.refused.Store(true)
 	s.fail(err.reason, err)
 }
-
-// backlogChunk is the minimum capacity of a chunk.
-const backlogChunk = 64 << 10

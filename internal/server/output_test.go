@@ -6,7 +6,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -64,34 +63,5 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-func TestOutput_OnlyAPeerThatTakesNothingGetsMoreRoom(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 8<<20, 100<<20 }})
-	var r outputRoom
-	for taken := range int64(100) {
-		if err := r.look(h.srv, taken+1); err != nil || r.size() != pauseOutput {
-			t.Fatalf("a slow reader has room for %d bytes, %v", r.size(), err)
-		}
-	}
-	waited := time.Duration(0)
-	for _, want := range []int{2 << 20, 4 << 20, 8 << 20, 8 << 20} {
-		waited += r.patience()
-		if err := r.look(h.srv, 100); err != nil || r.size() != want {
-			t.Fatalf("after %v of silence: %d bytes, %v; want %d", waited, r.size(), err, want)
-		}
-	}
-	if r.patience() != lastSilence {
-		t.Errorf("the last wait is %v", r.patience())
-	}
-	if err := r.look(h.srv, 100); err == nil || err.reason != metrics.ClosedOutputLimit {
-		t.Errorf("at the limit: %v", err)
-	}
-	r = outputRoom{}
-	h.srv.buffers.Add(90 << 20)
-	r.look(h.srv, 0)
-	if err := r.look(h.srv, 0); r.size() != pauseOutput || err == nil || err.reason != metrics.ClosedBufferLimit {
-		t.Errorf("when others use most of the total: %d bytes, %v", r.size(), err)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
 // parkedLoops returns the number of event loops that wait in Go's network poller.
@@ -25,7 +27,7 @@ func epollDescriptors(t *testing.T) int {
 
 // onOneLoop serves h with one event loop, and returns a function that makes it take a turn.
 func onOneLoop(t *testing.T, h *harness) (ping func()) {
-	h.srv.driver = newLoopDriver(h.srv, 1, false)
+	h.srv.driver = netloop.New(h.srv.driverOptions(false), 1)
 	h.listen("loops")
 	conn := h.dial()
 	return func() {

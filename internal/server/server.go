@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"runtime"
 	"sync"
@@ -23,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
@@ -95,7 +95,7 @@ type Server struct {
 	epoch           atomic.Uint64
 	topologyChanged chan struct{}
 
-	descriptors descriptors
+	descriptors netloop.Descriptors
 	slow        metrics.SlowLog
 	tracer      *metrics.Tracer // nil: no traces
 	broker      *pubsub.Broker
@@ -114,9 +114,9 @@ type Server struct {
 	functions     functions
 
 	addr   netip.AddrPort
-	driver driver
-	proxy  driver        // of the proxy port; nil: none
-	nodes  *streamDriver // of connections from other nodes
+	driver netloop.Driver
+	proxy  netloop.Driver   // of the proxy port; nil: none
+	nodes  *netloop.Streams // of connections from other nodes
 	// proxyAddr is the address of the proxy port.
 	proxyAddr netip.AddrPort
 	master    atomic.Pointer[string] // data address of the node that leads the first partition; see sentinel.go
@@ -135,15 +135,6 @@ type Server struct {
 	ctx            context.Context // for background work; ends with Stop
 	cancel         context.CancelFunc
 	stopOnce       sync.Once
-}
-
-// driver transfers bytes between sockets and sessions.
-type driver interface {
-	// start listens on addr and serves clients until stop. It returns when the address is in use.
-	start(addr string) (netip.AddrPort, error)
-	// stop closes the listener and reads no more input. It closes every connection after its requests were
-	// answered. When ctx ends, it closes the others without answers.
-	stop(ctx context.Context) error
 }
 
 // New returns a server. Start opens it.
@@ -179,7 +170,7 @@ func New(o Options) *Server {
 	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
 	s.slow.Init(s.buffers)
 	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
-	s.descriptors = divideDescriptors(descriptorLimit())
+	s.descriptors = netloop.DivideDescriptors(netloop.DescriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Traces != nil {
 		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
@@ -196,23 +187,14 @@ func New(o Options) *Server {
 	s.commands = newHandlers(o.Commands, s.hasNode())
 	s.scripts = newScripts(s)
 	s.functions.srv = s
-	s.nodes = newStreamDriver(s, nil, false)
-	s.driver = s.newDriver(c.IOThreads, !s.hasNode())
+	s.nodes = netloop.NewStreams(s.driverOptions(false))
+	s.driver = netloop.New(s.driverOptions(!s.hasNode()), c.IOThreads)
 	return s
-}
-
-// newDriver returns a driver for one port. Event loops serve only plain TCP of the operating system. If proxy is
-// set, the sessions serve the whole cluster.
-func (s *Server) newDriver(threads int, proxy bool) driver {
-	if s.opts.TLS != nil || s.opts.Network != network.OS() {
-		return newStreamDriver(s, s.opts.TLS, proxy)
-	}
-	return newLoopDriver(s, threads, proxy)
 }
 
 // Start listens on addr and serves clients. While the node is loading, clients get an error that says so.
 func (s *Server) Start(addr string) error {
-	bound, err := s.driver.start(addr)
+	bound, err := s.driver.Start(addr)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
@@ -227,8 +209,8 @@ func (s *Server) Start(addr string) error {
 // StartProxy opens the proxy port: its clients see one server with the data of the whole cluster. To be called after
 // Start.
 func (s *Server) StartProxy(addr string) error {
-	s.proxy = s.newDriver(1, true)
-	bound, err := s.proxy.start(addr)
+	s.proxy = netloop.New(s.driverOptions(true), 1)
+	bound, err := s.proxy.Start(addr)
 	if err != nil {
 		s.proxy = nil
 		return fmt.Errorf("listen on %s: %w", addr, err)
@@ -239,15 +221,6 @@ func (s *Server) StartProxy(addr string) error {
 
 // ProxyAddr returns the address of the proxy port; the zero value without one.
 func (s *Server) ProxyAddr() netip.AddrPort { return s.proxyAddr }
-
-// ServeNode serves a connection on which a node forwards requests that its clients may make. It returns at once.
-func (s *Server) ServeNode(conn net.Conn) { s.nodes.serveNode(conn) }
-
-// ServeUser serves a connection inside this process, for a user who has logged in outside of it, for example in the
-// console. from is the user's address. Its commands reach the whole cluster. It returns at once.
-func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) {
-	s.nodes.serveUser(conn, from, user)
-}
 
 // Addr returns the address that clients connect to.
 func (s *Server) Addr() netip.AddrPort { return s.addr }
@@ -273,12 +246,12 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		for _, ses := range s.door.Open() {
 			ses.meta.blocked.tell(eventStopped)
 		}
-		patience := time.AfterFunc(stopPatience, s.cancel)
+		patience := time.AfterFunc(netloop.StopPatience, s.cancel)
 		defer patience.Stop()
 		if s.proxy != nil { // its requests end at the other drivers
-			err = s.proxy.stop(ctx)
+			err = s.proxy.Stop(ctx)
 		}
-		err = errors.Join(err, s.driver.stop(ctx), s.nodes.stop(ctx))
+		err = errors.Join(err, s.driver.Stop(ctx), s.nodes.Stop(ctx))
 		if n := s.inFlight.Load(); n > 0 && err != nil {
 			s.logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
 		}

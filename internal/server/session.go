@@ -276,17 +276,6 @@ func (s *Server) pausesInput(unread int) bool {
 // idle reports whether everything that was asked for has been answered.
 func (s *Session) idle() bool { return s.queue.open == 0 && !s.parked && len(s.gate.held) == 0 }
 
-// over reports whether the session is done with its connection, but for output.
-func (s *Session) over() bool {
-	return s.closing && (s.abrupt || s.queue.open == 0 && len(s.gate.held) == 0)
-}
-
-// rested reports whether the peer has had time enough to read the last reply: nothing
-// was asked or answered for lingerTime.
-func (s *Session) rested() bool {
-	return s.srv.nowMs()-s.meta.lastActive.Load() > lingerTime.Milliseconds()
-}
-
 // trim gives back what the session keeps for reuse. A connection that is idle
 // then holds little more than its place in the tables of connections.
 func (s *Session) trim() {

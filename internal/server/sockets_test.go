@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -24,7 +25,7 @@ const patience = time.Minute
 func (h *harness) listen(driver string) {
 	h.t.Helper()
 	if driver == "streams" {
-		h.srv.driver = newStreamDriver(h.srv, nil, false)
+		h.srv.driver = netloop.NewStreams(h.srv.driverOptions(false))
 	}
 	if err := h.srv.Start("127.0.0.1:0"); err != nil {
 		h.t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -116,8 +116,8 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 		conn.SetReadBuffer(16 << 10)
 		write(t, conn, strings.Repeat("GET big\r\n", 300))
 		h.await("output piles up", func() bool { return h.srv.Stats().OutputHeld > 0 })
-		if took := h.stop(patience); took < stopPatience || took > stopPatience+20*time.Second {
-			t.Errorf("stopping took %v, patience is %v", took, stopPatience)
+		if took := h.stop(patience); took < netloop.StopPatience || took > netloop.StopPatience+20*time.Second {
+			t.Errorf("stopping took %v, patience is %v", took, netloop.StopPatience)
 		}
 	})
 }

@@ -5,9 +5,11 @@ package server
 import (
 	"bufio"
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -16,6 +18,10 @@ import (
 func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
+	log := &countingLog{Log: h.srv.node}
+	o := h.srv.driverOptions(false)
+	o.Log = log
+	h.srv.driver = netloop.New(o, 1)
 	h.listen("loops")
 	writer, reader := h.dial(), h.dial()
 	replies := bufio.NewReader(writer)
@@ -25,12 +31,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 			t.Fatalf("%q, %v", line, err)
 		}
 	}
-	turns := func() (all uint64) {
-		for _, l := range h.srv.driver.(*loopDriver).loops {
-			all += l.syncer.disk.Steps()
-		}
-		return all
-	}
+	turns := log.syncs.Load
 	for range 3 {
 		for before, deadline := turns(), time.Now().Add(patience); turns() < before+10; {
 			write(t, writer, "SET k v\r\n")
@@ -53,38 +54,13 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	}
 }
 
-func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
-	var s syncer
-	if s.more(1) {
-		t.Error("it waits for clients that it does not know")
-	}
-	s.begin(10)
-	if !s.more(1) || !s.more(8) || s.more(9) {
-		t.Error("it does not wait for 90% of ten clients")
-	}
-	for range 100 {
-		s.begin(1)
-	}
-	if s.more(1) {
-		t.Error("it still waits for clients that have gone")
-	}
-	s.begin(10)
-	s.more(5)
-	for deadline := time.Now().Add(patience); s.more(5); {
-		if time.Now().After(deadline) {
-			t.Fatal("it waits for ever")
-		}
-	}
-	for range 1000 {
-		s.note(true)
-	}
-	if !s.itself(syncShort-1) || s.itself(syncShort) {
-		t.Error("with writers alone, the loop syncs if that is quick")
-	}
-	for range 20 {
-		s.note(false)
-	}
-	if s.itself(0) {
-		t.Error("it would keep readers waiting")
-	}
+// countingLog counts the syncs that an event loop does itself.
+type countingLog struct {
+	netloop.Log
+	syncs atomic.Uint64
+}
+
+func (l *countingLog) SyncHere() bool {
+	l.syncs.Add(1)
+	return l.Log.SyncHere()
 }

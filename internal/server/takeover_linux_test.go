@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -79,11 +80,9 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 	unlock := lockPartition(h, "slow")
 	write(t, subscriber, "EXISTS slow\r\n")
 	write(t, killed, "EXISTS slow\r\n")
-	l := h.srv.driver.(*loopDriver).loops[0]
-	h.await("both sessions are detached", func() bool {
-		detached := make(chan int)
-		l.post(func() { detached <- l.detached })
-		return <-detached == 2
+	h.await("both commands wait for the lock", func() bool {
+		stacks := make([]byte, 4<<20)
+		return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "(*connection).Input") == 2
 	})
 	write(t, other, "PUBLISH news a\r\nPUBLISH news b\r\nCLIENT KILL ADDR "+killed.LocalAddr().String()+"\r\n")
 	expectLines(t, otherReplies, ":1", ":1", ":1")
@@ -97,31 +96,4 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 			return
 		}
 	}
-}
-
-func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.IOThreads = 1 }})
-	h.listen("loops")
-	client := h.dial()
-	replies := bufio.NewReader(client)
-	write(t, client, "PING\r\n")
-	expectLines(t, replies, "+PONG")
-	l := h.srv.driver.(*loopDriver).loops[0]
-	running, release := make(chan struct{}), make(chan struct{})
-	defer close(release)
-	l.post(func() {
-		for fd := range l.conns { // an earlier connection has had the same descriptor
-			ended := &conn{loop: l, fd: fd, ended: true, ses: new(Session)}
-			ended.ses.link = ended
-			ended.ses.account.Open(h.srv.buffers)
-			w := &wait{s: ended.ses, push: func() {
-				close(running)
-				<-release
-			}}
-			go ended.deliver(w)
-		}
-	})
-	<-running
-	write(t, client, "PING\r\n")
-	expectLines(t, replies, "+PONG")
 }

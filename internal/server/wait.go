@@ -280,9 +280,10 @@ func (q *requestQueue) recycle(w *wait) {
 // Complete processes waits that were passed to link.deliver, and moves finished replies to the output. Reads that
 // follow each other are executed together, so that their memory is prefetched together.
 // After the last of several calls, call Resume.
-func (s *Session) Complete(waits ...*wait) {
-	for i, w := range waits {
-		together := w.isRead() && i+1 < len(waits) && waits[i+1].isRead()
+func (s *Session) Complete(waits ...any) {
+	for i := range waits {
+		w := waits[i].(*wait)
+		together := w.isRead() && i+1 < len(waits) && waits[i+1].(*wait).isRead()
 		if queued := s.receive(w); queued && !together {
 			s.drain()
 		}

@@ -1,7 +1,7 @@
-package server
+package netloop
 
-// spareBuffers are the unused output buffers of an event loop. It lends them to its sessions for one turn, so that idle connections
-// need none.
+// spareBuffers are the unused output buffers of an event loop. It lends them to its sessions for one turn, so
+// that idle connections need none.
 type spareBuffers struct {
 	small      [][]byte // of up to smallSpareBytes
 	large      [][]byte // pipelines and batches of reads use them turn after turn
@@ -11,8 +11,8 @@ type spareBuffers struct {
 const (
 	smallSpareBytes = 64 << 10
 	smallSpares     = 128             // maximum number of small buffers
-	tinySpares      = 1024            // the same up to keepBufferBytes: each connection that waits for the log holds one
-	largeSpareBytes = 4 * pauseOutput // maximum capacity of all large buffers
+	tinySpares      = 1024            // the same up to keepBufferBytes; each held reply needs one
+	largeSpareBytes = 4 * PauseOutput // maximum capacity of all large buffers
 )
 
 // take returns an empty buffer, or nil if there is none.

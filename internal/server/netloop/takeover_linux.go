@@ -1,4 +1,4 @@
-package server
+package netloop
 
 import (
 	"runtime"
@@ -24,15 +24,15 @@ const (
 
 // detachment is what has arrived for a detached session.
 type detachment struct {
-	waits []*wait
-	calls []func()
+	results []any
+	calls   []func()
 }
 
 // turnRest is the part of a turn that a new owner of the loop has to continue. Events of sockets
 // need no record, because epoll reports them again.
 type turnRest struct {
 	running   *conn
-	delivered []*wait
+	delivered []delivery
 	posted    []func()
 	touched   []*conn
 }
@@ -60,14 +60,17 @@ func (c *conn) exit(step uint64) {
 func (l *loop) takeOver() {
 	rest := l.rest
 	c := rest.running
-	l.rest, l.looked, l.empty = turnRest{}, nil, nil // the old goroutine may still read its slices
+	// The old goroutine may still read these slices.
+	l.rest = turnRest{}
+	l.previous, l.empty = nil, nil
+	l.results = nil
 	l.in = make([]byte, loopReadBytes)
-	c.ses.account.Add(loopReadBytes)
+	l.opts.Buffers.Add(loopReadBytes)
 	c.detached = new(detachment)
 	l.detached++
 	l.commands.SetPatience(detachPatience)
-	if err := c.watchIfOpen(unix.EPOLL_CTL_DEL); err != nil {
-		l.srv.logger.Error("detach a connection", "err", err)
+	if err := c.controlIfOpen(unix.EPOLL_CTL_DEL); err != nil {
+		l.opts.Logger.Error("detach a connection", "err", err)
 	}
 	for _, other := range rest.touched {
 		other.due = false
@@ -81,14 +84,18 @@ func (l *loop) takeOver() {
 func (c *conn) reattach() {
 	l, arrived := c.loop, c.detached
 	c.detached = nil
-	c.ses.account.Give(loopReadBytes)
+	l.opts.Buffers.Give(loopReadBytes)
 	l.detached--
 	if l.detached == 0 {
 		l.commands.SetPatience(commandPatience)
 	}
 	c.touch()
-	l.postFirst(arrived.waits, nil)
-	if err := c.watchIfOpen(unix.EPOLL_CTL_ADD); err != nil {
+	delivered := make([]delivery, len(arrived.results))
+	for i, result := range arrived.results {
+		delivered[i] = delivery{c, result}
+	}
+	l.postFirst(delivered, nil)
+	if err := c.controlIfOpen(unix.EPOLL_CTL_ADD); err != nil {
 		c.end()
 	}
 	for _, f := range arrived.calls {
@@ -96,17 +103,17 @@ func (c *conn) reattach() {
 	}
 }
 
-// watchIfOpen adds the socket to epoll, or removes it. An ended connection still gets its waits, but
+// controlIfOpen adds the socket to epoll, or removes it. An ended connection still gets its results, but
 // the number of its descriptor may belong to another connection by now.
-func (c *conn) watchIfOpen(op int) error {
+func (c *conn) controlIfOpen(op int) error {
 	if c.ended {
 		return nil
 	}
-	return c.loop.watch(op, c.fd, c.events)
+	return c.loop.control(op, c.fd, c.events)
 }
 
 // postFirst puts mail back, before the mail that has arrived since.
-func (l *loop) postFirst(delivered []*wait, posted []func()) {
+func (l *loop) postFirst(delivered []delivery, posted []func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.delivered = slices.Concat(delivered, l.delivered)

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package server
+package netloop
 
 // newLoopDriver returns a driver without an event loop, because epoll exists only on Linux.
-func newLoopDriver(s *Server, _ int, proxy bool) driver { return newStreamDriver(s, nil, proxy) }
+func newLoopDriver(o Options, _ int) Driver { return NewStreams(o) }

@@ -1,4 +1,4 @@
-package server
+package netloop
 
 import (
 	"os"
@@ -10,17 +10,18 @@ import (
 
 // parker lets an event loop wait for events in Go's network poller, instead of in epoll_wait.
 //
-// A goroutine in a system call keeps its processor until Go's scheduler notices that, up to 10 ms later. That is the
-// cheapest way to wait for a single node, whose loops do all the work themselves. But in a cluster each request also needs
-// the worker and the transport, in a router the goroutines that forward it, and during a start others load the data. A parked
-// loop gives its processor to them at once.
+// A goroutine in a system call keeps its processor until Go's scheduler notices that, up to 10 ms later. That
+// is the cheapest way to wait for a single node, whose loops do all the work themselves. But in a cluster each
+// request also needs the worker and the transport, in a router the goroutines that forward it, and during a
+// start others load the data. A parked loop gives its processor to them at once.
 //
-// An epoll descriptor is readable while it has events, so Go can wait for it as for a socket. Go's poller wakes for each of
-// these events, also while the loop is busy. So it gets its own copy of the descriptor, which exists only while the loop parks.
+// An epoll descriptor is readable while it has events, so Go can wait for it as for a socket. Go's poller wakes
+// for each of these events, also while the loop is busy. So it gets its own copy of the descriptor, which
+// exists only while the loop parks.
 type parker struct {
 	file    *os.File
 	poller  syscall.RawConn
-	attempt func(fd uintptr) (done bool) // look; stored, so that a wait allocates nothing
+	attempt func(fd uintptr) (done bool) // check; stored, so that a wait allocates nothing
 
 	events []unix.EpollEvent // buffer of the wait in progress
 	n      int
@@ -35,7 +36,7 @@ func newParker(epoll int) *parker {
 	}
 	_ = unix.SetNonblock(fd, true) // so that NewFile adds it to the poller; a failure shows in wait
 	p := &parker{file: os.NewFile(uintptr(fd), "epoll")}
-	p.attempt = p.look
+	p.attempt = p.check
 	p.poller, _ = p.file.SyscallConn() // fails only for a nil file
 	return p
 }
@@ -49,22 +50,23 @@ func (p *parker) wait(events []unix.EpollEvent) (n int, ok bool) {
 	return p.n, true
 }
 
-func (p *parker) look(fd uintptr) (done bool) {
+func (p *parker) check(fd uintptr) (done bool) {
 	p.n, p.errno = rawEpoll(int(fd), p.events)
 	return p.n > 0 || p.errno != 0
 }
 
 // rawEpoll returns the events that are ready. It does not wait, so like rawRead it need not tell Go's scheduler.
 func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])),
+		uintptr(len(events)), 0, 0, 0)
 	return int(n), errno
 }
 
 // parks reports whether the loop should wait in Go's poller. Several loops do so only during the start: they have
 // processors to spare, and a long command in one parked loop would delay the others (docs/decisions/0044).
 func (l *loop) parks() bool {
-	node := l.srv.node
-	return !node.Ready() || len(l.driver.loops) == 1 && (node.Clustered() || !l.srv.hasNode())
+	loading, perRequest := l.opts.Host.Background()
+	return loading || perRequest && len(l.driver.loops) == 1
 }
 
 // await waits for events without a time limit.

@@ -1,4 +1,4 @@
-package server
+package netloop
 
 import (
 	"time"
@@ -9,17 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 )
 
-// syncer lets an event loop sync the log itself (fsync always), as Redis does. To wake the log's goroutine, and to be
-// woken by it, costs more than the sync of a fast disk. But while the loop syncs, it serves nobody. So it does this only
-// if nearly all connections that it serves wait for a sync anyway, and if syncs are short. Otherwise the log's own
-// goroutine syncs.
+// syncer lets an event loop sync the log itself (fsync always), as Redis does. To wake the log's goroutine, and
+// to be woken by it, costs more than the sync of a fast disk. But while the loop syncs, it serves nobody. So it
+// does this only if nearly all connections that it serves wait for a sync anyway, and if syncs are short.
+// Otherwise the log's own goroutine syncs.
 //
 // Before it syncs, the loop waits for the clients that it has just answered (group commit): it serves them and holds
 // their replies, until 90% of the usual number are there, or nobody has come for syncQuiet. It waits in epoll, so this
 // costs no processor time.
 //
-// A disk can hang at any time. So the connections do not depend on the goroutine that syncs: after a few milliseconds,
-// another goroutine takes over the loop and serves them (package watchdog). When the first one returns from the disk, it ends.
+// A disk can hang at any time. So the connections do not depend on the goroutine that syncs: after a few
+// milliseconds, another goroutine takes over the loop and serves them (package watchdog). When the first one
+// returns from the disk, it ends.
 type syncer struct {
 	wanted bool // replies are held that need a sync by the loop
 
@@ -48,8 +49,8 @@ func (s *syncer) note(held bool) {
 	s.held += (now - s.held) / 64
 }
 
-// itself reports whether the loop should sync, and not the log's goroutine. usual is the usual duration of a sync.
-func (s *syncer) itself(usual time.Duration) bool { return s.held > 0.9 && usual < syncShort }
+// onLoop reports whether the loop should sync, and not the log's goroutine. usual is the usual duration of a sync.
+func (s *syncer) onLoop(usual time.Duration) bool { return s.held > 0.9 && usual < syncShort }
 
 // more reports whether to wait for more clients before the sync. waiting is the number of those that wait for it.
 func (s *syncer) more(waiting int) bool {
@@ -76,8 +77,9 @@ func (s *syncer) begin(waiting int) {
 	}
 }
 
-// sync makes the log durable and sends the replies that have waited for it, unless more clients are likely to come. idle
-// means that nobody has come for syncQuiet. It returns false if another goroutine has taken over the loop.
+// sync makes the log durable and sends the replies that have waited for it, unless more clients are likely to
+// come. idle means that nobody has come for syncQuiet. It returns false if another goroutine has taken over the
+// loop.
 func (l *loop) sync(idle bool) (owner bool) {
 	s := &l.syncer
 	if !idle && s.more(len(l.holding)) {
@@ -85,7 +87,7 @@ func (l *loop) sync(idle bool) (owner bool) {
 	}
 	s.begin(len(l.holding))
 	step := s.disk.Begin()
-	synced := l.srv.node.SyncHere()
+	synced := l.opts.Log.SyncHere()
 	if !s.disk.End(step) {
 		return false
 	}
@@ -108,8 +110,10 @@ func (l *loop) takeOverFromSync() {
 func (l *loop) poll(events []unix.EpollEvent) (int, error) {
 	if len(l.touched) == 0 && l.syncer.wanted {
 		ts := unix.NsecToTimespec(syncQuiet.Nanoseconds())
-		n, _, err := unix.Syscall6(unix.SYS_EPOLL_PWAIT2, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(unsafe.Pointer(&ts)), 0, 0)
-		if err == 0 || err == unix.EINTR { // else it is unknown (Linux before 5.11), or forbidden: old container runtimes say EPERM
+		n, _, err := unix.Syscall6(unix.SYS_EPOLL_PWAIT2, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])),
+			uintptr(len(events)), uintptr(unsafe.Pointer(&ts)), 0, 0)
+		// Linux before 5.11 does not know the call, and old container runtimes forbid it.
+		if err == 0 || err == unix.EINTR {
 			return int(n), errnoErr(err)
 		}
 		return unix.EpollWait(l.epoll, events, 0)

@@ -1,4 +1,4 @@
-package server
+package netloop
 
 import "testing"
 

@@ -1,11 +1,11 @@
 //go:build unix
 
-package server
+package netloop
 
 import "golang.org/x/sys/unix"
 
-// descriptorLimit returns how many files the process may open; 0 if that is not known.
-func descriptorLimit() int {
+// DescriptorLimit returns how many files the process may open; 0 if that is not known.
+func DescriptorLimit() int {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0

@@ -1,0 +1,123 @@
+package netloop
+
+import (
+	"fmt"
+	"time"
+)
+
+// outputRoom limits the output that may wait for a client. Above the limit, the session executes no more of
+// its commands.
+//
+// If a client reads slowly, it is slowed down: above PauseOutput bytes, the server stops reading its input
+// (backpressure). But some clients write a whole pipeline before they read the first reply. With a fixed
+// limit, both sides would only write, and would wait for each other forever. Such a client reads nothing at
+// all. So a client that reads nothing gets more room over time, up to output-limit. A slow client does not,
+// so it uses little memory. If a client reads nothing even then, it gets an error, and its connection is
+// closed.
+type outputRoom struct {
+	grown int   // present limit in bytes; 0: PauseOutput
+	taken int64 // bytes that the client's system had received at the last check
+	last  bool  // the limit cannot grow, and this is the last wait
+}
+
+const (
+	// PauseOutput is the limit for a client that reads.
+	PauseOutput = 1 << 20
+	// firstSilence is how long a client must read nothing before its limit first grows. This time doubles
+	// together with the limit.
+	firstSilence = 5 * time.Millisecond
+	// lastSilence is how long a client may read nothing when its limit cannot grow.
+	lastSilence = time.Second
+)
+
+func (r *outputRoom) size() int { return max(r.grown, PauseOutput) }
+
+// nextCheck returns the time until the next check.
+func (r *outputRoom) nextCheck() time.Duration {
+	if r.last {
+		return lastSilence
+	}
+	return firstSilence * time.Duration(r.size()/PauseOutput)
+}
+
+// check checks a client that has reached its limit. taken is how much its system has received so far. If
+// check returns an error, the connection must end.
+func (r *outputRoom) check(o *Options, taken int64) (Failure, error) {
+	silent := taken == r.taken
+	r.taken = taken
+	if !silent {
+		r.last = false
+		return 0, nil
+	}
+	c := o.Settings.Current()
+	size := int64(r.size())
+	more := min(2*size, c.OutputLimit)
+	scarce := o.Buffers.Used()+more-size > c.BufferLimit/4*3 // keep the rest for clients that read
+	switch {
+	case more > size && !scarce:
+		r.grown, r.last = int(more), false
+		return 0, nil
+	case !r.last:
+		r.last = true
+		return 0, nil
+	case more > size:
+		return FailedBufferLimit, fmt.Errorf(
+			"replies that clients do not read use up buffer-limit (%d bytes)", c.BufferLimit)
+	}
+	return FailedOutputLimit, fmt.Errorf(
+		"more replies wait than output-limit allows (%d bytes)", c.OutputLimit)
+}
+
+// backlog is output that waits for the client. It is a queue of buffers, so adding more does not move the
+// existing bytes.
+type backlog struct {
+	chunks [][]byte
+	off    int // start of the unsent bytes in the first chunk
+	size   int
+}
+
+// backlogChunk is the minimum capacity of a chunk.
+const backlogChunk = 64 << 10
+
+func (b *backlog) len() int { return b.size }
+
+// add appends p. If p is large, it is kept instead of copied; then add returns true.
+func (b *backlog) add(p []byte) (kept bool) {
+	if len(p) == 0 {
+		return false
+	}
+	b.size += len(p)
+	if len(p) >= backlogChunk {
+		b.chunks = append(b.chunks, p)
+		return true
+	}
+	if last := len(b.chunks) - 1; last >= 0 && len(p) <= cap(b.chunks[last])-len(b.chunks[last]) {
+		b.chunks[last] = append(b.chunks[last], p...)
+		return false
+	}
+	b.chunks = append(b.chunks, append(make([]byte, 0, backlogChunk), p...))
+	return false
+}
+
+// next returns the next bytes to send, or nil.
+func (b *backlog) next() []byte {
+	if b.size == 0 {
+		return nil
+	}
+	return b.chunks[0][b.off:]
+}
+
+// took removes the first n bytes of next.
+func (b *backlog) took(n int) {
+	b.size -= n
+	b.off += n
+	if b.size == 0 {
+		*b = backlog{}
+	} else if b.off == len(b.chunks[0]) {
+		b.chunks[0] = nil
+		b.chunks, b.off = b.chunks[1:], 0
+	}
+}
+
+// keepBufferBytes is the maximum size of an output buffer that an idle connection keeps.
+const keepBufferBytes = 4 << 10

@@ -1,0 +1,337 @@
+package netloop
+
+import (
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// conn is a connection of an event loop. Only the loop's goroutine uses it,
+// except for the methods of Conn.
+type conn struct {
+	loop   *loop
+	fd     int32
+	ses    Session
+	unsent backlog // output that the kernel has not accepted yet
+	events uint32  // events that epoll reports
+	// written is the number of bytes that the kernel has accepted. taken is the number that the client had
+	// received at the last call of closeStalled.
+	written, taken int64
+	room           outputRoom
+	checkDue       bool        // a check of room is scheduled, see checkRoomLater
+	due            bool        // it is in loop.touched
+	holding        bool        // it is in loop.holding
+	gotInput       bool        // the client has sent input in this turn
+	eof            bool        // the client sends nothing more, but may still read
+	ended          bool        // the descriptor is closed
+	detached       *detachment // not nil: another goroutine uses the session
+}
+
+// handle processes epoll events of a connection.
+func (c *conn) handle(events uint32) {
+	if events&unix.EPOLLOUT != 0 {
+		c.touch()
+	}
+	if events&(unix.EPOLLIN|unix.EPOLLHUP|unix.EPOLLERR) != 0 && c.events&unix.EPOLLIN != 0 {
+		c.read()
+	} else if events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 {
+		c.end() // the client is gone, and the connection is not being read
+	}
+}
+
+// read reads once, so that one client with much input does not block the others.
+func (c *conn) read() {
+	if c.ended || c.eof || c.loop.draining {
+		return
+	}
+	n, err := rawRead(c.fd, c.loop.in)
+	switch {
+	case err == unix.EAGAIN || err == unix.EINTR:
+		return
+	case err != 0:
+		c.end()
+		return
+	case n == 0: // earlier requests still get their replies
+		c.eof = true
+		c.ses.HangUp()
+		c.touch()
+		return
+	}
+	data := c.loop.in[:n]
+	c.gotInput = true
+	step := c.enter()
+	c.ses.Input(data)
+	c.exit(step)
+	c.touch()
+}
+
+// complete returns results to the session.
+func (c *conn) complete(results []any) {
+	if c.detached != nil {
+		c.detached.results = append(c.detached.results, results...)
+		return
+	}
+	step := c.enter()
+	c.ses.Complete(results)
+	c.exit(step)
+	c.touch()
+}
+
+// resume lets the session continue with unread input, unless the client already has much output to read.
+// It returns the state of the session afterwards.
+func (c *conn) resume() State {
+	st := c.ses.State()
+	if !c.mayResume(st) || c.ended {
+		return st
+	}
+	step := c.enter()
+	c.ses.Resume()
+	c.exit(step)
+	return c.ses.State()
+}
+
+// mayResume reports whether the session can continue, and the client has not too much output to read.
+func (c *conn) mayResume(st State) bool { return st.Is(CanResume) && c.waiting(st) < c.room.size() }
+
+// waiting returns the size of the replies that wait for the client or for the log.
+func (c *conn) waiting(st State) int { return c.unsent.len() + st.Held }
+
+// lend gives the session an output buffer if it has none.
+func (c *conn) lend() {
+	if buf := c.loop.spare.take(); buf != nil && !c.ses.Lend(buf) {
+		c.loop.spare.keep(buf)
+	}
+}
+
+// touch marks the connection for processing at the end of the turn.
+func (c *conn) touch() {
+	if !c.due {
+		c.due = true
+		c.loop.touched = append(c.loop.touched, c)
+	}
+}
+
+// send sends the old unsent output, then the session's new output, as far as the log is safe.
+func (c *conn) send() {
+	if c.ended {
+		return
+	}
+	offered := c.unsent.len()
+	for more := true; more; {
+		var out []byte
+		out, more = c.ses.Output()
+		offered += len(out)
+		if !c.transmit(out) {
+			c.end()
+			return
+		}
+	}
+	st := c.report(offered > c.unsent.len())
+	if c.finished(st) {
+		c.leave(st)
+		return
+	}
+	if st.Held > 0 && !c.holding {
+		c.holding = true
+		c.loop.holding = append(c.loop.holding, c)
+	}
+	c.updateEvents(st)
+	if st.Buffered > 0 || c.mayResume(st) {
+		c.touch() // there is a final error message, or the session was only waiting for space
+	}
+}
+
+// transmit passes as much output as possible to the kernel and keeps the rest. It returns false if the
+// connection is broken.
+func (c *conn) transmit(out []byte) bool {
+	if c.unsent.len() == 0 {
+		n, ok := c.write(out)
+		if !c.unsent.add(out[n:]) {
+			c.loop.spare.keep(out)
+		}
+		return ok
+	}
+	if !c.unsent.add(out) {
+		c.loop.spare.keep(out)
+	}
+	for budget := loopWriteBytes; budget > 0 && c.unsent.len() > 0; {
+		next := c.unsent.next()
+		n, ok := c.write(next)
+		c.unsent.took(n)
+		if !ok || n < len(next) {
+			return ok
+		}
+		budget -= n
+	}
+	return true
+}
+
+// write passes as much as possible to the kernel, up to loopWriteBytes. ok is false if the connection is
+// broken.
+func (c *conn) write(p []byte) (n int, ok bool) {
+	for n < len(p) && n < loopWriteBytes {
+		took, err := rawWrite(c.fd, p[n:min(len(p), n+loopWriteBytes)])
+		switch {
+		case err == unix.EINTR:
+			continue
+		case err == unix.EAGAIN:
+			return n, true
+		case err != 0:
+			return n, false
+		}
+		n += took
+		c.written += int64(took)
+	}
+	return n, true
+}
+
+// finished reports whether everything for the client is done.
+func (c *conn) finished(st State) bool {
+	if st.Over() && (st.Is(Abrupt) || c.unsent.len() == 0) {
+		return true
+	}
+	return st.Idle() && c.unsent.len() == 0 && (c.eof || c.loop.draining)
+}
+
+// report tells the session how much output waits, and returns its state. progress is true if the kernel has
+// taken some.
+func (c *conn) report(progress bool) State {
+	st := c.ses.State()
+	unsent, waiting := c.unsent.len(), c.waiting(st)
+	if unsent == 0 {
+		c.room = outputRoom{}
+	}
+	c.ses.Unsent(Unsent{Bytes: waiting, Refused: unsent, Progress: progress, Enforce: waiting > PauseOutput})
+	if waiting == 0 {
+		return st
+	}
+	return c.ses.State() // a limit may have ended the session
+}
+
+// updateEvents sets the events that epoll reports. If too much output or input is waiting, the connection
+// does not read. After the end of the session, input is read and ignored.
+func (c *conn) updateEvents(st State) {
+	var want uint32
+	full := c.waiting(st) >= c.room.size() || st.Is(InputFull)
+	if (st.Is(Closing) || !full) && !c.eof && !c.loop.draining {
+		want |= unix.EPOLLIN
+	}
+	if c.unsent.len() >= c.room.size() && !st.Is(Closing) {
+		c.checkRoomLater()
+	}
+	if c.unsent.len() > 0 {
+		want |= unix.EPOLLOUT
+	}
+	if want == c.events {
+		return
+	}
+	if err := c.loop.control(unix.EPOLL_CTL_MOD, c.fd, want); err != nil {
+		c.end()
+		return
+	}
+	c.events = want
+}
+
+// closeStalled closes the connection if replies are waiting, the client has received nothing since the last call,
+// and no request is being executed.
+func (c *conn) closeStalled() {
+	taken := c.received()
+	if c.unsent.len() > 0 && taken == c.taken && !c.ses.State().Is(Pending) {
+		c.end()
+	}
+	c.taken = taken
+}
+
+// leave ends a finished connection. The socket stays open for a while if the client may still have replies
+// to read.
+func (c *conn) leave(st State) {
+	if c.eof || st.Is(Abrupt) || c.unsent.len() > 0 || c.loop.draining && st.quiet(c.loop.opts.Host) {
+		c.end()
+	} else if c.retire() {
+		c.loop.linger(c.fd, unix.EPOLL_CTL_MOD)
+	}
+}
+
+// checkRoomLater schedules a check of a client that has used up its room, after it has had time to read.
+func (c *conn) checkRoomLater() {
+	if c.checkDue {
+		return
+	}
+	c.checkDue = true
+	time.AfterFunc(c.room.nextCheck(), func() {
+		c.post(func() {
+			c.checkDue = false
+			if c.ended || c.ses.State().Is(Closing) || c.unsent.len() < c.room.size() {
+				return
+			}
+			if why, err := c.room.check(c.loop.opts, c.received()); err != nil {
+				c.ses.Fail(why, err)
+			}
+			c.touch()
+		})
+	})
+}
+
+// received returns how many bytes the client's system has received.
+func (c *conn) received() int64 { return c.written - int64(unacked(int(c.fd))) }
+
+// end closes the connection.
+func (c *conn) end() {
+	if c.retire() {
+		unix.Close(int(c.fd)) // this also removes it from epoll
+	}
+}
+
+// retire removes the connection from the host. The caller must then close the descriptor. It
+// returns false if the connection was already retired.
+func (c *conn) retire() bool {
+	if c.ended {
+		return false
+	}
+	c.ended = true
+	c.ses.Unsent(Unsent{})
+	c.unsent = backlog{}
+	c.loop.opts.Host.Remove(c.ses)
+	c.ses.Close()
+	delete(c.loop.conns, c.fd)
+	return true
+}
+
+// Deliver implements Conn.
+func (c *conn) Deliver(result any) {
+	l := c.loop
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended {
+		return
+	}
+	l.delivered = append(l.delivered, delivery{c, result})
+	l.wake()
+}
+
+// Close implements Conn.
+func (c *conn) Close() { c.post(c.end) }
+
+// Do implements Conn.
+func (c *conn) Do(f func()) {
+	c.post(func() {
+		if !c.ended {
+			f()
+		}
+	})
+}
+
+// rawRead and rawWrite call read(2) and write(2) on a non-blocking descriptor without telling the Go scheduler.
+// The calls return within microseconds, so telling it would cost more than it helps.
+func rawRead(fd int32, p []byte) (int, unix.Errno) {
+	data := unsafe.Pointer(unsafe.SliceData(p))
+	n, _, err := unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(data), uintptr(len(p)))
+	return int(n), err
+}
+
+func rawWrite(fd int32, p []byte) (int, unix.Errno) {
+	data := unsafe.Pointer(unsafe.SliceData(p))
+	n, _, err := unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(data), uintptr(len(p)))
+	return int(n), err
+}

@@ -1,0 +1,92 @@
+package netloop
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+)
+
+// patience is how long the tests wait for something that should happen at once.
+const patience = time.Minute
+
+// echo is a session that sends its input back. Its results are functions, which it calls.
+type echo struct{ out []byte }
+
+func (e *echo) Input(data []byte)   { e.out = append(e.out, data...) }
+func (e *echo) HangUp()             {}
+func (e *echo) Resume()             {}
+func (e *echo) Lend([]byte) bool    { return false }
+func (e *echo) Unsent(Unsent)       {}
+func (e *echo) State() State        { return State{Buffered: len(e.out)} }
+func (e *echo) Fail(Failure, error) {}
+func (e *echo) Close()              {}
+
+func (e *echo) Complete(results []any) {
+	for _, f := range results {
+		f.(func())()
+	}
+}
+
+func (e *echo) Output() (out []byte, more bool) {
+	out, e.out = e.out, nil
+	return out, false
+}
+
+type echoHost struct{}
+
+func (echoHost) Accept(Conn, netip.AddrPort, netip.AddrPort) (Session, []byte) { return new(echo), nil }
+func (echoHost) Remove(Session)                                                {}
+func (echoHost) NowMs() int64                                                  { return time.Now().UnixMilli() }
+func (echoHost) Background() (loading, perRequest bool)                        { return false, false }
+
+func testOptions(settings config.Server) Options {
+	return Options{
+		Host: echoHost{}, Network: network.OS(), Settings: config.NewLive(settings),
+		Buffers: budget.New(func() int64 { return settings.BufferLimit }),
+		Logger:  slog.New(slog.DiscardHandler),
+	}
+}
+
+func start(t *testing.T, d Driver) netip.AddrPort {
+	addr, err := d.Start("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { d.Stop(context.Background()) })
+	return addr
+}
+
+func dial(t *testing.T, addr netip.AddrPort) net.Conn {
+	conn, err := net.Dial("tcp", addr.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	conn.SetDeadline(time.Now().Add(patience))
+	return conn
+}
+
+// echoes checks that a connection is served.
+func echoes(t *testing.T, conn net.Conn) {
+	t.Helper()
+	io.WriteString(conn, "hello")
+	got := make([]byte, len("hello"))
+	if _, err := io.ReadFull(conn, got); err != nil || string(got) != "hello" {
+		t.Fatalf("%q, %v", got, err)
+	}
+}
+
+func TestDriver_ServesASessionWithoutALog(t *testing.T) {
+	o := testOptions(config.Default())
+	for _, d := range []Driver{New(o, 2), NewStreams(o)} {
+		echoes(t, dial(t, start(t, d)))
+	}
+}

@@ -1,0 +1,63 @@
+package netloop
+
+// delivery is a result on its way to a session.
+type delivery struct {
+	to     *conn
+	result any
+}
+
+// post runs f on the loop. It returns false if the loop has ended.
+func (l *loop) post(f func()) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended {
+		return false
+	}
+	l.posted = append(l.posted, f)
+	l.wake()
+	return true
+}
+
+// wake wakes the loop to read its mailbox. One signal is enough until the loop has read it. l.mu is held.
+func (l *loop) wake() {
+	if l.awake || l.ended {
+		return
+	}
+	l.awake = true
+	one := [8]byte{1}
+	if _, errno := rawWrite(int32(l.wakeup), one[:]); errno != 0 {
+		l.opts.Logger.Error("wake an event loop", "err", errno)
+	}
+}
+
+// readMail returns results to their sessions and runs posted functions. It returns true if the loop
+// must end.
+func (l *loop) readMail() (stop bool) {
+	var counter [8]byte
+	rawRead(int32(l.wakeup), counter[:])
+	l.mu.Lock()
+	delivered, posted := l.delivered, l.posted
+	l.delivered, l.posted = l.empty[:0], nil
+	l.awake = false
+	stop = l.stopping
+	l.mu.Unlock()
+	l.rest.posted = posted
+	for rest := delivered; len(rest) > 0; {
+		c, results := rest[0].to, l.results[:0]
+		for len(rest) > 0 && rest[0].to == c {
+			results = append(results, rest[0].result)
+			rest = rest[1:]
+		}
+		l.rest.delivered = rest
+		c.complete(results)
+		clear(results)
+		l.results = results
+	}
+	l.rest.delivered, l.rest.posted = nil, nil
+	clear(delivered)
+	l.empty = delivered[:0]
+	for _, f := range posted {
+		f()
+	}
+	return stop
+}

@@ -1,0 +1,106 @@
+package netloop
+
+// Session is the protocol state of one connection. It does no I/O. The driver calls one method at a time, but not
+// always on the same goroutine. Only HangUp may be called concurrently.
+type Session interface {
+	// Input processes received bytes. The driver reuses data afterwards.
+	Input(data []byte)
+	// HangUp is called when the client sends nothing more. It may still read.
+	HangUp()
+	// Complete receives values that were passed to Conn.Deliver, in their order. The driver reuses the slice.
+	Complete(results []any)
+	// Resume continues with unread input. It does nothing unless the flag CanResume is set.
+	Resume()
+	// Lend offers an empty output buffer. A session that has one already returns false.
+	Lend(buf []byte) (taken bool)
+	// Output returns the next replies that are safe to send, or nil. The driver owns the buffer afterwards.
+	// more is false if another call would return nil.
+	Output() (out []byte, more bool)
+	// Unsent reports how much output waits, so that the session can count it and enforce its limits.
+	Unsent(u Unsent)
+	// State returns what the driver needs to know for its next step.
+	State() State
+	// Fail ends the session because of its connection.
+	Fail(why Failure, err error)
+	// Close frees the requests of an ended connection. Complete may still be called afterwards.
+	Close()
+}
+
+// Conn is the driver's side of a connection. It is safe for concurrent use. A session must not call Do or Close
+// of a connection from within its own methods, because they may wait for a session's lock.
+type Conn interface {
+	// Deliver passes the result of work on another goroutine to Session.Complete.
+	Deliver(result any)
+	// Do calls f, now or soon, at a time when no method of the session runs. It may drop f if the connection has
+	// ended.
+	Do(f func())
+	// Close closes the connection soon, without waiting for replies.
+	Close()
+}
+
+// State describes a session at one moment.
+type State struct {
+	Flags
+	Buffered int // bytes of output that Output has not seen yet
+	Held     int // bytes of output that wait for the log
+	// DependsOn is the log position that all output so far needs.
+	DependsOn uint64
+	// HeldUntil is the log position that the oldest held reply needs, if Held > 0.
+	HeldUntil uint64
+	// LastActiveMs is the time of the last request or reply.
+	LastActiveMs int64
+}
+
+// Flags are the conditions of a State. They share one word, so that a State is returned in registers.
+type Flags uint8
+
+const (
+	// Closing: the session ignores further input. The connection ends after the remaining replies.
+	Closing Flags = 1 << iota
+	// Abrupt: a closing session does not want its remaining replies to be sent.
+	Abrupt
+	// Pending: requests are being executed.
+	Pending
+	// Paused: the session has stopped executing its input.
+	Paused
+	// CanResume: a paused session can continue.
+	CanResume
+	// InputFull: the driver must stop reading.
+	InputFull
+	// OutputFull: the driver must take the output before the session can continue.
+	OutputFull
+)
+
+// Is reports whether any of the flags is set.
+func (f Flags) Is(flags Flags) bool { return f&flags != 0 }
+
+// Idle reports whether Output has nothing to wait for: all requests so far have been answered.
+func (s State) Idle() bool { return !s.Is(Pending|Paused) && s.Held == 0 }
+
+// Over reports whether the session is done with its connection, except for output that is ready.
+func (s State) Over() bool {
+	return s.Is(Closing) && (s.Is(Abrupt) || !s.Is(Pending) && s.Held == 0)
+}
+
+// quiet reports whether the client has had enough time to read the last reply.
+func (s State) quiet(h Host) bool { return h.NowMs()-s.LastActiveMs > lingerTime.Milliseconds() }
+
+// Unsent is the output that a client has not received.
+type Unsent struct {
+	Bytes int // in total, including State.Held
+	// Refused is the part that the socket did not take. The session enforces write-timeout for it. It is 0 if
+	// the driver uses deadlines of its own.
+	Refused  int
+	Progress bool // the socket has taken bytes since the last report
+	Enforce  bool // Bytes is large enough to be compared with the limits
+}
+
+// Failure is why a driver ends a session.
+type Failure uint8
+
+const (
+	FailedHandshake   Failure = iota + 1 // of TLS
+	FailedWrite                          // the client is gone, or write-timeout has passed
+	FailedOutputLimit                    // the client reads nothing, and has reached output-limit
+	FailedBufferLimit                    // the client reads nothing, and buffer-limit is nearly used up
+)

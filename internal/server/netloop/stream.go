@@ -1,0 +1,160 @@
+package netloop
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// Streams uses two goroutines per connection. It is necessary for TLS, because crypto/tls blocks,
+// which an event loop must not do. It also serves plain TCP on systems without an event loop.
+type Streams struct {
+	opts *Options
+	ln   net.Listener
+	wg   sync.WaitGroup
+	// refusals limits the number of refused clients that are being sent the reason.
+	refusals chan struct{}
+
+	accepting     context.Context // ends with Stop
+	stopAccepting context.CancelFunc
+
+	mu    sync.Mutex
+	conns map[*streamConn]struct{} // guarded by mu
+	done  bool                     // guarded by mu
+}
+
+// streamReadBytes is the maximum size of one read.
+const streamReadBytes = 16 << 10
+
+// NewStreams returns a driver with two goroutines per connection.
+func NewStreams(o Options) *Streams {
+	d := &Streams{
+		opts:     o.withDefaults(),
+		conns:    make(map[*streamConn]struct{}),
+		refusals: make(chan struct{}, o.MaxLingering),
+	}
+	d.accepting, d.stopAccepting = context.WithCancel(context.Background())
+	return d
+}
+
+// Serve serves a connection that was opened elsewhere. It works without Start, and returns at once. open replaces
+// Host.Accept; if it returns nil, the connection is closed.
+func (d *Streams) Serve(conn net.Conn, open func(Conn) Session) {
+	l := d.newConn(conn)
+	if ses := open(l); ses != nil {
+		d.begin(l, ses)
+	} else {
+		conn.Close()
+	}
+}
+
+// Start implements Driver.
+func (d *Streams) Start(addr string) (netip.AddrPort, error) {
+	ln, err := d.opts.Network.Listen(addr, net.KeepAliveConfig{})
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	d.ln = ln
+	d.wg.Add(1)
+	go d.accept()
+	return addrPortOf(ln.Addr())
+}
+
+func (d *Streams) accept() {
+	defer d.wg.Done()
+	acceptAll(d.accepting, d.ln, d.opts.Logger, d.serve)
+}
+
+func (d *Streams) serve(raw net.Conn, remote, local netip.AddrPort) {
+	l := d.newConn(raw)
+	if d.opts.TLS != nil {
+		l.conn = tls.Server(raw, d.opts.TLS)
+	}
+	ses, refusal := d.opts.Host.Accept(l, remote, local)
+	if ses == nil {
+		d.refuse(raw, refusal)
+		return
+	}
+	d.begin(l, ses)
+}
+
+func (d *Streams) newConn(raw net.Conn) *streamConn {
+	return &streamConn{
+		driver: d, raw: raw, conn: raw,
+		wake: make(chan struct{}, 1), more: make(chan struct{}, 1), gone: make(chan struct{}),
+	}
+}
+
+// begin starts the goroutines of a connection.
+func (d *Streams) begin(l *streamConn, ses Session) {
+	l.ses = ses
+	raw := l.raw
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.done {
+		d.opts.Host.Remove(ses)
+		ses.Close()
+		raw.Close()
+		return
+	}
+	d.conns[l] = struct{}{}
+	d.wg.Add(2)
+	go l.read()
+	go l.write()
+}
+
+// refuse sends a client the reason why it is refused. With TLS, it only closes the connection, because a
+// handshake would be expensive.
+func (d *Streams) refuse(raw net.Conn, text []byte) {
+	if d.opts.TLS != nil {
+		raw.Close()
+		return
+	}
+	select {
+	case d.refusals <- struct{}{}:
+	default:
+		raw.Close()
+		return
+	}
+	d.wg.Go(func() {
+		defer func() { raw.Close(); <-d.refusals }()
+		raw.SetWriteDeadline(time.Now().Add(lingerTime))
+		if _, err := raw.Write(text); err == nil {
+			lingerUntilClosed(raw, raw)
+		}
+	})
+}
+
+// Stop lets every connection answer its requests. It does not wait for clients that read nothing for a
+// second. When ctx ends, it closes all connections.
+func (d *Streams) Stop(ctx context.Context) error {
+	d.stopAccepting()
+	var err error
+	if d.ln != nil {
+		err = d.ln.Close()
+	}
+	d.mu.Lock()
+	d.done = true
+	d.mu.Unlock()
+	d.each((*streamConn).drain)
+	closeStalled := func() { d.each((*streamConn).closeStalled) }
+	cut := func() { d.each((*streamConn).Close) }
+	return errors.Join(err, waitEnded(ctx, &d.wg, closeStalled, cut))
+}
+
+// each calls f for every connection.
+func (d *Streams) each(f func(*streamConn)) {
+	d.mu.Lock()
+	all := make([]*streamConn, 0, len(d.conns))
+	for l := range d.conns {
+		all = append(all, l)
+	}
+	d.mu.Unlock()
+	for _, l := range all {
+		f(l)
+	}
+}

@@ -1,0 +1,295 @@
+package netloop
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// streamConn is one connection of a Streams, with two goroutines. The reader passes input to the
+// session. The writer returns results to the session and sends its output. The reader ends first:
+// when the client sends nothing more, the session is over, or the connection is broken. The writer ends
+// when all requests are answered, and closes the connection.
+type streamConn struct {
+	driver *Streams
+	conn   net.Conn // connection for the session's bytes, with TLS if it is used
+	raw    net.Conn // the TCP socket
+
+	mu        sync.Mutex // guards the session and the fields below
+	ses       Session
+	stopping  bool    // no further input is taken
+	broken    bool    // nothing can be sent any more
+	sending   int     // bytes that the writer is sending
+	taken     int64   // bytes that the client's system had received at the last call of closeStalled
+	unsent    backlog // output that the session has produced while the writer was busy
+	draining  bool    // the driver is stopping
+	logFailed bool    // no more output may be taken from the session
+	room      outputRoom
+	awaits    atomic.Bool // the log will wake the writer
+	checkDue  bool        // a check of room is scheduled, see checkRoomLater
+
+	mail      sync.Mutex // locked after mu; guards the fields below
+	delivered []any
+	ended     bool // the writer has ended; delivered results are processed at once
+
+	written atomic.Int64 // bytes that the writer has sent, before encryption
+
+	wake chan struct{} // capacity 1: wakes the writer
+	more chan struct{} // capacity 1: wakes a reader that waits for room
+	gone chan struct{} // closed when the reader has ended
+}
+
+// Deliver implements Conn.
+func (l *streamConn) Deliver(result any) {
+	l.mail.Lock()
+	l.delivered = append(l.delivered, result)
+	ended := l.ended
+	l.mail.Unlock()
+	if ended {
+		l.mu.Lock()
+		l.completeDelivered()
+		l.mu.Unlock()
+		return
+	}
+	signal(l.wake)
+	signal(l.more)
+}
+
+// completeDelivered returns delivered results to the session. l.mu is held.
+func (l *streamConn) completeDelivered() {
+	l.mail.Lock()
+	delivered := l.delivered
+	l.delivered = nil
+	l.mail.Unlock()
+	if len(delivered) > 0 {
+		l.ses.Complete(delivered)
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Close implements Conn.
+func (l *streamConn) Close() {
+	l.mu.Lock()
+	l.broken = true
+	signal(l.more)
+	l.mu.Unlock()
+	l.raw.Close()
+	signal(l.wake)
+}
+
+// Do implements Conn.
+func (l *streamConn) Do(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f()
+}
+
+// drain ends the reader, and the writer after all requests are answered.
+func (l *streamConn) drain() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stopping, l.draining = true, true
+	l.raw.SetReadDeadline(time.Unix(1, 0))
+	signal(l.more)
+}
+
+// closeStalled closes the connection if replies are waiting, the client has received nothing since the last call,
+// and no request is being executed.
+func (l *streamConn) closeStalled() {
+	taken := l.received()
+	l.mu.Lock()
+	stuck := l.sending > 0 && taken == l.taken && !l.ses.State().Is(Pending)
+	l.taken = taken
+	l.mu.Unlock()
+	if stuck {
+		l.Close()
+	}
+}
+
+// read passes input to the session until the connection ends.
+func (l *streamConn) read() {
+	defer l.driver.wg.Done()
+	defer close(l.gone)
+	if !l.handshake() {
+		return
+	}
+	buf := make([]byte, streamReadBytes)
+	for {
+		n, err := l.conn.Read(buf)
+		if err != nil {
+			if !errors.Is(err, io.EOF) && !errors.Is(err, os.ErrDeadlineExceeded) {
+				l.breakOff()
+			}
+			l.ses.HangUp()
+			return
+		}
+		if !l.feed(buf[:n]) {
+			l.discard()
+			return
+		}
+	}
+}
+
+// discard reads and ignores input after the end of the session, because some clients send everything before
+// they read the last replies.
+func (l *streamConn) discard() {
+	l.mu.Lock()
+	st := l.ses.State()
+	useful := st.Is(Closing) && !st.Is(Abrupt) && !l.stopping && !l.broken
+	l.mu.Unlock()
+	if useful {
+		io.Copy(io.Discard, l.raw) // linger ends it
+	}
+}
+
+// feed passes data to the session and waits until it accepts more. It returns false if there must be no
+// more input.
+func (l *streamConn) feed(data []byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ses.Input(data)
+	for {
+		st := l.advance()
+		switch {
+		case l.over(st):
+			return false
+		case l.crowded(st):
+			l.checkRoomLater()
+		case !st.Is(InputFull):
+			return true
+		}
+		l.mu.Unlock()
+		<-l.more
+		l.mu.Lock()
+		l.completeDelivered()
+	}
+}
+
+// over reports whether no more input is accepted. l.mu is held.
+func (l *streamConn) over(st State) bool { return st.Is(Closing) || l.stopping || l.broken }
+
+// unread returns the size of the output that the client has not received. l.mu is held.
+func (l *streamConn) unread(st State) int {
+	return l.sending + l.unsent.len() + st.Buffered + st.Held
+}
+
+// crowded reports whether there is so much output that the session must wait. l.mu is held.
+func (l *streamConn) crowded(st State) bool { return l.unread(st) >= l.room.size() }
+
+// advance lets the session continue while there is room for its output, and returns its state. l.mu is held.
+func (l *streamConn) advance() State {
+	st := l.settle()
+	for !l.crowded(st) && !l.broken {
+		if st.Is(OutputFull) {
+			st = l.stash()
+		}
+		if !st.Is(CanResume) {
+			break
+		}
+		l.ses.Resume()
+		st = l.settle()
+	}
+	l.ses.Unsent(Unsent{Bytes: l.unread(st)}) // the writer cannot count it while the client reads nothing
+	signal(l.wake)
+	return st
+}
+
+// output takes the next replies from the session, or returns nil. l.mu is held.
+func (l *streamConn) output() []byte {
+	if l.logFailed {
+		return nil
+	}
+	out, _ := l.ses.Output()
+	return out
+}
+
+// stash saves the session's output while the writer is busy, as far as the log is safe. l.mu is held.
+func (l *streamConn) stash() State {
+	for out := l.output(); out != nil; out = l.output() {
+		if !l.unsent.add(out) {
+			l.ses.Lend(out[:0])
+		}
+	}
+	st := l.ses.State()
+	if st.Held > 0 && !l.awaits.Swap(true) {
+		l.driver.opts.Log.NotifyDurable(st.HeldUntil, func() {
+			l.awaits.Store(false)
+			signal(l.wake)
+		})
+	}
+	return st
+}
+
+// checkRoomLater schedules a check of a client that has used up its room, after it has had time to read. l.mu is
+// held.
+func (l *streamConn) checkRoomLater() {
+	if l.checkDue {
+		return
+	}
+	l.checkDue = true
+	time.AfterFunc(l.room.nextCheck(), func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.checkDue = false
+		if st := l.ses.State(); !l.over(st) && l.unread(st)-st.Held >= l.room.size() {
+			if why, err := l.room.check(l.driver.opts, l.received()); err != nil {
+				l.ses.Fail(why, err)
+			}
+		}
+		signal(l.more)
+	})
+}
+
+// received returns how many bytes the client's system has received.
+func (l *streamConn) received() int64 {
+	return l.written.Load() - int64(unackedOf(l.raw))
+}
+
+// breakOff marks the connection as broken.
+func (l *streamConn) breakOff() {
+	l.mu.Lock()
+	l.broken = true
+	l.mu.Unlock()
+}
+
+// handshake does the TLS handshake.
+func (l *streamConn) handshake() bool {
+	secure, ok := l.conn.(*tls.Conn)
+	if !ok {
+		return true
+	}
+	l.raw.SetDeadline(time.Now().Add(l.driver.opts.Settings.Current().HandshakeTimeout))
+	err := secure.Handshake()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err != nil && !l.stopping:
+		l.ses.Fail(FailedHandshake, err)
+		l.broken = true
+	case l.stopping:
+		l.broken = true
+	default:
+		l.raw.SetDeadline(time.Time{})
+	}
+	return !l.broken
+}
+
+// settle makes the session's writes safe before their replies are sent. l.mu is held.
+func (l *streamConn) settle() State {
+	st := l.ses.State()
+	if err := l.driver.opts.Log.Settle(st.DependsOn); err != nil {
+		l.broken, l.logFailed = true, true
+	}
+	return st
+}

@@ -1,0 +1,142 @@
+package netloop
+
+import (
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+)
+
+// write sends the session's output, and finally closes the connection.
+func (l *streamConn) write() {
+	defer l.driver.wg.Done()
+	defer l.end()
+	var spare []byte
+	gone := l.gone
+	for {
+		select {
+		case <-l.wake:
+		case <-gone:
+			gone = nil // from now on, only the remaining results matter
+		}
+		out, last := l.take(spare, gone == nil)
+		if len(out) > 0 && !l.send(out) {
+			l.fail()
+			return
+		}
+		if last {
+			l.linger()
+			return
+		}
+		if spare = out; cap(spare) > keepBufferBytes {
+			spare = nil
+		}
+	}
+}
+
+// linger waits until the client closes its side. It returns at once if the client has no more replies to
+// read.
+func (l *streamConn) linger() {
+	l.mu.Lock()
+	l.stopping = true // this ends the reader
+	st := l.ses.State()
+	lingers := !l.broken && !st.Is(Abrupt) && !(l.draining && st.quiet(l.driver.opts.Host))
+	l.raw.SetReadDeadline(time.Unix(1, 0))
+	signal(l.more)
+	l.mu.Unlock()
+	<-l.gone
+	if lingers {
+		lingerUntilClosed(l.conn, l.raw)
+	}
+}
+
+// take returns delivered results to the session and lets it continue. Then it takes the next output to send.
+// If that is the session's buffer, spare replaces it. last is true if there will be no more output.
+func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.completeDelivered()
+	if l.ses.State().Held < l.room.size() {
+		l.ses.Resume()
+	}
+	l.settle()
+	if l.unsent.len() == 0 {
+		out = l.output()
+		l.ses.Lend(spare[:0])
+		l.room = outputRoom{taken: l.room.taken}
+	}
+	st := l.stash()
+	if out == nil {
+		out = l.unsent.next()
+		l.unsent.took(len(out))
+	}
+	l.sending = len(out)
+	unread := l.unread(st)
+	l.ses.Unsent(Unsent{Bytes: unread, Enforce: unread > budget.Small})
+	st = l.ses.State() // a limit may have ended the session
+	if st.Is(Abrupt) {
+		return nil, true
+	}
+	if l.unsent.len() > 0 || st.Is(CanResume) && st.Held < l.room.size() {
+		signal(l.wake) // there is more output, or the session was only waiting for space
+	}
+	signal(l.more)
+	return out, l.broken || l.unsent.len() == 0 && (st.Over() || readerGone && st.Idle())
+}
+
+// send sends out to the client. It returns false if the connection is broken.
+func (l *streamConn) send(out []byte) bool {
+	c := l.driver.opts.Settings.Current()
+	for len(out) > 0 {
+		if c.WriteTimeout > 0 {
+			l.raw.SetWriteDeadline(time.Now().Add(c.WriteTimeout))
+		}
+		n, err := l.conn.Write(out[:min(len(out), streamWriteBytes)])
+		if err != nil {
+			return false
+		}
+		l.written.Add(int64(n))
+		out = out[n:]
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.sending = 0
+	l.ses.Unsent(Unsent{Bytes: l.unread(l.ses.State())})
+	return true
+}
+
+// streamWriteBytes is the maximum size of one write, so that closeStalled can see whether the client receives
+// anything.
+const streamWriteBytes = 64 << 10
+
+// fail wakes a reader that waits for space in the session, because the connection is broken.
+func (l *streamConn) fail() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ses.Fail(FailedWrite, errors.New("the client did not read its replies in time, or has disconnected"))
+	l.broken = true
+	signal(l.more)
+}
+
+// end closes the connection and removes it from the host after the reader has ended.
+func (l *streamConn) end() {
+	l.conn.Close()
+	l.mu.Lock()
+	l.broken = true
+	signal(l.more)
+	l.mu.Unlock()
+	<-l.gone
+	d := l.driver
+	d.mu.Lock()
+	delete(d.conns, l)
+	d.mu.Unlock()
+	d.opts.Host.Remove(l.ses)
+	l.mail.Lock()
+	l.ended = true
+	l.mail.Unlock()
+	l.mu.Lock()
+	l.completeDelivered()
+	l.ses.Close()
+	l.ses.Unsent(Unsent{})
+	l.mu.Unlock()
+}
