@@ -180,10 +180,7 @@ func (a *admin) users(ctx context.Context, r *wire.AdminRequest) ([]byte, error)
 		if !slices.ContainsFunc(users, func(u wire.AdminUser) bool { return u.Role == "admin" }) {
 			return nil, errNoAdmin
 		}
-		op := &meta.SetUsers{Document: r.Document}
-		if a.meta.agreedVersion() >= versionUsersSeen {
-			op.Seen = r.Seen
-		}
+		op := &meta.SetUsers{Document: r.Document, Seen: r.Seen}
 		result, err := a.meta.propose(ctx, op)
 		if err != nil {
 			return nil, &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}

@@ -12,18 +12,9 @@ import (
 // Versions of the peer protocol that brought messages which older nodes cannot read. They are sent once [metaReplica.agreedVersion] is as
 // high.
 const (
-	versionReadRounds = 2  // package replica, rounds.go
-	versionStepBack   = 5  // package command, StepBack
-	versionLeaps      = 9  // package command, MarkLeap
-	versionLimits     = 10 // package command, AppendLimits
-	versionCheck      = 7  // package command, AppendCheck
-	versionCall       = 8  // command.AppendCall and its relatives
-	versionDatabases  = 8  // package command, AppendFlush of one database
-	versionLibraries  = 8  // package meta, SetLibraries
-	versionSplits     = 8  // package meta, Split, and package command, AppendSplit
-	versionUsersSeen  = 8  // package meta, SetUsers.Seen
-	versionReplies    = 10 // package command, KeepReplies
-	versionOrigin     = 10 // package server, VEGA AS ADMIN
+	versionLimits  = 10 // package command, AppendLimits
+	versionReplies = 10 // package command, KeepReplies
+	versionOrigin  = 10 // package server, VEGA AS ADMIN
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
@@ -34,10 +25,6 @@ const settingAgreed = "peer-protocol"
 // must not be sent to peers or proposed to a group.
 func (m *metaReplica) agreedVersion() uint8 { return agreedVersion(m.view.Load()) }
 
-// MayCall reports whether entries may contain whole commands and values of all types (command.AppendCall, command.AppendStore), because all nodes
-// know them.
-func (n *Node) MayCall() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionCall }
-
 // MayLimit reports whether entries may contain limits (command.AppendLimits), because all nodes know them.
 func (n *Node) MayLimit() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionLimits }
 
@@ -45,9 +32,6 @@ func (n *Node) MayLimit() bool { return !n.clustered.Load() || n.meta.agreedVers
 func (n *Node) KeepsReplies() bool {
 	return !n.clustered.Load() || n.meta.agreedVersion() >= versionReplies
 }
-
-// MayCheck reports whether entries may contain checks (command.AppendCheck), because all nodes know them.
-func (n *Node) MayCheck() bool { return !n.clustered.Load() || n.meta.agreedVersion() >= versionCheck }
 
 // MayNameClients reports whether all nodes accept the name and address of an administrator in VEGA AS.
 func (n *Node) MayNameClients() bool {

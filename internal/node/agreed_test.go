@@ -8,7 +8,7 @@ import (
 )
 
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
-	c := &peers{t: t, version: 1}
+	c := &peers{t: t, version: transport.OldestVersion}
 	for range 3 {
 		c.add(wal.Always)
 	}
@@ -16,7 +16,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 	c.put("key", "value")
 	for i := range c.nodes {
 		for _, n := range c.nodes {
-			if v := n.meta.agreedVersion(); v != 1 {
+			if v := n.meta.agreedVersion(); v != transport.OldestVersion {
 				t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
 			}
 		}
@@ -25,7 +25,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		c.start(i)
 		// Any node may lead the meta group, so the test does not wait for the controller.
 		view := c.nodes[i].meta.view.Load()
-		if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != 1) {
+		if op := c.nodes[i].cluster.raiseVersion(view); i < 2 && (op != nil || agreedVersion(view) != transport.OldestVersion) {
 			t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, agreedVersion(view), op)
 		}
 		c.settled(3)

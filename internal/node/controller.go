@@ -96,9 +96,7 @@ func (c *controller) run(stop <-chan struct{}) {
 		}
 		c.fillAlive(&v, view, time.Since(since) < firstImpressions)
 		v.MaxMoves, _ = strconv.Atoi(settingOf(view, settingMaxMoves))
-		if agreedVersion(view) >= versionSplits {
-			v.PerNode, _ = strconv.Atoi(settingOf(view, settingPerNode))
-		}
+		v.PerNode, _ = strconv.Atoi(settingOf(view, settingPerNode))
 		if grace, err := time.ParseDuration(settingOf(view, settingReplaceAfter)); err == nil {
 			v.GraceMs = grace.Milliseconds()
 		}

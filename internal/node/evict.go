@@ -270,10 +270,7 @@ func (e *evictor) sharedWith(peer ring.NodeID) (shared []*Partition, data int64)
 // its writes was applied.
 func (e *evictor) delete(victims []candidate) (applied bool) {
 	n := e.n
-	flags := command.IfVersion
-	if n.MayCall() { // older nodes do not know the option
-		flags |= command.Evicted
-	}
+	flags := command.IfVersion | command.Evicted
 	most := 256 << 10 // bytes of an entry, before its last key
 	if n.opts.MaxRecordBytes > 0 {
 		most = min(most, int(n.opts.MaxRecordBytes/4))

@@ -19,9 +19,6 @@ import (
 // flushPatience is how long Flush waits for partitions without a leader.
 const flushPatience = 10 * time.Second
 
-// errOldNodes refuses what older nodes do not know: the deletion of one database, and function libraries. Never change it.
-var errOldNodes = &wire.Error{Status: wire.Unavailable, Text: "this command has to wait until all nodes of the cluster are upgraded; nothing was changed"}
-
 // Flush deletes the entries of one database, or of all (database.All), in a cluster those of all nodes. On a single
 // node, this is one write to the log, so it happens completely or not at all. In a cluster, the leader of each
 // partition flushes it; after an error, some partitions may have been flushed. Flush waits until the deletion is as
@@ -37,9 +34,6 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 	if look(); !n.clustered.Load() {
 		_, err := n.flushLed(ctx, db, left, known)
 		return err
-	}
-	if db != database.All && n.meta.agreedVersion() < versionDatabases {
-		return errOldNodes
 	}
 	ctx, cancel := context.WithTimeout(ctx, flushPatience)
 	defer cancel()
@@ -74,7 +68,7 @@ func (n *Node) flushAt(ctx context.Context, member ring.NodeID, db int, partitio
 	if !slices.ContainsFunc(partitions, func(p int) bool { leader, _ := n.cluster.leaders.get(groupID(p)); return leader == member }) {
 		return nil, nil
 	}
-	kind, request := uint8(callFlush), append([]int{-known}, partitions...) // older nodes ignore negative numbers
+	kind, request := uint8(callFlush), append([]int{-known}, partitions...)
 	if db != database.All {
 		kind, request = callFlushOne, append([]int{db}, request...)
 	}

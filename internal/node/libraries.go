@@ -69,9 +69,6 @@ func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libr
 	if n.cluster == nil {
 		return libraryError(n.libraries.set(by, op))
 	}
-	if n.clustered.Load() && n.meta.agreedVersion() < versionLibraries {
-		return errOldNodes
-	}
 	ctx, cancel := context.WithTimeout(ctx, 2*callPatience)
 	defer cancel()
 	var result meta.Result

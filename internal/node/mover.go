@@ -32,7 +32,6 @@ func (w *worker) mind() {
 	if view == nil || !w.n.ready.Load() {
 		return
 	}
-	w.host.ReadByHeartbeat(agreedVersion(view) < versionReadRounds)
 	w.lookForImpediment()
 	others := w.others()
 	var reports []meta.GroupReport

@@ -114,7 +114,7 @@ func (n *Node) findOldKeys(o *oldKeys, withUnsure bool) {
 
 // keepInDatabaseZero renames keys, if this node can write to their partition.
 func (n *Node) keepInDatabaseZero(p *Partition, keys [][]byte) {
-	if len(keys) == 0 || !n.Leads(p) || !n.MayCall() {
+	if len(keys) == 0 || !n.Leads(p) {
 		return
 	}
 	n.logger.Warn("keys from a release without numbered databases look like keys of other databases, and "+

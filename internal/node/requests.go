@@ -48,8 +48,8 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 		return err
 	}
 	logTime := p.view.LogTime()
-	logTime.StampEntry(entry, now, logTime.Ahead(now) && r.meta.agreedVersion() >= versionStepBack)
-	if logTime.Behind(now) && r.meta.agreedVersion() >= versionLeaps {
+	logTime.StampEntry(entry, now, logTime.Ahead(now))
+	if logTime.Behind(now) {
 		command.MarkLeap(entry)
 	}
 	if (command.HasSessions(entry) || p.needsRoom(entry)) && r.meta.agreedVersion() >= versionReplies {

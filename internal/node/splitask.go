@@ -15,9 +15,6 @@ var errOnlyPartition = &wire.Error{Status: wire.InvalidArgument, Text: "the clus
 // split asks for the split of a partition in the middle of its slots.
 func (a *admin) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.meta.view.Load()
-	if agreedVersion(view) < versionSplits {
-		return nil, &wire.Error{Status: wire.Unsupported, Text: "splits have to wait until all nodes of the cluster are upgraded"}
-	}
 	slots := view.Slots()
 	if partition >= slots.Len() {
 		return nil, &wire.Error{Status: wire.InvalidArgument, Text: fmt.Sprintf("there are partitions 0 to %d", slots.Len()-1)}

@@ -81,7 +81,6 @@ func newWorker(n *Node, seed uint64) *worker {
 		TickMs: tickMs, ElectionTicks: electionTicks, HeartbeatTicks: heartbeatTicks,
 		KeepBytes: cmp.Or(n.opts.Cluster.KeepBytes, keepBytes), TotalKeepBytes: n.opts.keepTotal(), Seed: seed, Logger: raftLogger{n.logger},
 	}, 0)
-	w.host.ReadByHeartbeat(true) // until the protocol versions of the peers are known
 	return w
 }
 

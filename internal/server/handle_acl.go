@@ -272,7 +272,7 @@ func (s *Server) tryChangeUsers(ctx context.Context, edit func(users *auth.Users
 		return err
 	}
 	if s.hasNode() && !s.node.MayNameClients() && hasCategories(document) { // both came with one version
-		return errOldNodes
+		return &resp.Error{Code: "ERR", Text: "this command has to wait until all nodes of the cluster are upgraded"}
 	}
 	request := wire.AdminRequest{Op: wire.AdminUsers, Document: document, Seen: wire.UsersMark(seen)}
 	_, err = s.node.Admin(ctx, request.Append(nil))

@@ -72,9 +72,6 @@ func (s *nativeSession) swapDatabases(req *wire.Request, c *redisCommand) error 
 	if err := s.srv.node.Leader(c.p); err != nil {
 		return err
 	}
-	if !s.srv.node.MayCall() {
-		return errOldNodes
-	}
 	entry := command.AppendSwap(beginEntry(s.enc[:0], req), a, b)
 	s.keepEncoded(entry)
 	return s.submit(req, c.p, entry, commandReply{spec: c.spec, proto: c.proto})

@@ -351,9 +351,6 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 			return nil, err
 		}
 	}
-	if s.clustered && !s.srv.node.MayCall() {
-		return nil, errOldNodes
-	}
 	switch {
 	case spec.Group == "scripting":
 		j.run, err = s.srv.scripts.parseEval(spec, args)

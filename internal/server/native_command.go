@@ -306,9 +306,6 @@ func (s *nativeSession) writeCommand(req *wire.Request, c *redisCommand) error {
 	entry := beginEntry(s.enc[:0], req)
 	command.SetValueLimit(entry, s.srv.live.Current().MaxValueBytes)
 	if c.spec.IsCall() {
-		if !s.srv.node.MayCall() {
-			return errOldNodes
-		}
 		command.SetProto(entry, c.proto)
 	}
 	entry, err := c.encode(entry, s.now)

@@ -33,7 +33,6 @@ var (
 	errWatchPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no such partition"}
 	errWatchKey       = &wire.Error{Status: wire.TooLarge, Text: "a watched key or prefix may have 2 KiB"}
 	errWatchRoom      = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another watch"}
-	errOldWatch       = &wire.Error{Status: wire.Unsupported, Text: "watching has to wait until all nodes of the cluster are upgraded"}
 )
 
 // decodeWatch reads a WATCH, and checks the user's right to all keys that it can show.
@@ -73,9 +72,6 @@ func (s *nativeSession) watch(req *wire.Request) error {
 		p = s.srv.partitions[b.Partition]
 	}
 	if s.clustered {
-		if !s.srv.node.MayCall() {
-			return errOldWatch
-		}
 		if err := s.srv.node.Leader(p); err != nil {
 			return err
 		}

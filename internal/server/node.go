@@ -45,8 +45,6 @@ type dataNode interface {
 	NotifyDurable(pos uint64, f func())
 	Flush(ctx context.Context, db int) error
 	SwapDatabases(ctx context.Context, a, b int, by *command.Session) error
-	MayCheck() bool
-	MayCall() bool
 	MayNameClients() bool
 	MayLimit() bool
 	GrowthLimit() int64

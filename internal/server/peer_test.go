@@ -17,7 +17,6 @@ import (
 // peer stands in for one node of a cluster. The data is that of a lone node, but who
 // leads what, when writes are committed and when reads have leave is up to the test.
 type peer struct {
-	old bool // there are nodes of the last version
 	*node.Node
 
 	name      string // its identity; "": the inner node's
@@ -77,9 +76,6 @@ func (p *peer) Identity() (nodeID, clusterID string) {
 	}
 	return nodeID, clusterID
 }
-
-// MayCall is false while there are nodes of an older version.
-func (p *peer) MayCall() bool { return !p.old }
 
 func (p *peer) Clustered() bool {
 	p.mu.Lock()

@@ -390,9 +390,6 @@ func (s *respSession) route(spec *command.Spec, args [][]byte) error {
 	if err := s.srv.node.Leader(s.routed.p); err != nil {
 		return s.keyError(err, slot)
 	}
-	if spec.IsCall() && !s.srv.node.MayCall() {
-		return errOldNodes
-	}
 	return nil
 }
 

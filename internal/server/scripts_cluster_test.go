@@ -194,7 +194,6 @@ func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
 	cluster := realCluster(t, wal.EverySec)
 	single, _ := scriptClient(t, harnessOptions{})
 	for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {
-		single.await("the newest protocol", func() bool { return pair[0].node.MayCall() && pair[1].node.MayCall() })
 		first, second := newNativeClient(t, pair[0]), newNativeClient(t, pair[1])
 		second.session = first.session
 		load, remove := []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"}, []string{"FUNCTION", "DELETE", "lib"}

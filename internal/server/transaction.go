@@ -58,7 +58,6 @@ var (
 	errTooManyWatched      = resp.Errorf("ERR", "too many watched keys: a connection may have %d", maxWatchedKeys)
 	errTwoPartitions       = &resp.Error{Code: "CROSSSLOT", Text: "Keys in request don't hash to the same slot: in a cluster, the keys of a transaction must be in one partition"}
 	errJoinedMeanwhile     = &resp.Error{Code: "TRYAGAIN", Text: "the node has just joined a cluster, and the transaction was not executed: send it again"}
-	errOldNodes            = &resp.Error{Code: "ERR", Text: "this command has to wait until all nodes of the cluster are upgraded"}
 )
 
 func transactionHandlers() map[string]handler {
@@ -150,8 +149,6 @@ func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) err
 		return errNotInMulti
 	case t.bytes+size > int(s.srv.live.Current().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
-	case s.clustered && !s.srv.node.MayCall() && (spec.IsCall() || spec.Kind == command.KindScript || spec.Group == "pubsub" || needsJob(spec)):
-		return errOldNodes // a read is an entry of the log here, too
 	case !keyed && aboutAllKeys(spec) && (s.clustered || s.forwards != nil):
 		if _, err := listedSlot(s.slots(), spec, args); err != nil {
 			return err
@@ -242,9 +239,6 @@ func handleWatch(s *respSession, _ *command.Spec, args [][]byte) {
 	}
 	if s.clustered {
 		err := t.join(s)
-		if err == nil && !s.srv.node.MayCheck() {
-			err = errOldNodes
-		}
 		if err != nil {
 			writeError(&s.w, err)
 			return

@@ -228,16 +228,3 @@ func TestExec_IsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
 		}
 	}
 }
-
-// A node of the last version would halt at an entry that it does not know.
-func TestExec_TransactionsKeepToWhatOldNodesKnow(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	p.old = true
-	c := h.connect()
-	key := h.keyIn(0)
-	for _, command := range []string{"HGET " + key + " f", "HSET " + key + " f v", "EVAL x 1 " + key, "PUBLISH c m"} {
-		if got, want := c.input("MULTI\r\n"+command+"\r\nDISCARD\r\n"), "+OK\r\n-ERR this command has to wait until all nodes of the cluster are upgraded\r\n+OK\r\n"; got != want {
-			t.Errorf("%s: %q", command, got)
-		}
-	}
-}

@@ -7,9 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 )
 
-// MayCheck is true, because all nodes of the fake cluster know WATCH.
-func (p *peer) MayCheck() bool { return true }
-
 func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 	const aborted = "+OK\r\n+QUEUED\r\n*-1\r\n"
 	for name, move := range map[string]func(*peer){

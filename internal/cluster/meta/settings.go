@@ -81,7 +81,7 @@ func (s *State) Setting(key string) string {
 // must check the text.
 type SetUsers struct {
 	Document string `json:"document"`
-	// Seen is wire.UsersMark of the users that the proposer has seen; "": it does not matter. Older versions do not know it.
+	// Seen is wire.UsersMark of the users that the proposer has seen; "": it does not matter.
 	Seen string `json:"seen,omitempty"`
 }
 

@@ -41,11 +41,10 @@ type Host struct {
 	order []*Raft // sorted by group
 	dirty []*Raft
 
-	rounds         rounds
-	heartbeatReads bool // see ReadByHeartbeat
-	crowded        bool // the groups' logs take more memory than TotalKeepBytes
-	impediment     impediment
-	beats          beats
+	rounds     rounds
+	crowded    bool // the groups' logs take more memory than TotalKeepBytes
+	impediment impediment
+	beats      beats
 
 	batch    uint64 // number of the newest batch of records
 	durable  uint64 // number of the newest durable batch

@@ -68,10 +68,6 @@ func (h *Host) Read(group uint32, w ReadWaiter, lease bool) bool {
 	return true
 }
 
-// ReadByHeartbeat makes leaders confirm every read with Raft's heartbeats. That costs more than read
-// rounds, but is necessary while some peers run an older version.
-func (h *Host) ReadByHeartbeat(on bool) { h.heartbeatReads = on }
-
 // ReadAt calls w.Done when index is applied here.
 func (h *Host) ReadAt(group uint32, index uint64, w ReadWaiter) bool {
 	r := h.rafts[group]
@@ -92,7 +88,7 @@ func (r *Raft) startReads() {
 	if len(q.fresh) == 0 || r.lead == 0 || r.untold() {
 		return
 	}
-	if r.role == raft.StateLeader && !q.lease && !r.host.heartbeatReads {
+	if r.role == raft.StateLeader && !q.lease {
 		r.askNext()
 		return
 	}

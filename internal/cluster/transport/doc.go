@@ -102,27 +102,13 @@
 // and calls of package node, the messages of package replica, and the entries that packages meta and command put into the groups'
 // logs.
 //
-//	1  the first
-//	2  package replica: one question to each node confirms reads of many groups (rounds.go)
-//	3  package node: new nodes tell each other their seeds (bootstrap.go); a join that is refused because another member has the
-//	   address says so in a field of its own. Older nodes ignore both fields
-//	4  connections for requests of clients (requests.go); an older node refuses them
-//	5  package node: nodes tell when they reach their memory limit, and ask each other to flush partitions;
-//	   package command: entries that set log time back (StepBack)
-//	6  heartbeats, votes and read rounds have a connection of their own (urgent.go)
-//	7  package command: entries with checks, for transactions with watched keys (AppendCheck)
-//	8  package command: entries with whole commands, with values of all types and with several sessions (AppendCall, AppendTime,
-//	   AppendStore, AppendOnce), and entries that empty one database (AppendFlush) or exchange
-//	   two (AppendSwap); package node: the call for the latter;
-//	   packages meta and node: function libraries (SetLibraries), and users that replace only those that the proposer has seen (SetUsers)
-//	9  snapshots with streams have format version 4; an older node refuses them until it is upgraded. Package command: AppendLend and
-//	   AppendTake, which stay in the log of a single node
-//	   package command: entries that make the log time leap (MarkLeap)
+//	9  the oldest that this build speaks
 //	10 package command: entries with limits (AppendLimits);
 //	   package node: flags for memory in frames of leaders, which older nodes ignore;
 //	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
 //	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots,
 //	   within the limits of the node (SetRoom)
+//	11 package server: a proxy port sends a whole request as one native frame
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records the highest version that all
 // members speak (package node, agreed.go). From then on a node that does not speak it is refused, and told why.

@@ -207,7 +207,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 			conns.Go(func() {
 				defer c.Close()
 				if _, err := readHello(c); err == nil {
-					c.Write((&answer{version: 1, node: nodeID(3), cluster: testCluster}).append(nil))
+					c.Write((&answer{version: OldestVersion, node: nodeID(3), cluster: testCluster}).append(nil))
 					io.Copy(io.Discard, c)
 				}
 			})

@@ -28,6 +28,7 @@ func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
 		text   string
 	}{
 		"a version from the future":    {func(h *hello) { h.lowest, h.highest = NewestVersion+1, 99 }, WrongVersion, "upgrade this node first"},
+		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 1, 8 }, WrongVersion, "this cluster needs 9: start this node with a newer release"},
 		"no node id":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node id"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames to whom it concerns":   {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
@@ -99,8 +100,8 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 		answer answer
 		want   string
 	}{
-		"another node":         {answer{version: 1, node: nodeID(8), cluster: testCluster}, "not " + nodeID(3).String()},
-		"another cluster":      {answer{version: 1, node: nodeID(3), cluster: ring.NodeID{1}}, "another cluster"},
+		"another node":         {answer{version: OldestVersion, node: nodeID(8), cluster: testCluster}, "not " + nodeID(3).String()},
+		"another cluster":      {answer{version: OldestVersion, node: nodeID(3), cluster: ring.NodeID{1}}, "another cluster"},
 		"a version not wanted": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -379,12 +380,12 @@ func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 
 func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	b := newBook()
-	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = 1 })
+	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = OldestVersion })
 	newer := startNode(t, b, 2)
 	sendUntilHeard(t, older, newer, "hello")
 	sendUntilHeard(t, newer, older, "hello")
-	if a, z := older.Version(newer.id), newer.Version(older.id); a != 1 || z != 1 {
-		t.Errorf("they speak versions %d and %d, want 1", a, z)
+	if a, z := older.Version(newer.id), newer.Version(older.id); a != OldestVersion || z != OldestVersion {
+		t.Errorf("they speak versions %d and %d, want %d", a, z, OldestVersion)
 	}
 	if v := newer.Version(nodeID(9)); v != 0 {
 		t.Errorf("version %d of a node that was never met", v)
@@ -395,7 +396,7 @@ func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgrad
 	b := newBook()
 	refused := make(chan *RefusedError, 100)
 	older := startNode(t, b, 1, func(o *Options) {
-		o.NewestVersion = 1
+		o.NewestVersion = OldestVersion
 		o.Refused = func(err *RefusedError) {
 			select {
 			case refused <- err:
@@ -403,9 +404,9 @@ func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgrad
 			}
 		}
 	})
-	newer := startNode(t, b, 2, func(o *Options) { o.AgreedVersion = func() uint8 { return 2 } })
+	newer := startNode(t, b, 2, func(o *Options) { o.AgreedVersion = func() uint8 { return 10 } })
 	older.Send(newer.id, []byte("hello"))
-	if err := <-refused; err.Code != WrongVersion || !strings.Contains(err.Text, "this cluster needs 2: start this node with a newer release") {
+	if err := <-refused; err.Code != WrongVersion || !strings.Contains(err.Text, "this cluster needs 10: start this node with a newer release") {
 		t.Errorf("refused with %v", err)
 	}
 	newer.Send(older.id, []byte("hello"))

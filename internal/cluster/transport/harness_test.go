@@ -231,7 +231,7 @@ func dialRaw(t *testing.T, addr string) net.Conn {
 
 // validHello is one that the node takes.
 func validHello(to *testNode, what purpose) hello {
-	return hello{lowest: 1, highest: 1, purpose: what, cluster: testCluster, from: nodeID(0xee), to: to.id, boot: 9}
+	return hello{lowest: OldestVersion, highest: NewestVersion, purpose: what, cluster: testCluster, from: nodeID(0xee), to: to.id, boot: 9}
 }
 
 // shake says hello and returns the answer.

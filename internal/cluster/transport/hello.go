@@ -27,7 +27,7 @@ const (
 	purposeSnapshot purpose = 2
 	purposeCall     purpose = 3
 	purposeRequests purpose = 4
-	purposeUrgent   purpose = 5 // from version 6 on
+	purposeUrgent   purpose = 5
 )
 
 func (p purpose) String() string {

@@ -67,7 +67,7 @@ func (p *peer) run(ctx context.Context) {
 		if err == nil {
 			p.version.Store(uint32(a.version))
 			p.up(addr)
-			end := p.startUrgent(ctx, addr, a.version)
+			end := p.startUrgent(ctx, addr)
 			err = p.stream(ctx, c, &p.queue)
 			end()
 			c.release()

@@ -28,10 +28,7 @@ func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 }
 
 // startUrgent keeps a connection for urgent frames until the function that it returns is called.
-func (p *peer) startUrgent(ctx context.Context, addr string, version uint8) (end func()) {
-	if version < versionUrgent {
-		return func() {}
-	}
+func (p *peer) startUrgent(ctx context.Context, addr string) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	p.t.tasks.Go(func() {

@@ -39,17 +39,6 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	z.waitFor(t, "behind", 1)
 }
 
-func TestUrgentFrames_GoWithTheOthersToAnOlderNode(t *testing.T) {
-	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2, func(o *Options) { o.NewestVersion = versionUrgent - 1 })
-	sendUntilHeard(t, a, z, "first")
-	a.SendUrgent(z.id, []byte("heartbeat"))
-	z.waitFor(t, "1: heartbeat", 1)
-	if a.peer(z.id).urgent.isOpen() {
-		t.Error("there is a connection that the older node does not know")
-	}
-}
-
 func (q *queue) isOpen() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -5,10 +5,8 @@ import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 // Versions of the peer protocol that this build supports. If you change what nodes send to each other,
 // raise NewestVersion. The package comment has the rules and the list under "Versions".
 const (
-	OldestVersion = 1
-	NewestVersion = 10
-
-	versionUrgent = 6 // brought the connection for urgent frames
+	OldestVersion = 9
+	NewestVersion = 11
 )
 
 // newest returns the highest version that this node offers.

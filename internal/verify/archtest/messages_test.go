@@ -45,8 +45,6 @@ func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testi
 	switch {
 	case list == now && recorded == transport.NewestVersion:
 		return
-	case list == now:
-		t.Errorf("transport.NewestVersion is %d, and %s belongs to version %d with the same messages", transport.NewestVersion, messagesFile, recorded)
 	case recorded >= transport.NewestVersion:
 		t.Errorf("what nodes send each other has changed:\n%sRaise transport.NewestVersion: see \"Versions\" in internal/cluster/transport/doc.go", difference(list, now))
 	case *updateMessages:

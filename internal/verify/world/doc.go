@@ -57,7 +57,7 @@
 //   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.
 //   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
 //   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost for good.
-//   - Monotonic clocks that jump, or differ by more than leases allow. Wrong clocks before all nodes are upgraded.
+//   - Monotonic clocks that jump, or differ by more than leases allow.
 //   - Data races, the server's epoll loop, TLS, users, routers and overload. Other tests have them.
 //
 // # Workloads

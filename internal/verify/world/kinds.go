@@ -42,8 +42,6 @@ func (c *Config) tolerates(kind string) bool {
 	switch kind {
 	case kindPower, kindDisk, kindDamage:
 		return !c.uses(featureEverySec) && !c.uses(featureNever)
-	case kindClocks: // older peer protocols lack the entries for wrong clocks
-		return !c.uses(featureVersions)
 	}
 	return true
 }
