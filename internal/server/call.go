@@ -44,7 +44,7 @@ func (d *callData) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, 
 		at = d.keys.placeOf(d.s.srv, key)
 	}
 	if s, h, found = d.s.findAt(at, key, e); !found {
-		d.s.srv.notifyMiss(key)
+		d.s.srv.hub.KeyMissed(key)
 	}
 	return s, h, found
 }

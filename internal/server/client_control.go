@@ -14,7 +14,7 @@ import (
 func clientControlHandlers() map[string]handler {
 	return map[string]handler{
 		"client|kill": handleClientKill, "client|pause": handleClientPause, "client|reply": handleClientReply,
-		"client|unpause":  func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.watchers.unpause(); s.w.OK() },
+		"client|unpause":  func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.hooks.unpause(); s.w.OK() },
 		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientSwitch,
 		"monitor": handleMonitor,
 	}
@@ -41,7 +41,7 @@ func handleClientPause(s *respSession, _ *command.Spec, args [][]byte) {
 	case err != nil:
 		s.w.Error(err)
 	default:
-		s.srv.watchers.pause(d, all)
+		s.srv.hooks.pause(d, all)
 		s.w.OK()
 	}
 }
@@ -71,7 +71,8 @@ func handleClientKill(s *respSession, _ *command.Spec, args [][]byte) {
 	killed, suicide := int64(0), false
 	for _, other := range s.srv.door.Open() {
 		c := other.describe()
-		if other == s.Session && !old && filter.skipMe != "no" || !filter.matches(&c) {
+		skipped := other == s.Session && !old && filter.skipMe != "no"
+		if skipped || other.cut.Load() || !filter.matches(&c) {
 			continue
 		}
 		if killed++; other == s.Session {

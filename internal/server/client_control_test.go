@@ -81,7 +81,7 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 		t.Errorf("a command of a script: %q", text)
 	}
 	watching.send("RESET\r\n")
-	if other.send("GET k\r\n"); h.srv.watchers.active.Load() {
+	if other.send("GET k\r\n"); h.srv.hooks.active.Load() {
 		t.Error("after RESET, commands are still shown")
 	}
 }

@@ -84,7 +84,7 @@
 // watched key becomes a check in the entry.
 //
 // Package pubsub finds the subscribers of a message on this node. A message waits for the log like a reply, because it
-// can tell of a write (subscriptions.go).
+// can tell of a write (subscriber.go).
 //
 // # Rights
 //

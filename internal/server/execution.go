@@ -372,7 +372,9 @@ func (s *respSession) answerNow(spec *command.Spec, args [][]byte) []byte {
 	output := s.w
 	s.w = resp.Writer{Proto: output.Proto}
 	s.audit(spec, args)
+	s.withinExec = true
 	s.srv.commands.serve(s, spec, args)
+	s.withinExec = false
 	reply := s.w.Buf
 	s.w = output
 	return reply

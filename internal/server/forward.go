@@ -286,6 +286,7 @@ func (s *Session) serveCluster() {
 	c := s.srv.live.Current()
 	s.proxy = &forwarding{Session: s, cluster: s.srv.opts.Cluster, window: newWindow(c.OutputLimit, c.MaxValueBytes)}
 	s.proxy.ctx, s.proxy.cancel = context.WithCancel(context.Background()) // forget cancels it
+	s.meta.proxied.Store(true)
 	s.look()
 }
 

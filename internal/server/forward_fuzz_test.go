@@ -49,7 +49,7 @@ func (c *oneNodeCluster) View(context.Context) (*remote.View, error) {
 }
 
 func (c *oneNodeCluster) Publish(_ context.Context, _ bool, channel string, message []byte) (int64, error) {
-	return int64(c.node.h.srv.broker.Publish(pubsub.Channel, []byte(channel), message, 0)), nil
+	return int64(c.node.h.srv.hub.Publish(pubsub.Channel, []byte(channel), message, 0)), nil
 }
 
 func (c *oneNodeCluster) ForwardToAll(ctx context.Context, req *wire.Request) ([][]byte, error) {

@@ -49,15 +49,6 @@ func (s *forwarding) walk(pattern []byte) *clusterWalk {
 	return w
 }
 
-// literalPrefix is what every key that matches a pattern begins with: user: of user:*.
-func literalPrefix(pattern []byte) []byte {
-	const enough = 1024
-	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
-		pattern = pattern[:i]
-	}
-	return pattern[:min(len(pattern), enough)]
-}
-
 // page visits about limit keys of the database from cursor on and returns the cursor to go on from, 0 at the end. The leader is asked
 // whatever the connection's consistency level is: each replica has an order of its own.
 func (c *clusterWalk) page(ctx context.Context, cursor uint64, limit int, visit func(key []byte)) (next uint64, err error) {
@@ -90,7 +81,7 @@ func (c *clusterWalk) page(ctx context.Context, cursor uint64, limit int, visit 
 
 // prefix returns what the stored keys that match the pattern begin with.
 func (c *clusterWalk) prefix() []byte {
-	literal := literalPrefix(c.pattern)
+	literal := command.LiteralPrefix(c.pattern)
 	if c.db == 0 && len(literal) > 0 && literal[0] == 0 {
 		return nil // some of these keys are stored with a prefix, and others without
 	}

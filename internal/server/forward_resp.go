@@ -52,7 +52,7 @@ func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *f
 		s.encodePart(&f.parts[i], spec, &parts[i])
 		parts[i].Args = nil // they are views of the input
 	}
-	f.session = s.reads.level == wire.SessionReads
+	f.session = s.forwardedLevel() == wire.SessionReads
 	f.keys = hashKeys(f.one[:0], spec, args)
 	if f.render = render; render == nil {
 		f.render = func(f *forward) []byte { return f.replyRESP(spec, parts) }
@@ -242,7 +242,7 @@ func appendCommandBody(dst []byte, proto int, args [][]byte) []byte {
 // askLevel adds the connection's consistency level (VEGA CONSISTENCY) to a forwarded RESP request. Without
 // one, the node that executes the request uses its own setting.
 func (s *forwarding) askLevel(req *wire.Request) {
-	switch level := s.reads.level; {
+	switch level := s.forwardedLevel(); {
 	case level == wire.SessionReads:
 		req.Flags |= wire.FlagReceipt // the receipt has the index that the reply includes
 	case level == wire.ConsistencyDefault, req.Writes():
@@ -250,6 +250,16 @@ func (s *forwarding) askLevel(req *wire.Request) {
 		req.Flags |= wire.FlagConsistency
 		req.Consistency, req.ConsistencyArg = level, s.reads.maxAgeMs
 	}
+}
+
+// forwardedLevel returns the consistency level of forwarded reads. A tracking client reads at the
+// leader: a follower could return an old value after the leader's invalidation has arrived.
+func (s *forwarding) forwardedLevel() wire.Consistency {
+	level := s.reads.level
+	if s.resp.tracker != nil && level != wire.ConsistencyDefault && level != wire.Lease {
+		return wire.Linearizable
+	}
+	return level
 }
 
 // askSeen adds the index that a SessionReads read must include. If the connection has not seen any index of

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
 func aclHandlers() map[string]handler {
@@ -147,7 +148,7 @@ func handleACLDryRun(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.OK()
 	case errors.Is(err, errNoKeys):
 		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' key", u.Name, deniedKey(u, spec, request)))
-	case errors.Is(err, errChannelForbidden):
+	case errors.Is(err, pubsub.ErrForbidden):
 		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' channel", u.Name, deniedChannel(u, spec, request)))
 	default:
 		s.w.BulkString(fmt.Sprintf("User %s has no permissions to run the '%s' command", u.Name, spec.FullName()))
@@ -346,7 +347,7 @@ func (s *respSession) noteDenied(err error, spec *command.Spec, args [][]byte) {
 	switch {
 	case errors.Is(err, errNoKeys):
 		reason, object = "key", deniedKey(user, spec, args)
-	case errors.Is(err, errChannelForbidden):
+	case errors.Is(err, pubsub.ErrForbidden):
 		reason, object = "channel", deniedChannel(user, spec, args)
 	}
 	s.srv.refusals.add(s.Session, reason, string(object), user.Name)

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
 func clientHandlers() map[string]handler {
@@ -37,21 +38,17 @@ func (s *respSession) named(err *resp.Error) {
 
 // publishInfo updates the client's data for CLIENT LIST, when something of it has changed.
 func (s *Session) publishInfo() {
-	info := &clientInfo{clientNames: s.resp.names, RESP: s.w.Proto, Database: s.resp.database, Redirect: -1}
+	info := &clientInfo{clientNames: s.resp.names, RESP: s.w.Proto, Database: s.resp.database}
 	if s.login.user != nil {
 		info.User = s.login.user.Name
 	}
-	if u := s.resp.subscriptions; u != nil {
-		for kind := range u.names {
-			info.Subscriptions[kind] = len(u.names[kind])
+	if u := s.meta.subscriber.Load(); u != nil {
+		for kind := range info.Subscriptions {
+			info.Subscriptions[kind] = u.client.Count(pubsub.Kind(kind))
 		}
 	}
-	if t := s.resp.tracker; t != nil {
-		info.Tracking, info.Redirect = true, 0
-		if t.redirect != nil {
-			info.Redirect = int64(t.redirect.id)
-		}
-	}
+	info.Tracking = s.resp.tracker != nil
+	info.Redirect = s.resp.tracker.Redirect()
 	s.meta.info.Store(info)
 }
 
@@ -90,7 +87,9 @@ func handleClientList(s *respSession, _ *command.Spec, args [][]byte) {
 	s.publishWork()
 	writeClientList(&s.w, args, s.clientFilterContext(), func() (all []clientEntry) {
 		for _, o := range s.srv.door.Open() {
-			all = append(all, o.describe())
+			if !o.cut.Load() { // its driver is about to close it
+				all = append(all, o.describe())
+			}
 		}
 		return all
 	})

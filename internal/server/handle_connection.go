@@ -41,15 +41,12 @@ func handleQuit(s *respSession, _ *command.Spec, _ [][]byte) {
 
 // handleReset sets the connection back to its initial state.
 func handleReset(s *respSession, _ *command.Spec, _ [][]byte) {
+	s.resetPubSub()
 	s.w.Proto = 2
 	s.names.Name = "" // the library's name stays, as in Redis
 	s.database = 0
 	s.reads = clusterReads{srv: s.srv}
 	s.transaction.reset()
-	s.stopTracking()
-	if s.subscriptions != nil {
-		s.subscriptions.end()
-	}
 	s.stopMonitor()
 	if s.login.required {
 		s.setUser(nil)

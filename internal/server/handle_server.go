@@ -155,8 +155,8 @@ func handleConfigRewrite(s *respSession, spec *command.Spec, _ [][]byte) {
 func (s *Server) applySettings(old, now *config.Server) error {
 	s.memory.SetLimit(now.MemoryLimit)
 	s.node.SetEviction(now.Eviction)
-	s.setNotifications(now.KeyspaceEvents)
-	s.watchers.time(timesEach(now))
+	s.hub.SetKeyspaceEvents(now.KeyspaceEvents)
+	s.hooks.timeEach(timesEach(now))
 	if now.MaxConnections != old.MaxConnections {
 		s.checkConnections(now)
 	}

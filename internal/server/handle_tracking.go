@@ -1,260 +1,153 @@
 package server
 
 import (
-	"strings"
-
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
 func trackingHandlers() map[string]handler {
 	return map[string]handler{
-		"client|tracking": handleTracking, "client|caching": handleCaching, "client|trackinginfo": handleTrackingInfo,
-		"client|getredir": func(s *respSession, _ *command.Spec, _ [][]byte) {
-			switch t := s.tracker; {
-			case t == nil:
-				s.w.Int(-1)
-			case t.redirect == nil:
-				s.w.Int(0)
-			default:
-				s.w.Int(int64(t.redirect.id))
-			}
+		"client|tracking": handleTracking,
+		"client|caching": func(s *respSession, _ *command.Spec, args [][]byte) {
+			writeOKOr(&s.w, s.tracker.Choose(args[2]))
 		},
+		"client|trackinginfo": func(s *respSession, _ *command.Spec, _ [][]byte) { s.tracker.WriteInfo(&s.w) },
+		"client|getredir":     func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Int(s.tracker.Redirect()) },
 	}
 }
 
-// Redis's errors.
-var (
-	errPrefixMode   = &resp.Error{Code: "ERR", Text: "PREFIX option requires BCAST mode to be enabled"}
-	errModeSwitch   = &resp.Error{Code: "ERR", Text: "You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."}
-	errBothOpts     = &resp.Error{Code: "ERR", Text: "You can't specify both OPTIN mode and OPTOUT mode"}
-	errOptsBcast    = &resp.Error{Code: "ERR", Text: "OPTIN and OPTOUT are not compatible with BCAST"}
-	errOptSwitch    = &resp.Error{Code: "ERR", Text: "You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."}
-	errNoRedirect   = &resp.Error{Code: "ERR", Text: "The client ID you want redirect to does not exist"}
-	errTwoRedirects = &resp.Error{Code: "ERR", Text: "A client can only redirect to a single other client"}
-	errCachingMode  = &resp.Error{Code: "ERR", Text: "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"}
-	errCachingYes   = &resp.Error{Code: "ERR", Text: "CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."}
-	errCachingNo    = &resp.Error{Code: "ERR", Text: "CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."}
-	errManyPrefixes = resp.Errorf("ERR", "too many prefixes: a client may have %d, with %d KiB in all",
-		maxPrefixes, maxPrefixBytes>>10)
-	errTrackingProxy = &resp.Error{Code: "ERR", Text: "BCAST and REDIRECT need a connection to a node's data port"}
-)
-
-// Limits of one client's prefixes. Each change of a key is compared with all of them.
-const (
-	maxPrefixes    = 1000
-	maxPrefixBytes = 256 << 10
-)
-
-// prefixBytes returns the memory of prefixes.
-func prefixBytes(prefixes []string) (n int) {
-	for _, p := range prefixes {
-		n += len(p) + argOverhead
+func writeOKOr(w *resp.Writer, err *resp.Error) {
+	if err != nil {
+		w.Error(err)
+		return
 	}
-	return n
+	w.OK()
 }
 
 // handleTracking executes CLIENT TRACKING.
 func handleTracking(s *respSession, _ *command.Spec, args [][]byte) {
+	client := s.pubsub()
+	var err *resp.Error
 	switch {
 	case resp.EqualFold(args[2], "off"):
-		s.stopTracking()
-		s.w.OK()
-		return
-	case !resp.EqualFold(args[2], "on"):
-		s.w.Error(errSyntax)
-		return
-	}
-	t, err := s.parseTracking(args[3:])
-	if err != nil {
-		s.w.Error(err)
-		return
-	}
-	if old := s.tracker; old != nil {
-		t.prefixes = append(old.prefixes[:len(old.prefixes):len(old.prefixes)], t.prefixes...)
-	}
-	if t.bcast && len(t.prefixes) == 0 {
-		t.prefixes = []string{""}
-	}
-	switch size := prefixBytes(t.prefixes); {
-	case len(t.prefixes) > maxPrefixes, size > maxPrefixBytes:
-		s.w.Error(errManyPrefixes)
-		return
-	case !s.account.Take(size):
-		s.w.Error(errNoRoomToListen)
-		return
-	}
-	t.route.Store(&trackerRoute{reader: s.Session, target: t.target()})
-	s.srv.node.Observation().Interest(1)
-	s.srv.tracking.join(t)
-	s.stopTracking()
-	s.tracker = t
-	s.publishInfo()
-	s.w.OK()
-}
-
-func (s *respSession) stopTracking() {
-	if s.tracker != nil {
-		s.tracker.end()
-		s.tracker = nil
-		s.publishInfo()
-	}
-}
-
-// parseTracking reads the options of CLIENT TRACKING ON.
-func (s *respSession) parseTracking(options [][]byte) (*tracker, *resp.Error) {
-	t, size := &tracker{s: s}, 0
-	for ; len(options) > 0; options = options[1:] {
-		switch word := strings.ToLower(string(options[0])); {
-		case word == "bcast":
-			t.bcast = true
-		case word == "optin":
-			t.optIn = true
-		case word == "optout":
-			t.optOut = true
-		case word == "noloop":
-			t.noLoop = true
-		case word == "prefix" && len(options) > 1:
-			options = options[1:]
-			if size += len(options[0]); len(t.prefixes) == maxPrefixes || size > maxPrefixBytes {
-				return nil, errManyPrefixes
-			}
-			t.prefixes = append(t.prefixes, string(options[0]))
-		case word == "redirect" && len(options) > 1:
-			options = options[1:]
-			if err := t.setRedirect(options[0]); err != nil {
-				return nil, err
-			}
-		default:
-			return nil, errSyntax
+		client.StopTracking()
+	case resp.EqualFold(args[2], "on"):
+		var options pubsub.TrackingOptions
+		options, err = pubsub.ParseTracking(args[3:], s.redirectTarget)
+		if err != nil {
+			break
 		}
-	}
-	if err := t.check(s.tracker); err != nil {
-		return nil, err
-	}
-	return t, t.checkPrefixes(s.tracker)
-}
-
-// checkPrefixes refuses prefixes that overlap.
-func (t *tracker) checkPrefixes(old *tracker) *resp.Error {
-	overlap := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
-	for i, p := range t.prefixes {
-		if old != nil {
-			for _, known := range old.prefixes {
-				if overlap(p, known) {
-					return resp.Errorf("ERR", "Prefix '%s' overlaps with an existing prefix '%s'. Prefixes for a single client must not overlap.", p, known)
-				}
-			}
+		if !client.JoinCluster() {
+			s.retrySoon(args)
+			return
 		}
-		for _, other := range t.prefixes[i+1:] {
-			if overlap(p, other) {
-				return resp.Errorf("ERR", "Prefix '%s' overlaps with another provided prefix '%s'. Prefixes for a single client must not overlap.", p, other)
-			}
-		}
-	}
-	return nil
-}
-
-func (t *tracker) setRedirect(arg []byte) *resp.Error {
-	id, ok := resp.ParseInt(arg)
-	if !ok {
-		return errNotInteger
-	}
-	if t.redirect != nil {
-		return errTwoRedirects
-	}
-	for _, other := range t.s.srv.door.Open() {
-		if other.id == uint64(id) && t.mayRedirectTo(other) {
-			t.redirect = other
-		}
-	}
-	if t.redirect == nil {
-		return errNoRedirect
-	}
-	return nil
-}
-
-// mayRedirectTo reports whether the client may send its invalidations to a connection. They could
-// flood another user's connection, and would destroy the frames of the native protocol.
-func (t *tracker) mayRedirectTo(other *Session) bool {
-	user, owner := t.s.login.user, other.sharedUser()
-	return metrics.Protocol(other.meta.proto.Load()) == metrics.ProtocolRESP &&
-		(user.MayAdmin() || owner != nil && owner.Name == user.Name)
-}
-
-// check returns an error for options that exclude each other, or those of the present tracking.
-func (t *tracker) check(old *tracker) *resp.Error {
-	switch {
-	case len(t.prefixes) > 0 && !t.bcast:
-		return errPrefixMode
-	case old != nil && old.bcast != t.bcast:
-		return errModeSwitch
-	case t.bcast && (t.optIn || t.optOut):
-		return errOptsBcast
-	case t.optIn && t.optOut:
-		return errBothOpts
-	case old != nil && (t.optIn && old.optOut || t.optOut && old.optIn):
-		return errOptSwitch
-	case t.s.forwards != nil && (t.bcast || t.redirect != nil):
-		return errTrackingProxy
-	}
-	return nil
-}
-
-// handleCaching executes CLIENT CACHING.
-func handleCaching(s *respSession, _ *command.Spec, args [][]byte) {
-	t, yes := s.tracker, resp.EqualFold(args[2], "yes")
-	switch {
-	case t == nil || !t.optIn && !t.optOut:
-		s.w.Error(errCachingMode)
-	case !yes && !resp.EqualFold(args[2], "no"):
-		s.w.Error(errSyntax)
-	case yes && !t.optIn:
-		s.w.Error(errCachingYes)
-	case !yes && !t.optOut:
-		s.w.Error(errCachingNo)
+		err = client.StartTracking(options)
 	default:
-		if t.choice = -1; yes {
-			t.choice = 1
+		err = errSyntax
+	}
+	s.tracker = client.Tracker()
+	s.publishInfo()
+	writeOKOr(&s.w, err)
+}
+
+// redirectTarget returns a connection that may get this client's invalidations, or nil. They could
+// flood another user's connection, and would destroy the frames of the native protocol.
+func (s *respSession) redirectTarget(id uint64) *pubsub.Client {
+	user := s.login.user
+	for _, other := range s.srv.door.Open() {
+		if other.id != id || metrics.Protocol(other.meta.proto.Load()) != metrics.ProtocolRESP {
+			continue
 		}
-		s.w.OK()
+		if owner := other.sharedUser(); !user.MayAdmin() && (owner == nil || owner.Name != user.Name) {
+			continue
+		}
+		target := other.pubsub()
+		if !other.closed.Load() { // afterwards: Server.forget closes only a client that exists
+			return target
+		}
+	}
+	return nil
+}
+
+// serveTracked executes a command of a client with CLIENT TRACKING ON.
+func (s *respSession) serveTracked(spec *command.Spec, args [][]byte) {
+	tracker := s.tracker
+	request := tracker.Begin()
+	read, written := s.keysOf(spec, args) // now, because EXEC empties the transaction
+	start, alone := len(s.w.Buf), s.queue.head == nil
+	s.inline.version = 0
+	s.serveNow(spec, args)
+	if s.held.full { // it will be executed later
+		request.Finish(nil, 0)
+		return
+	}
+	if !s.transaction.open && spec.FullName() != "client|caching" {
+		tracker.ForgetChoice()
+	}
+	for _, key := range read {
+		request.Read(key)
+	}
+	for _, key := range written {
+		request.Wrote(key, s.inline.version)
+	}
+	switch {
+	case s.queue.tail != nil:
+		if spec.Wait != nil {
+			request.Blocks()
+		}
+		s.queue.tail.tracked = append(s.queue.tail.tracked, trackedRequest{request, written})
+	case alone && !s.muted:
+		request.Finish(&s.w, start)
+	default:
+		request.Finish(nil, 0)
 	}
 }
 
-// handleTrackingInfo executes CLIENT TRACKINGINFO.
-func handleTrackingInfo(s *respSession, _ *command.Spec, _ [][]byte) {
-	t, flags, redirect := s.tracker, []string{"off"}, int64(-1)
-	if t == nil {
-		t = &tracker{}
-	} else {
-		flags, redirect = []string{"on"}, 0
-	}
-	for _, f := range []struct {
-		name string
-		set  bool
-	}{
-		{"bcast", t.bcast}, {"optin", t.optIn}, {"caching-yes", t.choice == 1}, {"optout", t.optOut}, {"caching-no", t.choice == -1}, {"noloop", t.noLoop},
-		{"broken_redirect", t.redirect != nil && t.redirect.closed.Load()},
-	} {
-		if f.set {
-			flags = append(flags, f.name)
+// trackedRequest is a command of a tracking client that has no reply yet.
+type trackedRequest struct {
+	*pubsub.Request
+	written [][]byte
+}
+
+// finishTracked ends the commands that have waited for w, whose reply begins at start in the output.
+func (s *Session) finishTracked(w *wait, start int) {
+	for i, request := range w.tracked {
+		if f := w.forward; f != nil && len(w.tracked) == 1 && len(f.parts) == 1 {
+			for _, key := range request.written {
+				request.Wrote(key, f.parts[0].reply.Version)
+			}
+		}
+		if i == 0 && !s.closed.Load() {
+			request.Finish(&s.w, start)
+		} else {
+			request.Finish(nil, 0)
 		}
 	}
-	if t.redirect != nil {
-		redirect = int64(t.redirect.id)
+	w.tracked = nil
+}
+
+// keysOf returns copies of the keys that a command or a transaction declares.
+func (s *respSession) keysOf(spec *command.Spec, args [][]byte) (read, written [][]byte) {
+	add := func(spec *command.Spec, args [][]byte) {
+		keys := spec.KeysOf(args)
+		for i := range keys.Len() {
+			key := append([]byte{}, keys.At(i)...)
+			if spec.Kind == command.KindWrite {
+				written = append(written, key)
+			} else {
+				read = append(read, key)
+			}
+		}
 	}
-	s.w.Map(3)
-	s.w.BulkString("flags")
-	s.w.Set(len(flags))
-	for _, f := range flags {
-		s.w.BulkString(f)
+	if spec.Kind != command.KindServer {
+		add(spec, args)
 	}
-	s.w.BulkString("redirect")
-	s.w.Int(redirect)
-	s.w.BulkString("prefixes")
-	s.w.Array(len(t.prefixes))
-	for _, p := range t.prefixes {
-		s.w.BulkString(p)
+	if spec.Name == "exec" {
+		for _, c := range s.transaction.queue {
+			add(c.spec, c.args)
+		}
 	}
+	return read, written
 }

@@ -79,7 +79,7 @@ func infoClients(s *Server, b *infoText) {
 		b.Field("clients_"+p.String(), st.Connections[p.String()])
 	}
 	b.Field("blocked_clients", s.blockedClients.Load())
-	b.Field("tracking_clients", s.tracking.active.Load())
+	b.Field("tracking_clients", s.hub.TrackingClients())
 	keys, streams := s.keyQueues.Keys(store.KindStream)
 	b.Field("total_blocking_keys", keys)
 	b.Field("total_blocking_keys_on_nokey", streams) // their readers look again when the key is deleted
@@ -167,9 +167,9 @@ func infoStats(s *Server, b *infoText) {
 	b.Field("evicted_keys", n.Evicted)
 	b.Field("keyspace_hits", st.Hits)
 	b.Field("keyspace_misses", st.Misses)
-	b.Field("pubsub_channels", len(s.broker.Names(pubsub.Channel, nil)))
-	b.Field("pubsub_patterns", s.broker.Patterns())
-	b.Field("pubsubshard_channels", len(s.broker.Names(pubsub.Sharded, nil)))
+	b.Field("pubsub_channels", len(s.hub.Names(pubsub.Channel, nil)))
+	b.Field("pubsub_patterns", s.hub.Patterns())
+	b.Field("pubsubshard_channels", len(s.hub.Names(pubsub.Sharded, nil)))
 	b.Field("latest_fork_usec", 0)
 	b.Field("total_error_replies", errorsOf(st.Commands))
 	b.Field("acl_access_denied_auth", st.AuthFailures)

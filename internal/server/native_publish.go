@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 )
 
-var errChannelDenied = &wire.Error{Status: wire.PermissionDenied, Text: errChannelForbidden.Text}
+var errChannelDenied = &wire.Error{Status: wire.PermissionDenied, Text: pubsub.ErrForbidden.Text}
 
 // decodePublish reads a PUBLISH, and checks that the user may send to its channel.
 func (s *Session) decodePublish(req *wire.Request) (kind pubsub.Kind, body wire.PublishBody, err error) {
@@ -31,7 +31,13 @@ func (s *nativeSession) publish(req *wire.Request) error {
 	if err != nil {
 		return err
 	}
-	s.reply(req, wire.OK, 0, wire.AppendInt(nil, int64(s.srv.broker.Publish(kind, body.Channel, body.Message, 0))))
+	var receivers int
+	if req.OpFlags&wire.PublishCount != 0 {
+		receivers = s.srv.hub.Receivers(kind, body.Channel)
+	} else {
+		receivers = s.srv.hub.Publish(kind, body.Channel, body.Message, 0)
+	}
+	s.reply(req, wire.OK, 0, wire.AppendInt(nil, int64(receivers)))
 	return nil
 }
 
@@ -42,9 +48,14 @@ func (s *forwarding) publish(req *wire.Request) error {
 		return err
 	}
 	channel, message := string(body.Channel), bytes.Clone(body.Message)
+	onlyCount := req.OpFlags&wire.PublishCount != 0
 	ctx, cancel := s.context(req)
 	s.native.async(func(_ context.Context, w *wait) {
 		defer cancel()
+		if onlyCount {
+			w.answer(wire.AppendInt(nil, s.srv.hub.ClusterReceivers(ctx, kind, []byte(channel))), nil)
+			return
+		}
 		n, err := s.cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
 		if err != nil {
 			status, text := remote.StatusOf(err)

@@ -24,8 +24,8 @@ const (
 	// maxWatchedKeyBytes limits a watched key or prefix. Every replica keeps up to 4,096 of them for
 	// each partition, so they take at most 8 MiB, as their changes do.
 	maxWatchedKeyBytes = 2 << 10
-	// followerBytes is about the memory of a waiting request: its goroutine and timers.
-	followerBytes = 8 << 10
+	// watchRequestBytes is about the memory of a waiting request: its goroutine and timers.
+	watchRequestBytes = 8 << 10
 )
 
 var (
@@ -33,6 +33,7 @@ var (
 	errWatchPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no such partition"}
 	errWatchKey       = &wire.Error{Status: wire.TooLarge, Text: "a watched key or prefix may have 2 KiB"}
 	errWatchRoom      = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another watch"}
+	errEventsEnd      = &wire.Error{Status: wire.ShuttingDown, Text: "the server is shutting down"}
 )
 
 // decodeWatch reads a WATCH, and checks the user's right to all keys that it can show.
@@ -42,6 +43,8 @@ func (s *Session) decodeWatch(req *wire.Request, partitions int) (b wire.WatchBo
 		return b, err
 	case !s.login.mayUse(b.Key):
 		return b, errKeyForbidden
+	case req.OpFlags&wire.WatchEvents != 0 && (req.OpFlags != wire.WatchEvents|wire.WatchPrefix || len(b.Key) > 0):
+		return b, wire.ErrConflict
 	case len(b.Key) > maxWatchedKeyBytes:
 		return b, errWatchKey
 	case req.OpFlags&wire.WatchPrefix != 0 && uint64(b.Partition) >= uint64(partitions):
@@ -76,19 +79,23 @@ func (s *nativeSession) watch(req *wire.Request) error {
 			return err
 		}
 	}
-	f := &follower{srv: s.srv, p: p, key: string(b.Key), prefix: prefix, from: b.From}
+	f := &watchRequest{srv: s.srv, p: p, key: string(b.Key), prefix: prefix, from: b.From}
 	if req.OpFlags&wire.WatchBegin != 0 {
 		s.startTiming(req)
 		return s.submit(req, p, f.begins(s.now), commandReply{})
 	}
 	limit := min(time.Duration(b.WaitMs)*time.Millisecond, watchMaxWait)
-	size := followerBytes + len(f.key)
+	await := f.await
+	if req.OpFlags&wire.WatchEvents != 0 {
+		await = f.awaitEvents
+	}
+	size := watchRequestBytes + len(f.key)
 	if !s.account.Take(size) {
 		return errWatchRoom
 	}
 	s.async(func(_ context.Context, w *wait) {
 		defer s.account.Give(size)
-		body, err := f.follow(limit)
+		body, err := await(limit)
 		if denied := s.mayStillWatch([]byte(f.key)); denied != nil {
 			err = denied
 		}
@@ -98,8 +105,8 @@ func (s *nativeSession) watch(req *wire.Request) error {
 	return nil
 }
 
-// follows counts the requests that wait for changes, and ends them when the server stops.
-type follows struct {
+// watches counts the requests that wait for changes, and ends them when the server stops.
+type watches struct {
 	ctx     context.Context
 	end     context.CancelFunc
 	waiting atomic.Int64
@@ -107,8 +114,8 @@ type follows struct {
 	gone    atomic.Uint64 // requests whose changes were not known any more
 }
 
-// follower waits for changes.
-type follower struct {
+// watchRequest is a WATCH that waits for changes.
+type watchRequest struct {
 	srv    *Server
 	p      *node.Partition
 	key    string
@@ -117,15 +124,15 @@ type follower struct {
 }
 
 // begins returns the entry that begins the watch, or extends it.
-func (f *follower) begins(now int64) []byte {
+func (f *watchRequest) begins(now int64) []byte {
 	return command.AppendWatch(command.Begin(nil), command.Watch{Key: f.key, Prefix: f.prefix, Until: now + watchKept.Milliseconds()})
 }
 
-// follow returns the changes behind a place, or none after the time limit. It then returns a later place, so that the client keeps up with the
+// await returns the changes behind a place, or none after the time limit. It then returns a later place, so that the client keeps up with the
 // log.
-func (f *follower) follow(limit time.Duration) ([]byte, error) {
-	f.srv.follows.waiting.Add(1)
-	defer f.srv.follows.waiting.Add(-1)
+func (f *watchRequest) await(limit time.Duration) ([]byte, error) {
+	f.srv.watches.waiting.Add(1)
+	defer f.srv.watches.waiting.Add(-1)
 	end := time.NewTimer(limit)
 	defer end.Stop()
 	look := time.NewTicker(watchLooks)
@@ -137,14 +144,14 @@ func (f *follower) follow(limit time.Duration) ([]byte, error) {
 		}
 		f.renew(c.Until)
 		if len(c.Bodies) > 0 || over {
-			f.srv.follows.sent.Add(uint64(len(c.Bodies)))
+			f.srv.watches.sent.Add(uint64(len(c.Bodies)))
 			return wire.AppendWatchReply(nil, c.Next, c.Bodies), nil
 		}
 		select {
 		case <-c.News:
 		case <-end.C:
 			over = true
-		case <-f.srv.follows.ctx.Done():
+		case <-f.srv.watches.ctx.Done():
 			over = true
 		case <-look.C:
 			over = !f.srv.node.Leads(f.p) // the next request goes to the leader
@@ -152,9 +159,22 @@ func (f *follower) follow(limit time.Duration) ([]byte, error) {
 	}
 }
 
+// awaitEvents is await for a request with the flag wire.WatchEvents.
+func (f *watchRequest) awaitEvents(limit time.Duration) ([]byte, error) {
+	f.srv.watches.waiting.Add(1)
+	defer f.srv.watches.waiting.Add(-1)
+	ctx, cancel := context.WithTimeout(f.srv.watches.ctx, limit)
+	defer cancel()
+	reply := f.srv.hub.ReadEvents(ctx, f.p.Number, f.from.Index)
+	if f.srv.watches.ctx.Err() != nil {
+		return nil, errEventsEnd // an empty reply would be followed by the next request at once
+	}
+	return reply, nil
+}
+
 // changes returns the changes behind the place. A new leader may not have applied the entry that began the watch yet, so a refusal has to wait until
 // it has applied all that is committed.
-func (f *follower) changes() (c node.Changes, err error) {
+func (f *watchRequest) changes() (c node.Changes, err error) {
 	for current := false; ; current = true {
 		c, ok := f.srv.node.Changes(f.p, f.key, f.prefix, f.from, watchPageBytes)
 		if ok {
@@ -164,7 +184,7 @@ func (f *follower) changes() (c node.Changes, err error) {
 			return c, node.ErrNoLeader // the partition was split: the client asks the one that has the key now
 		}
 		if current {
-			f.srv.follows.gone.Add(1)
+			f.srv.watches.gone.Add(1)
 			return c, errCompacted
 		}
 		allowed := make(permission, 1)
@@ -186,7 +206,7 @@ func (r permission) Done()            { r <- nil }
 func (r permission) Failed(err error) { r <- err }
 
 // renew extends the watch if its time is soon over.
-func (f *follower) renew(until int64) {
+func (f *watchRequest) renew(until int64) {
 	now := f.srv.node.Now()
 	if until-now > (watchKept-watchRenew).Milliseconds() || !f.srv.node.Leads(f.p) {
 		return

@@ -75,10 +75,5 @@ func nodeCommands() map[string]*resp.Error {
 		"config|rewrite": {Code: "ERR", Text: "The server is running without a config file"},
 		"shutdown":       {Code: "ERR", Text: "clients cannot stop a router; send SIGTERM to its process"},
 	}
-	for name := range pubsubHandlers() {
-		if name != "publish" && name != "spublish" {
-			refused[name] = errNoSubscribers
-		}
-	}
 	return refused
 }

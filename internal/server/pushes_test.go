@@ -50,11 +50,9 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				sent := 0
 				for ; !ses.cut.Load() && sent <= maxUnreadMessages+kernel; sent += len(large) {
 					sender.send(test.cause)
-					if in := ses.meta.inbox.Load(); in != nil && driver == "loops" { // a full inbox would shrink
-						h.await("the inbox is empty", func() bool {
-							in.mu.Lock()
-							defer in.mu.Unlock()
-							return len(in.keys) == 0 || ses.cut.Load()
+					if driver == "loops" { // a full queue of invalidations would shrink
+						h.await("the queue is empty", func() bool {
+							return ses.meta.unread.queued.Load() == 0 || ses.cut.Load()
 						})
 					}
 				}
@@ -113,13 +111,13 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 			accepted++
 		}
 		used := h.srv.buffers.Used()
-		if accepted == 0 || accepted*len(long) > limit/subscriptionShare || used < int64(accepted*len(long)) {
+		if accepted == 0 || accepted*len(long) > limit/4 || used < int64(accepted*len(long)) {
 			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
 		}
 		if got := words(h.connect().send("SUBSCRIBE news\r\n")); got != "*3 subscribe news :1" {
 			t.Errorf("%s: another client gets %s", name, got)
 		}
-		if c.send("RESET\r\n"); h.srv.buffers.Used()+h.srv.subscribed.Used() >= int64(len(long)) {
+		if c.send("RESET\r\n"); h.srv.buffers.Used() >= int64(len(long)) {
 			t.Errorf("%s: %d bytes stay charged", name, h.srv.buffers.Used())
 		}
 	}
@@ -140,11 +138,19 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 		reply := c.send(encoded("GET", fmt.Sprint(i, strings.Repeat("x", keyBytes))))
 		told += strings.Count(reply+c.pushed(), "invalidate")
 	}
-	kept := len(h.srv.tracking.readers)
-	if kept == 0 || kept*keyBytes > limit/trackingShare || told != keys-kept ||
+	kept := keys - told
+	if kept == 0 || kept*keyBytes > limit/8 ||
 		h.srv.buffers.Used() < int64(kept*keyBytes) {
 		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.buffers.Used())
 	}
+	for i := range keys {
+		h.connect().send(encoded("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
+		told += strings.Count(c.pushed(), "invalidate")
+	}
+	if told != keys {
+		t.Errorf("%d of %d keys were invalidated", told, keys)
+	}
+	c.send(encoded("GET", strings.Repeat("x", keyBytes)))
 	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.buffers.Used() >= keyBytes {
 		t.Errorf("%d bytes stay charged", h.srv.buffers.Used())
 	}

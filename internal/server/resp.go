@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
 // maxWaits is how many writes of one RESP connection may wait for the disk before the session reads no more
@@ -25,22 +26,22 @@ type respSession struct {
 	parser resp.Parser
 	args   [][]byte // arguments of the present command
 	keyspace
-	inline        inlineSink
-	routed        routed // location of the present command's keys, in a cluster
-	names         clientNames
-	transaction   transaction
-	multi         multiKey
-	held          heldCommand
-	silence       silence
-	muted         bool           // the present command gets no reply
-	subscriptions *subscriptions // nil: the client has never subscribed
-	tracker       *tracker       // nil: CLIENT TRACKING is off
-	last          uint16         // ID of the last command, and 1
-	calls         int64          // commands executed
-	monitor       *monitor       // nil: the client does not see the commands of others
-	call          *callData      // of reads; nil: not needed yet
-	scripts       window         // of those in the queue; the zero value lets the first one run alone
-	job           *job           // the script or transaction that runs; nil: none
+	inline      inlineSink
+	routed      routed // location of the present command's keys, in a cluster
+	names       clientNames
+	transaction transaction
+	multi       multiKey
+	held        heldCommand
+	silence     silence
+	muted       bool            // the present command gets no reply
+	withinExec  bool            // the present command is part of a transaction, so it cannot wait
+	tracker     *pubsub.Tracker // nil: CLIENT TRACKING is off
+	last        uint16          // ID of the last command, and 1
+	calls       int64           // commands executed
+	monitor     *monitor        // nil: the client does not see the commands of others
+	call        *callData       // of reads; nil: not needed yet
+	scripts     window          // of those in the queue; the zero value lets the first one run alone
+	job         *job            // the script or transaction that runs; nil: none
 }
 
 // setParserLimits sets the parser's limits. They are lower before the login.
@@ -173,13 +174,13 @@ func (s *respSession) executeAloud(spec *command.Spec, args [][]byte, err error)
 		s.hold(args)
 		return
 	}
-	if s.srv.watchers.active.Load() {
-		if s.srv.watchers.paused(spec) {
+	if s.srv.hooks.active.Load() {
+		if s.srv.hooks.paused(spec) {
 			s.hold(args)
 			s.resumeAfter(pauseStep)
 			return
 		}
-		s.srv.watchers.show(s, spec, args)
+		s.srv.hooks.show(s, spec, args)
 		if s.timesEach() {
 			s.serveTimed(spec, args)
 			return
@@ -214,7 +215,7 @@ func (s *respSession) async(spec *command.Spec, work func(ctx context.Context, w
 
 func (s *respSession) serve(spec *command.Spec, args [][]byte) {
 	if s.tracker != nil {
-		s.tracker.serve(spec, args)
+		s.serveTracked(spec, args)
 		return
 	}
 	s.serveNow(spec, args)
@@ -281,8 +282,8 @@ func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
 	if s.srv.scripts.overdue.Load() > 0 && spec.Flags&command.FlagAllowBusy == 0 {
 		return errBusyScript
 	}
-	if s.subscriptions != nil {
-		if err := s.subscriptions.refuse(spec); err != nil {
+	if s.listening() && s.w.Proto == 2 {
+		if err := refuseWhileListening(spec); err != nil {
 			return err
 		}
 	}

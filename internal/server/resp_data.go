@@ -40,7 +40,7 @@ func (s *respSession) readKey(spec *command.Spec, args [][]byte) {
 		return
 	}
 	stripe.Unlock()
-	s.srv.notifyMiss(key)
+	s.srv.hub.KeyMissed(key)
 	spec.Read(&s.w, args, nil, s.now)
 }
 
@@ -321,7 +321,7 @@ func (s *respSession) readOne(spec *command.Spec, p *node.Partition, args [][]by
 	}
 	found := s.lookUp(place{p, h}, args[0])
 	if !found {
-		s.srv.notifyMiss(args[0])
+		s.srv.hub.KeyMissed(args[0])
 	}
 	if spec.Merge == command.MergeArray {
 		if found {

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
 // All decisions about what a user may run are made in this file. See docs/decisions/0049.
@@ -61,7 +62,7 @@ func Permit(user *auth.User, spec *command.Spec, args [][]byte) error {
 	}
 	for _, channel := range spec.ChannelsOf(args) {
 		if !user.AllowsName(channel) {
-			return errChannelForbidden
+			return pubsub.ErrForbidden
 		}
 	}
 	return nil
@@ -105,7 +106,7 @@ func (s *nativeSession) permitCommand(spec *command.Spec, args [][]byte) error {
 		return nil
 	case errors.Is(err, errNoKeys):
 		return errKeyForbidden
-	case errors.Is(err, errChannelForbidden):
+	case errors.Is(err, pubsub.ErrForbidden):
 		return errChannelDenied
 	}
 	return errMayNot

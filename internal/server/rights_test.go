@@ -140,7 +140,7 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 	c.do(wire.OpWatch, wire.WatchBegin, body.Append(nil))
 	body.From.Index = 2 // behind the entry that has begun the watch
 	c.input(string((&wire.Request{ID: 9, Op: wire.OpWatch, Body: body.Append(nil)}).Append(nil)))
-	h.await("the watch waits", func() bool { return h.srv.follows.waiting.Load() == 1 })
+	h.await("the watch waits", func() bool { return h.srv.watches.waiting.Load() == 1 })
 	h.setUsers([2]string{"viewer", "role = \"read\"\nprefixes = [\"shop:\"]"})
 	h.as("root").send("SET k secret\r\n")
 	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, errKeyForbidden.Text) {

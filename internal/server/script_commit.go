@@ -88,7 +88,7 @@ func (d *scriptData) refuseWithoutRoom() (refused bool) {
 func (d *scriptData) sendMessages(ctx context.Context) {
 	for _, m := range d.messages {
 		if !d.srv.node.Clustered() {
-			d.srv.broker.Publish(m.kind, m.channel, m.payload, d.until)
+			d.srv.hub.Publish(m.kind, m.channel, m.payload, d.until)
 		} else if _, err := d.srv.opts.Cluster.Publish(ctx, m.kind == pubsub.Sharded, string(m.channel), m.payload); err != nil {
 			d.srv.logger.Warn("a message of a script did not reach all nodes", "error", err)
 		}

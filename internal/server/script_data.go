@@ -209,8 +209,8 @@ func (d *scriptData) execute(args [][]byte) error {
 		return err
 	}
 	d.origin.audit(spec, args)
-	if d.inScript && d.srv.watchers.active.Load() {
-		d.srv.watchers.showFrom(d.database, "lua", spec, args)
+	if d.inScript && d.srv.hooks.active.Load() {
+		d.srv.hooks.showFrom(d.database, "lua", spec, args)
 	}
 	switch spec.Kind {
 	case command.KindRead:

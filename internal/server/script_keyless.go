@@ -86,6 +86,6 @@ func (d *scriptData) publish(kind pubsub.Kind, channel, payload []byte) error {
 		return err
 	}
 	d.messages = append(d.messages, scriptMessage{kind, bytes.Clone(channel), bytes.Clone(payload)})
-	d.w.Int(int64(d.srv.broker.Receivers(kind, channel)))
+	d.w.Int(d.srv.hub.ClusterReceivers(d.srv.ctx, kind, channel))
 	return nil
 }

@@ -35,7 +35,7 @@ func listedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, e
 		o, _ := parseScan(args, 1) // the command itself reports wrong arguments
 		pattern = o.Pattern
 	}
-	prefix := literalPrefix(pattern)
+	prefix := command.LiteralPrefix(pattern)
 	if slots.Len() > 1 && !ring.HasTag(prefix) {
 		return 0, errListApart
 	}

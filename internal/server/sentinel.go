@@ -98,7 +98,7 @@ func (s *Server) tellSwitch() {
 	oldHost, oldPort := splitAddr(before)
 	host, port := splitAddr(s.told)
 	for _, name := range s.sentinelNames() {
-		s.broker.Publish(pubsub.Channel, []byte(switchChannel), []byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
+		s.hub.Publish(pubsub.Channel, []byte(switchChannel), []byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
 	}
 }
 

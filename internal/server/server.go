@@ -77,8 +77,6 @@ type Server struct {
 	// buffers counts the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to one connection is charged through Session.account.
 	buffers *budget.Budget
-	// subscribed counts the part of buffers that subscriptions take.
-	subscribed *budget.Budget
 	// longReads has one element for each long read that runs: see callData.Unlock.
 	longReads chan struct{}
 	// partitions, slots and memory are copied from the node, because calling it for each request would cost time.
@@ -98,20 +96,17 @@ type Server struct {
 	descriptors netloop.Descriptors
 	slow        metrics.SlowLog
 	tracer      *metrics.Tracer // nil: no traces
-	broker      *pubsub.Broker
+	hub         *pubsub.Hub
 	keyQueues   keyqueue.Queues // of requests that wait for keys
-	tracking    trackingTable
-	// notifications are the classes of events that are published; nil: none.
-	notifications atomic.Pointer[string]
-	led           []bool        // partitions at the last call of checkLeaders
-	ledBy         *ring.Table   // the slots at that time
-	swaps         atomic.Uint64 // calls of Swapped
-	hot           metrics.HotKeys
-	watchers      watchers
-	follows       follows
-	refusals      refusals
-	scripts       *scripts // nil without a node
-	functions     functions
+	led         []bool          // partitions at the last call of checkLeaders
+	ledBy       *ring.Table     // the slots at that time
+	swaps       atomic.Uint64   // calls of Swapped
+	hot         metrics.HotKeys
+	hooks       commandHooks
+	watches     watches
+	refusals    refusals
+	scripts     *scripts // nil without a node
+	functions   functions
 
 	addr   netip.AddrPort
 	driver netloop.Driver
@@ -160,14 +155,12 @@ func New(o Options) *Server {
 		table:           o.Commands,
 		cursorSpare:     cursorSpare(len(o.Node.Partitions())),
 		topologyChanged: make(chan struct{}, 1),
-		broker:          pubsub.New(),
 		limits:          nativeLimits(c),
 		durability:      durabilityOf(o.Node.DurabilityName()),
 	}
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
-	s.tracking.budget = s.buffers
 	s.node.ChargeTo(s.buffers)
-	s.subscribed = budget.New(func() int64 { return s.buffers.Limit() / subscriptionShare })
+	s.hub = s.newHub()
 	s.slow.Init(s.buffers)
 	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
 	s.descriptors = netloop.DivideDescriptors(netloop.DescriptorLimit())
@@ -175,14 +168,14 @@ func New(o Options) *Server {
 	if o.Traces != nil {
 		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
 	}
-	s.follows.ctx, s.follows.end = context.WithCancel(s.ctx)
+	s.watches.ctx, s.watches.end = context.WithCancel(s.ctx)
 	s.stats.Init(o.Commands, o.Clock())
 	s.unlisted.Init(o.Commands, o.Clock())
 	s.lookAtTopology()
 	o.Node.OnTopology(s.noteTopology)
 	o.Node.Observation().Begin(s)
-	s.setNotifications(c.KeyspaceEvents)
-	s.watchers.time(timesEach(c))
+	s.hub.SetKeyspaceEvents(c.KeyspaceEvents)
+	s.hooks.timeEach(timesEach(c))
 	s.failures = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock)
 	s.commands = newHandlers(o.Commands, s.hasNode())
 	s.scripts = newScripts(s)
@@ -242,7 +235,7 @@ func (s *Server) Draining() bool { return s.door.Closed() }
 func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
 		s.door.Close()
-		s.follows.end()
+		s.watches.end()
 		for _, ses := range s.door.Open() {
 			ses.meta.blocked.tell(eventStopped)
 		}
@@ -257,6 +250,7 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		}
 		s.cancel()
 		s.background.Wait()
+		s.hub.Close()
 		s.scripts.close()
 	})
 	return err
@@ -297,13 +291,12 @@ func (s *Server) forget(ses *Session) {
 	if ses.proxy != nil {
 		ses.proxy.cancel()
 	}
-	if ses.resp.subscriptions != nil {
-		ses.resp.subscriptions.end()
+	if u := ses.meta.subscriber.Load(); u != nil {
+		u.client.Close()
 	}
 	if ses.meta.hadJobs.Load() {
 		s.scripts.dropJobs(ses)
 	}
-	ses.resp.stopTracking()
 	for _, r := range ses.meta.blocked.list() {
 		r.leave(true)
 	}

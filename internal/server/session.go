@@ -100,7 +100,8 @@ type sessionMeta struct {
 	left       atomic.Bool  // it has hung up, and a script was ended for that
 	hadJobs    atomic.Bool
 	blocked    waitingRequests
-	inbox      atomic.Pointer[invalidations] // nil: none yet
+	subscriber atomic.Pointer[subscriber] // nil: not needed yet
+	proxied    atomic.Bool                // Session.proxy is set
 	proto      atomic.Uint32
 	info       atomic.Pointer[clientInfo]
 	user       atomic.Pointer[auth.User] // login.user; see sharedUser

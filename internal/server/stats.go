@@ -15,10 +15,10 @@ func (s *Server) Stats() metrics.Stats {
 	st.Addr = s.addr.String()
 	st.OutputHeld = s.unsent.Load()
 	st.Blocked = s.blockedClients.Load()
-	st.Watching = s.follows.waiting.Load()
+	st.Watching = s.watches.waiting.Load()
 	st.InFlight = s.inFlight.Load() - st.Blocked - st.Watching
-	st.ChangesSent = s.follows.sent.Load()
-	st.Compacted = s.follows.gone.Load()
+	st.ChangesSent = s.watches.sent.Load()
+	st.Compacted = s.watches.gone.Load()
 	st.Slow = s.slow.Count()
 	return st
 }

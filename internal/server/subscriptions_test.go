@@ -117,7 +117,7 @@ func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
 	if !sub.ses.cut.Load() {
 		t.Error("the messages of a client that does not read take more and more memory")
 	}
-	if n := len(sub.ses.resp.subscriptions.unread); n > maxUnreadMessages>>20 {
+	if n := sub.ses.meta.unread.queued.Load() >> 20; n > maxUnreadMessages>>20 {
 		t.Errorf("%d MiB wait", n)
 	}
 }

@@ -47,7 +47,7 @@ func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) 
 		invalidated("user:2")
 		c.asks("CLIENT TRACKING on bcast prefix us\r\n", "-ERR Prefix 'us' overlaps with an existing prefix 'user:'")
 		c.asks("RESET\r\nCLIENT GETREDIR\r\n", "+RESET", ":-1")
-		if n := h.srv.tracking.active.Load(); n != 0 {
+		if n := h.srv.hub.TrackingClients(); n != 0 {
 			t.Errorf("%d clients are tracked", n)
 		}
 	})

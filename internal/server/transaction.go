@@ -129,8 +129,8 @@ func (s *respSession) inTransaction(spec *command.Spec, args [][]byte, err error
 			s.choose(db) // for the keys of the next commands
 		}
 	}
-	if s.srv.watchers.active.Load() {
-		s.srv.watchers.show(s, spec, args)
+	if s.srv.hooks.active.Load() {
+		s.srv.hooks.show(s, spec, args)
 	}
 	s.writer().Simple("QUEUED")
 	s.drain()

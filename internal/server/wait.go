@@ -39,7 +39,7 @@ type wait struct {
 	held   int  // size of a large reply, included in the server's total
 	cost   int  // memory of the request, see keep
 
-	messageBytes int // of invalidations in reply; charged with queueMessage
+	tracked []trackedRequest // commands of a tracking client that end with this reply
 
 	// What the request is. The other fields are empty.
 	resp    respWait
@@ -305,7 +305,7 @@ func (s *Session) receive(w *wait) (queued bool) {
 	}
 	if s.proto == metrics.ProtocolNative {
 		if !w.isRead() {
-			s.emit(w)
+			s.emit(w, len(s.w.Buf))
 			return false
 		}
 		s.queue.push(w) // native reads enter the queue when they have permission
@@ -320,6 +320,7 @@ func (s *Session) drain() {
 	reads, fetched := false, 0
 	s.queue.stalled = false
 	for head := s.queue.head; head != nil && head.done; head = s.queue.head {
+		start := len(s.w.Buf)
 		if head.isRead() && !s.closed.Load() {
 			if s.crowded() {
 				s.queue.stalled = true
@@ -343,29 +344,28 @@ func (s *Session) drain() {
 			s.serveRead(head)
 		}
 		s.queue.pop()
-		s.emit(head)
+		s.emit(head, start)
 	}
 	if reads {
 		s.batch.EndReads(s.counts)
 	}
 }
 
-// emit moves a finished reply to the output and frees the wait.
-func (s *Session) emit(w *wait) {
+// emit moves a finished reply to the output and frees the wait. A read has written its reply already,
+// from start on.
+func (s *Session) emit(w *wait, start int) {
 	if !s.closed.Load() {
 		w.complete()
 		s.reads.noteSeen(w.resp.p)
 		if !w.muted {
 			s.w.Buf = append(s.w.Buf, w.reply.Buf...)
 		}
-		if s.resp.subscriptions != nil {
-			s.resp.subscriptions.deliver() // what has arrived while a script was running
+		if u := s.meta.subscriber.Load(); u != nil {
+			u.writeMessages() // what has arrived while a script was running
 		}
 	}
-	if w.messageBytes > 0 {
-		s.dequeueMessages(w.messageBytes)
-		s.wroteMessages(len(w.reply.Buf))
-		w.messageBytes = 0
+	if w.tracked != nil {
+		s.finishTracked(w, start)
 	}
 	w.releaseReply()
 	s.queue.open--

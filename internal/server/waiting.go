@@ -199,7 +199,7 @@ func (s *Server) checkLeaders() {
 		lost = lost || i < len(s.led) && s.led[i] && !led[i]
 	}
 	if s.led = led; lost {
-		s.tracking.cleared()
+		s.hub.LeadershipLost()
 	}
 }
 
@@ -207,24 +207,18 @@ func (s *Server) checkLeaders() {
 func (s *Server) KeyChanged(c *store.Change) {
 	if c.Class != command.ClassNew {
 		s.keyQueues.Changed(c.Kind, c.Key, c.Len, c.Gone)
-		if s.tracking.active.Load() > 0 {
-			s.tracking.changed(s, c)
-		}
 	}
-	if events := s.notifications.Load(); events != nil {
-		s.notify(*events, c)
-	}
+	s.hub.KeyChanged(c)
 }
 
-// Swapped implements store.Observer. Requests that wait for a key look again, because it may have other elements now. As in Redis, clients with
-// caches are not told.
+// Swapped implements store.Observer. Requests that wait for a key look again, because it may have other elements now.
 func (s *Server) Swapped() {
 	s.swaps.Add(1)
-	s.keyQueues.WakeIf(func(string) bool { return true })
+	s.Cleared()
 }
 
 // Cleared implements store.Observer.
 func (s *Server) Cleared() {
 	s.keyQueues.WakeIf(func(string) bool { return true })
-	s.tracking.cleared()
+	s.hub.AllChanged()
 }

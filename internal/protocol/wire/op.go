@@ -134,11 +134,13 @@ const (
 	scanKind     uint8 = 15 << scanKindShift
 	WatchPrefix  uint8 = 1 << 0 // WATCH: all keys that begin with the key
 	WatchBegin   uint8 = 1 << 1 // WATCH: remember the changes from now on; the reply's version is the log index of the beginning
+	WatchEvents  uint8 = 1 << 2 // WATCH: the keyspace events of a partition at this node, see Events
 	SnapshotWait uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
 	CommandReads uint8 = 1 << 0 // COMMAND: the command only reads
 	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
 	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the token
 	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
+	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
 )
 
 const scanKindShift = 4
@@ -167,7 +169,7 @@ func (o Op) flagMask() int {
 	case OpScan:
 		return int(ScanKeysOnly | ScanAllTypes | ScanNoLarge | scanKind)
 	case OpWatch:
-		return int(WatchPrefix | WatchBegin)
+		return int(WatchPrefix | WatchBegin | WatchEvents)
 	case OpSnapshot:
 		return int(SnapshotWait)
 	case OpCommand:
@@ -175,7 +177,7 @@ func (o Op) flagMask() int {
 	case OpBackup:
 		return int(BackupEnd)
 	case OpPublish:
-		return int(PublishShard)
+		return int(PublishShard | PublishCount)
 	case OpGetBatch, OpCount, OpPersist, OpWriteBatch, OpPing, OpStats, OpTopology, OpFlush, OpAdmin:
 		return 0
 	}

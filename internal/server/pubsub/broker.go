@@ -27,18 +27,19 @@ type Message struct {
 	Payload []byte
 	Key     []byte // that a notification is about; nil in other messages
 	After   uint64 // log position that must be safe before a client gets the message
+	Relayed bool   // a keyspace event of another node, only for clients of the proxy port or router
 }
 
 // Subscriber receives messages.
 type Subscriber interface {
-	// Receive must return quickly. It may be called from any goroutine.
+	// Receive must return quickly, and must not call the Broker. It may be called from any goroutine.
 	Receive(*Message)
 }
 
 // topic is a channel or a pattern with subscribers.
 type topic struct {
 	pattern     *command.Pattern // only for patterns
-	subscribers []Subscriber     // replaced, never changed: Publish uses it without the lock
+	subscribers []Subscriber
 }
 
 // Broker knows the subscriptions of one node. It is safe for concurrent use.
@@ -72,7 +73,7 @@ func (b *Broker) Subscribe(kind Kind, name string, s Subscriber) error {
 		t = &topic{pattern: pattern}
 		b.topics[kind][name] = t
 	}
-	t.subscribers = append(slices.Clip(t.subscribers), s)
+	t.subscribers = append(t.subscribers, s)
 	return nil
 }
 
@@ -84,7 +85,8 @@ func compile(name string) (*command.Pattern, error) {
 	return pattern, nil
 }
 
-// Unsubscribe removes a subscription.
+// Unsubscribe removes a subscription. When it returns, all messages that Publish has counted for the
+// subscription have been passed to Receive.
 func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,7 +94,7 @@ func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 	if t == nil {
 		return
 	}
-	t.subscribers = slices.DeleteFunc(slices.Clone(t.subscribers), func(other Subscriber) bool { return other == s })
+	t.subscribers = slices.DeleteFunc(t.subscribers, func(other Subscriber) bool { return other == s })
 	if len(t.subscribers) == 0 {
 		delete(b.topics[kind], name)
 	}
@@ -101,38 +103,25 @@ func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 // Publish passes a message to the subscribers of a channel, and of the patterns that match its name, and returns how many it has.
 // kind is Channel or Sharded. The broker copies channel and payload.
 func (b *Broker) Publish(kind Kind, channel, payload []byte, after uint64) int {
-	return b.publish(kind, channel, payload, nil, after)
+	return b.publish(Message{Kind: kind, Channel: channel, Payload: payload, After: after})
 }
 
-// Notify is Publish for a keyspace notification. Subscribers find a copy of key in the Message.
-func (b *Broker) Notify(channel, payload, key []byte, after uint64) {
-	if key == nil {
-		key = []byte{}
-	}
-	b.publish(Channel, channel, payload, key, after)
-}
-
-func (b *Broker) publish(kind Kind, channel, payload, key []byte, after uint64) int {
-	type delivery struct {
-		m  *Message
-		to []Subscriber
-	}
-	var all []delivery
-	find := func(kind Kind, name string, t *topic) {
-		if all == nil {
-			channel, payload, key = bytes.Clone(channel), bytes.Clone(payload), bytes.Clone(key)
+// publish sends a copy of m to each subscription that matches.
+func (b *Broker) publish(m Message) (receivers int) {
+	b.match(m.Kind, m.Channel, func(kind Kind, name string, t *topic) {
+		if receivers == 0 {
+			m.Channel = bytes.Clone(m.Channel)
+			m.Payload = bytes.Clone(m.Payload)
+			m.Key = bytes.Clone(m.Key)
 		}
-		all = append(all, delivery{&Message{Kind: kind, Name: name, Channel: channel, Payload: payload, Key: key, After: after}, t.subscribers})
-	}
-	b.match(kind, channel, find)
-	n := 0
-	for _, d := range all {
-		for _, s := range d.to {
-			s.Receive(d.m)
+		shared := m
+		shared.Kind, shared.Name = kind, name
+		for _, s := range t.subscribers {
+			s.Receive(&shared)
 		}
-		n += len(d.to)
-	}
-	return n
+		receivers += len(t.subscribers)
+	})
+	return receivers
 }
 
 // match calls visit for the topics that a message in a channel belongs to.

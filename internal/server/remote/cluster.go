@@ -126,6 +126,14 @@ func (c *Cluster) Close() error {
 // View returns the latest state of the cluster, or nil if the cluster has not answered yet.
 func (c *Cluster) View() *View { return c.view.Load() }
 
+// Slots returns the partitions of the latest View, or nil.
+func (c *Cluster) Slots() *ring.Table {
+	if v := c.View(); v != nil {
+		return v.Slots
+	}
+	return nil
+}
+
 // Err returns the reason why the cluster does not answer, or nil if it does.
 func (c *Cluster) Err() error {
 	if err := c.failure.Load(); err != nil {

@@ -40,6 +40,7 @@ var mayImport = map[string]string{
 	"server/netloop":  "",
 	"server/keyqueue": "storage/store",
 	"server/metrics":  "command server/otlp",
+	"server/pubsub":   "cluster/ring command server/auth storage/store",
 	"server/session":  "command server/auth server/metrics server/netloop",
 	"server/redis":    frontEnd,
 	"server/native":   frontEnd,

@@ -13,9 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// watchers is what others want to know of, or to do with, every RESP command: MONITOR, CLIENT PAUSE and a low limit for SLOWLOG. Without these, it
-// costs a command one atomic read.
-type watchers struct {
+// commandHooks run before each RESP command: MONITOR, CLIENT PAUSE, and the timing for a low limit
+// of SLOWLOG. While none is in use, they cost a command one atomic load.
+type commandHooks struct {
 	active atomic.Bool
 
 	mu       sync.Mutex
@@ -26,12 +26,12 @@ type watchers struct {
 }
 
 // update sets active. mu is held.
-func (x *watchers) update() {
+func (x *commandHooks) update() {
 	x.active.Store(len(x.monitors) > 0 || x.timed || time.Now().Before(x.until))
 }
 
-// time lets each command be timed, or not.
-func (x *watchers) time(each bool) {
+// timeEach lets each command be timed, or not.
+func (x *commandHooks) timeEach(each bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.timed = each
@@ -39,7 +39,7 @@ func (x *watchers) time(each bool) {
 }
 
 // pause lets clients wait, as CLIENT PAUSE does. A longer pause stays, and so does one for all commands.
-func (x *watchers) pause(d time.Duration, all bool) {
+func (x *commandHooks) pause(d time.Duration, all bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	until := time.Now().Add(d)
@@ -52,7 +52,7 @@ func (x *watchers) pause(d time.Duration, all bool) {
 	x.update()
 }
 
-func (x *watchers) unpause() {
+func (x *commandHooks) unpause() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.until = time.Time{}
@@ -60,7 +60,7 @@ func (x *watchers) unpause() {
 }
 
 // paused reports whether a command has to wait.
-func (x *watchers) paused(spec *command.Spec) bool {
+func (x *commandHooks) paused(spec *command.Spec) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !time.Now().Before(x.until) {
@@ -88,7 +88,7 @@ func handleMonitor(s *respSession, _ *command.Spec, _ [][]byte) {
 		m.arrived.s, m.arrived.push = s.Session, m.deliver
 		s.monitor = m
 		s.meta.monitor.Store(true)
-		x := &s.srv.watchers
+		x := &s.srv.hooks
 		x.mu.Lock()
 		x.monitors = append(slices.Clone(x.monitors), m)
 		x.update()
@@ -102,7 +102,7 @@ func (s *respSession) stopMonitor() {
 	if s.monitor == nil {
 		return
 	}
-	x := &s.srv.watchers
+	x := &s.srv.hooks
 	x.mu.Lock()
 	x.monitors = slices.DeleteFunc(slices.Clone(x.monitors), func(m *monitor) bool { return m == s.monitor })
 	x.update()
@@ -112,12 +112,12 @@ func (s *respSession) stopMonitor() {
 }
 
 // show sends a command to all monitors. They do not see commands of administrators and passwords.
-func (x *watchers) show(s *respSession, spec *command.Spec, args [][]byte) {
+func (x *commandHooks) show(s *respSession, spec *command.Spec, args [][]byte) {
 	x.showFrom(s.database, shownAddr(s.remote), spec, args)
 }
 
 // showFrom is show for a command from anywhere, such as a script.
-func (x *watchers) showFrom(db int, from string, spec *command.Spec, args [][]byte) {
+func (x *commandHooks) showFrom(db int, from string, spec *command.Spec, args [][]byte) {
 	x.mu.Lock()
 	monitors := x.monitors
 	x.mu.Unlock()

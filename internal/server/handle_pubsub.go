@@ -1,0 +1,140 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+// listening reports whether the client has a subscription.
+func (s *respSession) listening() bool { return s.meta.listening.Load() }
+
+// refuseWhileListening returns an error for commands whose replies a RESP2 client could not tell
+// from messages.
+func refuseWhileListening(spec *command.Spec) error {
+	switch spec.Name {
+	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe",
+		"ping", "quit", "reset":
+		return nil
+	}
+	const allowed = "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"
+	return resp.Errorf("ERR", "Can't execute '%s': only %s are allowed in this context", spec.FullName(), allowed)
+}
+
+func subscribeHandler(kind pubsub.Kind) handler {
+	isEventChannel := func(name []byte) bool { return pubsub.IsEventChannel(kind, name) }
+	return func(s *respSession, spec *command.Spec, args [][]byte) {
+		client := s.pubsub()
+		if slices.ContainsFunc(args[1:], isEventChannel) && !client.JoinCluster() && !s.withinExec {
+			s.retrySoon(args)
+			return
+		}
+		for _, name := range args[1:] {
+			if err := client.Subscribe(kind, name); err != nil {
+				writeError(&s.w, err)
+				continue
+			}
+			client.Confirm(&s.w, spec.Name, kind, name)
+		}
+		s.meta.listening.Store(client.Subscribed())
+		s.publishInfo()
+	}
+}
+
+func unsubscribeHandler(kind pubsub.Kind) handler {
+	return func(s *respSession, spec *command.Spec, args [][]byte) {
+		client, names := s.pubsub(), args[1:]
+		if len(names) == 0 {
+			names = client.Names(kind)
+		}
+		for _, name := range names {
+			client.Unsubscribe(kind, name)
+			if !s.withinExec { // otherwise the messages follow the reply to EXEC
+				client.WriteMessages(&s.w)
+			}
+			client.Confirm(&s.w, spec.Name, kind, name)
+		}
+		if len(names) == 0 {
+			client.ConfirmNone(&s.w, spec.Name, kind)
+		}
+		s.meta.listening.Store(client.Subscribed())
+		s.publishInfo()
+	}
+}
+
+// resetPubSub ends the client's subscriptions and its tracking, for RESET.
+func (s *respSession) resetPubSub() {
+	if u := s.meta.subscriber.Load(); u != nil {
+		u.writeMessages()
+		u.client.Reset()
+	}
+	s.tracker = nil
+	s.meta.listening.Store(false)
+}
+
+func publishHandler(kind pubsub.Kind) handler {
+	return func(s *respSession, spec *command.Spec, args [][]byte) {
+		if s.forwards == nil && !s.clustered {
+			s.w.Int(int64(s.srv.hub.Publish(kind, args[1], args[2], s.gate.until)))
+			return
+		}
+		channel, message := string(args[1]), append([]byte(nil), args[2]...)
+		s.async(spec, func(ctx context.Context, w *resp.Writer) {
+			n, err := s.srv.opts.Cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
+			if err != nil {
+				writeForwardError(w, err)
+				return
+			}
+			w.Int(n)
+		}, nil)
+	}
+}
+
+func pubsubHandlers() map[string]handler {
+	return map[string]handler{
+		"subscribe": subscribeHandler(pubsub.Channel), "unsubscribe": unsubscribeHandler(pubsub.Channel),
+		"psubscribe": subscribeHandler(pubsub.Pattern), "punsubscribe": unsubscribeHandler(pubsub.Pattern),
+		"ssubscribe": subscribeHandler(pubsub.Sharded), "sunsubscribe": unsubscribeHandler(pubsub.Sharded),
+		"publish": publishHandler(pubsub.Channel), "spublish": publishHandler(pubsub.Sharded),
+	}
+}
+
+// kindOfChannels returns the channels that a subcommand of PUBSUB is about.
+func kindOfChannels(spec *command.Spec) pubsub.Kind {
+	if strings.HasPrefix(spec.Name, "shard") {
+		return pubsub.Sharded
+	}
+	return pubsub.Channel
+}
+
+func listChannels(s *Server, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	var pattern *command.Pattern
+	if len(args) > 2 {
+		var bad *resp.Error
+		if pattern, bad = command.CompilePattern(args[2]); bad != nil {
+			w.Error(bad)
+			return
+		}
+	}
+	names := s.hub.Names(kindOfChannels(spec), pattern)
+	w.Array(len(names))
+	for _, name := range names {
+		w.BulkString(name)
+	}
+}
+
+func countSubscribers(s *Server, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	w.Array(2 * len(args[2:]))
+	for _, name := range args[2:] {
+		w.Bulk(name)
+		w.Int(int64(s.hub.Count(kindOfChannels(spec), string(name))))
+	}
+}
+
+func countPatterns(s *Server, w *resp.Writer, _ *command.Spec, _ [][]byte) {
+	w.Int(int64(s.hub.Patterns()))
+}

@@ -1,0 +1,99 @@
+package pubsub
+
+import (
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+)
+
+// Connection is what this package needs from the session of a client. Its methods must not block.
+// All but Wrote may be called from any goroutine.
+type Connection interface {
+	ID() uint64
+	// User returns the user with its present rights; nil: not logged in.
+	User() *auth.User
+	// Account is charged with subscriptions and prefixes.
+	Account() *budget.Account
+	// Queue charges the bytes of a message that has to wait. If it returns false, the message is
+	// dropped and the connection is being closed. Dequeue returns the bytes.
+	Queue(bytes int) bool
+	Dequeue(bytes int)
+	// Wake makes the connection's goroutine call WriteMessages and WriteInvalidations soon.
+	Wake()
+	// Wrote reports bytes of messages in the output. They must not be sent before the log is safe up
+	// to the position after.
+	Wrote(bytes int, after uint64)
+}
+
+// Client has the subscriptions and the tracking of one connection, and what waits for it. Only the
+// connection's goroutine may call its methods.
+type Client struct {
+	hub  *Hub
+	conn Connection
+	// proxied is set for a client of the proxy port or a router, which sees the whole cluster.
+	proxied   bool
+	usesRelay bool
+
+	subscriptions subscriptions
+	tracker       *Tracker   // nil: CLIENT TRACKING is off
+	spare         []*Message // empty; the next value of messages
+
+	mu           sync.Mutex
+	closed       bool       // guarded by mu
+	messages     []*Message // guarded by mu
+	messageBytes int        // guarded by mu
+	inbox        inbox      // guarded by mu
+}
+
+// NewClient returns the state of a connection. proxied is set at the proxy port and in a router.
+func (h *Hub) NewClient(conn Connection, proxied bool) *Client {
+	c := &Client{hub: h, conn: conn, proxied: proxied}
+	c.subscriptions.memory.Open(h.subscribed)
+	return c
+}
+
+// Reset ends all subscriptions and the tracking, and drops what waits.
+func (c *Client) Reset() {
+	c.StopTracking()
+	c.unsubscribeFromAll()
+	c.releaseRelay()
+	c.takeMessages()
+	c.takeInbox()
+}
+
+// Close is Reset for a connection that has ended.
+func (c *Client) Close() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	c.Reset()
+}
+
+func (c *Client) isClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closed
+}
+
+// JoinCluster makes the events of other nodes reach this client, if it is proxied. It returns false
+// while they are not on their way yet, for at most three seconds. CLIENT TRACKING ON, and SUBSCRIBE
+// to a channel for which IsEventChannel is true, should then be tried again in a moment.
+func (c *Client) JoinCluster() (ready bool) {
+	if !c.proxied || c.hub.cluster == nil {
+		return true
+	}
+	if !c.usesRelay {
+		c.usesRelay = true
+		c.hub.relay.acquire()
+	}
+	return !c.hub.forwards() || !c.hub.relay.starting()
+}
+
+// releaseRelay reverses JoinCluster if the client needs no events any more.
+func (c *Client) releaseRelay() {
+	if c.usesRelay && c.tracker == nil && c.subscriptions.count == 0 {
+		c.usesRelay = false
+		c.hub.relay.release()
+	}
+}

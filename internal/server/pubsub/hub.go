@@ -1,0 +1,169 @@
+package pubsub
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Node has the partitions of this process. Its methods are called with a key's stripe locked.
+type Node interface {
+	Clustered() bool
+	// MaxPartitions includes the partitions that splits can make.
+	MaxPartitions() int
+	PartitionOf(key []byte) int
+	Leads(partition int) bool
+	HasReplica(partition int) bool
+	// LogPosition returns the position that must be safe before a client learns of a version.
+	LogPosition(partition int, version uint64) uint64
+	// Observation decides whether the node reports changes at all.
+	Observation() *store.Observation
+}
+
+// Cluster sends requests to the nodes of the cluster.
+type Cluster interface {
+	// Connect starts to connect, if that has not happened yet.
+	Connect()
+	// Slots returns the partitions, or nil until the cluster has answered.
+	Slots() *ring.Table
+	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
+	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
+}
+
+// Options configure a Hub.
+type Options struct {
+	// Buffers is charged with the memory of tracked keys and feeds.
+	Buffers *budget.Budget
+	Node    Node    // nil in a router
+	Cluster Cluster // nil: this process does not forward requests
+}
+
+// Hub connects the changes of keys with the clients of one process. It is safe for concurrent use.
+type Hub struct {
+	*Broker
+	node    Node
+	cluster Cluster
+	// subscribed counts the part of the buffers that subscriptions take.
+	subscribed *budget.Budget
+	// letters is the setting notify-keyspace-events; nil: no events are published.
+	letters atomic.Pointer[string]
+
+	local   table // for clients of the data port: the changes in this node's replicas
+	proxied table // for clients of the proxy port or router: the changes in the cluster
+	feeds   feeds
+	relay   relay
+}
+
+// NewHub returns a hub without clients. Close ends its goroutines.
+func NewHub(o Options) *Hub {
+	h := &Hub{Broker: New(), node: o.Node, cluster: o.Cluster}
+	h.subscribed = budget.New(func() int64 { return o.Buffers.Limit() / subscriptionShare })
+	h.local.init(o.Buffers)
+	h.proxied.init(o.Buffers)
+	h.feeds.init(o.Node, o.Buffers)
+	h.relay.hub = h
+	return h
+}
+
+// Close stops polling other nodes and frees the feeds.
+func (h *Hub) Close() {
+	h.relay.close()
+	h.feeds.close()
+}
+
+// KeyChanged reports a change in one of this node's replicas. The key's stripe is locked.
+func (h *Hub) KeyChanged(c *store.Change) {
+	if invalidates(c.Class) {
+		h.invalidate(&h.local, c)
+		if h.proxied.clients.Load() > 0 && !h.forwards() {
+			h.invalidate(&h.proxied, c)
+		}
+	}
+	h.emit(c)
+}
+
+// KeyMissed reports that a read on this node has not found a stored key.
+func (h *Hub) KeyMissed(key []byte) {
+	if h.letters.Load() != nil {
+		h.emitMiss(key)
+	}
+}
+
+// AllChanged reports that any key of this node may have changed, as by FLUSHALL or SWAPDB.
+func (h *Hub) AllChanged() {
+	h.local.invalidateAll()
+	if !h.forwards() {
+		h.proxied.invalidateAll()
+	}
+	h.feeds.addToAll(&wire.Event{})
+}
+
+// LeadershipLost reports that this node may learn late of some changes from now on, because another
+// node leads a partition that it has led.
+func (h *Hub) LeadershipLost() { h.local.invalidateAll() }
+
+// TrackingClients returns the number of clients with CLIENT TRACKING ON.
+func (h *Hub) TrackingClients() int64 { return h.local.clients.Load() + h.proxied.clients.Load() }
+
+// invalidates reports whether events of a class stand for a changed value.
+func invalidates(class byte) bool { return class != command.ClassNew && class != classMiss }
+
+func (h *Hub) invalidate(t *table, c *store.Change) {
+	if t.concerns(c.Key) {
+		t.invalidate(invalidation{key: string(c.Key), version: c.Version, after: h.positionOf(c)})
+	}
+}
+
+// positionOf returns the log position that must be safe before a client learns of a change.
+func (h *Hub) positionOf(c *store.Change) uint64 {
+	if c.Version == 0 {
+		return 0
+	}
+	return h.node.LogPosition(h.node.PartitionOf(c.Key), c.Version)
+}
+
+// observe adds n to the number of reasons for which the node reports changes.
+func (h *Hub) observe(n int) {
+	if h.node != nil {
+		h.node.Observation().Interest(n)
+	}
+}
+
+// forwards reports whether clients of the proxy port or router get their data from other processes.
+func (h *Hub) forwards() bool { return h.cluster != nil && (h.node == nil || h.node.Clustered()) }
+
+// countTimeout is short, because a script waits for the count while other clients wait for its keys.
+const countTimeout = 500 * time.Millisecond
+
+// ClusterReceivers returns how many clients of all nodes would receive a message now. It sends no
+// message. kind is Channel or Sharded. In a cluster it takes one round trip, and leaves out nodes
+// that do not answer within half a second.
+func (h *Hub) ClusterReceivers(ctx context.Context, kind Kind, channel []byte) int64 {
+	if !h.forwards() {
+		return int64(h.Receivers(kind, channel))
+	}
+	req := wire.Request{Op: wire.OpPublish, OpFlags: wire.PublishCount}
+	req.Body = wire.AppendPublish(nil, channel, "")
+	if kind == Sharded {
+		req.OpFlags |= wire.PublishShard
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	replies, err := h.cluster.ForwardToAll(ctx, &req)
+	if err != nil {
+		return int64(h.Receivers(kind, channel))
+	}
+	sum := int64(0)
+	for _, reply := range replies {
+		if n, err := wire.DecodeInt(reply); err == nil {
+			sum += n
+		}
+	}
+	return sum
+}

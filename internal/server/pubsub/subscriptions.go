@@ -1,0 +1,285 @@
+package pubsub
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+const (
+	// maxSubscriptionBytes limits the memory of one client's channels and patterns: about 100,000
+	// short names.
+	maxSubscriptionBytes = 32 << 20
+	// subscriptionShare: those of all clients take at most this part of buffer-limit, 1/4. They can
+	// stay for ever, and requests need the rest.
+	subscriptionShare = 4
+	// subscriptionOverhead is about what a subscription takes beside its name.
+	subscriptionOverhead = 256
+)
+
+// Errors of SUBSCRIBE and its relatives. They are shared, so never change them.
+var (
+	ErrForbidden = &resp.Error{Code: "NOPERM", Text: "the channel is outside the user's prefixes"}
+
+	errTooManySubscriptions = resp.Errorf("ERR",
+		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
+	errNoRoom = &resp.Error{Code: "OOM", Text: "buffer-limit has no room for more subscriptions"}
+	errRouter = &resp.Error{
+		Code: "ERR",
+		Text: "a router has subscribers only for invalidations and keyspace events: subscribe at a node",
+	}
+)
+
+// subscriptions are the channels and patterns of a client.
+type subscriptions struct {
+	names  [kinds]map[string]struct{}
+	count  int
+	peak   int            // the greatest count since the maps were made
+	memory budget.Account // a part of Hub.subscribed
+}
+
+// Subscribed reports whether the client has a subscription.
+func (c *Client) Subscribed() bool { return c.subscriptions.count > 0 }
+
+// Count returns the number of the client's subscriptions of one kind.
+func (c *Client) Count(kind Kind) int { return len(c.subscriptions.names[kind]) }
+
+// Names returns the client's channels or patterns, in any order.
+func (c *Client) Names(kind Kind) (names [][]byte) {
+	for name := range c.subscriptions.names[kind] {
+		names = append(names, []byte(name))
+	}
+	return names
+}
+
+// IsEventChannel reports whether a subscription can receive keyspace events.
+func IsEventChannel(kind Kind, name []byte) bool {
+	if kind == Pattern && bytes.HasPrefix([]byte(eventChannels), command.LiteralPrefix(name)) {
+		return true
+	}
+	return kind != Sharded && bytes.HasPrefix(name, []byte(eventChannels))
+}
+
+// Subscribe adds a subscription, unless the client has it already.
+func (c *Client) Subscribe(kind Kind, name []byte) error {
+	u := &c.subscriptions
+	prefix := name
+	if kind == Pattern {
+		prefix = command.LiteralPrefix(name)
+	}
+	size := subscriptionBytes(kind, name)
+	switch _, known := u.names[kind][string(name)]; {
+	case c.hub.node == nil && !reachesRouter(kind, name):
+		return errRouter
+	case !c.conn.User().AllowsName(prefix):
+		return ErrForbidden
+	case known:
+		return nil
+	case int64(size) > maxSubscriptionBytes-u.memory.Held():
+		return errTooManySubscriptions
+	case !c.reserve(size):
+		return errNoRoom
+	}
+	own := string(name)
+	if err := c.hub.Subscribe(kind, own, c); err != nil {
+		c.release(size)
+		return err
+	}
+	if u.names[kind] == nil {
+		u.names[kind] = map[string]struct{}{}
+	}
+	u.names[kind][own] = struct{}{}
+	u.count++
+	u.peak = max(u.peak, u.count)
+	return nil
+}
+
+// reachesRouter reports whether a router gets all messages of a subscription. PUBLISH goes to nodes.
+func reachesRouter(kind Kind, name []byte) bool {
+	return kind != Sharded &&
+		(string(name) == invalidationChannel || bytes.HasPrefix(name, []byte(eventChannels)))
+}
+
+// Unsubscribe removes a subscription, if the client has it. Its messages that have arrived still
+// wait: call WriteMessages before the confirmation is written.
+func (c *Client) Unsubscribe(kind Kind, name []byte) {
+	u := &c.subscriptions
+	if _, known := u.names[kind][string(name)]; !known {
+		return
+	}
+	c.hub.Unsubscribe(kind, string(name), c)
+	delete(u.names[kind], string(name))
+	c.release(subscriptionBytes(kind, name))
+	u.count--
+	u.shrink()
+	c.releaseRelay()
+}
+
+// Confirm writes the reply to one name of a command such as "subscribe".
+func (c *Client) Confirm(w *resp.Writer, command string, kind Kind, name []byte) {
+	w.Push(3)
+	w.BulkString(command)
+	w.Bulk(name)
+	w.Int(c.countLike(kind))
+}
+
+// ConfirmNone writes the reply to a command such as "unsubscribe" that has found nothing to end.
+func (c *Client) ConfirmNone(w *resp.Writer, command string, kind Kind) {
+	w.Push(3)
+	w.BulkString(command)
+	w.Null()
+	w.Int(c.countLike(kind))
+}
+
+// countLike returns the number in a confirmation. Sharded channels are counted by themselves.
+func (c *Client) countLike(kind Kind) int64 {
+	if kind == Sharded {
+		return int64(c.Count(Sharded))
+	}
+	return int64(c.Count(Channel) + c.Count(Pattern))
+}
+
+func (c *Client) unsubscribeFromAll() {
+	for kind := range kinds {
+		for _, name := range c.Names(kind) {
+			c.Unsubscribe(kind, name)
+		}
+	}
+}
+
+// subscriptionBytes returns the memory of a subscription.
+func subscriptionBytes(kind Kind, name []byte) int {
+	size := subscriptionOverhead + len(name)
+	if kind == Pattern {
+		size += command.PatternBytes(name)
+	}
+	return size
+}
+
+// reserve charges the memory of a subscription, and reports whether there was room.
+func (c *Client) reserve(size int) bool {
+	if !c.subscriptions.memory.Take(size) {
+		return false
+	}
+	if !c.conn.Account().Take(size) {
+		c.subscriptions.memory.Give(size)
+		return false
+	}
+	return true
+}
+
+func (c *Client) release(size int) {
+	c.subscriptions.memory.Give(size)
+	c.conn.Account().Give(size)
+}
+
+// shrink replaces the maps when most subscriptions have ended, because a map never gets smaller.
+func (u *subscriptions) shrink() {
+	const small = 8
+	if u.peak <= max(2*u.count, small) {
+		return
+	}
+	for kind, names := range u.names {
+		u.names[kind] = maps.Collect(maps.All(names))
+	}
+	u.peak = u.count
+}
+
+const (
+	// messageOverhead is about what a message takes in addition to its payload.
+	messageOverhead = 64
+	// keepMessages is the greatest capacity of a list of messages that is used again.
+	keepMessages = 512
+)
+
+// Receive queues a message. It implements Subscriber, and is safe for concurrent use.
+func (c *Client) Receive(m *Message) {
+	if m.Relayed && !c.proxied {
+		return
+	}
+	size := len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key) + messageOverhead
+	if !c.conn.Queue(size) {
+		return
+	}
+	c.mu.Lock()
+	first := len(c.messages) == 0
+	c.messages = append(c.messages, m)
+	c.messageBytes += size
+	c.mu.Unlock()
+	if first {
+		c.conn.Wake()
+	}
+}
+
+func (c *Client) takeMessages() (messages []*Message, size int) {
+	c.mu.Lock()
+	messages, size = c.messages, c.messageBytes
+	c.messages = c.spare
+	c.messageBytes = 0
+	c.mu.Unlock()
+	c.spare = nil
+	c.conn.Dequeue(size)
+	return messages, size
+}
+
+// WriteMessages writes the messages that have arrived, if the user may receive them now.
+func (c *Client) WriteMessages(w *resp.Writer) {
+	messages, size := c.takeMessages()
+	if len(messages) > 0 {
+		start := len(w.Buf)
+		w.Buf = slices.Grow(w.Buf, size) // in one step
+		after := c.writeMessages(w, messages)
+		c.conn.Wrote(len(w.Buf)-start, after)
+	}
+	if cap(messages) <= keepMessages {
+		clear(messages)
+		c.spare = messages[:0]
+	}
+}
+
+// writeMessages returns the log position that the messages depend on. Messages that follow each
+// other in one channel are checked once, and begin with the same bytes.
+func (c *Client) writeMessages(w *resp.Writer, messages []*Message) (after uint64) {
+	user := c.conn.User()
+	if !user.HasCategory("pubsub") {
+		return 0
+	}
+	var last *Message
+	var head []byte // of last
+	for _, m := range messages {
+		switch {
+		case last != nil && m.Kind == last.Kind && m.Name == last.Name && m.Kind != Pattern && m.Key == nil:
+			w.Buf = append(w.Buf, head...)
+		case user.AllowsName(m.Channel) && (m.Key == nil || user.AllowsName(m.Key)):
+			start := len(w.Buf)
+			writeMessageHead(w, m)
+			last, head = m, w.Buf[start:]
+		default:
+			continue
+		}
+		after = max(after, m.After)
+		w.Bulk(m.Payload)
+	}
+	return after
+}
+
+// writeMessageHead writes a message without its payload.
+func writeMessageHead(w *resp.Writer, m *Message) {
+	switch m.Kind {
+	case Pattern:
+		w.Push(4)
+		w.BulkString("pmessage")
+		w.BulkString(m.Name)
+	case Sharded:
+		w.Push(3)
+		w.BulkString("smessage")
+	default:
+		w.Push(3)
+		w.BulkString("message")
+	}
+	w.Bulk(m.Channel)
+}

@@ -1,0 +1,268 @@
+package pubsub
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// maxOwnWrites limits the writes that a client with NOLOOP recognizes as its own, to about 64 KiB.
+const maxOwnWrites = 2048
+
+// Tracker is the state of a client with CLIENT TRACKING ON.
+type Tracker struct {
+	table *table
+	// Only the client's goroutine uses these fields.
+	options TrackingOptions
+	choice  choice
+	counted int64 // this client's part of table.requests
+
+	mu sync.Mutex
+	// reader has read the keys, and target gets the invalidations. The table may keep a Tracker long
+	// after its end, so both are nil then.
+	reader, target *Client
+	noLoop         bool
+	begun          uint64   // number of the latest request
+	open           []uint64 // numbers of the requests that delay invalidations, ascending
+	delayed        []delayed
+	delayedBytes   int
+	// own has the client's latest writes. Over the proxy, a change may arrive after the write's reply.
+	own map[ownWrite]struct{}
+}
+
+// delayed is an invalidation that waits until the requests up to a number have finished.
+type delayed struct {
+	invalidation
+	until uint64
+}
+
+// ownWrite is the hash of a key and the version that the client has given it.
+type ownWrite struct{ hash, version uint64 }
+
+// Request is a command, transaction or script of a tracking client. It is not safe for concurrent
+// use: Read and Wrote may be called on any goroutine, the other methods on the client's.
+type Request struct {
+	tracker *Tracker
+	number  uint64
+	caches  bool   // the keys that it reads are registered
+	since   uint64 // table.changes at its beginning
+	read    map[string]struct{}
+	written map[string]uint64
+}
+
+// Begin opens a request, before it reads or writes. Every request must be finished.
+func (t *Tracker) Begin() *Request {
+	r := &Request{tracker: t, caches: t.caches()}
+	if r.caches {
+		t.counted++
+		t.table.requests.Add(1)
+		r.since = t.table.changes.Load()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.begun++
+	r.number = t.begun
+	t.open = append(t.open, r.number)
+	return r
+}
+
+// Read records a stored key that the request has read, whether it exists or not. It copies the key.
+func (r *Request) Read(key []byte) {
+	if r.read == nil {
+		r.read = map[string]struct{}{}
+	}
+	r.read[string(key)] = struct{}{}
+}
+
+// Wrote records a stored key that the request has written, and the index of the log entry. NOLOOP
+// drops the changes of that key in that entry. So pass 0 if the index is unknown, or if the entry
+// also has another client's write of the key.
+func (r *Request) Wrote(key []byte, version uint64) {
+	if r.written == nil {
+		r.written = map[string]uint64{}
+	}
+	r.written[string(key)] = version
+}
+
+// Blocks reports that the request may wait for a long time, as BLPOP does. It no longer delays
+// invalidations.
+func (r *Request) Blocks() {
+	t := r.tracker
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.close(r)
+	for _, inv := range t.takeDue() {
+		t.send(inv)
+	}
+}
+
+// Finish ends the request, whose reply is w.Buf[start:]. As in Redis, it writes the invalidations
+// of the request's own keys after the reply, and those of other keys before it: a client that sees
+// a new value must not find older ones in its cache. If w is nil, all follow after Connection.Wake.
+func (r *Request) Finish(w *resp.Writer, start int) {
+	t := r.tracker
+	client := t.reader // only this goroutine changes it
+	if client == nil {
+		return // the tracking has ended
+	}
+	t.noteWrites(r.written)
+	if r.caches {
+		if len(r.read) > 0 {
+			t.table.register(t, r.read, r.since)
+		}
+		t.counted--
+		t.table.requests.Add(-1)
+	}
+	early := t.release(r, w != nil)
+	if w == nil {
+		return
+	}
+	if !early.empty() {
+		before := resp.Writer{Proto: w.Proto}
+		client.writeInbox(&before, early)
+		w.Buf = slices.Insert(w.Buf, start, before.Buf...)
+	}
+	client.WriteInvalidations(w)
+}
+
+// concerns reports whether an invalidation may be about the request's reply or its writes.
+func (r *Request) concerns(inv invalidation) bool {
+	if inv.all {
+		return len(r.read) > 0
+	}
+	_, read := r.read[inv.key]
+	_, written := r.written[inv.key]
+	return read || written
+}
+
+func (t *Tracker) noteWrites(written map[string]uint64) {
+	if !t.options.noLoop || len(written) == 0 {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.own == nil || len(t.own)+len(written) > maxOwnWrites {
+		t.own = map[ownWrite]struct{}{}
+	}
+	for key, version := range written {
+		if version != 0 && len(t.own) < maxOwnWrites {
+			t.own[ownWrite{t.table.hash(key), version}] = struct{}{}
+		}
+	}
+}
+
+// isOwn reports whether NOLOOP drops an invalidation. t.mu is held.
+func (t *Tracker) isOwn(inv invalidation) bool {
+	if !t.noLoop {
+		return false
+	}
+	_, own := t.own[ownWrite{t.table.hash(inv.key), inv.version}]
+	return own
+}
+
+// release sends the invalidations that have waited for r. If takeEarly is set, it returns those
+// that may precede the reply. One lock covers both steps, so that no later change gets among them.
+func (t *Tracker) release(r *Request, takeEarly bool) (early inbox) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	wasOpen := t.close(r)
+	due := t.takeDue()
+	for _, inv := range due {
+		if !r.concerns(inv) {
+			t.send(inv)
+		}
+	}
+	if takeEarly && wasOpen {
+		early = t.reader.takeInbox()
+	}
+	for _, inv := range due {
+		if r.concerns(inv) {
+			t.send(inv)
+		}
+	}
+	return early
+}
+
+// close removes r from the open requests, and reports whether it was one. t.mu is held.
+func (t *Tracker) close(r *Request) bool {
+	i, found := slices.BinarySearch(t.open, r.number)
+	if found {
+		t.open = slices.Delete(t.open, i, i+1)
+	}
+	return found
+}
+
+// takeDue removes the delayed invalidations that wait for no request any more. It returns each key
+// once, and leaves out the client's own writes. t.mu is held.
+func (t *Tracker) takeDue() (due []invalidation) {
+	n, size := 0, 0
+	seen := map[string]int{} // index in due
+	for _, d := range t.delayed {
+		if len(t.open) > 0 && d.until >= t.open[0] {
+			break
+		}
+		n++
+		size += d.bytes()
+		if t.isOwn(d.invalidation) {
+			continue
+		}
+		if i, ok := seen[d.key]; ok && due[i].all == d.all {
+			due[i].after = max(due[i].after, d.after)
+			continue
+		}
+		seen[d.key] = len(due)
+		due = append(due, d.invalidation)
+	}
+	if n == 0 {
+		return nil
+	}
+	t.delayed = append([]delayed(nil), t.delayed[n:]...)
+	t.delayedBytes -= size
+	t.reader.conn.Dequeue(size)
+	return due
+}
+
+// invalidate sends or delays an invalidation. It must not block, because a key is locked. It returns
+// true if the key must stay registered, because NOLOOP may drop the invalidation.
+func (t *Tracker) invalidate(inv invalidation) (keep bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case t.reader == nil:
+		return false
+	case t.isOwn(inv):
+		return true
+	case len(t.open) == 0:
+		t.send(inv)
+		return false
+	}
+	if t.delayedBytes+inv.bytes() > maxInvalidationBytes {
+		inv = invalidation{all: true, after: max(inv.after, t.dropDelayed())}
+	}
+	if t.reader.conn.Queue(inv.bytes()) {
+		t.delayed = append(t.delayed, delayed{inv, t.begun})
+		t.delayedBytes += inv.bytes()
+	}
+	return t.noLoop
+}
+
+// dropDelayed returns the latest log position of the dropped invalidations. t.mu is held.
+func (t *Tracker) dropDelayed() (after uint64) {
+	for _, d := range t.delayed {
+		after = max(after, d.after)
+	}
+	t.reader.conn.Dequeue(t.delayedBytes)
+	t.delayed = nil
+	t.delayedBytes = 0
+	return after
+}
+
+// send passes an invalidation to the target. t.mu is held.
+func (t *Tracker) send(inv invalidation) {
+	inv, ok := inv.visibleTo(t.reader.conn.User())
+	if !ok || t.target.queueInvalidation(inv) || t.target == t.reader {
+		return
+	}
+	t.reader.queueBrokenRedirect(t.target.conn.ID())
+}

@@ -1,0 +1,294 @@
+package pubsub
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// The commands CLIENT TRACKING, CLIENT CACHING and CLIENT TRACKINGINFO.
+
+// Limits of one client's prefixes. Each change of a key is compared with all of them.
+const (
+	maxPrefixes    = 1000
+	maxPrefixBytes = 256 << 10
+	prefixOverhead = 24
+)
+
+func refusal(text string) *resp.Error { return &resp.Error{Code: "ERR", Text: text} }
+
+// Redis's errors. They are shared, so never change them.
+var (
+	errSyntax       = refusal("syntax error")
+	errNotInteger   = refusal("value is not an integer or out of range")
+	errPrefixMode   = refusal("PREFIX option requires BCAST mode to be enabled")
+	errModeSwitch   = refusal("You can't switch BCAST mode on/off" + beforeDisabling)
+	errOptSwitch    = refusal("You can't switch OPTIN/OPTOUT mode" + beforeDisabling)
+	errBothOpts     = refusal("You can't specify both OPTIN mode and OPTOUT mode")
+	errOptsBcast    = refusal("OPTIN and OPTOUT are not compatible with BCAST")
+	errNoRedirect   = refusal("The client ID you want redirect to does not exist")
+	errTwoRedirects = refusal("A client can only redirect to a single other client")
+	errCachingYes   = refusal("CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
+	errCachingNo    = refusal("CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
+	errCachingMode  = refusal("CLIENT CACHING can be called only when the client is in tracking mode " +
+		"with OPTIN or OPTOUT mode enabled")
+	errManyPrefixes = resp.Errorf("ERR", "too many prefixes: a client may have %d, with %d KiB in all",
+		maxPrefixes, maxPrefixBytes>>10)
+)
+
+const (
+	beforeDisabling = " before disabling tracking for this client, and then re-enabling it with a different mode."
+	overlapText     = "Prefix '%s' overlaps with %s prefix '%s'. Prefixes for a single client must not overlap."
+)
+
+// TrackingOptions are the options of CLIENT TRACKING ON.
+type TrackingOptions struct {
+	optIn, optOut bool
+	bcast         bool
+	noLoop        bool
+	prefixes      []string // with BCAST
+	redirect      *Client  // nil: to the client itself
+}
+
+// choice is what CLIENT CACHING has set for the next command.
+type choice uint8
+
+const (
+	choiceNone choice = iota
+	choiceYes
+	choiceNo
+)
+
+// ParseTracking parses the arguments after CLIENT TRACKING ON. find returns the target of a
+// REDIRECT, or nil if there is none that the user may choose.
+func ParseTracking(args [][]byte, find func(id uint64) *Client) (o TrackingOptions, err *resp.Error) {
+	size := 0
+	for ; len(args) > 0; args = args[1:] {
+		switch word := strings.ToLower(string(args[0])); {
+		case word == "bcast":
+			o.bcast = true
+		case word == "optin":
+			o.optIn = true
+		case word == "optout":
+			o.optOut = true
+		case word == "noloop":
+			o.noLoop = true
+		case word == "prefix" && len(args) > 1:
+			args = args[1:]
+			size += len(args[0])
+			if len(o.prefixes) == maxPrefixes || size > maxPrefixBytes {
+				return o, errManyPrefixes
+			}
+			o.prefixes = append(o.prefixes, string(args[0]))
+		case word == "redirect" && len(args) > 1:
+			args = args[1:]
+			id, ok := resp.ParseInt(args[0])
+			if !ok {
+				return o, errNotInteger
+			}
+			if o.redirect != nil {
+				return o, errTwoRedirects
+			}
+			o.redirect = find(uint64(id))
+			if o.redirect == nil {
+				return o, errNoRedirect
+			}
+		default:
+			return o, errSyntax
+		}
+	}
+	return o, nil
+}
+
+// check refuses options that exclude each other, or those of the present tracking (nil: none).
+func (o *TrackingOptions) check(old *TrackingOptions) *resp.Error {
+	switch {
+	case len(o.prefixes) > 0 && !o.bcast:
+		return errPrefixMode
+	case old != nil && old.bcast != o.bcast:
+		return errModeSwitch
+	case o.bcast && (o.optIn || o.optOut):
+		return errOptsBcast
+	case o.optIn && o.optOut:
+		return errBothOpts
+	case old != nil && (o.optIn && old.optOut || o.optOut && old.optIn):
+		return errOptSwitch
+	}
+	for i, prefix := range o.prefixes {
+		overlaps := func(other string) bool {
+			return strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix)
+		}
+		if old != nil {
+			if k := slices.IndexFunc(old.prefixes, overlaps); k >= 0 {
+				return resp.Errorf("ERR", overlapText, prefix, "an existing", old.prefixes[k])
+			}
+		}
+		later := o.prefixes[i+1:]
+		if k := slices.IndexFunc(later, overlaps); k >= 0 {
+			return resp.Errorf("ERR", overlapText, prefix, "another provided", later[k])
+		}
+	}
+	return nil
+}
+
+func prefixBytes(prefixes []string) (n int) {
+	for _, p := range prefixes {
+		n += len(p) + prefixOverhead
+	}
+	return n
+}
+
+// Tracker returns nil if CLIENT TRACKING is off.
+func (c *Client) Tracker() *Tracker { return c.tracker }
+
+// StartTracking executes CLIENT TRACKING ON. If the client tracks keys already, it keeps them and
+// its prefixes. Call JoinCluster first.
+func (c *Client) StartTracking(o TrackingOptions) *resp.Error {
+	defer c.releaseRelay() // after an error
+	var old *TrackingOptions
+	if c.tracker != nil {
+		old = &c.tracker.options
+	}
+	if err := o.check(old); err != nil {
+		return err
+	}
+	charged := 0
+	if old != nil {
+		charged = prefixBytes(old.prefixes)
+		o.prefixes = slices.Concat(old.prefixes, o.prefixes)
+	}
+	if o.bcast && len(o.prefixes) == 0 {
+		o.prefixes = []string{""}
+	}
+	size := prefixBytes(o.prefixes)
+	if len(o.prefixes) > maxPrefixes || size > maxPrefixBytes {
+		return errManyPrefixes
+	}
+	if !c.conn.Account().Take(size - charged) {
+		return errNoRoom
+	}
+	if c.tracker == nil {
+		c.tracker = &Tracker{table: &c.hub.local, reader: c}
+		if c.proxied {
+			c.tracker.table = &c.hub.proxied
+		}
+		c.hub.observe(1)
+	}
+	c.tracker.configure(o)
+	return nil
+}
+
+func (t *Tracker) configure(o TrackingOptions) {
+	t.options = o
+	t.mu.Lock()
+	t.target = t.reader
+	if o.redirect != nil {
+		t.target = o.redirect
+	}
+	t.noLoop = o.noLoop
+	t.mu.Unlock()
+	t.table.join(t, o.prefixes)
+}
+
+// StopTracking executes CLIENT TRACKING OFF.
+func (c *Client) StopTracking() {
+	t := c.tracker
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	t.dropDelayed()
+	t.reader, t.target = nil, nil
+	t.open, t.own = nil, nil
+	t.mu.Unlock()
+	t.table.leave(t)
+	t.table.requests.Add(-t.counted)
+	c.conn.Account().Give(prefixBytes(t.options.prefixes))
+	t.options = TrackingOptions{}
+	c.tracker = nil
+	c.hub.observe(-1)
+	c.releaseRelay()
+}
+
+// caches reports whether the keys that the next command reads have to be registered.
+func (t *Tracker) caches() bool {
+	o := &t.options
+	return !o.bcast && (!o.optIn || t.choice == choiceYes) && (!o.optOut || t.choice != choiceNo)
+}
+
+// Choose executes CLIENT CACHING with its argument. t may be nil.
+func (t *Tracker) Choose(arg []byte) *resp.Error {
+	yes := resp.EqualFold(arg, "yes")
+	switch {
+	case t == nil || !t.options.optIn && !t.options.optOut:
+		return errCachingMode
+	case !yes && !resp.EqualFold(arg, "no"):
+		return errSyntax
+	case yes && !t.options.optIn:
+		return errCachingYes
+	case !yes && !t.options.optOut:
+		return errCachingNo
+	case yes:
+		t.choice = choiceYes
+	default:
+		t.choice = choiceNo
+	}
+	return nil
+}
+
+// ForgetChoice ends the effect of CLIENT CACHING, after the next command or transaction has begun.
+func (t *Tracker) ForgetChoice() { t.choice = choiceNone }
+
+// Redirect returns the ID of the connection that gets the invalidations: 0 for the client's own, and
+// -1 if t is nil.
+func (t *Tracker) Redirect() int64 {
+	switch {
+	case t == nil:
+		return -1
+	case t.options.redirect == nil:
+		return 0
+	}
+	return int64(t.options.redirect.conn.ID())
+}
+
+// WriteInfo answers CLIENT TRACKINGINFO. t may be nil.
+func (t *Tracker) WriteInfo(w *resp.Writer) {
+	flags := []string{"off"}
+	var prefixes []string
+	if t != nil {
+		flags = t.flags()
+		prefixes = t.options.prefixes
+	}
+	w.Map(3)
+	w.BulkString("flags")
+	w.Set(len(flags))
+	for _, flag := range flags {
+		w.BulkString(flag)
+	}
+	w.BulkString("redirect")
+	w.Int(t.Redirect())
+	w.BulkString("prefixes")
+	w.Array(len(prefixes))
+	for _, prefix := range prefixes {
+		w.BulkString(prefix)
+	}
+}
+
+func (t *Tracker) flags() []string {
+	o := &t.options
+	flags := []string{"on"}
+	add := func(flag string, set bool) {
+		if set {
+			flags = append(flags, flag)
+		}
+	}
+	add("bcast", o.bcast)
+	add("optin", o.optIn)
+	add("caching-yes", t.choice == choiceYes)
+	add("optout", o.optOut)
+	add("caching-no", t.choice == choiceNo)
+	add("noloop", o.noLoop)
+	add("broken_redirect", o.redirect != nil && o.redirect.isClosed())
+	return flags
+}
