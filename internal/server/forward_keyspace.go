@@ -56,11 +56,16 @@ func (c *clusterWalk) page(ctx context.Context, cursor uint64, limit int, visit 
 	ctx, cancel := context.WithTimeout(ctx, c.cluster.RequestTimeout())
 	defer cancel()
 	req := wire.Request{
-		Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | c.flags,
+		Op: wire.OpScan, OpFlags: wire.ScanKeysOnly | wire.ScanOneDatabase | c.flags,
 		Body: wire.AppendScan(nil, cursor, uint32(min(limit, math.MaxUint32)), c.prefix()),
 	}
 	part := forwardPart{}
-	if part.err = c.cluster.Forward(ctx, partition, &req, &part.reply); part.failure() != nil {
+	part.err = c.cluster.Forward(ctx, partition, &req, &part.reply)
+	if part.err == nil && part.reply.Status == wire.Unsupported { // a node of an older version
+		req.OpFlags &^= wire.ScanOneDatabase
+		part.err = c.cluster.Forward(ctx, partition, &req, &part.reply)
+	}
+	if part.failure() != nil {
 		return 0, part.failure()
 	}
 	var page wire.ScanPage

@@ -72,8 +72,8 @@ func handleScan(s *respSession, spec *command.Spec, args [][]byte) {
 	}
 	l := s.listing()
 	keys := keyList{now: s.now, db: s.database, user: s.login.user, pattern: o.Glob, kind: o.Kind}
-	next := keys.page(o, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
-		return s.srv.scan(cursor, limit, l.has, visit)
+	next := keys.page(o, func(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+		return s.srv.scan(only, cursor, limit, l.has, visit)
 	})
 	if l.gap {
 		s.w.Error(errGap)
@@ -101,7 +101,7 @@ func handleKeys(s *respSession, spec *command.Spec, args [][]byte) {
 		charge := listCharge{s: s.Session}
 		defer charge.end()
 		for cursor := uint64(0); ; {
-			cursor = s.srv.scan(cursor, keyStep, l.has, keys.visit)
+			cursor = s.srv.scan(&store.Filter{Database: keys.db}, cursor, keyStep, l.has, keys.visit)
 			keys.compare()
 			runtime.Gosched() // let other connections run first
 			if limit > 0 && int64(len(keys.found.Buf)) > limit {

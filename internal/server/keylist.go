@@ -66,12 +66,20 @@ func (l *keyList) compare() {
 }
 
 // page collects the keys of one SCAN and returns the next cursor. COUNT is only a hint: a page with large keys ends earlier.
-func (l *keyList) page(o scanArgs, scan func(cursor uint64, limit int, visit func(*store.Entry)) uint64) uint64 {
+func (l *keyList) page(o scanArgs, scan scanFunc) uint64 {
+	only := store.Filter{Database: l.db}
 	for next, left := o.Cursor, o.Count; ; {
-		next = scan(next, min(left, keyStep), l.visit)
+		next = scan(&only, next, min(left, keyStep), l.visit)
 		l.compare()
-		if left -= keyStep; next == 0 || left <= 0 || l.looked > scanPageBytes {
+		left -= keyStep
+		if next == 0 || left <= 0 || l.looked > scanPageBytes || only.Skipped > maxSkippedInPage {
 			return next
 		}
 	}
 }
+
+// scanFunc visits about limit entries from a cursor on, and returns the next cursor.
+type scanFunc func(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
+
+// maxSkippedInPage limits the work that one SCAN spends on other databases.
+const maxSkippedInPage = 4 * store.MaxSkipped

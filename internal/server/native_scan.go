@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -84,8 +85,12 @@ func (s *nativeSession) scan(req *wire.Request, w *wait) error {
 	// Scan in small steps. If a step does not fit into the page, it is undone and the page ends. If few
 	// entries match, the page also ends early, so that it does not block the event loop.
 	next := scan.Cursor
-	walk := func(cursor uint64, limit int, visit func(*store.Entry)) uint64 { // may include several partitions
-		return s.srv.scan(cursor, limit, s.shown(), visit)
+	only := store.Filter{Database: database.All}
+	if req.OpFlags&wire.ScanOneDatabase != 0 {
+		only.Database, _ = database.Split(scan.Prefix)
+	}
+	walk := func(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 { // may include several partitions
+		return s.srv.scan(only, cursor, limit, s.shown(), visit)
 	}
 	var within *node.Partition
 	if w != nil {
@@ -94,7 +99,7 @@ func (s *nativeSession) scan(req *wire.Request, w *wait) error {
 	step := scanStep
 	for budget := max(limit, scanVisits); ; {
 		before, n0 := len(buf), n
-		after := walk(next, min(limit-n, step), visit)
+		after := walk(&only, next, min(limit-n, step), visit)
 		if unreadable {
 			s.w.Buf = buf[:mark]
 			if err := s.reads.endReads(w); err != nil {
@@ -119,7 +124,9 @@ func (s *nativeSession) scan(req *wire.Request, w *wait) error {
 			break
 		}
 		next = after
-		if next == 0 || within != nil && next>>cursorBits != uint64(within.Number) || n >= limit || visited >= budget || len(buf)-mark > scanPageBytes {
+		ended := next == 0 || within != nil && next>>cursorBits != uint64(within.Number)
+		tooLong := visited >= budget || only.Skipped > maxSkippedInPage
+		if ended || tooLong || n >= limit || len(buf)-mark > scanPageBytes {
 			break
 		}
 	}

@@ -37,14 +37,14 @@ func tagOf(t *store.Table) uint64 { return t.Hash(nil)>>(64-tagBits) | 1 }
 
 // walk visits about limit entries of a table. inner holds the lower bits of the cursor; walk returns those
 // of the next cursor, or 0 at the end. The last spare bits of the result are 0.
-func walk(t *store.Table, inner uint64, spare, limit int, visit func(*store.Entry)) (next uint64) {
+func walk(t *store.Table, only *store.Filter, inner uint64, spare, limit int, visit func(*store.Entry)) (next uint64) {
 	place := uint64(0)
 	if inner>>placeBits == tagOf(t) {
 		place = inner & placeMask
 	}
 	at := place << tagBits
 	for {
-		if at = t.Scan(at, limit, visit); at == 0 {
+		if at = t.ScanOnly(only, at, limit, visit); at == 0 {
 			return 0
 		}
 		if next = at >> tagBits >> spare << spare; next > place { // otherwise the scan would not make progress
@@ -72,9 +72,11 @@ func (s *Server) cursorOf(partition int, inner uint64) uint64 {
 // scan visits about limit entries, starting at cursor, in the partitions for which shown returns true. It
 // returns the next cursor, or 0 at the end. An entry that exists during the whole scan is visited at least
 // once. visit is called with a stripe locked, and also gets expired entries.
-func (s *Server) scan(cursor uint64, limit int, shown func(*node.Partition) bool, visit func(*store.Entry)) (next uint64) {
+func (s *Server) scan(only *store.Filter, cursor uint64, limit int,
+	shown func(*node.Partition) bool, visit func(*store.Entry),
+) (next uint64) {
 	at, inner := cursorAt(cursor)
-	visited := 0
+	visited, mostSkipped := 0, only.Skipped+store.MaxSkipped
 	counted := func(e *store.Entry) {
 		visited++
 		if s.belongs(e, at) {
@@ -86,14 +88,14 @@ func (s *Server) scan(cursor uint64, limit int, shown func(*node.Partition) bool
 			return 0
 		}
 		if p := s.partitions[at]; shown(p) {
-			inner = walk(p.Table, inner, s.cursorSpare, max(limit-visited, 1), counted)
+			inner = walk(p.Table, only, inner, s.cursorSpare, max(limit-visited, 1), counted)
 		} else {
 			inner = 0
 		}
 		if inner == 0 {
 			at++
 		}
-		if visited >= limit || inner != 0 {
+		if visited >= limit || inner != 0 || only.Skipped >= mostSkipped {
 			break
 		}
 	}
@@ -108,14 +110,14 @@ func (s *Server) belongs(e *store.Entry, partition int) bool {
 
 // scanWithin is scan within the cursor's partition. At its end, the next cursor is the start of the next
 // partition.
-func (s *Server) scanWithin(cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+func (s *Server) scanWithin(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	at, inner := cursorAt(cursor)
 	own := func(e *store.Entry) {
 		if s.belongs(e, at) {
 			visit(e)
 		}
 	}
-	if inner = walk(s.partitions[at].Table, inner, s.cursorSpare, max(limit, 1), own); inner == 0 {
+	if inner = walk(s.partitions[at].Table, only, inner, s.cursorSpare, max(limit, 1), own); inner == 0 {
 		at++
 	}
 	return s.cursorOf(at, inner)
@@ -171,9 +173,10 @@ func (s *Server) randomKey(shown func(*node.Partition) bool, keys *keyList) []by
 		}
 	}
 	cursor := rand.Uint64N(1<<placeBits) << tagBits
-	for i, looked := 0, 0; i <= len(partitions) && looked < most; looked += atOnce { // the first partition comes again at the end
+	only := store.Filter{Database: keys.db}
+	for i, looked := 0, 0; i <= len(partitions) && looked+only.Skipped < most; looked += atOnce { // the first partition comes again at the end
 		if p := partitions[(first+i)%len(partitions)]; shown(p) {
-			cursor = p.Table.Scan(cursor, atOnce, func(e *store.Entry) {
+			cursor = p.Table.ScanOnly(&only, cursor, atOnce, func(e *store.Entry) {
 				if s.belongs(e, p.Number) {
 					keys.visit(e)
 				}

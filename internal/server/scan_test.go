@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -45,7 +46,7 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 				if pages == changeAt {
 					table = b
 				}
-				next := walk(table, cursor, 7, limit, visit)
+				next := walk(table, &store.Filter{Database: database.All}, cursor, 7, limit, visit)
 				if next != 0 && (next>>cursorBits != 0 || next == cursor) {
 					t.Fatalf("limit %d: from %#x to %#x", limit, cursor, next)
 				}

@@ -81,13 +81,13 @@ func (d *scriptData) onAllKeys(spec *command.Spec, args [][]byte) error {
 func (d *scriptData) reaches(p *node.Partition) bool { return d.home == nil || p == d.home }
 
 // walk is Server.scan for the entries as the job sees them. Those that jobs have created come at the end.
-func (d *scriptData) walk(cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+func (d *scriptData) walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	visitCopy := func(key []byte) {
 		if _, _, found := d.Find(key, &d.entry); found {
 			visit(&d.entry)
 		}
 	}
-	next = d.srv.scan(cursor, limit, d.reaches, func(e *store.Entry) {
+	next = d.srv.scan(only, cursor, limit, d.reaches, func(e *store.Entry) {
 		switch _, copied := d.places[string(e.Key)]; {
 		case command.Expired(e.ExpireAt, d.now):
 		case copied:
@@ -117,7 +117,7 @@ func (d *scriptData) listKeys(args [][]byte) error {
 	counted := 0
 	defer func() { d.memory.bytes -= counted }() // the caller counts the reply
 	for cursor := uint64(0); ; {
-		cursor = d.walk(cursor, keyStep, keys.visit)
+		cursor = d.walk(&store.Filter{Database: keys.db}, cursor, keyStep, keys.visit)
 		keys.compare()
 		if err := d.reserve(len(keys.found.Buf) - counted); err != nil {
 			return err
@@ -167,7 +167,7 @@ func (d *scriptData) flush(args [][]byte, db int) error {
 	}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		var keys [][]byte
-		cursor = d.walk(cursor, keyStep, func(e *store.Entry) {
+		cursor = d.walk(&store.Filter{Database: db}, cursor, keyStep, func(e *store.Entry) {
 			if its, _ := database.Split(e.Key); its == db || db == database.All {
 				keys = append(keys, bytes.Clone(e.Key))
 			}

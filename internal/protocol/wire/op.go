@@ -128,19 +128,20 @@ const (
 
 // Flags of SCAN, WATCH, SNAPSHOT, COMMAND, BACKUP and PUBLISH.
 const (
-	ScanKeysOnly uint8 = 1 << 0 // SCAN: return keys without version, expiry and value
-	ScanAllTypes uint8 = 1 << 1 // SCAN: return values that are not byte strings as DUMP does, instead of an error
-	ScanNoLarge  uint8 = 1 << 2 // SCAN: with ScanAllTypes, a large collection has an empty value
-	scanKind     uint8 = 15 << scanKindShift
-	WatchPrefix  uint8 = 1 << 0 // WATCH: all keys that begin with the key
-	WatchBegin   uint8 = 1 << 1 // WATCH: remember the changes from now on; the reply's version is the log index of the beginning
-	WatchEvents  uint8 = 1 << 2 // WATCH: the keyspace events of a partition at this node, see Events
-	SnapshotWait uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
-	CommandReads uint8 = 1 << 0 // COMMAND: the command only reads
-	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
-	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the token
-	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
-	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
+	ScanKeysOnly    uint8 = 1 << 0 // SCAN: return keys without version, expiry and value
+	ScanAllTypes    uint8 = 1 << 1 // SCAN: return values that are not byte strings as DUMP does, instead of an error
+	ScanNoLarge     uint8 = 1 << 2 // SCAN: with ScanAllTypes, a large collection has an empty value
+	ScanOneDatabase uint8 = 1 << 3 // SCAN: only keys of the prefix's database; database 0 without a prefix
+	scanKind        uint8 = 15 << scanKindShift
+	WatchPrefix     uint8 = 1 << 0 // WATCH: all keys that begin with the key
+	WatchBegin      uint8 = 1 << 1 // WATCH: remember the changes from now on; the reply's version is the log index of the beginning
+	WatchEvents     uint8 = 1 << 2 // WATCH: the keyspace events of a partition at this node, see Events
+	SnapshotWait    uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
+	CommandReads    uint8 = 1 << 0 // COMMAND: the command only reads
+	CommandAwait    uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
+	BackupEnd       uint8 = 1 << 0 // BACKUP: the client no longer needs the token
+	PublishShard    uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
+	PublishCount    uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
 )
 
 const scanKindShift = 4
@@ -167,7 +168,7 @@ func (o Op) flagMask() int {
 	case OpExpire:
 		return int(WriteTTL | WriteExpireAt | ExpireIfNone | ExpireIfSome | ExpireIfLater | ExpireIfEarlier)
 	case OpScan:
-		return int(ScanKeysOnly | ScanAllTypes | ScanNoLarge | scanKind)
+		return int(ScanKeysOnly | ScanAllTypes | ScanNoLarge | ScanOneDatabase | scanKind)
 	case OpWatch:
 		return int(WatchPrefix | WatchBegin | WatchEvents)
 	case OpSnapshot:

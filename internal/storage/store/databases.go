@@ -26,6 +26,23 @@ func (s *shard) tally(key []byte, entries, expiring int) {
 	s.others[db].Expiring += expiring
 }
 
+// databaseBit returns the bit of a key in segmentHeader.databases.
+func databaseBit(key []byte) uint16 {
+	if database.Plain(key) {
+		return 1
+	}
+	db, _ := database.Split(key)
+	return 1 << db
+}
+
+// databaseIn is databaseBit for an entry of a segment. Usually it need not read the key.
+func (s *shard) databaseIn(g segment, ref uint32) uint16 {
+	if bits := g.header().databases; bits&(bits-1) == 0 {
+		return bits
+	}
+	return databaseBit(s.block(ref).key())
+}
+
 // Databases returns the number of entries in each database.
 func (t *Table) Databases() (all [database.Count]Count) {
 	for i := range t.stripes {

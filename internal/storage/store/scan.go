@@ -1,6 +1,9 @@
 package store
 
-import "github.com/prakashpandey/vegadb/internal/base/mutant"
+import (
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
 
 // Scan visits entries in the order of their hash, starting at cursor (0: the beginning). It returns the
 // cursor for the next call, or 0 at the end. A cursor is below 2^48 and contains the whole state of the
@@ -12,6 +15,23 @@ import "github.com/prakashpandey/vegadb/internal/base/mutant"
 // it must not call the table, and e is valid until fn returns. Scan skips entries that have expired by the
 // log's time, as Find does.
 func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
+	return t.ScanOnly(&Filter{Database: database.All}, cursor, n, fn)
+}
+
+// Filter restricts a scan to one database.
+type Filter struct {
+	Database int // or database.All
+	// Skipped grows by the work that was spent on other databases: 1 for each of their entries
+	// and homes, and for each segment or stripe that is not read. Callers limit their work with it.
+	Skipped int
+}
+
+// MaxSkipped is about how much Filter.Skipped grows in one call of ScanOnly, at most.
+const MaxSkipped = 8192
+
+// ScanOnly is Scan for the entries that pass a filter. Other entries do not count towards n, and
+// segments without an entry of the database are not read.
+func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor &= 1<<cellBits - 1
 	n = max(n, 1)
 	homes := 4*n + 64
@@ -22,10 +42,10 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 		}
 	}
 	var e Entry // once per call: fn makes it escape
-	for n > 0 && homes > 0 {
+	for most := f.Skipped + MaxSkipped; n > 0 && homes > 0 && f.Skipped < most; {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(cursor, &n, &homes, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, &n, &homes, &e, live)
 		s.Unlock()
 		if cursor >= 1<<cellBits {
 			return 0
@@ -35,12 +55,26 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 }
 
 // scanSegment continues the scan in one segment until the segment ends or a budget is used up.
-func (s *shard) scanSegment(cell uint64, n, homes *int, e *Entry, fn func(e *Entry)) uint64 {
+func (s *shard) scanSegment(f *Filter, cell uint64, n, homes *int, e *Entry, fn func(e *Entry)) uint64 {
 	g, at, ok := s.segmentAt(cell)
-	*homes--
+	wanted := ^uint16(0)
+	if f.Database != database.All {
+		wanted = 1 << s.layout.liesAt(f.Database)
+		if s.countOf(f.Database).Entries == 0 {
+			f.Skipped++
+			_, end := s.stripeRange(int(cell >> (cellBits - s.bits)))
+			return end
+		}
+	}
 	if !ok || g.header().count == 0 {
+		*homes--
 		return at.end()
 	}
+	if g.header().databases&wanted == 0 {
+		f.Skipped++
+		return at.end()
+	}
+	mixed := g.header().databases&^wanted != 0
 	var refs [homeMost]uint32
 	for home := homeOf(cell, at.shift, s.homes); home < s.homes; home++ {
 		if *n <= 0 || *homes <= 0 {
@@ -49,12 +83,20 @@ func (s *shard) scanSegment(cell uint64, n, homes *int, e *Entry, fn func(e *Ent
 			}
 			return max(cell, at.homeStart(home, s.homes))
 		}
-		*homes--
+		if mixed {
+			f.Skipped++
+		} else {
+			*homes--
+		}
 		// The cursor points into the middle of a home if segments were merged since the last call. The
 		// first entries of this home were then visited already.
 		within := at.homeStart(home, s.homes) < cell
 		for _, ref := range refs[:s.refsOfHome(g, at, home, &refs)] {
 			if within && cellOf(s.hashOf(ref)) < cell {
+				continue
+			}
+			if mixed && databaseBit(s.block(ref).key()) != wanted {
+				f.Skipped++
 				continue
 			}
 			s.entry(s.block(ref), e)

@@ -32,8 +32,8 @@ func (s *shard) enter(g segment, at place) {
 	s.atDepth[depth]++
 }
 
-// insert adds an entry whose key does not exist yet.
-func (s *shard) insert(h uint64, ref uint32, expireAt int64, newest uint32) {
+// insert adds an entry whose key does not exist yet. database is the result of databaseBit.
+func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint16, newest uint32) {
 	for {
 		g, at, ok := s.segmentAt(cellOf(h))
 		if !ok {
@@ -42,6 +42,7 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, newest uint32) {
 			g.bucket(homeOf(cellOf(h), at.shift, s.homes)).setImage(newest)
 		}
 		if !s.due(g, at) && s.settle(g, at, h, ref, expireAt) {
+			g.header().databases |= database
 			return
 		}
 		s.split(g, at)
@@ -197,6 +198,7 @@ func (s *shard) rebuild(old *whole, at place) {
 		if c := cellOf(h); c < at.start || c >= end {
 			return true
 		}
+		g.header().databases |= s.databaseIn(old.g, ref)
 		return s.settle(g, at, h, ref, s.block(ref).expireAt())
 	}) {
 		for i := range s.homes {
@@ -259,6 +261,7 @@ func (s *shard) merge(cell uint64) {
 func (s *shard) join(g, other segment, up place) bool {
 	joined := s.newSegment()
 	move := func(ref uint32) bool {
+		joined.header().databases |= databaseBit(s.block(ref).key())
 		return s.settle(joined, up, s.hashOf(ref), ref, s.block(ref).expireAt())
 	}
 	if !s.eachRef(g, move) || other.p != nil && !s.eachRef(other, move) {

@@ -182,7 +182,7 @@ func (s *Stripe) create(f *found, h uint64, key, value []byte, m Meta) {
 	b.putHeader(&n)
 	copy(b.bytes(n.keyAt(), len(key)), key)
 	copy(b.bytes(n.valueAt(), len(value)), value)
-	d.insert(h, ref, m.ExpireAt, s.newest)
+	d.insert(h, ref, m.ExpireAt, databaseBit(key), s.newest)
 	d.count++
 	d.kinds[m.Kind]++
 	if m.ExpireAt != 0 {
