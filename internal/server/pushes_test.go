@@ -144,8 +144,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.buffers.Used())
 	}
 	for i := range keys {
-		h.connect().send(encoded("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
-		told += strings.Count(c.pushed(), "invalidate")
+		reply := c.send(encoded("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
+		told += strings.Count(reply+c.pushed(), "invalidate")
 	}
 	if told != keys {
 		t.Errorf("%d of %d keys were invalidated", told, keys)

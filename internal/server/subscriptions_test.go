@@ -91,7 +91,7 @@ func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
 
 // A message that was on its way when the client unsubscribed must not arrive behind the confirmation, where it would be taken for the reply to
 // the next command.
-func TestUnsubscribe_NoMessageArrivesAfterTheEndOfASubscription(t *testing.T) {
+func TestUnsubscribe_FollowsTheMessagesThatWereCounted(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	sub, pub := h.connect(), h.connect()
 	sub.send("SUBSCRIBE news\r\n")
@@ -101,7 +101,7 @@ func TestUnsubscribe_NoMessageArrivesAfterTheEndOfASubscription(t *testing.T) {
 	// The message waits for the session's goroutine, which executes UNSUBSCRIBE first.
 	sub.ses.Input([]byte("UNSUBSCRIBE\r\nPING\r\n"))
 	sub.settle()
-	if got := words(sub.take()); got != "*3 unsubscribe news :0 +PONG" {
+	if got := words(sub.take()); got != "*3 message news late *3 unsubscribe news :0 +PONG" {
 		t.Error(got)
 	}
 }

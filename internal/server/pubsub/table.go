@@ -103,7 +103,10 @@ func (t *table) invalidateAll() {
 	defer t.mu.Unlock()
 	t.clear()
 	for tracker := range t.trackers {
-		tracker.invalidate(invalidation{all: true})
+		// FLUSHALL gets here once for each partition. With BCAST, any connection may fill the cache.
+		if tracker.active.Swap(false) || tracker.hasOpenRequests() || t.prefixes[tracker] != nil {
+			tracker.invalidate(invalidation{all: true})
+		}
 	}
 }
 
@@ -112,6 +115,7 @@ func (t *table) invalidateAll() {
 func (t *table) register(reader *Tracker, keys map[string]struct{}, since uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	reader.active.Store(true)
 	changes := t.changes.Load()
 	if changes-since > recentChanges {
 		for key := range keys {
@@ -226,6 +230,7 @@ func (t *table) join(tracker *Tracker, prefixes []string) {
 		t.recent = make([]recentChange, recentChanges)
 	}
 	t.trackers[tracker] = struct{}{}
+	tracker.active.Store(true)
 	if len(prefixes) > 0 {
 		t.prefixes[tracker] = prefixes
 	}

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -17,6 +18,9 @@ type Tracker struct {
 	options TrackingOptions
 	choice  choice
 	counted int64 // this client's part of table.requests
+
+	// active is set if the client has sent a command since all keys were last invalidated.
+	active atomic.Bool
 
 	mu sync.Mutex
 	// reader has read the keys, and target gets the invalidations. The table may keep a Tracker long
@@ -53,6 +57,7 @@ type Request struct {
 
 // Begin opens a request, before it reads or writes. Every request must be finished.
 func (t *Tracker) Begin() *Request {
+	t.active.Store(true)
 	r := &Request{tracker: t, caches: t.caches()}
 	if r.caches {
 		t.counted++
@@ -182,6 +187,12 @@ func (t *Tracker) release(r *Request, takeEarly bool) (early inbox) {
 		}
 	}
 	return early
+}
+
+func (t *Tracker) hasOpenRequests() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.open) > 0
 }
 
 // close removes r from the open requests, and reports whether it was one. t.mu is held.
