@@ -21,12 +21,16 @@ type broadcastCommand struct {
 	kills bool
 	// lists is set if the reply is a list of channels, of which a user sees only its own.
 	lists bool
+	// ownHandler is set if RESP clients have another handler, which sends only some forms of the command.
+	ownHandler bool
 }
 
 var broadcastCommands = map[string]*broadcastCommand{
 	"script|kill":          {here: killScript, join: remote.AnyOK, kills: true},
 	"function|kill":        {here: killScript, join: remote.AnyOK, kills: true},
 	"script|flush":         {here: flushScripts, join: remote.AnyOK},
+	"config|set":           {here: setEventsHere, join: remote.AllOK, ownHandler: true},
+	"config|get":           {here: getEventsHere, join: remote.First, ownHandler: true},
 	"pubsub|channels":      {here: listChannels, join: remote.Union, lists: true},
 	"pubsub|shardchannels": {here: listChannels, join: remote.Union, lists: true},
 	"pubsub|numsub":        {here: countSubscribers, join: remote.Sum},
@@ -44,8 +48,10 @@ func broadcastOf(spec *command.Spec) *broadcastCommand {
 
 func broadcastHandlers() map[string]handler {
 	all := map[string]handler{}
-	for name := range broadcastCommands {
-		all[name] = handleBroadcast
+	for name, c := range broadcastCommands {
+		if !c.ownHandler {
+			all[name] = handleBroadcast
+		}
 	}
 	return all
 }
@@ -84,13 +90,18 @@ func (s *Server) broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
 		c.here(s, w, spec, args)
 		return
 	}
-	if !s.hasNode() {
+	if !s.hasNode() && !c.ownHandler {
 		c.here(s, &resp.Writer{}, spec, args) // a router has a script cache, too
 	}
+	s.forwardToAll(ctx, w, spec, args)
+}
+
+// forwardToAll sends a broadcastCommand to all nodes, and writes their joined reply.
+func (s *Server) forwardToAll(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte) {
 	replies, err := s.opts.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpCommand, Body: appendCommandBody(nil, w.Proto, args)})
 	if err != nil {
 		writeForwardError(w, err)
 		return
 	}
-	w.Buf = append(w.Buf, c.join(replies)...)
+	w.Buf = append(w.Buf, broadcastOf(spec).join(replies)...)
 }

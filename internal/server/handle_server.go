@@ -18,11 +18,9 @@ import (
 func serverHandlers() map[string]handler {
 	return map[string]handler{
 		"save": handleSave, "bgsave": handleBGSave,
-		"lastsave": func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Int(s.srv.lastSaveUnix()) },
-		"info":     handleInfo,
-		"config|get": func(s *respSession, _ *command.Spec, args [][]byte) {
-			writeConfig(&s.w, args, s.srv.opts.Parameters)
-		},
+		"lastsave":       func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Int(s.srv.lastSaveUnix()) },
+		"info":           handleInfo,
+		"config|get":     handleConfigGet,
 		"config|set":     handleConfigSet,
 		"config|rewrite": handleConfigRewrite,
 		"bgrewriteaof":   handleRewrite,
@@ -113,7 +111,20 @@ func handleShutdown(s *respSession, spec *command.Spec, args [][]byte) {
 	}, func() { s.fail(metrics.ClosedShutdown, nil) })
 }
 
-func handleConfigSet(s *respSession, _ *command.Spec, args [][]byte) {
+func handleConfigGet(s *respSession, spec *command.Spec, args [][]byte) {
+	if !s.srv.hasNode() && !s.withinExec && asksForEventsSetting(args) {
+		handleBroadcast(s, spec, args[:3])
+		return
+	}
+	writeConfig(&s.w, args, s.srv.opts.Parameters)
+}
+
+var errRouterSettings = &resp.Error{
+	Code: "ERR",
+	Text: "the settings of a router can only be changed at its start: see vega-router --help",
+}
+
+func handleConfigSet(s *respSession, spec *command.Spec, args [][]byte) {
 	if len(args)%2 != 0 {
 		s.w.Errorf("ERR", "wrong number of arguments for 'config|set' command")
 		return
@@ -122,16 +133,32 @@ func handleConfigSet(s *respSession, _ *command.Spec, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, config.Pair{Name: strings.ToLower(string(args[i])), Value: string(args[i+1])})
 	}
-	name, err := s.srv.live.Set(pairs, s.srv.applySettings)
+	var err *resp.Error
 	switch {
+	case s.srv.hasNode():
+		err = s.srv.changeSettings(pairs)
+	case len(pairs) > 1 || !isEventsSetting(pairs[0]):
+		err = errRouterSettings
+	}
+	if i := slices.IndexFunc(pairs, isEventsSetting); i >= 0 && err == nil && s.forwards != nil {
+		s.sendEventsSetting(spec, pairs[i].Value)
+		return
+	}
+	writeOKOr(&s.w, err)
+}
+
+// changeSettings changes all of the settings or none, and returns the error of CONFIG SET.
+func (s *Server) changeSettings(pairs []config.Pair) *resp.Error {
+	const failed = "CONFIG SET failed (possibly related to argument '%s') - %s"
+	switch name, err := s.live.Set(pairs, s.applySettings); {
 	case err == nil:
-		s.w.OK()
+		return nil
 	case errors.Is(err, config.ErrUnknown):
-		s.w.Errorf("ERR", "Unknown option or number of arguments for CONFIG SET - '%s'", name)
+		return resp.Errorf("ERR", "Unknown option or number of arguments for CONFIG SET - '%s'", name)
 	case errors.Is(err, config.ErrFixed):
-		s.w.Errorf("ERR", "CONFIG SET failed (possibly related to argument '%s') - can't set immutable config", name)
+		return resp.Errorf("ERR", failed, name, "can't set immutable config")
 	default:
-		s.w.Errorf("ERR", "CONFIG SET failed (possibly related to argument '%s') - %s", name, err)
+		return resp.Errorf("ERR", failed, name, err)
 	}
 }
 

@@ -71,7 +71,6 @@ func nodeCommands() map[string]*resp.Error {
 	refused := map[string]*resp.Error{
 		"save": askANode, "bgsave": askANode, "bgrewriteaof": askANode, "lastsave": askANode,
 		"acl|setuser": askANode, "acl|deluser": askANode, "acl|save": askANode,
-		"config|set":     {Code: "ERR", Text: "the settings of a router can only be changed at its start: see vega-router --help"},
 		"config|rewrite": {Code: "ERR", Text: "The server is running without a config file"},
 		"shutdown":       {Code: "ERR", Text: "clients cannot stop a router; send SIGTERM to its process"},
 	}

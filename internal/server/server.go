@@ -104,9 +104,11 @@ type Server struct {
 	hot         metrics.HotKeys
 	hooks       commandHooks
 	watches     watches
-	refusals    refusals
-	scripts     *scripts // nil without a node
-	functions   functions
+	// unsentEvents is a transaction's notify-keyspace-events on its way to the nodes; nil: none.
+	unsentEvents atomic.Pointer[string]
+	refusals     refusals
+	scripts      *scripts // nil without a node
+	functions    functions
 
 	addr   netip.AddrPort
 	driver netloop.Driver

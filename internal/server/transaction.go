@@ -81,7 +81,7 @@ func needsJob(spec *command.Spec) bool {
 		return false
 	}
 	if c := broadcastOf(spec); c != nil {
-		return !c.kills
+		return !c.kills && !c.ownHandler
 	}
 	return aboutAllKeys(spec) || slices.Contains([]string{"waitaof", "script|load", "script|exists"}, spec.FullName())
 }

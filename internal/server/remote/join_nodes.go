@@ -15,6 +15,14 @@ func AnyOK(replies [][]byte) []byte {
 	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) == "+OK\r\n" }))]
 }
 
+// AllOK returns OK if all nodes have answered that, and otherwise the first other reply.
+func AllOK(replies [][]byte) []byte {
+	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) != "+OK\r\n" }))]
+}
+
+// First returns the reply of one node.
+func First(replies [][]byte) []byte { return replies[0] }
+
 // Union joins arrays, and has each element once.
 func Union(replies [][]byte) []byte {
 	var all [][]byte
