@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/console"
+	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -170,6 +171,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 	n.proxy = n.newProxy()
 	so := server.Options{
 		Commands: types.Table(),
+		Local:    local.New(n.node),
 		Network:  n.network, Node: n.node, Cluster: n.proxy, Live: n.live, Users: n.users, Logger: n.cfg.Logger, Version: version.Build(),
 		Shutdown: n.cfg.OnShutdown, SettingsChanged: n.cfg.OnSettings, RewriteSettings: n.cfg.OnRewrite, Facts: func() any { return n.Facts() },
 		Traces: n.traces, TraceEvery: n.cfg.TraceEvery,

@@ -16,9 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ErrNotClustered refuses requests that need a cluster.
-var ErrNotClustered = errors.New("this node has no peer address, so it is not part of a cluster")
-
 // admin executes administrative requests. docs/protocol.md describes them under ADMIN.
 type admin struct {
 	*cluster
@@ -158,9 +155,6 @@ func checkDuration(value string) error {
 	}
 	return nil
 }
-
-// ErrUsersChanged refuses users that were derived from others than the cluster has now. Never change it.
-var ErrUsersChanged = &wire.Error{Status: wire.VersionMismatch, Text: "another client has changed the users; try again"}
 
 // errNoAdmin refuses a list of users without an administrator, because nobody could change it again.
 var errNoAdmin = &wire.Error{Status: wire.InvalidArgument, Text: "users: at least one user must have the role admin, otherwise nobody could change the users again"}

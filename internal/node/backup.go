@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -22,8 +23,6 @@ const backupMemory = 128 << 20
 
 // Errors of backups.
 var (
-	ErrBackupBusy   = &wire.Error{Status: wire.Busy, Text: "too many backups at the same time: try again when one of them has ended"}
-	ErrBackupGone   = &wire.Error{Status: wire.NotFound, Text: "this backup is not open: it has ended, or was closed after a time without reads"}
 	ErrBackupMemory = &wire.Error{Status: wire.Unsupported, Text: "this in-memory node cannot copy such a large partition: use vega-client dump"}
 )
 
@@ -42,16 +41,16 @@ type backups struct {
 // call. Read it with ReadBackup, then call EndBackup.
 //
 // Errors: those of BeginRead and of the disk, ErrBackupBusy, ErrBackupMemory.
-func (n *Node) BeginBackup(ctx context.Context, p *Partition) (BackupInfo, error) {
+func (n *Node) BeginBackup(ctx context.Context, p *Partition) (nodeapi.BackupInfo, error) {
 	if !n.Ready() {
-		return BackupInfo{}, ErrClosed
+		return nodeapi.BackupInfo{}, ErrClosed
 	}
 	return n.backups.begin(ctx, p)
 }
 
-func (b *backups) begin(ctx context.Context, p *Partition) (BackupInfo, error) {
+func (b *backups) begin(ctx context.Context, p *Partition) (nodeapi.BackupInfo, error) {
 	if err := b.awaitRead(ctx, p); err != nil {
-		return BackupInfo{}, err
+		return nodeapi.BackupInfo{}, err
 	}
 	most := mostBackups
 	if b.files.dir == nil {
@@ -59,7 +58,7 @@ func (b *backups) begin(ctx context.Context, p *Partition) (BackupInfo, error) {
 	}
 	clock := b.files.opts.Clock
 	if err := b.open.Reserve(most, clock()); err != nil {
-		return BackupInfo{}, err
+		return nodeapi.BackupInfo{}, err
 	}
 	least := p.State().Index
 	img, err := b.create(ctx, p)
@@ -70,7 +69,7 @@ func (b *backups) begin(ctx context.Context, p *Partition) (BackupInfo, error) {
 		img.Token, err = b.drawToken()
 	}
 	if err := b.open.Add(img, err, clock()); err != nil {
-		return BackupInfo{}, err
+		return nodeapi.BackupInfo{}, err
 	}
 	return img.BackupInfo, nil
 }
@@ -126,7 +125,7 @@ func openSnapshot(fs vfs.FS, path string, partition int) (*backupImage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &backupImage{File: f.(backupFile), BackupInfo: BackupInfo{
+	return &backupImage{File: f.(backupFile), BackupInfo: nodeapi.BackupInfo{
 		Partition: partition, Size: size, Index: meta.Index, Entries: meta.Entries,
 	}}, nil
 }
@@ -178,26 +177,26 @@ func (b *backups) drawToken() (uint64, error) {
 
 // ReadBackup reads bytes from offset off of an open backup into buf. It limits the speed like snapshots do.
 // It returns fewer bytes than requested only at the end of the file.
-func (n *Node) ReadBackup(ctx context.Context, token uint64, off int64, buf []byte) (BackupInfo, int, error) {
+func (n *Node) ReadBackup(ctx context.Context, token uint64, off int64, buf []byte) (nodeapi.BackupInfo, int, error) {
 	return n.backups.read(ctx, token, off, buf)
 }
 
-func (b *backups) read(ctx context.Context, token uint64, off int64, buf []byte) (BackupInfo, int, error) {
+func (b *backups) read(ctx context.Context, token uint64, off int64, buf []byte) (nodeapi.BackupInfo, int, error) {
 	img := b.open.Take(token)
 	if img == nil {
-		return BackupInfo{}, 0, ErrBackupGone
+		return nodeapi.BackupInfo{}, 0, ErrBackupGone
 	}
 	defer func() { b.open.GiveBack(img, b.files.opts.Clock()) }()
 	buf = buf[:min(int64(len(buf)), max(img.Size-off, 0))]
 	if err := b.files.pacer.Wait(ctx, len(buf)); err != nil {
-		return BackupInfo{}, 0, err
+		return nodeapi.BackupInfo{}, 0, err
 	}
 	read, err := img.File.ReadAt(buf, off)
 	if read == len(buf) {
 		err = nil // also at the end of the file
 	}
 	if err != nil {
-		return BackupInfo{}, 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", img.Partition, off, err)
+		return nodeapi.BackupInfo{}, 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", img.Partition, off, err)
 	}
 	return img.BackupInfo, read, nil
 }

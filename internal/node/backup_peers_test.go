@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -14,7 +15,7 @@ func (c *peers) backUp() map[string]string {
 	all := map[string]string{}
 	for p := range c.leader(0).present() {
 		var n *Node
-		var info BackupInfo
+		var info nodeapi.BackupInfo
 		eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {
 			n = c.leader(p)
 			var err error

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -17,7 +18,7 @@ import (
 )
 
 // readAll reads an open backup in pieces of an odd size.
-func readAll(t testing.TB, n *Node, info BackupInfo) []byte {
+func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {
 	t.Helper()
 	var all []byte
 	for buf := make([]byte, 777); ; {
@@ -195,7 +196,7 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 	o.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	n := open(t, o)
 	defer n.Close()
-	var infos []BackupInfo
+	var infos []nodeapi.BackupInfo
 	for range mostBackups {
 		info, err := n.BeginBackup(t.Context(), n.partitions[1])
 		if err != nil {

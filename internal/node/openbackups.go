@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
 // Open backups. To back up a partition, a client reads one of its snapshot files, an image, in pieces. Meanwhile the node keeps the file open, so that
@@ -50,18 +51,9 @@ type backupFile interface {
 	io.Closer
 }
 
-// BackupInfo describes an open image.
-type BackupInfo struct {
-	Token     uint64 // identifies the image; never 0
-	Partition int
-	Size      int64  // of the file, in bytes
-	Index     uint64 // log index of the partition at which the file is an image
-	Entries   uint64
-}
-
 // backupImage is one open snapshot file.
 type backupImage struct {
-	BackupInfo
+	nodeapi.BackupInfo
 	File  backupFile
 	used  time.Time // guarded by openBackups.mu; when the last read ended
 	busy  int       // guarded by openBackups.mu; number of reads in progress

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
 // countedFile counts how often it is closed.
@@ -17,7 +19,7 @@ func (f *countedFile) Close() error { f.closed++; return nil }
 
 func countedImage(token uint64) (*backupImage, *countedFile) {
 	f := &countedFile{Reader: strings.NewReader("image")}
-	return &backupImage{BackupInfo: BackupInfo{Token: token}, File: f}, f
+	return &backupImage{BackupInfo: nodeapi.BackupInfo{Token: token}, File: f}, f
 }
 
 var firstRead = time.Unix(1_000_000, 0)

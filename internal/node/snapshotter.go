@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -19,23 +20,8 @@ const snapshotRetryAfter = 30 * time.Second
 // crampedRetryAfter is the pause after snapshots that did not free enough space for the log.
 const crampedRetryAfter = 5 * time.Second
 
-// ErrNotPersistent is returned by Snapshot if the node stores nothing on disk.
-var ErrNotPersistent = errors.New("an in-memory node cannot write snapshots")
-
 // ErrSnapshotRunning is returned by StartSnapshot if a snapshot is already being written.
 var ErrSnapshotRunning = errors.New("a snapshot is already being written")
-
-// SnapshotStatus describes the snapshotter for users and metrics.
-type SnapshotStatus struct {
-	Running      bool          `json:"running"`
-	Progress     float64       `json:"progress"` // of the present round, from 0 to 1
-	LastOK       time.Time     `json:"last_ok"`  // zero: none since the start
-	LastDuration time.Duration `json:"last_duration_ns"`
-	LastBytes    int64         `json:"last_bytes"`
-	LastErr      string        `json:"last_error,omitempty"`
-	Written      uint64        `json:"written"` // complete rounds since the start
-	Failed       uint64        `json:"failed"`
-}
 
 // snapshotter writes snapshots of all groups and truncates the log, when the log has grown, when the disk is full,
 // or on request.
@@ -48,11 +34,11 @@ type snapshotter struct {
 	cancel  context.CancelFunc
 
 	mu      sync.Mutex
-	status  SnapshotStatus // guarded by mu
-	waiters []chan error   // guarded by mu; notified when the present round ends
-	queued  []chan error   // guarded by mu; notified when the next round ends
-	closed  bool           // guarded by mu
-	keeper  *truncator     // used first by Load, then only by the snapshotter's goroutine
+	status  nodeapi.SnapshotStatus // guarded by mu
+	waiters []chan error           // guarded by mu; notified when the present round ends
+	queued  []chan error           // guarded by mu; notified when the next round ends
+	closed  bool                   // guarded by mu
+	keeper  *truncator             // used first by Load, then only by the snapshotter's goroutine
 }
 
 func (s *snapshotter) init(n *Node) {
@@ -108,7 +94,7 @@ func (n *Node) Snapshot(ctx context.Context) error {
 }
 
 // SnapshotStatus returns the present state of the snapshotter and its last results.
-func (n *Node) SnapshotStatus() SnapshotStatus {
+func (n *Node) SnapshotStatus() nodeapi.SnapshotStatus {
 	n.snapshots.mu.Lock()
 	defer n.snapshots.mu.Unlock()
 	status := n.snapshots.status

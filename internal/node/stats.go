@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -10,26 +11,26 @@ import (
 
 // Stats holds the present state and statistics of a node, for INFO, the admin API and metrics.
 type Stats struct {
-	NodeID     string           `json:"node_id"`
-	ClusterID  string           `json:"cluster_id"`
-	StartedAt  time.Time        `json:"started_at"`
-	Ready      bool             `json:"ready"`
-	Durability string           `json:"durability"` // always, everysec, never, or in-memory
-	Partitions int              `json:"partitions"`
-	Keys       int64            `json:"keys"`
-	Types      map[string]int64 `json:"types"` // keys by type, as the command TYPE names it
-	Expiring   int64            `json:"expiring"`
-	UsedBytes  int64            `json:"used_bytes"`
-	LimitBytes int64            `json:"limit_bytes"` // 0: no limit
-	Expired    uint64           `json:"expired"`
-	ClockJumps uint64           `json:"clock_jumps"`
-	Refused    uint64           `json:"refused_over_memory_limit"`
-	Evicted    uint64           `json:"evicted"`     // entries that this node has deleted because of the memory limit
-	Watched    int              `json:"watched"`     // keys and prefixes whose changes are remembered
-	WatchBytes int              `json:"watch_bytes"` // memory for these changes
-	Log        wal.Stats        `json:"log"`
-	Snapshot   SnapshotStatus   `json:"snapshot"`
-	Cluster    *ClusterStats    `json:"cluster"` // nil: no peer address
+	NodeID     string                 `json:"node_id"`
+	ClusterID  string                 `json:"cluster_id"`
+	StartedAt  time.Time              `json:"started_at"`
+	Ready      bool                   `json:"ready"`
+	Durability string                 `json:"durability"` // always, everysec, never, or in-memory
+	Partitions int                    `json:"partitions"`
+	Keys       int64                  `json:"keys"`
+	Types      map[string]int64       `json:"types"` // keys by type, as the command TYPE names it
+	Expiring   int64                  `json:"expiring"`
+	UsedBytes  int64                  `json:"used_bytes"`
+	LimitBytes int64                  `json:"limit_bytes"` // 0: no limit
+	Expired    uint64                 `json:"expired"`
+	ClockJumps uint64                 `json:"clock_jumps"`
+	Refused    uint64                 `json:"refused_over_memory_limit"`
+	Evicted    uint64                 `json:"evicted"`     // entries that this node has deleted because of the memory limit
+	Watched    int                    `json:"watched"`     // keys and prefixes whose changes are remembered
+	WatchBytes int                    `json:"watch_bytes"` // memory for these changes
+	Log        wal.Stats              `json:"log"`
+	Snapshot   nodeapi.SnapshotStatus `json:"snapshot"`
+	Cluster    *ClusterStats          `json:"cluster"` // nil: no peer address
 }
 
 // Stats returns the statistics. It is fast enough to be called every second.

@@ -40,7 +40,7 @@ func (s *Server) takeBuffers(account *budget.Account, n int) error {
 		return nil
 	}
 	wanted := account.Held() + int64(n)
-	soon := s.node.FreeReplies()
+	soon := s.hasNode() && s.local.Memory.FreeReplies()
 	freed := s.evictAbove(2*wanted, s.buffers.Lack(n))
 	switch {
 	case freed && account.TakeReserve(n): // until the evicted memory is free

@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -49,7 +50,7 @@ func (h *harness) beside(p *peer) *harness {
 	p.Node = h.srv.node.(*peer).Node
 	settings := *h.srv.live.Current()
 	other := &harness{t: h.t, clock: h.clock, srv: New(Options{
-		Commands: types.Table(), Node: p, Live: config.NewLive(settings), Clock: h.clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return nil },
+		Commands: types.Table(), Node: p, Local: local.New(p), Live: config.NewLive(settings), Clock: h.clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return nil },
 	})}
 	h.t.Cleanup(func() {
 		other.srv.cancel()

@@ -1,8 +1,8 @@
 // Package server is the front end of vega-server and vega-router. It handles client connections in RESP and
 // in the native protocol, with users, limits, timeouts and metrics.
 //
-//	s := server.New(server.Options{Node: node, Live: settings})       // a node
-//	s := server.New(server.Options{Cluster: cluster, Live: settings}) // a router
+//	s := server.New(server.Options{Node: n, Local: local.New(n), Live: settings}) // a node
+//	s := server.New(server.Options{Cluster: cluster, Live: settings})             // a router
 //	err := s.Start("127.0.0.1:8342")
 //
 // Requests for data go to one of two backends: the partitions of this process (Node), or other nodes

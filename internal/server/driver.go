@@ -14,7 +14,7 @@ import (
 func (s *Server) driverOptions(proxy bool) netloop.Options {
 	return netloop.Options{
 		Host:         driverHost{s, proxy},
-		Log:          s.node,
+		Log:          s.local.Log,
 		SyncAlways:   s.durability == wire.DurabilityAlways,
 		Network:      s.opts.Network,
 		TLS:          s.opts.TLS,
@@ -54,7 +54,7 @@ func (h driverHost) Remove(c netloop.Session) {
 func (h driverHost) NowMs() int64 { return h.srv.nowMs() }
 
 func (h driverHost) Background() (loading, perRequest bool) {
-	return !h.srv.node.Ready(), h.srv.node.Clustered() || !h.srv.hasNode()
+	return !h.srv.local.Ready(), h.srv.local.Clustered() || !h.srv.hasNode()
 }
 
 // ServeNode serves a connection on which another node, or this one, forwards requests of its clients. That node has

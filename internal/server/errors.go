@@ -12,45 +12,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // statusOf converts any error to a status of the protocol and the message for the client.
 func statusOf(err error) (wire.Status, string) {
 	var limited *auth.LimitedError
 	var coded *wire.Error
-	var elsewhere *node.NotLeaderError
 	switch {
 	case errors.As(err, &coded) && coded.Status == wire.UnknownOutcome:
 		return coded.Status, wire.UnknownText(coded.Text)
 	case coded != nil:
 		return coded.Status, coded.Text
-	case errors.Is(err, wal.ErrBusy):
-		return wire.Busy, "the log's queue is full, or memory is being freed; try again in a moment"
-	case errors.Is(err, wal.ErrNoSpace):
-		return wire.NoSpace, "no disk space for the log; reads work, and writes work again when there is space"
-	case errors.Is(err, node.ErrMemoryLimit):
-		return wire.MemoryLimit, err.Error()
-	case errors.Is(err, wal.ErrTooLarge):
-		return wire.TooLarge, "the write exceeds the maximum size of a log record; split it"
-	case errors.Is(err, wal.ErrClosed):
-		return wire.ShuttingDown, "the server is shutting down"
-	case errors.Is(err, node.ErrNoLeader), errors.Is(err, node.ErrNotHere), errors.Is(err, node.ErrAddressClaimed):
-		return wire.Unavailable, err.Error()
-	case errors.Is(err, node.ErrUnknownOutcome):
-		return wire.UnknownOutcome, err.Error()
-	case errors.As(err, &elsewhere):
-		return wire.NotLeader, err.Error()
-	case errors.Is(err, node.ErrNotClustered):
-		return wire.Unsupported, err.Error()
-	case errors.Is(err, node.ErrNotPersistent):
-		return wire.Unsupported, err.Error()
 	case errors.Is(err, auth.ErrWrong):
 		return wire.Unauthenticated, "wrong user name or password"
 	case errors.As(err, &limited):
 		return wire.Busy, "too many failed logins from this address; try again later"
 	case errors.Is(err, context.Canceled):
 		return wire.ShuttingDown, "the server is shutting down"
+	}
+	if status, text, ok := node.StatusOf(err); ok {
+		return status, text
 	}
 	return wire.Internal, err.Error()
 }
@@ -74,7 +55,7 @@ var (
 // noPartition returns the error for a partition that this node does not know. In a cluster, a recent split may have created the next two: the client then tries
 // again. Other numbers are invalid.
 func (s *Session) noPartition(number int, invalid error) error {
-	if s.clustered && s.forwards == nil && number < min(len(s.srv.present())+2, len(s.srv.partitions)) {
+	if s.clustered && s.forwards == nil && number < min(s.srv.partitionCount()+2, len(s.srv.partitions)) {
 		return node.ErrNotHere
 	}
 	return invalid

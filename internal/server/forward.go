@@ -330,7 +330,7 @@ var unknownSlots = ring.Even(1)
 // proxyTopology returns the topology for clients of the proxy port: one node that leads all partitions, at
 // the address that the client has used.
 func (s *forwarding) proxyTopology() *wire.Topology {
-	id, clusterID := s.srv.node.Identity()
+	id, clusterID := s.srv.identity()
 	if s.forwards != nil {
 		if v := s.cluster.View(); v != nil {
 			clusterID = v.ClusterID

@@ -58,8 +58,8 @@ func (s *Session) lookUp(at place, key []byte) bool {
 // dependOnAll records that the output depends on anything in the partitions. Call it after a scan or a count. It costs
 // at most the time of one sync.
 func (s *Session) dependOnAll() {
-	for _, p := range s.srv.partitions {
-		s.depend(p.Latest())
+	if s.srv.hasNode() {
+		s.depend(s.srv.local.Partitions.Latest())
 	}
 }
 
@@ -74,7 +74,7 @@ func (s *Session) apart() (start int, until uint64) {
 // others. Otherwise join returns true.
 func (s *Session) join(start int, until uint64) (waits bool) {
 	g := &s.gate
-	waits = !s.srv.node.Safe(g.until)
+	waits = !s.srv.local.Safe(g.until)
 	if end := len(s.w.Buf); end > start && !waits {
 		if last := len(g.free) - 1; last >= 0 && g.free[last].to == start {
 			g.free[last].to = end
@@ -104,7 +104,7 @@ func (s *Session) takeSafe() []byte {
 	if len(s.w.Buf) > 0 {
 		out := s.w.Buf
 		s.w.Buf = nil
-		if len(g.held) == 0 && s.srv.node.Safe(g.until) {
+		if len(g.held) == 0 && s.srv.local.Safe(g.until) {
 			g.free = g.free[:0]
 			return out
 		}
@@ -112,7 +112,7 @@ func (s *Session) takeSafe() []byte {
 			return out
 		}
 	}
-	return g.release(s.srv.node.Safe)
+	return g.release(s.srv.local.Safe)
 }
 
 // hold keeps output, and returns the part of it that depends on nothing.
@@ -169,13 +169,7 @@ func (s *Session) submitInline(p *node.Partition, entry []byte, sink node.Waiter
 const roomTries = 8
 
 // makeRoom lets Settle empty the log's queue. What fills it may come from any session.
-func (s *Session) makeRoom() {
-	pos := uint64(0)
-	for _, p := range s.srv.partitions {
-		pos = max(pos, p.Latest())
-	}
-	s.srv.node.Settle(pos)
-}
+func (s *Session) makeRoom() { s.srv.local.Log.Settle(s.srv.local.Partitions.Latest()) }
 
 // submitAllInline is submitInline for several partitions.
 func (s *Session) submitAllInline(parts []node.Part) error {
@@ -191,5 +185,5 @@ func (s *Session) submitAllInline(parts []node.Part) error {
 // joinedCluster reports whether a write was refused because the node has just joined a cluster and can no longer
 // return results at once.
 func (s *Session) joinedCluster(err error) bool {
-	return err != nil && errors.Is(err, wal.ErrBusy) && s.srv.node.Clustered()
+	return err != nil && errors.Is(err, wal.ErrBusy) && s.srv.local.Clustered()
 }

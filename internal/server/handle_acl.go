@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
@@ -250,8 +250,8 @@ func (s *respSession) changeUsers(spec *command.Spec, edit func(users *auth.User
 		defer s.srv.usersMu.Unlock()
 		ctx, cancel := context.WithTimeout(ctx, usersPatience)
 		defer cancel()
-		err := error(node.ErrUsersChanged)
-		for errors.Is(err, node.ErrUsersChanged) { // by a client of another node
+		err := error(nodeapi.ErrUsersChanged)
+		for errors.Is(err, nodeapi.ErrUsersChanged) { // by a client of another node
 			w.Buf = w.Buf[:0]
 			err = s.srv.tryChangeUsers(ctx, func(users *auth.Users) (string, error) { return edit(users, w) })
 		}
@@ -272,15 +272,15 @@ func (s *Server) tryChangeUsers(ctx context.Context, edit func(users *auth.Users
 	if err != nil || document == seen {
 		return err
 	}
-	if s.hasNode() && !s.node.MayNameClients() && hasCategories(document) { // both came with one version
+	if s.hasNode() && !s.local.State.MayNameClients() && hasCategories(document) { // both came with one version
 		return &resp.Error{Code: "ERR", Text: "this command has to wait until all nodes of the cluster are upgraded"}
 	}
 	request := wire.AdminRequest{Op: wire.AdminUsers, Document: document, Seen: wire.UsersMark(seen)}
-	_, err = s.node.Admin(ctx, request.Append(nil))
-	if errors.Is(err, node.ErrNotClustered) {
+	_, err = s.local.Admin.Execute(ctx, request.Append(nil))
+	if errors.Is(err, nodeapi.ErrNotClustered) {
 		return s.users.SetDocument(document)
 	}
-	if err != nil && !errors.Is(err, node.ErrUsersChanged) {
+	if err != nil && !errors.Is(err, nodeapi.ErrUsersChanged) {
 		return err
 	}
 	again := time.NewTicker(time.Millisecond)

@@ -49,7 +49,7 @@ func clusterHandlers() map[string]handler {
 func redisID(id string) string { return id + "00000000" }
 
 func (s *Server) myRedisID() string {
-	id, _ := s.node.Identity()
+	id, _ := s.identity()
 	return redisID(id)
 }
 
@@ -95,7 +95,7 @@ func handleClusterInfo(s *respSession, _ *command.Spec, _ [][]byte) {
 func (s *respSession) nodeLine(t *wire.Topology, m *shardMap, n uint16) string {
 	node := &t.Nodes[n]
 	var flags []string
-	if id, _ := s.srv.node.Identity(); id == node.ID {
+	if id, _ := s.srv.identity(); id == node.ID {
 		flags = append(flags, "myself")
 	}
 	master, link := "-", "connected"
@@ -135,7 +135,7 @@ func handleClusterNodes(s *respSession, _ *command.Spec, _ [][]byte) {
 // handleClusterMyShardID returns the id of the shard's master as the id of the shard.
 func handleClusterMyShardID(s *respSession, _ *command.Spec, _ [][]byte) {
 	t, _ := s.topology()
-	id, _ := s.srv.node.Identity()
+	id, _ := s.srv.identity()
 	if me := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return n.ID == id }); me >= 0 {
 		id = t.Nodes[shardsOf(t).masterOf(uint16(me))].ID
 	}
@@ -251,7 +251,7 @@ func (s *respSession) writeShardNode(n *wire.TopologyNode, master bool) {
 // link are missing.
 func handleClusterLinks(s *respSession, _ *command.Spec, _ [][]byte) {
 	t, _ := s.topology()
-	me, _ := s.srv.node.Identity()
+	me, _ := s.srv.identity()
 	peers := slices.DeleteFunc(slices.Clone(t.Nodes), func(n wire.TopologyNode) bool { return n.ID == me || n.State == wire.StateDown })
 	slices.SortFunc(peers, func(a, b wire.TopologyNode) int { return cmp.Compare(a.ID, b.ID) })
 	s.w.Array(len(peers))

@@ -131,7 +131,7 @@ func handleHello(s *respSession, spec *command.Spec, args [][]byte) {
 //
 // A router is a cluster of one node, so that cluster clients work through it too.
 func (s *Server) clusterMode() bool {
-	return !s.hasNode() || s.node.Clustered() || s.live.Current().HasPeers()
+	return !s.hasNode() || s.local.Clustered() || s.live.Current().HasPeers()
 }
 
 // clusterMode is the server's mode as the session's client is shown it. The proxy port is a single Redis server.

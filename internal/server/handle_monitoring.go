@@ -32,14 +32,14 @@ func monitoringHandlers() map[string]handler {
 }
 
 // logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged. It grows with each write.
-func (s *Server) logOffset() int64 { return int64(s.node.Stats().Log.RecordBytes) }
+func (s *Server) logOffset() int64 { return int64(s.local.Stats().Log.RecordBytes) }
 
 // replicasWith returns how many replicas certainly have an acknowledged write: a majority of its group without the leader.
 func (s *Server) replicasWith() int64 {
-	if !s.hasNode() || !s.node.Clustered() {
+	if !s.hasNode() || !s.local.Clustered() {
 		return 0
 	}
-	t, _ := s.node.Topology()
+	t, _ := s.local.Topology()
 	least := len(t.Nodes)
 	for i := range t.Partitions {
 		least = min(least, len(t.Partitions[i].Replicas))
@@ -80,7 +80,7 @@ func handleWaitAOF(s *respSession, spec *command.Spec, args [][]byte) {
 	local, ok1 := resp.ParseInt(args[1])
 	replicas, ok2 := resp.ParseInt(args[2])
 	timeout, err := parseTimeout(args[3])
-	policy := s.srv.node.DurabilityName()
+	policy := s.srv.local.DurabilityName()
 	switch {
 	case !ok1 || !ok2:
 		s.w.Error(errNotInteger)
@@ -90,7 +90,7 @@ func handleWaitAOF(s *respSession, spec *command.Spec, args [][]byte) {
 		s.w.Errorf("ERR", "value is out of range, must be positive")
 	case err != nil:
 		s.w.Error(err)
-	case !s.srv.node.Persistent():
+	case !s.srv.local.Persistent():
 		if local > 0 {
 			s.w.Errorf("ERR", "WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 			return
@@ -114,7 +114,7 @@ func writeOnDisk(w *resp.Writer, local, replicas int64) {
 // waitForDisk replies when all that the connection's output depends on is on the disk, or after the timeout; 0: none.
 func (s *respSession) waitForDisk(spec *command.Spec, timeout time.Duration) {
 	durable := make(chan struct{})
-	s.srv.node.NotifyDurable(s.gate.until, func() { close(durable) })
+	s.srv.local.Log.NotifyDurable(s.gate.until, func() { close(durable) })
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
 		if timeout > 0 {
 			var cancel context.CancelFunc
@@ -274,7 +274,7 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 }
 
 func handleMemoryStats(s *respSession, _ *command.Spec, _ [][]byte) {
-	st, m := s.srv.node.Stats(), s.srv.memoryFigures()
+	st, m := s.srv.local.Stats(), s.srv.memoryFigures()
 	fields := []struct {
 		name  string
 		value int64
@@ -292,7 +292,7 @@ func handleMemoryStats(s *respSession, _ *command.Spec, _ [][]byte) {
 }
 
 func handleMemoryDoctor(s *respSession, _ *command.Spec, _ [][]byte) {
-	st := s.srv.node.Stats()
+	st := s.srv.local.Stats()
 	text := "The data takes " + strconv.FormatInt(st.UsedBytes, 10) + " bytes"
 	switch {
 	case st.LimitBytes == 0:

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -36,7 +36,7 @@ func serverHandlers() map[string]handler {
 
 // lastSaveUnix returns when the last snapshot was completed, or when the server started.
 func (s *Server) lastSaveUnix() int64 {
-	if at := s.node.SnapshotStatus().LastOK; !at.IsZero() {
+	if at := s.local.Snapshots.Status().LastOK; !at.IsZero() {
 		return at.Unix()
 	}
 	return s.stats.StartedAt.Unix()
@@ -44,7 +44,7 @@ func (s *Server) lastSaveUnix() int64 {
 
 func handleSave(s *respSession, spec *command.Spec, _ [][]byte) {
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
-		if err := s.srv.node.Snapshot(ctx); err != nil {
+		if err := s.srv.local.Snapshots.Write(ctx); err != nil {
 			writeError(w, err)
 			return
 		}
@@ -54,8 +54,8 @@ func handleSave(s *respSession, spec *command.Spec, _ [][]byte) {
 
 // handleRewrite starts snapshots, after which the log is shortened.
 func handleRewrite(s *respSession, _ *command.Spec, _ [][]byte) {
-	if !s.srv.node.SnapshotStatus().Running {
-		if _, err := s.srv.node.StartSnapshot(); err != nil {
+	if !s.srv.local.Snapshots.Status().Running {
+		if _, err := s.srv.local.Snapshots.Start(); err != nil {
 			writeError(&s.w, err)
 			return
 		}
@@ -68,11 +68,11 @@ func handleBGSave(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.Error(errSyntax)
 		return
 	}
-	if s.srv.node.SnapshotStatus().Running && len(args) == 1 {
+	if s.srv.local.Snapshots.Status().Running && len(args) == 1 {
 		s.w.Errorf("ERR", "Background save already in progress")
 		return
 	}
-	if _, err := s.srv.node.StartSnapshot(); err != nil {
+	if _, err := s.srv.local.Snapshots.Start(); err != nil {
 		writeError(&s.w, err)
 		return
 	}
@@ -102,7 +102,7 @@ func handleShutdown(s *respSession, spec *command.Spec, args [][]byte) {
 	}
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
 		if save {
-			if err := s.srv.node.Snapshot(ctx); err != nil && !errors.Is(err, node.ErrNotPersistent) {
+			if err := s.srv.local.Snapshots.Write(ctx); err != nil && !errors.Is(err, nodeapi.ErrNotPersistent) {
 				writeError(w, err)
 				return
 			}
@@ -181,7 +181,7 @@ func handleConfigRewrite(s *respSession, spec *command.Spec, _ [][]byte) {
 // are used.
 func (s *Server) applySettings(old, now *config.Server) error {
 	s.memory.SetLimit(now.MemoryLimit)
-	s.node.SetEviction(now.Eviction)
+	s.local.Memory.SetEviction(now.Eviction)
 	s.hub.SetKeyspaceEvents(now.KeyspaceEvents)
 	s.hooks.timeEach(timesEach(now))
 	if now.MaxConnections != old.MaxConnections {

@@ -39,21 +39,21 @@ func (s *respSession) consistency() string {
 }
 
 func handleVegaInfo(s *respSession, _ *command.Spec, _ [][]byte) {
-	t, _ := s.srv.node.Topology()
-	leads, holds := s.srv.share()
-	nodeID, clusterID := s.srv.node.Identity()
+	t, _ := s.srv.local.Topology()
+	st := s.srv.local.Stats()
+	nodeID, clusterID := s.srv.identity()
 	var b infoText
 	b.Field("vegadb_version", s.srv.opts.Version)
 	b.Field("vegadb_role", s.srv.role())
 	b.Field("node_id", nodeID)
 	b.Field("cluster_id", clusterID)
-	b.Field("clustered", BoolInt(s.srv.node.Clustered()))
+	b.Field("clustered", BoolInt(s.srv.local.Clustered()))
 	b.Field("epoch", t.Epoch)
 	b.Field("nodes", len(t.Nodes))
-	b.Field("partitions", len(s.srv.present()))
-	b.Field("partitions_led", leads)
-	b.Field("partitions_held", holds)
-	b.Field("durability", s.srv.node.DurabilityName())
+	b.Field("partitions", s.srv.partitionCount())
+	b.Field("partitions_led", st.Led)
+	b.Field("partitions_held", st.Replicated)
+	b.Field("durability", s.srv.local.DurabilityName())
 	b.Field("consistency", s.consistency())
 	b.Field("reads_from_replicas", BoolInt(s.reads.fromReplicas))
 	if s.forwards != nil {

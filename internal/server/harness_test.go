@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -84,6 +85,7 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if o.server != nil {
 		o.server(&options)
 	}
+	options.Local = local.New(options.Node.(local.Node))
 	h := &harness{t: t, srv: New(options), clock: clock}
 	t.Cleanup(func() {
 		h.srv.cancel()
@@ -102,7 +104,7 @@ func (h *harness) beforeLoad() *node.Node {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { n.Close() })
-	h.srv.node = n
+	h.srv.node, h.srv.local = n, local.New(n)
 	return n
 }
 
@@ -181,7 +183,10 @@ func (c *testConn) settle() {
 }
 
 func (c *testConn) settleLog() {
-	if err := c.h.srv.node.Settle(c.ses.gate.until); err != nil {
+	if !c.h.srv.hasNode() {
+		return
+	}
+	if err := c.h.srv.local.Log.Settle(c.ses.gate.until); err != nil {
 		c.h.t.Error(err)
 	}
 }
@@ -189,7 +194,7 @@ func (c *testConn) settleLog() {
 // awaitLog waits until the oldest held replies may be sent.
 func (c *testConn) awaitLog() {
 	safe := make(chan struct{})
-	c.h.srv.node.NotifyDurable(c.ses.gate.held[0].pos, func() { close(safe) })
+	c.h.srv.local.Log.NotifyDurable(c.ses.gate.held[0].pos, func() { close(safe) })
 	select {
 	case <-safe:
 	case <-time.After(patience):

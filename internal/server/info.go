@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -47,7 +45,7 @@ func handleInfo(s *respSession, _ *command.Spec, args [][]byte) {
 
 func infoServer(client *Session, b *infoText) {
 	s := client.srv
-	nodeID, clusterID := s.node.Identity()
+	nodeID, clusterID := s.identity()
 	b.Field("redis_version", redisVersion)
 	b.Field("redis_mode", client.redisMode())
 	b.Field("vegadb_version", s.opts.Version)
@@ -86,7 +84,7 @@ func infoClients(s *Server, b *infoText) {
 }
 
 func infoMemory(s *Server, b *infoText) {
-	st, m := s.node.Stats(), s.memoryFigures()
+	st, m := s.local.Stats(), s.memoryFigures()
 	b.Field("used_memory", st.UsedBytes)
 	b.Field("used_memory_human", humanSize(st.UsedBytes))
 	scripts, size := s.scripts.engine.Cached()
@@ -125,16 +123,10 @@ func humanSize(n int64) string {
 }
 
 func infoPersistence(s *Server, b *infoText) {
-	st := s.node.Stats()
+	st := s.local.Stats()
 	b.Field("loading", BoolInt(!st.Ready))
 	b.Field("durability", st.Durability)
-	var unsaved uint64
-	for _, p := range s.present() {
-		if st.Ready && s.node.Holds(p) {
-			unsaved += p.SinceSnapshot()
-		}
-	}
-	b.Field("rdb_changes_since_last_save", unsaved)
+	b.Field("rdb_changes_since_last_save", s.local.Snapshots.Unsaved())
 	b.Field("rdb_bgsave_in_progress", BoolInt(st.Snapshot.Running))
 	b.Field("rdb_last_save_time", s.lastSaveUnix())
 	b.Field("rdb_last_bgsave_status", okOrErr(st.Snapshot.LastErr == ""))
@@ -154,7 +146,7 @@ func infoPersistence(s *Server, b *infoText) {
 }
 
 func infoStats(s *Server, b *infoText) {
-	st, n := s.Stats(), s.node.Stats()
+	st, n := s.Stats(), s.local.Stats()
 	b.Field("total_connections_received", st.Accepted)
 	b.Field("total_commands_processed", st.Calls)
 	b.Field("instantaneous_ops_per_sec", s.rates.Calls.Load())
@@ -185,21 +177,17 @@ func infoReplication(s *Server, b *infoText) {
 	b.Field("second_repl_offset", -1)
 	b.Field("repl_backlog_active", 0)
 	b.Field("repl_backlog_size", 0)
-	c := s.node.Stats().Cluster
+	c := s.local.Stats().Cluster
 	if c == nil || !c.Clustered {
 		return
 	}
-	connected := 0
-	for i := range c.Transport.Peers {
-		connected += BoolInt(c.Transport.Peers[i].Connected)
-	}
-	b.Field("peers_connected", connected)
-	b.Field("raft_groups_led", c.Worker.Leaders)
-	b.Field("raft_groups_followed", c.Worker.Followers+c.Worker.Learners)
-	b.Field("raft_groups_leaderless", c.Worker.Leaderless)
-	b.Field("raft_apply_lag_entries", c.Worker.ApplyLag)
-	b.Field("raft_laggards", c.Worker.Laggards)
-	b.Field("raft_log_memory_bytes", c.HeldBytes)
+	b.Field("peers_connected", c.PeersConnected)
+	b.Field("raft_groups_led", c.GroupsLed)
+	b.Field("raft_groups_followed", c.GroupsFollowed)
+	b.Field("raft_groups_leaderless", c.GroupsLeaderless)
+	b.Field("raft_apply_lag_entries", c.ApplyLag)
+	b.Field("raft_laggards", c.Laggards)
+	b.Field("raft_log_memory_bytes", c.LogMemoryBytes)
 }
 
 func infoCPU(_ *Server, b *infoText) {
@@ -219,53 +207,36 @@ func infoCommandStats(s *Server, b *infoText) {
 func infoCluster(client *Session, b *infoText) {
 	s := client.srv
 	b.Field("cluster_enabled", BoolInt(client.clusterMode()))
-	if !s.node.Clustered() {
+	if !s.local.Clustered() {
 		return
 	}
-	leads, holds := s.share()
-	t, _ := s.node.Topology()
+	st := s.local.Stats()
+	t, _ := s.local.Topology()
 	b.Field("cluster_epoch", t.Epoch)
 	b.Field("cluster_nodes", len(t.Nodes))
-	b.Field("partitions", len(s.present()))
-	b.Field("partitions_led", leads)
-	b.Field("partitions_held", holds)
-	c := s.node.Stats().Cluster
+	b.Field("partitions", s.partitionCount())
+	b.Field("partitions_led", st.Led)
+	b.Field("partitions_held", st.Replicated)
+	c := st.Cluster
 	if c == nil {
 		return
 	}
-	down := 0
-	for i := range c.Members {
-		down += BoolInt(c.Members[i].State == wire.NodeDown)
-	}
-	b.Field("cluster_nodes_down", down)
+	b.Field("cluster_nodes_down", c.NodesDown)
 	b.Field("cluster_meta_leader", c.MetaLeader)
 	b.Field("cluster_detached", c.Detached)
 	b.Field("cluster_replicas_wanted", c.Replicas)
 	b.Field("partitions_without_leader", c.Leaderless)
 	b.Field("partitions_degraded", c.Degraded)
 	b.Field("partitions_without_majority", c.Endangered)
-	b.Field("partitions_moving", len(c.Moves))
+	b.Field("partitions_moving", c.Moving)
 	b.Field("sessions", c.Sessions)
 }
 
-// share returns how many partitions the node leads, and of how many it has a replica.
-func (s *Server) share() (leads, holds int) {
-	for _, p := range s.present() {
-		if s.node.Leads(p) {
-			leads++
-		}
-		if s.node.Holds(p) {
-			holds++
-		}
-	}
-	return leads, holds
-}
-
 func infoKeyspace(s *Server, b *infoText) {
-	if !s.node.Ready() {
+	if !s.local.Ready() {
 		return // the tables are being loaded
 	}
-	for db, n := range s.databases(func(*node.Partition) bool { return true }) {
+	for db, n := range s.databases(allPartitions) {
 		if n.Entries > 0 {
 			b.Field(fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Entries, n.Expiring))
 		}

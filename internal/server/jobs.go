@@ -186,7 +186,7 @@ func (x *scripts) execute(ctx context.Context, d *scriptData, jobs []*job) (n in
 			continue
 		}
 		err := d.commit(ctx)
-		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !x.srv.node.Clustered() {
+		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !x.srv.local.Clustered() {
 			jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
 			err = d.commit(ctx)
 		}
@@ -292,7 +292,7 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		case err != nil:
 			j.fail(err)
 			// In a cluster, any partition could execute a late attempt of a job without keys.
-			j.fenced = j.session != nil && j.err == nil && !j.readOnly && (j.home != nil || !x.srv.node.Clustered())
+			j.fenced = j.session != nil && j.err == nil && !j.readOnly && (j.home != nil || !x.srv.local.Clustered())
 			d.messages = d.messages[:published]
 			if d.writes != wrote {
 				return 0, true
@@ -337,7 +337,7 @@ func (s *Session) newJob(spec *command.Spec, args [][]byte, user *auth.User) (*j
 	if keys := spec.KeysOf(args); keys.Len() > 0 {
 		j.slot, j.lane = ring.Slot(keys.At(0)), int(ring.Slot(keys.At(0)))%lanes
 		j.home = s.srv.partition(keys.At(0))
-	} else if len(s.srv.present()) == 1 {
+	} else if s.srv.partitionCount() == 1 {
 		j.home = s.srv.partitions[0]
 	}
 	if j.place = j.home; j.place == nil {

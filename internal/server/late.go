@@ -22,7 +22,7 @@ type lateCalls struct {
 // postpone takes those calls out of a batch that will be counted when their replies are sent. Replies to RESP requests keep their order, so one
 // that waits holds up all of the batch.
 func (s *Session) postpone(runs []metrics.Run, each time.Duration) {
-	if s.srv.durability != wire.DurabilityAlways || s.srv.node.Safe(s.gate.until) {
+	if s.srv.durability != wire.DurabilityAlways || s.srv.local.Safe(s.gate.until) {
 		return
 	}
 	now := time.Now()
@@ -38,7 +38,7 @@ func (s *Session) postpone(runs []metrics.Run, each time.Duration) {
 func (s *Session) countLate() {
 	g, n := &s.gate, 0
 	now := time.Now()
-	for ; n < len(g.late) && s.srv.node.Safe(g.late[n].pos); n++ {
+	for ; n < len(g.late) && s.srv.local.Safe(g.late[n].pos); n++ {
 		l := &g.late[n]
 		synced := now.Sub(l.done)
 		took := l.each + synced

@@ -128,7 +128,7 @@ func (s *nativeSession) admitRequest(req *wire.Request) error {
 	}
 	if s.forwards == nil && s.wantsSync(req) {
 		switch {
-		case !s.srv.node.Persistent():
+		case !s.srv.local.Persistent():
 			return errNotDurable
 		case s.clustered:
 			return errPeersPolicy

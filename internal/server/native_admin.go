@@ -15,7 +15,7 @@ func nativeAdmin(s *nativeSession, req *wire.Request) error {
 	}
 	body := bytes.Clone(req.Body)
 	s.async(func(ctx context.Context, w *wait) {
-		reply, err := s.srv.node.Admin(ctx, body)
+		reply, err := s.srv.local.Admin.Execute(ctx, body)
 		if err == nil && len(reply) > int(s.srv.limits.MaxFrame)/2 {
 			err = errReplyFrame
 		}
@@ -40,7 +40,7 @@ func nativeSnapshot(s *nativeSession, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err
 	}
-	done, err := s.srv.node.StartSnapshot()
+	finish, err := s.srv.local.Snapshots.Start()
 	if err != nil {
 		return err
 	}
@@ -49,12 +49,7 @@ func nativeSnapshot(s *nativeSession, req *wire.Request) error {
 		return nil
 	}
 	s.async(func(ctx context.Context, w *wait) {
-		select {
-		case err = <-done:
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-		w.answer(nil, err)
+		w.answer(nil, finish(ctx))
 	}, nil)
 	return nil
 }

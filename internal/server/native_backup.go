@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -17,13 +17,6 @@ const (
 	backupsPerSession = 4
 )
 
-// backupNode is the part of Node that backups need.
-type backupNode interface {
-	BeginBackup(ctx context.Context, p *node.Partition) (node.BackupInfo, error)
-	ReadBackup(ctx context.Context, token uint64, off int64, buf []byte) (node.BackupInfo, int, error)
-	EndBackup(token uint64)
-}
-
 var errNoPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no partition with this number"}
 
 // nativeBackup handles a BACKUP request on its own goroutine, because it writes a partition to disk and
@@ -34,10 +27,10 @@ func nativeBackup(s *nativeSession, req *wire.Request) error {
 		return err
 	}
 	switch {
-	case int(body.Partition) >= len(s.srv.present()):
+	case int(body.Partition) >= s.srv.partitionCount():
 		return s.noPartition(int(body.Partition), errNoPartition)
 	case s.backups >= backupsPerSession:
-		return node.ErrBackupBusy
+		return nodeapi.ErrBackupBusy
 	}
 	id, end, deadline := req.ID, req.OpFlags&wire.BackupEnd != 0, time.Duration(0)
 	if req.Flags&wire.FlagDeadline != 0 {
@@ -55,7 +48,7 @@ func nativeBackup(s *nativeSession, req *wire.Request) error {
 			err = errDeadline
 		}
 		switch {
-		case errors.Is(err, node.ErrBackupGone):
+		case errors.Is(err, nodeapi.ErrBackupGone):
 			w.reply.Buf = wire.AppendReply(w.reply.Buf, id, wire.NotFound, 0, nil) // this is a normal answer, so it has no error message
 		case err != nil:
 			w.answer(nil, err)
@@ -67,14 +60,14 @@ func nativeBackup(s *nativeSession, req *wire.Request) error {
 // backUp writes the reply to one request into w, or returns an error.
 func (s *Server) backUp(ctx context.Context, w *wait, id uint32, body *wire.BackupBody, end bool) error {
 	if end {
-		s.node.EndBackup(body.Token)
+		s.local.Backups.End(body.Token)
 		piece := wire.BackupPiece{Token: body.Token}
 		w.reply.Buf = wire.AppendReply(w.reply.Buf, id, wire.OK, 0, piece.AppendHeader(nil))
 		return nil
 	}
 	token, begun := body.Token, false
 	if token == 0 {
-		info, err := s.node.BeginBackup(ctx, s.partitions[body.Partition])
+		info, err := s.local.Backups.Begin(ctx, int(body.Partition))
 		if err != nil {
 			return err
 		}
@@ -85,10 +78,10 @@ func (s *Server) backUp(ctx context.Context, w *wait, id uint32, body *wire.Back
 		most = int(min(uint32(most), body.Most))
 	}
 	buf := make([]byte, most)
-	info, n, err := s.node.ReadBackup(ctx, token, int64(body.Offset), buf)
+	info, n, err := s.local.Backups.Read(ctx, token, int64(body.Offset), buf)
 	if err != nil {
 		if begun {
-			s.node.EndBackup(token) // the client does not know about this backup
+			s.local.Backups.End(token) // the client does not know about this backup
 		}
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -108,7 +108,7 @@ func TestNativeBackups_AreRefusedWithAReason(t *testing.T) {
 			}
 		}
 		r, _ = c.backup(0, wire.BackupBody{})
-		if r.Status != node.ErrBackupBusy.Status {
+		if r.Status != nodeapi.ErrBackupBusy.Status {
 			t.Errorf("too many: %v", r.Status)
 		}
 	})

@@ -118,7 +118,7 @@ func (s *nativeSession) welcome(hello *wire.ClientHello) {
 		s.fail(metrics.ClosedRefused, remote.ErrNotConnected)
 		return
 	}
-	nodeID, clusterID := s.srv.node.Identity()
+	nodeID, clusterID := s.srv.identity()
 	topology, version := s.topology()
 	if s.readsSlots = hello.Features&wire.FeatureSlots != 0; !s.understands(topology) {
 		s.refuseHello(errOldClient)

@@ -235,7 +235,7 @@ func (s *nativeSession) findParts(w *wait, req *wire.Request) error {
 			return err
 		}
 		at, _ := cursorAt(scan.Cursor)
-		if at >= len(s.srv.present()) {
+		if at >= s.srv.partitionCount() {
 			return s.noPartition(at, errCursor)
 		}
 		w.read.forPartitions(1)

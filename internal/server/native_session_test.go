@@ -359,7 +359,7 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 			t.Errorf("TOPOLOGY: %+v, %v", topology, err)
 		}
 		want := wire.OK
-		if !c.h.srv.node.Persistent() {
+		if !c.h.srv.local.Persistent() {
 			want = wire.Unsupported
 		}
 		expect(t, "SNAPSHOT, wait", c.do(wire.OpSnapshot, wire.SnapshotWait, nil), want, "")

@@ -65,7 +65,7 @@ func (s *Session) mayStillWatch(key []byte) *wire.Error {
 }
 
 func (s *nativeSession) watch(req *wire.Request) error {
-	b, err := s.decodeWatch(req, len(s.srv.present()))
+	b, err := s.decodeWatch(req, s.srv.partitionCount())
 	if err != nil {
 		return err
 	}
@@ -207,11 +207,11 @@ func (r permission) Failed(err error) { r <- err }
 
 // renew extends the watch if its time is soon over.
 func (f *watchRequest) renew(until int64) {
-	now := f.srv.node.Now()
+	now := f.srv.nowMs()
 	if until-now > (watchKept-watchRenew).Milliseconds() || !f.srv.node.Leads(f.p) {
 		return
 	}
 	if pos, err := f.srv.node.Submit(f.p, now, f.begins(now), nil); err == nil {
-		_ = f.srv.node.Settle(pos) // after an error, the process ends
+		_ = f.srv.local.Log.Settle(pos) // after an error, the process ends
 	}
 }

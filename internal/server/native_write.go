@@ -98,7 +98,7 @@ func (s *nativeSession) submitSynced(req *wire.Request, submit func(w *wait) (po
 		s.abandon(w)
 		return err
 	}
-	s.srv.node.NotifyDurable(pos, w.Done)
+	s.srv.local.Log.NotifyDurable(pos, w.Done)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -291,7 +292,7 @@ func (p *peer) change(t wire.Topology) {
 
 func (p *peer) Admin(_ context.Context, request []byte) ([]byte, error) {
 	if p.admin == nil {
-		return nil, node.ErrNotClustered
+		return nil, nodeapi.ErrNotClustered
 	}
 	return p.admin(request)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -48,7 +49,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Commands: types.Table(), Node: n, Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
+		s := New(Options{Commands: types.Table(), Node: n, Local: local.New(n), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -78,7 +79,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 // settled reports whether a node expects no more moves and leader transfers.
 func settled(t *testing.T, s *Server) bool {
 	var status wire.ClusterStatus
-	reply, err := s.node.Admin(t.Context(), []byte(`{"op":"status"}`))
+	reply, err := s.local.Admin.Execute(t.Context(), []byte(`{"op":"status"}`))
 	if err != nil || json.Unmarshal(reply, &status) != nil || len(status.Partitions) == 0 {
 		return false
 	}
@@ -197,7 +198,7 @@ func terms(servers [3]*Server) (sum uint64) {
 // preferred leader before anybody has noticed: no reply is waited for.
 func transfer(t *testing.T, servers [3]*Server, partition int) {
 	h := &harness{t: t, srv: servers[0]}
-	topology, _ := servers[0].node.Topology()
+	topology, _ := servers[0].local.Topology()
 	to := topology.Nodes[(topology.Partitions[partition].Leader+1)%3].ID
 	conn := h.dial()
 	in := bufio.NewReader(conn)

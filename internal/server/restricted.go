@@ -37,7 +37,7 @@ func (s *Session) forwardable(args [][]byte) [][]byte {
 	}
 	role, words := "none", [][]byte(nil) // a removed user: the node refuses this role
 	switch {
-	case user.MayAdmin() && s.srv.hasNode() && !s.srv.node.MayNameClients():
+	case user.MayAdmin() && s.srv.hasNode() && !s.srv.local.State.MayNameClients():
 		return args
 	case user.MayAdmin():
 		role, words = user.Role.String(), [][]byte{[]byte(user.Name), []byte(shownAddr(s.remote))}

@@ -63,7 +63,7 @@ func cursorAt(cursor uint64) (partition int, inner uint64) {
 
 // cursorOf is the reverse of cursorAt. It returns 0 after the last partition.
 func (s *Server) cursorOf(partition int, inner uint64) uint64 {
-	if partition >= len(s.present()) {
+	if partition >= s.partitionCount() {
 		return 0
 	}
 	return uint64(partition)<<cursorBits | inner
@@ -84,7 +84,7 @@ func (s *Server) scan(only *store.Filter, cursor uint64, limit int,
 		}
 	}
 	for range emptyPartitions {
-		if at >= len(s.present()) {
+		if at >= s.partitionCount() {
 			return 0
 		}
 		if p := s.partitions[at]; shown(p) {
@@ -105,7 +105,7 @@ func (s *Server) scan(only *store.Filter, cursor uint64, limit int,
 // belongs reports whether an entry in a partition's table is still its own. After a split, the table has copies of the moved entries until it has
 // deleted them. A single node has no splits.
 func (s *Server) belongs(e *store.Entry, partition int) bool {
-	return !s.node.Clustered() || s.slots.Load().Of(e.Key) == partition
+	return !s.local.Clustered() || s.slots.Load().Of(e.Key) == partition
 }
 
 // scanWithin is scan within the cursor's partition. At its end, the next cursor is the start of the next
@@ -231,7 +231,7 @@ func (s *Session) shown() func(*node.Partition) bool {
 	n := s.srv.node
 	switch {
 	case !s.clustered:
-		return func(*node.Partition) bool { return true }
+		return allPartitions
 	case s.reads.fromReplicas:
 		return n.Holds
 	}
@@ -249,3 +249,6 @@ func cursorSpare(partitions int) int {
 	const others, exact = 48, 53
 	return max(0, bits.Len(uint(partitions-1))+others-exact)
 }
+
+// allPartitions shows every partition.
+func allPartitions(*node.Partition) bool { return true }

@@ -54,7 +54,7 @@ func (d *scriptData) commit(ctx context.Context) (err error) {
 // remembers reports whether replies must be remembered although nothing was written. A client that repeats a request may get its reply before the first
 // attempt arrives, which must not write then: a script that has answered "the lock is taken" would take it.
 func (d *scriptData) remembers() bool {
-	if d.home == nil && d.srv.node.Clustered() {
+	if d.home == nil && d.srv.local.Clustered() {
 		return false
 	}
 	return slices.ContainsFunc(d.jobs, func(j *job) bool { return j.fenced || d.decides && j.storesReply() })
@@ -87,7 +87,7 @@ func (d *scriptData) refuseWithoutRoom() (refused bool) {
 // sendMessages publishes what the jobs have published. In a cluster, a message may be lost if a node fails, as always.
 func (d *scriptData) sendMessages(ctx context.Context) {
 	for _, m := range d.messages {
-		if !d.srv.node.Clustered() {
+		if !d.srv.local.Clustered() {
 			d.srv.hub.Publish(m.kind, m.channel, m.payload, d.until)
 		} else if _, err := d.srv.opts.Cluster.Publish(ctx, m.kind == pubsub.Sharded, string(m.channel), m.payload); err != nil {
 			d.srv.logger.Warn("a message of a script did not reach all nodes", "error", err)
@@ -174,8 +174,8 @@ func (d *scriptData) commitHome(ctx context.Context) error {
 func (d *scriptData) submitHome(outcome *commitOutcome) (err error) {
 	parts := d.entries()
 	if parts[0].Sink = outcome; !d.listed {
-		_, err = d.srv.node.Submit(d.home, d.srv.node.Now(), parts[0].Entry, outcome)
-	} else if _, err = d.srv.node.SubmitAll(d.srv.node.Now(), parts); errors.Is(err, node.ErrCheckFailed) {
+		_, err = d.srv.node.Submit(d.home, d.srv.nowMs(), parts[0].Entry, outcome)
+	} else if _, err = d.srv.node.SubmitAll(d.srv.nowMs(), parts); errors.Is(err, node.ErrCheckFailed) {
 		err = errConflict
 	}
 	return err

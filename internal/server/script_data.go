@@ -102,7 +102,7 @@ func (d *scriptData) newCopies() *store.Table {
 // begin prepares a run. home is the partition of all keys, in a cluster.
 func (d *scriptData) begin(home *node.Partition) {
 	d.forget()
-	d.home, d.now, d.time = home, d.srv.node.Now(), d.srv.opts.Clock()
+	d.home, d.now, d.time = home, d.srv.nowMs(), d.srv.opts.Clock()
 }
 
 // dropCopies frees the copies, or only those of large collections. While these exist, a write to the original has to copy nodes.
@@ -322,7 +322,7 @@ func (d *scriptData) wrote(k *usedKey) bool {
 // its reply, whatever it does with the error.
 func (d *scriptData) settle(p *node.Partition, slot uint16) error {
 	switch {
-	case p == d.home || !d.srv.node.Clustered():
+	case p == d.home || !d.srv.local.Clustered():
 		return nil
 	case d.home != nil:
 		return errTwoPartitions

@@ -16,7 +16,7 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 		return d.onAllKeys(spec, args)
 	}
 	if broadcastOf(spec) != nil {
-		d.srv.broadcast(d.srv.ctx, &d.w, cmp.Or(d.user, auth.Everybody()), spec, args, d.srv.node.Clustered())
+		d.srv.broadcast(d.srv.ctx, &d.w, cmp.Or(d.user, auth.Everybody()), spec, args, d.srv.local.Clustered())
 		return nil
 	}
 	switch spec.FullName() {
@@ -43,7 +43,7 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 	case "wait": // as in Redis, these two do not wait here
 		d.w.Int(d.srv.replicasWith())
 	case "waitaof":
-		synced := int64(BoolInt(d.srv.node.DurabilityName() == "always"))
+		synced := int64(BoolInt(d.srv.local.DurabilityName() == "always"))
 		writeOnDisk(&d.w, synced, synced*d.srv.replicasWith())
 	case "script|load":
 		d.srv.scripts.writeLoaded(&d.w, string(args[2]))
@@ -71,7 +71,7 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 // randomKey answers RANDOMKEY with a key that other clients see, too.
 func (d *scriptData) randomKey() {
 	shown := d.srv.node.Leads
-	if !d.srv.node.Clustered() {
+	if !d.srv.local.Clustered() {
 		shown = func(*node.Partition) bool { return true }
 	}
 	writeRandomKey(&d.w, d.srv.randomKey(shown, d.newKeyList(nil, nil)))

@@ -44,7 +44,7 @@ func listedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, e
 
 // onAllKeys executes a command for which aboutAllKeys is true.
 func (d *scriptData) onAllKeys(spec *command.Spec, args [][]byte) error {
-	if d.srv.node.Clustered() {
+	if d.srv.local.Clustered() {
 		slots := d.srv.slots.Load()
 		slot, err := listedSlot(slots, spec, args)
 		if err == nil {

@@ -151,7 +151,7 @@ func (x *scripts) kill(function bool) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.oldest(function)
-	if c != nil && x.srv.node.Clustered() {
+	if c != nil && x.srv.local.Clustered() {
 		wait := killAfter - time.Since(x.running[c].since)
 		x.mu.Unlock()
 		time.Sleep(wait)
@@ -282,7 +282,7 @@ func (x *scripts) mayRun(s *script.Script, readOnly bool) error {
 		return errWritesInReadOnly
 	case !flags.NoWrites && !flags.AllowOOM && x.srv.node.OverMemoryLimit():
 		return errOOM
-	case flags.NoCluster && x.srv.node.Clustered():
+	case flags.NoCluster && x.srv.local.Clustered():
 		return errNoClusterFlag
 	}
 	return nil
@@ -291,7 +291,7 @@ func (x *scripts) mayRun(s *script.Script, readOnly bool) error {
 // unknownScript answers an EVALSHA of a script that this node does not know. If the request can be a repetition, another leader may have executed it
 // before it failed, so the answer is only valid if the group has not. A client sends EVAL after it, which would execute the script twice.
 func unknownScript(d *scriptData, j *job) error {
-	if j.session != nil && j.home == nil && d.srv.node.Clustered() { // without keys, each group could have executed it
+	if j.session != nil && j.home == nil && d.srv.local.Clustered() { // without keys, each group could have executed it
 		return d.srv.scripts.askAll(j)
 	}
 	j.w.Error(errNoScript)

@@ -67,10 +67,10 @@ func (s *Server) proxyOf(dataAddr string) string {
 
 // masterAddr returns the address for clients, or "" if the client's own one is right, because this process is alone.
 func (s *Server) masterAddr() string {
-	if !s.hasNode() || !s.node.Clustered() {
+	if !s.hasNode() || !s.local.Clustered() {
 		return ""
 	}
-	t, _ := s.node.Topology()
+	t, _ := s.local.Topology()
 	if len(t.Partitions) > 0 {
 		if leader := t.Partitions[0].Leader; leader != wire.NoLeader {
 			s.master.Store(&t.Nodes[leader].Address)
@@ -134,11 +134,11 @@ func (s *respSession) writeMaster(name string) {
 
 // sentinels returns the other nodes.
 func (s *respSession) sentinels() (others []wire.TopologyNode) {
-	if !s.srv.hasNode() || !s.srv.node.Clustered() {
+	if !s.srv.hasNode() || !s.srv.local.Clustered() {
 		return nil
 	}
-	t, _ := s.srv.node.Topology()
-	self, _ := s.srv.node.Identity()
+	t, _ := s.srv.local.Topology()
+	self, _ := s.srv.identity()
 	for _, n := range t.Nodes {
 		if n.ID != self {
 			others = append(others, n)

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -33,8 +34,9 @@ import (
 type Options struct {
 	// Commands is required.
 	Commands *command.Table
-	// Node has the partitions of this process; nil in vega-router.
-	Node Node
+	// Local is the node of this process, and Node is its data path. vega-router has neither.
+	Local nodeapi.Local
+	Node  Node
 	// Cluster executes the requests of the proxy port, and all requests if there is no Node. nil: no proxy
 	// port.
 	Cluster *remote.Cluster
@@ -64,7 +66,8 @@ type Options struct {
 // Server has the listeners and sessions of one process.
 type Server struct {
 	opts     Options
-	node     Node
+	local    nodeapi.Local
+	node     Node // nil without a node
 	live     *config.Live
 	logger   *slog.Logger
 	table    *command.Table
@@ -80,9 +83,12 @@ type Server struct {
 	// longReads has one element for each long read that runs: see callData.Unlock.
 	longReads chan struct{}
 	// partitions, slots and memory are copied from the node, because calling it for each request would cost time.
-	partitions []*node.Partition
-	slots      *atomic.Pointer[ring.Table]
-	memory     *store.Memory
+	partitions  []*node.Partition
+	slots       *atomic.Pointer[ring.Table]
+	memory      *store.Memory
+	observation *store.Observation
+	// routerID is the id of a process without a node: 32 hexadecimal digits, new at each start.
+	routerID string
 	// cursorSpare is the result of cursorSpare for the partitions.
 	cursorSpare int
 	// durability is the durability of writes, for receipts.
@@ -142,9 +148,6 @@ func New(o Options) *Server {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	if o.Node == nil {
-		o.Node = newNoNode(o.Clock)
-	}
 	if o.Parameters == nil {
 		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(o.Live.Current(), match) }
 	}
@@ -153,15 +156,15 @@ func New(o Options) *Server {
 	}
 	c := o.Live.Current()
 	s := &Server{
-		opts: o, node: o.Node, partitions: o.Node.Partitions(), slots: o.Node.Slots(), memory: o.Node.Memory(), live: o.Live, logger: o.Logger, users: o.Users,
+		opts: o, node: o.Node, local: o.Local, live: o.Live, logger: o.Logger, users: o.Users,
 		table:           o.Commands,
-		cursorSpare:     cursorSpare(len(o.Node.Partitions())),
 		topologyChanged: make(chan struct{}, 1),
 		limits:          nativeLimits(c),
-		durability:      durabilityOf(o.Node.DurabilityName()),
+		durability:      durabilityOf(o.Local.DurabilityName()),
 	}
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
-	s.node.ChargeTo(s.buffers)
+	s.attachNode()
+	s.cursorSpare = cursorSpare(len(s.partitions))
 	s.hub = s.newHub()
 	s.slow.Init(s.buffers)
 	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
@@ -174,8 +177,10 @@ func New(o Options) *Server {
 	s.stats.Init(o.Commands, o.Clock())
 	s.unlisted.Init(o.Commands, o.Clock())
 	s.lookAtTopology()
-	o.Node.OnTopology(s.noteTopology)
-	o.Node.Observation().Begin(s)
+	if s.hasNode() {
+		o.Local.State.OnTopology(s.noteTopology)
+	}
+	s.observation.Begin(s)
 	s.hub.SetKeyspaceEvents(c.KeyspaceEvents)
 	s.hooks.timeEach(timesEach(c))
 	s.failures = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock)
@@ -222,7 +227,7 @@ func (s *Server) Addr() netip.AddrPort { return s.addr }
 
 // ID returns the node's id. In a process without a node, it is new at each start.
 func (s *Server) ID() string {
-	id, _ := s.node.Identity()
+	id, _ := s.identity()
 	return id
 }
 
@@ -267,9 +272,6 @@ func (s *Server) present() []*node.Partition {
 func (s *Server) partition(key []byte) *node.Partition {
 	return s.partitions[s.slots.Load().Of(key)]
 }
-
-// nowMs returns the node's time in unix ms. It is used for expiry, time stamps and limits.
-func (s *Server) nowMs() int64 { return s.node.Now() }
 
 // admit adds a new connection, or returns why it is refused.
 func (s *Server) admit(from, to netip.AddrPort, l link) (*Session, metrics.CloseReason) {

@@ -149,11 +149,11 @@ func (s *Session) Input(data []byte) {
 // meantime. That is safe: a node that gets its first peer still leads all its partitions for a much longer
 // time. A write reports it (joinedCluster).
 func (s *Session) look() {
-	n := s.srv.node
-	s.now, s.ready, s.clustered = n.Now(), n.Ready(), n.Clustered()
-	if s.srv.slots != nil {
-		s.routing = s.srv.slots.Load()
-	}
+	srv := s.srv
+	s.now = srv.nowMs()
+	s.ready = srv.local.Ready()
+	s.clustered = srv.local.Clustered()
+	s.routing = srv.slots.Load()
 	if s.proxy != nil {
 		s.lookBeyond()
 	}

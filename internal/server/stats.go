@@ -40,7 +40,7 @@ func (s *Server) memoryFigures() memoryFigures {
 	var rt runtime.MemStats
 	runtime.ReadMemStats(&rt)
 	m := memoryFigures{heap: int64(rt.HeapAlloc)}
-	m.resident = max(metrics.ResidentBytes(), s.node.Stats().UsedBytes)
+	m.resident = max(metrics.ResidentBytes(), s.local.Stats().UsedBytes)
 	m.peak = max(metrics.PeakBytes(), m.resident)
 	return m
 }

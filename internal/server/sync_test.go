@@ -18,7 +18,7 @@ import (
 func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-	log := &countingLog{Log: h.srv.node}
+	log := &countingLog{Log: h.srv.local.Log}
 	o := h.srv.driverOptions(false)
 	o.Log = log
 	h.srv.driver = netloop.New(o, 1)

@@ -23,7 +23,7 @@ func (s *Session) topology() (t *wire.Topology, version uint64) {
 	if s.proxy != nil {
 		return s.proxy.proxyTopology(), 0
 	}
-	t, version = s.srv.node.Topology()
+	t, version = s.srv.local.Topology()
 	for i := range t.Nodes {
 		if t.Nodes[i].Address == "" {
 			shown := *t
@@ -97,7 +97,7 @@ func (s *Server) runPusher() {
 
 // lookAtTopology returns the version of the topology and updates Server.epoch.
 func (s *Server) lookAtTopology() (version uint64) {
-	t, version := s.node.Topology()
+	t, version := s.local.Topology()
 	s.epoch.Store(t.Epoch)
 	return version
 }

@@ -62,7 +62,7 @@ func (r *waiting) tell(event uint32) {
 // begin prepares the request for waiting, for some time or (0) for ever.
 func (r *waiting) begin(limit time.Duration, since time.Time) {
 	srv := r.s.srv
-	srv.node.Observation().Interest(1)
+	srv.observation.Interest(1)
 	srv.blockedClients.Add(1)
 	left := time.Duration(math.MaxInt64)
 	if limit > 0 {
@@ -132,7 +132,7 @@ func (r *waiting) close() {
 	r.s.meta.blocked.remove(r)
 	if r.timer != nil {
 		r.timer.Stop()
-		r.s.srv.node.Observation().Interest(-1)
+		r.s.srv.observation.Interest(-1)
 		r.s.srv.blockedClients.Add(-1)
 	}
 }
@@ -187,7 +187,7 @@ func (s *Session) hangUp() {
 //
 // Clients with caches are told that all keys may have changed when this node has lost a partition, because it could learn of changes late.
 func (s *Server) checkLeaders() {
-	if !s.node.Clustered() {
+	if !s.local.Clustered() {
 		return
 	}
 	s.keyQueues.WakeIf(func(key string) bool { return !s.node.Leads(s.partition([]byte(key))) })

@@ -34,9 +34,10 @@ var mayImport = map[string]string{
 		"types verify/faultfs",
 
 	// Front ends. They reach the data through a command.Backend.
-	"server": "server/... client cluster/ring command engine node script storage/... types",
+	"server": "server/... client cluster/nodeapi cluster/ring command engine node script storage/... types",
 
 	"server/...":      "command",
+	"server/local":    "cluster/nodeapi node",
 	"server/netloop":  "",
 	"server/keyqueue": "storage/store",
 	"server/metrics":  "command server/otlp",
@@ -62,6 +63,7 @@ var mayImport = map[string]string{
 	"node/...": "cluster/replica cluster/ring command storage/...",
 
 	"cluster/...":      "cluster/ring",
+	"cluster/nodeapi":  "cluster/ring storage/store",
 	"cluster/raftloop": "cluster/replica cluster/ring storage/wal",
 	"cluster/reconfig": "cluster/meta cluster/replica cluster/ring",
 	"cluster/replica":  "cluster/ring command node/monoclock storage/store storage/wal",
@@ -82,7 +84,8 @@ var mayImport = map[string]string{
 }
 
 // frontEnd is what the packages that speak a protocol to clients may import.
-const frontEnd = "cluster/ring command server/auth server/metrics server/pubsub server/session"
+const frontEnd = "cluster/nodeapi cluster/ring command server/auth server/metrics " +
+	"server/pubsub server/session"
 
 const (
 	sockets    = "net "

@@ -1,0 +1,31 @@
+package nodeapi
+
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// ErrNotClustered refuses requests that need a cluster.
+var ErrNotClustered = errors.New("this node has no peer address, so it is not part of a cluster")
+
+// ErrUsersChanged refuses users that were derived from others than the cluster has now. Never change it.
+var ErrUsersChanged = &wire.Error{
+	Status: wire.VersionMismatch,
+	Text:   "another client has changed the users; try again",
+}
+
+// ErrNotPersistent refuses a snapshot because the node stores nothing on disk.
+var ErrNotPersistent = errors.New("an in-memory node cannot write snapshots")
+
+// ErrBackupBusy refuses a backup while too many others are open. Never change it.
+var ErrBackupBusy = &wire.Error{
+	Status: wire.Busy,
+	Text:   "too many backups at the same time: try again when one of them has ended",
+}
+
+// ErrBackupGone is the error for a token that is not open. Never change it.
+var ErrBackupGone = &wire.Error{
+	Status: wire.NotFound,
+	Text:   "this backup is not open: it has ended, or was closed after a time without reads",
+}

@@ -1,0 +1,148 @@
+package nodeapi
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Local is the node of this process. Without a node, all fields are nil. The methods work in both cases.
+type Local struct {
+	State      State
+	Log        Log
+	Partitions Partitions
+	Memory     Memory
+	Admin      Admin
+	Snapshots  Snapshots
+	Backups    Backups
+}
+
+// Exists reports whether the process has a node.
+func (l *Local) Exists() bool { return l.State != nil }
+
+// Ready is false while a node loads its data.
+func (l *Local) Ready() bool { return l.State == nil || l.State.Ready() }
+
+// Clustered reports whether there is a node, and it has or once had peers.
+func (l *Local) Clustered() bool { return l.State != nil && l.State.Clustered() }
+
+// Topology is State.Topology. It is empty without a node.
+func (l *Local) Topology() (t *wire.Topology, version uint64) {
+	if l.State == nil {
+		return &wire.Topology{}, 0
+	}
+	return l.State.Topology()
+}
+
+// Safe is Log.Safe. Without a node, no reply has to wait.
+func (l *Local) Safe(pos uint64) bool { return l.Log == nil || l.Log.Safe(pos) }
+
+// Persistent reports whether there is a node, and it writes its data to a disk.
+func (l *Local) Persistent() bool { return l.Log != nil && l.Log.Persistent() }
+
+// DurabilityName is Log.DurabilityName. It is "" without a node.
+func (l *Local) DurabilityName() string {
+	if l.Log == nil {
+		return ""
+	}
+	return l.Log.DurabilityName()
+}
+
+// Stats is Admin.Stats. All numbers are 0 without a node.
+func (l *Local) Stats() Stats {
+	if l.Admin == nil {
+		return Stats{}
+	}
+	return l.Admin.Stats()
+}
+
+// State is the identity of a node and its view of the cluster.
+type State interface {
+	Identity() (nodeID, clusterID string)
+	// Now returns the node's time in unix ms.
+	Now() int64
+	Ready() bool
+	Clustered() bool
+	// Topology returns the nodes and leaders. version changes with them. The caller must not change t.
+	Topology() (t *wire.Topology, version uint64)
+	// OnTopology registers f, which is called when the topology may have changed. f must not block.
+	OnTopology(f func())
+	// Slots returns the assignment of slots to partitions, which changes with each split.
+	Slots() *atomic.Pointer[ring.Table]
+	// MayNameClients reports whether all nodes understand forwarded client names and ACL categories.
+	MayNameClients() bool
+	// Observation reports changes of keys.
+	Observation() *store.Observation
+}
+
+// Log is the log that replies wait for. A position is safe when replies that depend on it may be sent.
+type Log interface {
+	Persistent() bool
+	// DurabilityName returns always, everysec, never or in-memory.
+	DurabilityName() string
+	Safe(pos uint64) bool
+	// Settle starts to make pos safe. After an error, it never will be.
+	Settle(pos uint64) error
+	// NotifyDurable calls f, on any goroutine, when the log is on the disk up to pos.
+	NotifyDurable(pos uint64, f func())
+	// SyncHere syncs the log on the calling goroutine. It returns false if another goroutine is doing so.
+	SyncHere() bool
+	// SyncTime returns the usual duration of a sync.
+	SyncTime() time.Duration
+}
+
+// Partitions are the partitions of a node. Their numbers must be below MaxPartitions.
+type Partitions interface {
+	// MaxPartitions includes those that splits will make.
+	MaxPartitions() int
+	Leads(partition int) bool
+	HasReplica(partition int) bool
+	// LogPosition returns the log position of the write that has given a key this version.
+	LogPosition(partition int, version uint64) uint64
+	// Latest returns the log position that a count or a listing of all keys depends on.
+	Latest() uint64
+}
+
+// Memory controls the memory of a node.
+type Memory interface {
+	// ChargeTo lets the node count the replies that it keeps for retries against b.
+	ChargeTo(b *budget.Budget)
+	// FreeReplies lets the node drop old replies. It reports whether that frees memory within seconds.
+	FreeReplies() bool
+	// SetEviction changes the policy; see the setting eviction.
+	SetEviction(policy string)
+}
+
+// Admin is for commands of administrators.
+type Admin interface {
+	// Stats is fast enough to be called every second.
+	Stats() Stats
+	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered, ErrUsersChanged and others.
+	Execute(ctx context.Context, request []byte) (reply []byte, err error)
+}
+
+// Snapshots writes snapshots. An in-memory node returns ErrNotPersistent.
+type Snapshots interface {
+	// Write returns when a snapshot is complete.
+	Write(ctx context.Context) error
+	// Start begins a snapshot. wait returns its result, or the error of ctx.
+	Start() (wait func(ctx context.Context) error, err error)
+	Status() SnapshotStatus
+	// Unsaved returns the number of log entries since the last snapshot. It locks each partition.
+	Unsaved() uint64
+}
+
+// Backups makes images of partitions. Errors: ErrBackupBusy, ErrBackupGone and others.
+type Backups interface {
+	// Begin opens an image of a partition.
+	Begin(ctx context.Context, partition int) (BackupInfo, error)
+	// Read reads n bytes of an image into buf, from the offset off.
+	Read(ctx context.Context, token uint64, off int64, buf []byte) (info BackupInfo, n int, err error)
+	// End closes an image.
+	End(token uint64)
+}

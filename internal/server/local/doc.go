@@ -1,0 +1,7 @@
+// Package local connects the front end with the node of its own process. It implements the interfaces of package
+// nodeapi, and is the only package below server that imports package node. vega-router does not link it.
+//
+//	s := server.New(server.Options{Local: local.New(n), ...})
+//
+// It translates partition numbers, picks the statistics that clients see, and adds a status to errors.
+package local

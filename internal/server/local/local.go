@@ -1,0 +1,116 @@
+package local
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Node is the part of *node.Node that this package uses. Tests replace some of its methods.
+type Node interface {
+	nodeapi.State
+	nodeapi.Log
+	nodeapi.Memory
+	Partitions() []*node.Partition
+	Leads(p *node.Partition) bool
+	Holds(p *node.Partition) bool
+	Stats() node.Stats
+	Admin(ctx context.Context, request []byte) ([]byte, error)
+	Snapshot(ctx context.Context) error
+	StartSnapshot() (<-chan error, error)
+	SnapshotStatus() nodeapi.SnapshotStatus
+	BeginBackup(ctx context.Context, p *node.Partition) (nodeapi.BackupInfo, error)
+	ReadBackup(ctx context.Context, token uint64, off int64, buf []byte) (nodeapi.BackupInfo, int, error)
+	EndBackup(token uint64)
+}
+
+// New returns the interfaces of a node.
+func New(n Node) nodeapi.Local {
+	return nodeapi.Local{
+		State: n, Log: n, Memory: n,
+		Partitions: &partitions{n, n.Partitions()},
+		Admin:      admin{n},
+		Snapshots:  snapshots{n},
+		Backups:    backups{n},
+	}
+}
+
+type partitions struct {
+	node Node
+	all  []*node.Partition
+}
+
+func (p *partitions) MaxPartitions() int            { return len(p.all) }
+func (p *partitions) Leads(partition int) bool      { return p.node.Leads(p.all[partition]) }
+func (p *partitions) HasReplica(partition int) bool { return p.node.Holds(p.all[partition]) }
+
+func (p *partitions) LogPosition(partition int, version uint64) uint64 {
+	return p.all[partition].Found(version)
+}
+
+func (p *partitions) Latest() (pos uint64) {
+	for _, partition := range p.all {
+		pos = max(pos, partition.Latest())
+	}
+	return pos
+}
+
+type admin struct{ node Node }
+
+func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
+	reply, err := a.node.Admin(ctx, request)
+	return reply, withStatus(err)
+}
+
+type snapshots struct{ node Node }
+
+func (s snapshots) Write(ctx context.Context) error { return withStatus(s.node.Snapshot(ctx)) }
+func (s snapshots) Status() nodeapi.SnapshotStatus  { return s.node.SnapshotStatus() }
+
+func (s snapshots) Start() (wait func(context.Context) error, err error) {
+	done, err := s.node.StartSnapshot()
+	if err != nil {
+		return nil, withStatus(err)
+	}
+	return func(ctx context.Context) error {
+		select {
+		case err := <-done:
+			return withStatus(err)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}, nil
+}
+
+type backups struct{ node Node }
+
+func (b backups) End(token uint64) { b.node.EndBackup(token) }
+
+func (b backups) Begin(ctx context.Context, partition int) (nodeapi.BackupInfo, error) {
+	info, err := b.node.BeginBackup(ctx, b.node.Partitions()[partition])
+	return info, withStatus(err)
+}
+
+func (b backups) Read(ctx context.Context, token uint64, off int64, buf []byte) (nodeapi.BackupInfo, int, error) {
+	info, n, err := b.node.ReadBackup(ctx, token, off, buf)
+	return info, n, withStatus(err)
+}
+
+// withStatus returns an error that matches err, and also the *wire.Error that a client gets for it.
+func withStatus(err error) error {
+	status, text, ok := node.StatusOf(err)
+	if !ok {
+		return err
+	}
+	return &statusError{err, &wire.Error{Status: status, Text: text}}
+}
+
+type statusError struct {
+	cause  error
+	status *wire.Error
+}
+
+func (e *statusError) Error() string   { return e.cause.Error() }
+func (e *statusError) Unwrap() []error { return []error{e.cause, e.status} }

@@ -1,0 +1,38 @@
+package local
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
+	n, err := node.Open(node.Options{Commands: types.Table(), Partitions: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	if err := n.Load(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	l := New(n)
+	_, started := l.Snapshots.Start()
+	_, executed := l.Admin.Execute(t.Context(), (&wire.AdminRequest{Op: wire.AdminPause}).Append(nil))
+	for _, c := range []struct{ got, want error }{
+		{started, nodeapi.ErrNotPersistent},
+		{l.Snapshots.Write(t.Context()), nodeapi.ErrNotPersistent},
+		{executed, nodeapi.ErrNotClustered},
+	} {
+		coded, ok := errors.AsType[*wire.Error](c.got)
+		if !errors.Is(c.got, c.want) || !ok || coded.Status != wire.Unsupported {
+			t.Errorf("%v with the status %v, want %v", c.got, coded, c.want)
+		}
+	}
+	if st := l.Stats(); st.Led != 2 || st.Replicated != 2 || st.Cluster != nil {
+		t.Errorf("a single node with two partitions: %+v", st)
+	}
+}
