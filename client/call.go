@@ -51,7 +51,7 @@ type call struct {
 	cause   error
 
 	// Kept between attempts.
-	hint    *node    // next node to ask while there are no routes
+	hint    *node    // next node to ask if the routes do not cover the call
 	turn    uint32   // for choosing among replicas in turn
 	session *session // session of a write; nil: none, or the outcome is known
 	plain   bool     // send without a session

@@ -12,20 +12,16 @@ import (
 //	reply, err := c.Do(ctx, [][]byte{[]byte("APPEND"), []byte("log"), []byte("x")}, false, 2)
 //
 // Only commands with keys are possible. All keys must be in one partition, which a common {tag} ensures.
-// args[1] must be a key; if it is not, use DoKey.
+// args[1] must be a key, except in EVAL, FCALL and their relatives; otherwise use DoKey.
 //
 // readOnly means that the command only reads, so the client may repeat it at any time. The server refuses
 // the call if the command can write. Options: those of reads or of writes.
 func (c *Client) Do(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...Option) ([]byte, error) {
-	var key []byte
-	if len(args) > 1 {
-		key = args[1]
-	}
-	return c.DoKey(ctx, key, args, readOnly, respVersion, opts...)
+	return c.DoKey(ctx, routingKey(args), args, readOnly, respVersion, opts...)
 }
 
 // DoKey is like Do, for commands whose first argument is not a key. The command is sent to the partition of
-// key.
+// key. For a script without declared keys, key is nil: the nodes redirect it to the keys that it uses.
 func (c *Client) DoKey(ctx context.Context, key []byte, args [][]byte, readOnly bool, respVersion int, opts ...Option) ([]byte, error) {
 	cl := c.begin(wire.OpCommand, "")
 	defer c.release(cl)

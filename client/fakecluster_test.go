@@ -256,6 +256,9 @@ func (fc *fakeCluster) partitionOf(r *wire.Request) int {
 	case wire.OpCommand:
 		_, args := decodeCommand(fc.t.(*testing.T), r.Body)
 		key = []byte(args[1])
+		if args[0] == "EVAL" { // it uses its last argument, declared or not
+			key = []byte(args[len(args)-1])
+		}
 	case wire.OpGetBatch, wire.OpWriteBatch:
 		return -1
 	case wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement, wire.OpExpire, wire.OpPersist:

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// AnyPartition is the partition of a request that any node can execute.
+// AnyPartition is the partition of a request that any node can execute, and of a COMMAND without
+// declared keys. Forward follows the redirects of such a COMMAND to the keys that it uses.
 const AnyPartition = -1
 
 // Forward sends one request of the native protocol to the node that serves a partition, and returns the

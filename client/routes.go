@@ -50,6 +50,11 @@ func (c *Client) route(cl *call) *node {
 			seen.prepare(cl)
 		}
 	}
+	if cl.keyless() {
+		if n := r.routeKeyless(cl); n != nil {
+			return n
+		}
+	}
 	if cl.partition < 0 || cl.partition >= len(r.parts) {
 		return c.anyNode(r)
 	}
@@ -66,6 +71,9 @@ func (r *routes) place(cl *call) int {
 	case wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement, wire.OpExpire, wire.OpPersist:
 		key = viewOf(cl.key)
 	case wire.OpCommand:
+		if key == nil {
+			return AnyPartition
+		}
 	case wire.OpScan:
 		return int(cl.cursor >> cursorBits)
 	default:

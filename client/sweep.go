@@ -192,6 +192,9 @@ var errSilent = errors.New("the node does not answer, and another node leads the
 // betterServed reports whether another node can execute a call that waits on a silent connection.
 func (c *Client) betterServed(cl *call, cn *conn) bool {
 	r := c.routes.Load()
+	if r != nil && cl.keyless() {
+		return r.replaced(cn.link.node)
+	}
 	if r == nil || cl.partition < 0 || cl.partition >= len(r.parts) {
 		return false
 	}

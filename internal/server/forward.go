@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"hash/maphash"
 	"time"
 
@@ -64,8 +63,6 @@ type forwardPart struct {
 	err       error  // why there is no reply
 	held      int    // bytes of reply that are charged, see bound
 	source    []byte // of an EVALSHA: sent if the node does not know the script
-	// undeclared is set for a script without declared keys. The first node tells where the keys are that it uses.
-	undeclared bool
 }
 
 // errLate is the error of a request whose time is up before a further attempt. Never change it.
@@ -109,19 +106,11 @@ func (p *forwardPart) bound() {
 
 // adapt changes the request of a script that was not executed, so that it can be sent again. It returns false if there is no reason to.
 func (p *forwardPart) adapt() (again bool) {
-	switch {
-	case p.source != nil && bytes.HasPrefix(p.reply.Body, []byte("-NOSCRIPT ")):
-		p.err = p.withSource()
-		return true
-	case p.undeclared && bytes.HasPrefix(p.reply.Body, []byte("-MOVED ")):
-		p.undeclared = false
-		var slot uint16
-		if _, err := fmt.Sscanf(string(p.reply.Body), "-MOVED %d ", &slot); err == nil {
-			p.partition = p.f.r.cluster.View().Slots.OfSlot(slot)
-			return true
-		}
+	if p.source == nil || !bytes.HasPrefix(p.reply.Body, []byte("-NOSCRIPT ")) {
+		return false
 	}
-	return false
+	p.err = p.withSource()
+	return true
 }
 
 func (p *forwardPart) send() error {

@@ -171,6 +171,9 @@ func (s *forwarding) commandRequest(req *wire.Request) error {
 		args := s.forwardable(c.args)
 		req.Body = appendCommandBody(make([]byte, 0, commandBytes(args)), c.proto, args)
 	}
+	if keys := c.spec.KeysOf(c.args); runsCommands(c.spec) && keys.Len() == 0 {
+		c.partition = remote.AnyPartition
+	}
 	if c.spec.Kind == command.KindScript && c.spec.Name != "migrate" {
 		s.limitDeadline(req)
 	}

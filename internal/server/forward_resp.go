@@ -60,13 +60,16 @@ func (s *forwarding) divided(spec *command.Spec, args [][]byte, render func(f *f
 	s.queue.push(w)
 	if s.queue.kind = queuedForwards; spec.Kind == command.KindScript {
 		s.queue.kind = queuedOthers // a script may use keys that it does not declare
-		f.parts[0].source, f.parts[0].undeclared = s.scriptSource(spec, args), len(f.keys) == 0
+		f.parts[0].source = s.scriptSource(spec, args)
+		if len(f.keys) == 0 && runsCommands(spec) {
+			f.parts[0].partition = remote.AnyPartition
+		}
 		f.ownDeadline = true // the node ends the script then
 		if render == nil && isScript(spec) {
 			s.queue.kind = queuedScripts
 			f.declared = slices.Clone(f.keys)
 			f.keys = append(f.keys[:0], scriptOrder)
-			if !f.parts[0].undeclared {
+			if len(f.declared) > 0 {
 				f.joins = joinsScripts
 			}
 		}
@@ -196,8 +199,6 @@ func (p *forwardPart) replyRESP(proto int) []byte {
 	err := p.failure()
 	switch {
 	case err != nil:
-	case bytes.HasPrefix(body, []byte("-MOVED ")), bytes.HasPrefix(body, []byte("-ASK ")):
-		err = &resp.Error{Code: "TRYAGAIN", Text: "the key's partition is moving; nothing was executed"}
 	case len(body) == 0:
 		err = &resp.Error{Code: "ERR", Text: "the node's reply was empty"}
 	default:
@@ -274,14 +275,14 @@ func (s *forwarding) askSeen(p *forwardPart) {
 	if n := s.slots().Len(); n != s.reads.seenAmong { // after a split, an index can belong to another partition
 		s.reads.seen, s.reads.seenAmong = nil, n
 	}
-	if p.partition < len(s.reads.seen) && s.reads.seen[p.partition] > 0 {
+	if p.partition >= 0 && p.partition < len(s.reads.seen) && s.reads.seen[p.partition] > 0 {
 		p.req.Consistency, p.req.ConsistencyArg = wire.SessionReads, s.reads.seen[p.partition]
 	}
 }
 
 // noteForwarded records the index in a reply for later calls of askSeen.
 func (s *forwarding) noteForwarded(p *forwardPart) {
-	if p.err != nil || p.reply.Flags&wire.ReplyIndex == 0 {
+	if p.err != nil || p.partition < 0 || p.reply.Flags&wire.ReplyIndex == 0 {
 		return
 	}
 	if missing := p.partition + 1 - len(s.reads.seen); missing > 0 {

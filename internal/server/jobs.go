@@ -71,7 +71,11 @@ func (j *job) fail(err error) {
 		return
 	}
 	j.w.Buf = nil // a large reply may be the reason, and nothing counts it any more
-	j.w.Error(respError(err, j.slot))
+	slot := j.slot
+	if elsewhere, ok := errors.AsType[*elsewhereError](err); ok {
+		slot = elsewhere.slot
+	}
+	j.w.Error(respError(err, slot))
 	if own := new(resp.Error); !errors.As(err, &own) {
 		j.err = err
 	} else if own == errShutdown { // a status, so that a native client tries again: an earlier attempt may have been executed
@@ -269,6 +273,9 @@ func (x *scripts) attempt(ctx context.Context, d *scriptData, jobs []*job) (n in
 		err := j.run(ctx, d, j)
 		if err == nil {
 			err = d.reserveReply(j)
+		}
+		if err == nil && d.home == nil && j.session != nil && len(d.messages) != published {
+			err = d.settle(x.srv.partitions[0], 0) // a partition must remember the job, or a retry publishes again
 		}
 		j.needsReply = err == nil && (d.writes != wrote || len(d.messages) != published)
 		if d.listed && d.hold.expired.Load() {

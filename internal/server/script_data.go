@@ -328,12 +328,21 @@ func (d *scriptData) settle(p *node.Partition, slot uint16) error {
 		return errTwoPartitions
 	}
 	if err := d.srv.node.Leader(p); err != nil {
-		d.broken = respError(err, slot)
+		d.broken = &elsewhereError{err, slot}
 		return err
 	}
 	d.home = p
 	return nil
 }
+
+// elsewhereError is the error of node.Leader for the first key of a job without declared keys. A
+// native client gets its status and retries with the same session; a RESP client gets MOVED.
+type elsewhereError struct {
+	error
+	slot uint16
+}
+
+func (e *elsewhereError) Unwrap() error { return e.error }
 
 // into executes a command and writes its reply.
 func (d *scriptData) into(w *resp.Writer, args [][]byte) error {

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -331,6 +332,9 @@ func (x *scripts) run(d *scriptData, j *job, s *script.Script, in script.Input, 
 		m.noteValue(len(arg))
 	}
 	in.Seed, in.Call, in.Allowed, in.Control = rand.Int32(), d.call, d.allowed, control
+	if j.session != nil && j.outer == nil && j.slot == noSlot {
+		in.Seed = seedOf(*j.session)
+	}
 	in.Budget, in.Elsewhere = m, m.elsewhere
 	in.Stopped = func() error { return x.whyStop(d, j, run.since) }
 	err := x.engine.Run(j.w, s, in)
@@ -344,6 +348,12 @@ func (x *scripts) run(d *scriptData, j *job, s *script.Script, in script.Input, 
 		return resp.Errorf("ERR", "%s", control.Cause())
 	}
 	return nil
+}
+
+// seedOf returns the same seed for all attempts of a request. A script that draws its first key with
+// math.random then finds the partition that remembers an earlier attempt.
+func seedOf(key command.Session) int32 {
+	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(key.ID[8:]), key.Seq)).Int32()
 }
 
 // elapsed is the time since the start of the server, for os.clock.

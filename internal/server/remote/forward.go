@@ -60,6 +60,9 @@ func (c *Cluster) Acquire() bool {
 // Release returns a slot.
 func (c *Cluster) Release() { <-c.slots }
 
+// AnyPartition is the partition of a script or transaction without declared keys: see client.AnyPartition.
+const AnyPartition = client.AnyPartition
+
 // Forward sends a request to the leader of a partition and waits for the reply. After an error, StatusOf returns what
 // is known about the outcome.
 func (c *Cluster) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {

@@ -26,7 +26,10 @@ func queueStep(v visit) {
 	case "several":
 		v.write("lpop @ 3")
 	case "script":
-		v.write("eval return(redis.call('lpop',KEYS[1])) 1 @")
+		v.write(pick(v.rng, []string{
+			"eval return(redis.call('lpop',KEYS[1])) 1 @",
+			"eval return(redis.call('lpop',ARGV[1])) 0 @", // the nodes find the partition
+		}))
 	case "blpop":
 		v.record(history.Do, "blpop "+v.key, func() history.Reply { return v.blockingPop(v.key, 3*beat) })
 	case "lmove":

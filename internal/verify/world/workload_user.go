@@ -75,7 +75,11 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 	for i, arg := range args {
 		words[i] = []byte(arg)
 	}
-	raw, err := u.client.DoKey(ctx, []byte(key), words, readOnly, 2)
+	routingKey := []byte(key)
+	if args[0] == "eval" && args[2] == "0" {
+		routingKey = nil
+	}
+	raw, err := u.client.DoKey(ctx, routingKey, words, readOnly, 2)
 	if err != nil {
 		return replyOf("", err)
 	}

@@ -1,0 +1,59 @@
+package client
+
+import (
+	"bytes"
+	"math/rand/v2"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
+)
+
+// The partition of a script without declared keys is unknown until the script uses its first key. So
+// the call goes to the leader of partition 0. If another node leads the key's partition, the reply is
+// NOT_LEADER with that node's address. The client follows it like any redirect, with the same session
+// and sequence number, so the key's partition recognizes a retry. But the redirect names no
+// partition, and must not change the routes.
+
+// keyless reports whether the call is a COMMAND whose partition is unknown.
+func (cl *call) keyless() bool {
+	return cl.req.Op == wire.OpCommand && cl.partition == AnyPartition
+}
+
+// routeKeyless returns the node for the next attempt of a keyless call, or nil.
+func (r *routes) routeKeyless(cl *call) *node {
+	if cl.hint != nil && cl.hint.health() != retry.Down {
+		return cl.hint
+	}
+	return r.parts[0].Pick(false, &cl.turn, rand.Uint64, (*node).health)
+}
+
+// replaced reports whether other nodes have taken over all partitions of a node. Only then a keyless
+// call leaves a silent node: a slow script would otherwise be redirected to it, and start again.
+func (r *routes) replaced(silent *node) bool {
+	for p := range r.parts {
+		if r.parts[p].Leader() == silent {
+			return false
+		}
+	}
+	return r.parts[0].Elsewhere(false, silent, (*node).health)
+}
+
+// scriptCommands have the arguments: script, number of keys, keys. Read only.
+var scriptCommands = []string{"eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"}
+
+// routingKey returns the key by which Do routes a command; nil: it declares none.
+func routingKey(args [][]byte) []byte {
+	if len(args) < 2 {
+		return nil
+	}
+	for _, name := range scriptCommands {
+		if !bytes.EqualFold(args[0], viewOf(name)) {
+			continue
+		}
+		if len(args) < 4 || string(args[2]) == "0" {
+			return nil
+		}
+		return args[3]
+	}
+	return args[1]
+}

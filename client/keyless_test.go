@@ -1,0 +1,78 @@
+package client
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func evalWith(t *testing.T, c *Client, keys, last string) {
+	args := bytes.Fields([]byte("EVAL script " + keys + " " + last))
+	if _, err := c.Do(t.Context(), args, false, 2); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEval_WithDeclaredKeysGoesToTheirLeader(t *testing.T) {
+	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
+		for p := range 6 {
+			evalWith(t, c, "1", fc.keyIn(p))
+		}
+		if n := fc.refusals(); n != 0 {
+			t.Errorf("%d redirects", n)
+		}
+	})
+}
+
+func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
+	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
+		began := time.Now()
+		for p := range 6 {
+			evalWith(t, c, "0", fc.keyIn(p))
+			if c.routes.Load().isMoved() {
+				t.Errorf("the redirect to partition %d has changed the routes", p)
+			}
+		}
+		if n := fc.refusals(); n != 4 || time.Since(began) > 0 {
+			t.Errorf("%d redirects in %v, want 4 without a pause", n, time.Since(began))
+		}
+	})
+}
+
+func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
+	for name, fail := range map[string]func(*fakeCluster){
+		"killed": func(fc *fakeCluster) { fc.kill(1) },
+		"silent": func(*fakeCluster) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+				fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
+					if node == 1 && r.Op == wire.OpCommand {
+						fs.out = nil // executed, but not answered
+						fc.hang(1)
+					}
+				})
+				done := make(chan struct{})
+				go func() {
+					defer close(done)
+					evalWith(t, c, "0", fc.keyIn(1))
+				}()
+				synctest.Wait()
+				began := time.Now()
+				fail(fc)
+				fc.lead(2, 1)
+				<-done
+				if took := time.Since(began); took >= probeAfter {
+					t.Errorf("the reply came %v after the election", took)
+				}
+				if log := fc.executed(); !slices.Equal(log, []string{"1 COMMAND "}) {
+					t.Errorf("executed: %q", log)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,132 @@
+package embedded
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// retrier sends commands without declared keys under sequence numbers that the test chooses, as a
+// client does whose replies get lost.
+type retrier struct {
+	t       *testing.T
+	db      *client.Client
+	session wire.SessionID
+}
+
+func newRetrier(t *testing.T, addr string) *retrier {
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	r := &retrier{t: t, db: db}
+	binary.BigEndian.PutUint64(r.session[:], uint64(time.Now().UnixMilli()))
+	copy(r.session[8:], addr[len(addr)-8:])
+	return r
+}
+
+// send returns the RESP reply, or the status of a refusal.
+func (r *retrier) send(sequence int, args ...string) string {
+	body := wire.BeginCommand(nil, 2)
+	for _, arg := range args {
+		body = wire.AppendCommandArg(body, []byte(arg))
+	}
+	wire.FinishCommand(body, 0, len(args))
+	req := wire.Request{Op: wire.OpCommand, Flags: wire.FlagSession, Body: body}
+	req.Session, req.Sequence = r.session, uint64(sequence)
+	var reply wire.Response
+	if err := r.db.Forward(r.t.Context(), client.AnyPartition, &req, &reply); err != nil {
+		return err.Error()
+	}
+	if reply.Status != wire.OK {
+		return reply.Status.String()
+	}
+	return strings.TrimSpace(string(reply.Body))
+}
+
+// keylessIncrements returns requests that increment keys with this prefix, and declare none.
+func keylessIncrements(prefix string) (requests [][]string) {
+	const incr = "return redis.call('INCR', ARGV[1])"
+	const random = "return redis.call('INCR', ARGV[1] .. math.random(1e9))"
+	for i := range 6 {
+		key := fmt.Sprint(prefix, i)
+		requests = append(requests,
+			[]string{"EVAL", incr, "0", key + "eval"},
+			[]string{"EVAL", random, "0", key + "random"},
+			[]string{"VEGA", "AS", "write", "0", "EVAL", incr, "0", key + "as"},
+			[]string{"VEGA", "EXEC", "0", "4", "EVAL", incr, "0", key + "exec"})
+	}
+	return requests
+}
+
+func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
+	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
+	first := cluster.Nodes()[0]
+	plain := redis.NewClient(&redis.Options{Addr: first.ProxyAddr(), MaxRetries: -1, ReadTimeout: time.Minute})
+	defer plain.Close()
+	ports := map[string]*retrier{"data": newRetrier(t, first.Addr()), "proxy": newRetrier(t, first.ProxyAddr())}
+
+	t.Run("EVALSHA at a proxy port finds its key", func(t *testing.T) {
+		sha := plain.ScriptLoad(t.Context(), "return redis.call('EXISTS', ARGV[1])").Val()
+		for key := range 12 {
+			if n, err := plain.EvalSha(t.Context(), sha, nil, key).Int(); n != 0 || err != nil {
+				t.Errorf("key %d: %d, %v", key, n, err)
+			}
+		}
+	})
+	t.Run("an error of the script is no redirect", func(t *testing.T) {
+		const script = "redis.call('INCR', 'own') return redis.error_reply('MOVED 1 nowhere:1')"
+		err := plain.Eval(t.Context(), script, nil).Err()
+		runs := plain.GetDel(t.Context(), "own").Val()
+		if fmt.Sprint(err) != "MOVED 1 nowhere:1" || runs != "1" {
+			t.Errorf("%v after %q runs", err, runs)
+		}
+	})
+	t.Run("a script that uses no key publishes once", func(t *testing.T) {
+		news := plain.Subscribe(t.Context(), "news")
+		defer news.Close()
+		if _, err := news.Receive(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		const publish = "return redis.call('PUBLISH', 'news', ARGV[1])"
+		ports["data"].send(1000, "EVAL", publish, "0", "first")
+		ports["data"].send(1000, "EVAL", publish, "0", "first")
+		ports["data"].send(1001, "EVAL", publish, "0", "second")
+		for _, want := range []string{"first", "second"} {
+			if m, err := news.ReceiveMessage(t.Context()); err != nil || m.Payload != want {
+				t.Fatalf("%v, %v; want %s", m, err, want)
+			}
+		}
+	})
+	t.Run("a retry gets the first reply", func(t *testing.T) {
+		sendAll := func(when string) {
+			keys := 0
+			for port, r := range ports {
+				for i, args := range keylessIncrements(port) {
+					if got := r.send(1+i, args...); strings.TrimPrefix(got, "*1\r\n") != ":1" {
+						t.Errorf("%s, %s port, %q: %q", when, port, args, got)
+					}
+					keys++
+				}
+			}
+			if n, err := plain.DBSize(t.Context()).Result(); n != int64(keys) {
+				t.Errorf("%s: %d keys, want %d (%v)", when, n, keys, err)
+			}
+		}
+		sendAll("first attempt")
+		if err := cluster.Stop(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		sendAll("after a node has stopped")
+	})
+}
