@@ -42,3 +42,16 @@ func (c *Commit) Execute(now int64, ops []byte, count int) {
 
 // Entry returns the entry. Execute must have been called.
 func (c *Commit) Entry() []byte { return c.entry }
+
+// IsCommit reports whether a valid entry was built by a Commit.
+func (t *Table) IsCommit(entry []byte) bool {
+	h, ops, err := decodeHeader(entry)
+	o := op{commands: t}
+	for i := uint32(0); i < h.count && err == nil; i++ {
+		ops, err = o.decode(ops)
+		if o.code != opCheck && o.code != opOnce {
+			return o.code == opTime
+		}
+	}
+	return false
+}

@@ -18,6 +18,9 @@ import (
 //
 // A follower must apply everything that its leader has logged, even above its own limit. So nodes tell
 // each other their state (memoryFlags), and a leader refuses, delays or evicts for every replica.
+//
+// As in Redis, the first check does not apply to a script with the flag allow-oom, nor after the first
+// write of a script. A cluster stops such scripts when a follower has 4/3 of its limit.
 
 // ErrMemoryLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
 var ErrMemoryLimit = errors.New("a node with a copy of this partition has reached its memory limit; delete something or raise memory-limit there")
@@ -43,9 +46,12 @@ func slack(limit int64) int64 { return limit / 32 }
 func ceiling(limit int64) int64 { return limit + limit/4 }
 
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
-func (l *memoryLimit) over() bool {
+func (l *memoryLimit) over() bool { return l.memory.Over() || l.full.Load() || l.symbolic() }
+
+// symbolic reports whether the limit is below leastMemory, so that it is no measure for the data.
+func (l *memoryLimit) symbolic() bool {
 	limit := l.memory.Limit()
-	return l.memory.Over() || l.full.Load() || limit > 0 && limit < leastMemory
+	return limit > 0 && limit < leastMemory
 }
 
 // farOver reports whether the data exceeds the limit by more than the slack.

@@ -15,11 +15,15 @@ const (
 	stepsPerData = 128
 	stepShift    = 4
 	largestStep  = 5 // n for a quarter
+
+	// n also tells how full the node is.
+	laggingStep  = 1 // the data is at least 16/15 of the limit
+	overfullStep = 3 // 4/3
 )
 
 // memoryFlags returns the state of this node's memory, for a frame of leaders.
 func (l *memoryLimit) memoryFlags() (flags byte) {
-	if l.memory.Strained() || l.farOver() {
+	if l.memory.Strained() || l.farOver() && l.evictor.on() {
 		flags = leadersStrained
 	}
 	if !l.over() {
@@ -33,9 +37,14 @@ func (l *memoryLimit) memoryFlags() (flags byte) {
 
 // evictionStep returns how many bytes of shared data a peer above its limit wants to have evicted.
 func (s *peerStates) evictionStep(node ring.NodeID, data int64) int64 {
+	return data << s.step(node) / stepsPerData
+}
+
+// step returns n from the flags of a peer.
+func (s *peerStates) step(node ring.NodeID) byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return data << min(byte(s.flags[node])>>stepShift, largestStep) / stepsPerData
+	return min(byte(s.flags[node])>>stepShift, largestStep)
 }
 
 // logBytes returns how much of their logs all groups may keep in memory for slow followers: most, but no
@@ -61,20 +70,46 @@ func (c *cluster) watchMemory() {
 	c.evictor.kick()
 }
 
+// OverMemoryLimitIn is OverMemoryLimit for all replicas of p. If p is nil, or another node leads it,
+// only this node counts.
+//
+// A caller that builds a command.Commit must decide with it whether a script or transaction may add
+// data. Submit cannot: the entry does not show whether a script has the flag allow-oom.
+func (n *Node) OverMemoryLimitIn(p *Partition) bool {
+	if n.OverMemoryLimit() {
+		return true
+	}
+	if p == nil || p.mode.Load() != modeRaft || !n.cluster.peers.any(leadersOver) || !p.view.Leads() {
+		return false
+	}
+	return n.requests.peersLimit(p, false) == ErrMemoryLimit
+}
+
 // peersAdmit returns an error if another node with a copy of p has no memory for a write.
-func (r *raftRequests) peersAdmit(p *Partition, entry []byte) (err error) {
+func (r *raftRequests) peersAdmit(p *Partition, entry []byte) error {
 	if !r.peers.any(leadersOver|leadersStrained) || !p.commands.Grows(entry) {
 		return nil
 	}
+	return r.peersLimit(p, p.commands.IsCommit(entry))
+}
+
+// peersLimit returns ErrMemoryLimit or wal.ErrBusy if the other replicas of p cannot take more data. A
+// write that has passed OverMemoryLimitIn, or is exempt from it, is admitted: it may exceed their limits
+// by a third.
+func (r *raftRequests) peersLimit(p *Partition, admitted bool) (err error) {
 	evicts := r.evictor.makesRoom()
 	for _, other := range p.view.Configuration().Replicas() {
 		silent := r.peers.silent(other.Node)
+		full := r.peers.is(other.Node, leadersOver) && !evicts
+		step := r.peers.step(other.Node)
 		switch {
 		case silent && r.evictor.on(): // a dead node gets no room: see evictor.peerShortage
-		case r.peers.is(other.Node, leadersOver) && !evicts:
+		case full && (!admitted || step >= overfullStep && !r.limit.symbolic()):
 			r.limit.refused.Add(1)
 			return ErrMemoryLimit
-		case r.peers.is(other.Node, leadersStrained) && !silent:
+		case silent:
+		case full && r.evictor.on(): // nothing can be evicted, so waiting would not help
+		case r.peers.is(other.Node, leadersStrained), evicts && step >= laggingStep:
 			err = wal.ErrBusy
 		}
 	}

@@ -65,7 +65,7 @@ func (s *nativeSession) isPlainWrite(exec *redisCommand, spec *command.Spec, arg
 		return false
 	case s.srv.partition(keys.At(0)) != exec.p, wire.CheckKey(keys.At(0), &s.srv.limits) != nil:
 		return false
-	case spec.Flags&command.FlagDenyOOM != 0 && s.srv.node.OverMemoryLimit():
+	case spec.Flags&command.FlagDenyOOM != 0 && s.srv.node.OverMemoryLimitIn(exec.p):
 		return false
 	}
 	return !s.login.required || Permit(s.login.user, spec, args) == nil

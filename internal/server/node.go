@@ -14,6 +14,7 @@ import (
 type Node interface {
 	Partitions() []*node.Partition
 	OverMemoryLimit() bool
+	OverMemoryLimitIn(p *node.Partition) bool
 	ClaimMemory(c *node.MemoryClaim, bytes int64) bool
 	Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (pos uint64, err error)
 	SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (pos uint64, err error)

@@ -235,7 +235,7 @@ func (d *scriptData) refuse(spec *command.Spec, args [][]byte) error {
 		return errScriptRefused
 	case spec.Flags&command.FlagWrite != 0 && d.readOnly:
 		return errScriptReadOnly
-	case spec.Flags&command.FlagDenyOOM != 0 && !d.allowOOM && d.srv.node.OverMemoryLimit():
+	case spec.Flags&command.FlagDenyOOM != 0 && !d.allowOOM && d.overMemoryLimit(spec, args):
 		return errOOM
 	}
 	if d.user != nil {
@@ -244,6 +244,19 @@ func (d *scriptData) refuse(spec *command.Spec, args [][]byte) error {
 		}
 	}
 	return spec.Validate(args, d.srv.live.Current().MaxValueBytes)
+}
+
+// overMemoryLimit reports whether the partition of a command refuses more data. If another node leads
+// it, that node decides after the redirect.
+func (d *scriptData) overMemoryLimit(spec *command.Spec, args [][]byte) bool {
+	p := d.home
+	if keys := spec.KeysOf(args); p == nil && keys.Len() > 0 && d.srv.local.Clustered() {
+		p = d.srv.partition(keys.At(0))
+		if !d.srv.node.Leads(p) {
+			return false
+		}
+	}
+	return d.srv.node.OverMemoryLimitIn(p)
 }
 
 // allowed answers redis.acl_check_cmd.

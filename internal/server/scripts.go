@@ -227,7 +227,7 @@ func (x *scripts) parseEval(spec *command.Spec, args [][]byte) (execute func(con
 			return unknownScript(d, j)
 		}
 		if err == nil {
-			err = cmp.Or(invalid, x.mayRun(s, readOnly))
+			err = cmp.Or(invalid, x.mayRun(s, readOnly, d.home))
 		}
 		if err != nil {
 			return err
@@ -274,14 +274,14 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 }
 
 // mayRun returns an error if the flags of a script do not allow this call.
-func (x *scripts) mayRun(s *script.Script, readOnly bool) error {
+func (x *scripts) mayRun(s *script.Script, readOnly bool, home *node.Partition) error {
 	flags := s.Flags()
 	switch {
 	case !flags.Declared: // a script of the old kind
 		return nil
 	case readOnly && !flags.NoWrites:
 		return errWritesInReadOnly
-	case !flags.NoWrites && !flags.AllowOOM && x.srv.node.OverMemoryLimit():
+	case !flags.NoWrites && !flags.AllowOOM && x.srv.node.OverMemoryLimitIn(home):
 		return errOOM
 	case flags.NoCluster && x.srv.local.Clustered():
 		return errNoClusterFlag

@@ -294,7 +294,7 @@ func handleExec(s *respSession, spec *command.Spec, args [][]byte) {
 // recheck checks again what may have changed since the commands were queued.
 func (t *transaction) recheck(s *respSession) error {
 	for _, c := range t.queue {
-		if c.spec.Flags&command.FlagDenyOOM != 0 && s.forwards == nil && s.srv.node.OverMemoryLimit() {
+		if c.spec.Flags&command.FlagDenyOOM != 0 && s.forwards == nil && s.srv.node.OverMemoryLimitIn(s.partitionOf(c)) {
 			return errOOM
 		}
 		if s.login.required {
@@ -302,6 +302,14 @@ func (t *transaction) recheck(s *respSession) error {
 				return err
 			}
 		}
+	}
+	return nil
+}
+
+// partitionOf returns the partition of a command's first key, or nil.
+func (s *respSession) partitionOf(c queuedCommand) *node.Partition {
+	if keys := c.spec.KeysOf(c.args); keys.Len() > 0 {
+		return s.srv.partition(keys.At(0))
 	}
 	return nil
 }

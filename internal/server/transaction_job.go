@@ -21,6 +21,11 @@ func (t *transaction) run(ctx context.Context, d *scriptData, j *job) error {
 	d.database = t.database
 	writes := slices.ContainsFunc(t.queue, func(c queuedCommand) bool { return mayWrite(c.spec) })
 	d.decides = d.decides || writes && d.mayWrite()
+	for _, c := range t.queue {
+		if !t.whole && c.spec.Flags&command.FlagDenyOOM != 0 && d.overMemoryLimit(c.spec, c.args) {
+			return resp.Errorf("EXECABORT", "Transaction discarded because of: %s", errOOM)
+		}
+	}
 	unchanged, err := d.unchanged(t.watched)
 	switch {
 	case err != nil:

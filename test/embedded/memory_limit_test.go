@@ -1,0 +1,153 @@
+package embedded
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// atTheLimit has requests, and the last reply of each from Redis 8.8 above its maxmemory. An error is
+// shown as its code. Each request finds the list l = [a b c] and the string s. Commands are separated
+// by ";", and the text after "EVAL" is the script, whose keys are l, s and n.
+var atTheLimit = []struct{ request, want string }{
+	{"SET n 1", "-OOM"},
+	{"SET s 1", "-OOM"},
+	{"INCR n", "-OOM"},
+	{"LMOVE l l LEFT RIGHT", "-OOM"},
+	{"GET s", "$1 v"},
+	{"RPOP l", "$1 c"},
+	{"BLPOP l 1", "*2 $4 {t}l $1 a"},
+	{"LTRIM l 0 0", "+OK"},
+	{"GETDEL s", "$1 v"},
+	{"DEL l s", ":2"},
+	{"EXPIRE s 100", ":1"},
+	{"RENAME s n", "+OK"},
+
+	{"MULTI; RPOP l; DEL s; EXEC", "*2 $1 c :1"},
+	{"MULTI; RPOP l; SET n 1; EXEC", "-EXECABORT"},
+	{"MULTI; RPOP l; SET n 1; EXEC; LLEN l", ":3"},
+	{"MULTI; EVAL return redis.call('DEL', 's'); SET n 1; EXEC; GET s", "$1 v"},
+	{"MULTI; EVAL redis.call('DEL', 's') return redis.call('INCR', 'n'); EXEC", "*1 :1"},
+	{"MULTI; RPOP l; EVAL return redis.call('INCR', 'n'); EXEC", "*2 $1 c -OOM"},
+
+	{"EVAL return redis.call('GET', 's')", "$1 v"},
+	{"EVAL return redis.call('RPOP', 'l')", "$1 c"},
+	{"EVAL return redis.call('SET', 'n', 1)", "-OOM"},
+	{"EVAL redis.call('GET', 's') return redis.call('SET', 'n', 1)", "-OOM"},
+	{"EVAL redis.pcall('SET', 'n', 1) return redis.call('DEL', 'n', 's')", ":1"},
+	{"EVAL return redis.call('SET', 'n', redis.call('RPOP', 'l')); GET n", "$1 c"},
+	{"EVAL redis.call('DEL', 'n') return redis.call('RPUSH', 'l', 'd')", ":4"},
+	{"EVAL #!lua\nreturn redis.call('RPOP', 'l')", "-OOM"},
+	{"EVAL #!lua flags=no-writes\nreturn redis.call('GET', 's')", "$1 v"},
+	{"EVAL #!lua flags=allow-oom\nreturn redis.call('INCR', 'n')", ":1"},
+}
+
+const (
+	refill = "EVAL #!lua flags=allow-oom\nredis.call('DEL', 'l', 'n') " +
+		"redis.call('RPUSH', 'l', 'a', 'b', 'c') return redis.call('SET', 's', 'v')"
+	fillerBytes = 4 << 20
+)
+
+var errorText = regexp.MustCompile(`(?m)^(-[A-Z]+) .*$`)
+
+// shortReply returns a RESP reply in one line, and of an error only the code.
+func shortReply(reply string) string {
+	return strings.Join(strings.Fields(errorText.ReplaceAllString(reply, "$1")), " ")
+}
+
+var keyNames = regexp.MustCompile(`\b[lsn]\b`)
+
+// sendAll sends a request of atTheLimit, with all keys in one slot, and returns the last reply.
+func sendAll(c *realredis.Conn, request string) (reply string) {
+	for _, command := range strings.Split(keyNames.ReplaceAllString(request, "{t}$0"), "; ") {
+		args := strings.Fields(command)
+		if script, ok := strings.CutPrefix(command, "EVAL "); ok {
+			args = []string{"EVAL", script, "3", "{t}l", "{t}s", "{t}n"}
+		}
+		reply = c.Do(args...)
+	}
+	return reply
+}
+
+func checkAtTheLimit(t *testing.T, c *realredis.Conn) {
+	for _, row := range atTheLimit {
+		if got := sendAll(c, refill); got != "+OK\r\n" {
+			t.Fatalf("a script with allow-oom: %q", got)
+		}
+		if got := sendAll(c, row.request); shortReply(got) != row.want {
+			t.Errorf("%q: %q, want %s", row.request, got, row.want)
+		}
+	}
+}
+
+func fillMemory(t *testing.T, c *realredis.Conn) {
+	const keys = 64
+	for i := range keys {
+		if got := c.Do("SET", fmt.Sprint("filler", i), strings.Repeat("x", fillerBytes/keys)); got != "+OK\r\n" {
+			t.Fatal(got)
+		}
+	}
+}
+
+// limitMemory gives a node a limit that its data exceeds by about a tenth.
+func limitMemory(t *testing.T, addr string) {
+	realredis.Dial(t, addr, fmt.Sprint("CONFIG SET maxmemory ", fillerBytes*9/10))
+}
+
+func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
+	addr := vegadbtest.Start(t).Addr()
+	c := realredis.Dial(t, addr)
+	fillMemory(t, c)
+	limitMemory(t, addr)
+	checkAtTheLimit(t, c)
+}
+
+func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
+	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
+	var leader, follower *vegadb.Node
+	eventually(t, func() error {
+		leader, follower = nil, nil
+		for _, n := range cluster.Nodes() {
+			if realredis.Dial(t, n.Addr()).Do("EXISTS", "s") == ":0\r\n" {
+				leader = n
+			} else {
+				follower = n
+			}
+		}
+		if leader == nil {
+			return fmt.Errorf("no leader")
+		}
+		return nil
+	})
+	data, proxy := realredis.Dial(t, leader.Addr()), realredis.Dial(t, follower.ProxyAddr())
+	fillMemory(t, proxy)
+
+	limitMemory(t, follower.Addr())
+	soon(t, "-OOM", func() string { return shortReply(data.Do("SET", "n", "1")) })
+	t.Run("a follower is full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
+	t.Run("a follower is full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
+
+	for _, addr := range cluster.Addrs() {
+		limitMemory(t, addr)
+	}
+	t.Run("all are full/data port", func(t *testing.T) { checkAtTheLimit(t, data) })
+	t.Run("all are full/proxy port", func(t *testing.T) { checkAtTheLimit(t, proxy) })
+
+	t.Run("scripts stop at 4/3 of the limit", func(t *testing.T) {
+		const grow = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', 'l', ARGV[1])"
+		element := strings.Repeat("x", 16<<10)
+		for added := 0; shortReply(proxy.Do("EVAL", grow, "1", "l", element)) != "-OOM"; added += len(element) {
+			if added > fillerBytes {
+				t.Fatalf("scripts have added %d bytes above the limit", added)
+			}
+		}
+		if got := proxy.Do("EVAL", "return redis.call('DEL', 'l')", "1", "l"); got != ":1\r\n" {
+			t.Errorf("a script that only deletes: %q", got)
+		}
+	})
+}
