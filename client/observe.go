@@ -34,7 +34,7 @@ func (c *Client) observe(ctx context.Context, cl *call) (end func(err error)) {
 		}
 		if err == nil && cl.req.Op == wire.OpCommand && len(cl.dst) > 0 && cl.dst[0] == '-' { // the command's own error
 			r := reply{rest: cl.dst}
-			r.line()
+			r.next()
 			err = c.located(cl, r.err)
 		}
 		o := Outcome{Node: cl.node, Err: err}

@@ -1,10 +1,10 @@
 package client
 
 import (
-	"bytes"
 	"strconv"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -15,19 +15,19 @@ type reply struct {
 	err  *Error // the command's own error, or that of a malformed reply
 }
 
-// line returns the type of the next value, and the rest of its line.
-func (r *reply) line() (kind byte, text []byte) {
-	end := bytes.Index(r.rest, []byte("\r\n"))
-	if r.err != nil || end < 1 {
+// next returns the next value, and only the length of an array.
+func (r *reply) next() resp.Reply {
+	value, rest, ok := resp.CutReply(r.rest)
+	if r.err != nil || !ok {
 		r.malformed()
-		return 0, nil
+		return resp.Reply{}
 	}
-	kind, text, r.rest = r.rest[0], r.rest[1:end], r.rest[end+2:]
-	if kind == '-' {
-		r.err = commandError(string(text))
-		return 0, nil
+	r.rest = rest
+	if value.Kind == '-' {
+		r.err = commandError(string(value.Bulk))
+		return resp.Reply{}
 	}
-	return kind, text
+	return value
 }
 
 func (r *reply) malformed() {
@@ -43,53 +43,37 @@ func (r *reply) missing() {
 	}
 }
 
-// number returns a number that a type's first byte announces: of an integer, or the length of a string or an array.
-func (r *reply) number(want byte) int64 {
-	kind, text := r.line()
-	n, err := strconv.ParseInt(string(text), 10, 64)
-	if kind != want || err != nil {
+// expect is next for a value that must be of one kind.
+func (r *reply) expect(kind byte) resp.Reply {
+	value := r.next()
+	if value.Kind != kind {
 		r.malformed()
-		return 0
+		return resp.Reply{Null: true}
 	}
-	return n
+	return value
 }
 
 // bulk returns a string. ok is false for null.
 func (r *reply) bulk() (s string, ok bool) {
-	n := r.number('$')
-	switch {
-	case r.err != nil || n < 0:
-		return "", false
-	case n > int64(len(r.rest))-2:
-		r.malformed()
-		return "", false
-	}
-	s, r.rest = string(r.rest[:n]), r.rest[n+2:]
-	return s, true
+	value := r.expect('$')
+	return string(value.Bulk), !value.Null
 }
 
 // array returns the number of elements that follow. ok is false for null.
 func (r *reply) array() (n int, ok bool) {
-	length := r.number('*')
-	const least = 3 // the shortest element, so that a wrong length costs no memory
-	if length > int64(len(r.rest))/least {
-		r.malformed()
-	}
-	if r.err != nil || length < 0 {
-		return 0, false
-	}
-	return int(length), true
+	value := r.expect('*')
+	return value.Following(), !value.Null
 }
 
 // The functions below each read one kind of reply, for ask and later.
 
-func asInt(r *reply) int64 { return r.number(':') }
+func asInt(r *reply) int64 { return r.expect(':').N }
 
-func asBool(r *reply) bool { return r.number(':') > 0 }
+func asBool(r *reply) bool { return r.expect(':').N > 0 }
 
 // asNothing accepts a status such as OK, and every number.
 func asNothing(r *reply) (none struct{}) {
-	if kind, _ := r.line(); kind != '+' && kind != ':' {
+	if kind := r.next().Kind; kind != '+' && kind != ':' {
 		r.malformed()
 	}
 	return none

@@ -22,6 +22,9 @@
 // must still begin at the same command. The parser remembers its position in the command, so it does not
 // read a command again from the start when another piece arrives.
 //
+// Clients parse replies with [CutReply] and [CutValue] if they have the bytes, and with a
+// [ReplyReader] from a connection.
+//
 // # Invariants
 //
 //   - The result depends only on the bytes, never on how they were split into pieces.

@@ -1,21 +1,112 @@
 package resp
 
 import (
-	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 )
 
-// Reply is one RESP2 reply, as a client reads it. For an array it contains only the length; the elements follow as separate
-// replies.
+// maxReply limits the length of a string (bytes) and of an aggregate (elements).
+const maxReply = 512 << 20
+
+// ErrMalformed means that bytes are not a reply in RESP2 or RESP3, or are cut short.
+var ErrMalformed = errors.New("not a RESP reply")
+
+// Reply is one reply, as a client reads it. For an aggregate (array, map, set, push) it contains
+// only the length; the elements follow as separate replies.
 type Reply struct {
-	Kind byte   // '+', '-', ':', '$' or '*'
-	Bulk []byte // text of '+', '-' and '$'; its memory is reused
-	N    int64  // the number for ':', the length for '*'
+	Kind byte   // the first byte: one of + - : $ * in RESP2, and also _ # , ( = ! % ~ > in RESP3
+	Bulk []byte // the text of all kinds but integers and aggregates; its memory is reused
+	N    int64  // an integer's value, a bulk string's length, or an aggregate's announced length
 	Null bool
+}
+
+// Following returns the number of replies that follow as elements: two for each pair of a map.
+func (r *Reply) Following() int {
+	switch r.Kind {
+	case '*', '~', '>':
+		return int(r.N)
+	case '%':
+		return 2 * int(r.N)
+	}
+	return 0
+}
+
+// hasBody reports whether N bytes and CR LF follow the reply's first line.
+func (r *Reply) hasBody() bool {
+	return !r.Null && (r.Kind == '$' || r.Kind == '=' || r.Kind == '!')
+}
+
+// parseLine parses the first line of a reply, with its CR LF. Bulk points into the line.
+func parseLine(line []byte) (Reply, error) {
+	if len(line) < 3 || line[len(line)-2] != '\r' {
+		return Reply{}, malformed(line)
+	}
+	r := Reply{Kind: line[0]}
+	text := line[1 : len(line)-2]
+	switch r.Kind {
+	case '+', '-', '#', ',', '(':
+		r.Bulk = text
+	case '_':
+		r.Null = true
+	case ':', '$', '=', '!', '*', '%', '~', '>':
+		n, err := strconv.ParseInt(string(text), 10, 64)
+		isLength := r.Kind != ':'
+		switch {
+		case err != nil, isLength && (n < -1 || n > maxReply):
+			return Reply{}, malformed(line)
+		case isLength && n == -1:
+			r.Null = true
+		default:
+			r.N = n
+		}
+	default:
+		return Reply{}, malformed(line)
+	}
+	return r, nil
+}
+
+func malformed(line []byte) error { return fmt.Errorf("%w: %.60q", ErrMalformed, line) }
+
+// CutReply parses the reply at the front of b without allocating. Bulk points into b. The elements
+// of an aggregate are in rest, which is long enough for their number. ok is false if the reply is
+// malformed or cut short.
+func CutReply(b []byte) (r Reply, rest []byte, ok bool) {
+	end := bytes.IndexByte(b, '\n') + 1
+	r, err := parseLine(b[:end])
+	if err != nil {
+		return Reply{}, nil, false
+	}
+	rest = b[end:]
+	if r.hasBody() {
+		if int64(len(rest)) < r.N || !bytes.HasPrefix(rest[r.N:], []byte("\r\n")) {
+			return Reply{}, nil, false
+		}
+		r.Bulk = rest[:r.N:r.N]
+		rest = rest[r.N+2:]
+	}
+	const shortestReply = 3
+	if r.Following() > len(rest)/shortestReply {
+		return Reply{}, nil, false
+	}
+	return r, rest, true
+}
+
+// CutValue splits b after its first reply with all elements, however deeply they are nested. ok is
+// false if the reply is malformed or cut short.
+func CutValue(b []byte) (value, rest []byte, ok bool) {
+	rest = b
+	for left := 1; left > 0; left-- {
+		var r Reply
+		if r, rest, ok = CutReply(rest); !ok {
+			return nil, nil, false
+		}
+		left += r.Following()
+	}
+	size := len(b) - len(rest)
+	return b[:size:size], rest, true
 }
 
 // ServerError is an error reply, such as "OOM command not allowed …".
@@ -31,7 +122,7 @@ func (e ServerError) Class() string {
 
 // Err returns the error if the reply is one, as a ServerError.
 func (r *Reply) Err() error {
-	if r.Kind == '-' {
+	if r.Kind == '-' || r.Kind == '!' {
 		return ServerError(r.Bulk)
 	}
 	return nil
@@ -43,118 +134,4 @@ func (r *Reply) Describe() string {
 		return fmt.Sprintf("%c%d", r.Kind, r.N)
 	}
 	return fmt.Sprintf("%c%.60q", r.Kind, r.Bulk)
-}
-
-// ReplyReader reads the replies of a server. It limits their size to maxReply, because the server may be faulty.
-type ReplyReader struct{ r *bufio.Reader }
-
-const maxReply = 512 << 20
-
-var errReply = errors.New("not a RESP2 reply")
-
-// NewReplyReader returns a reader of RESP2 replies.
-func NewReplyReader(r io.Reader) *ReplyReader { return &ReplyReader{bufio.NewReaderSize(r, 64<<10)} }
-
-// Read reads one reply, and only the length of an array.
-func (rr *ReplyReader) Read(out *Reply) error {
-	line, err := rr.r.ReadSlice('\n')
-	if err != nil {
-		if err == io.EOF {
-			err = errors.New("the server closed the connection")
-		}
-		return err
-	}
-	if len(line) < 3 || line[len(line)-2] != '\r' {
-		return fmt.Errorf("%w: %.60q", errReply, line)
-	}
-	kind, text := line[0], line[1:len(line)-2]
-	*out = Reply{Kind: kind, Bulk: out.Bulk[:0]}
-	switch kind {
-	case '+', '-':
-		out.Bulk = append(out.Bulk, text...)
-		return nil
-	case ':', '*', '$':
-		if out.N, err = strconv.ParseInt(string(text), 10, 64); err != nil || (kind != ':' && (out.N < -1 || out.N > maxReply)) {
-			return fmt.Errorf("%w: %.60q", errReply, line)
-		}
-	default:
-		return fmt.Errorf("%w: %.60q", errReply, line)
-	}
-	if out.N == -1 && kind != ':' {
-		out.Null, out.N = true, 0
-		return nil
-	}
-	if kind == '$' {
-		return rr.readBulk(out)
-	}
-	return nil
-}
-
-// readBulk reads the bytes of a bulk string. The buffer grows with the bytes received, not with the
-// announced length.
-func (rr *ReplyReader) readBulk(out *Reply) error {
-	const piece = 1 << 20
-	for left := int(out.N); left > 0; {
-		n := min(left, piece)
-		start := len(out.Bulk)
-		if cap(out.Bulk)-start < n {
-			out.Bulk = append(out.Bulk, make([]byte, n)...)
-		}
-		out.Bulk = out.Bulk[:start+n]
-		if _, err := io.ReadFull(rr.r, out.Bulk[start:]); err != nil {
-			return fmt.Errorf("read a value: %w", err)
-		}
-		left -= n
-	}
-	if end, err := rr.r.Peek(2); err != nil || string(end) != "\r\n" {
-		return fmt.Errorf("%w: a value does not end where it should", errReply)
-	}
-	_, err := rr.r.Discard(2)
-	return err
-}
-
-// Skip reads one reply with all its elements. It returns the first error reply among them.
-func (rr *ReplyReader) Skip() (err error) {
-	var r Reply
-	for left := int64(1); left > 0; left-- {
-		if err := rr.Read(&r); err != nil {
-			return err
-		}
-		if r.Kind == '*' {
-			left += r.N
-		}
-		if err == nil {
-			err = r.Err()
-		}
-	}
-	return err
-}
-
-// Value is a whole reply.
-type Value struct {
-	Reply
-	Elements []Value // of an array
-}
-
-// maxDepth is the depth of nested arrays that ReadValue accepts. COMMAND and XINFO have the deepest replies.
-const maxDepth = 16
-
-// ReadValue reads one reply with all its elements.
-func (rr *ReplyReader) ReadValue() (Value, error) { return rr.value(maxDepth) }
-
-func (rr *ReplyReader) value(depth int) (v Value, err error) {
-	if depth == 0 {
-		return v, fmt.Errorf("%w: too many nested arrays", errReply)
-	}
-	if err := rr.Read(&v.Reply); err != nil || v.Kind != '*' {
-		return v, err
-	}
-	for n := v.N; n > 0; n-- {
-		e, err := rr.value(depth - 1)
-		if err != nil {
-			return v, err
-		}
-		v.Elements = append(v.Elements, e)
-	}
-	return v, nil
 }

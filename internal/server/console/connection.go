@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -31,7 +30,7 @@ var errBusy = errors.New("the console is executing other commands: try again in 
 type connection struct {
 	console *Console
 	conn    net.Conn
-	reader  reader
+	reader  *resp.ReplyReader
 }
 
 // connect opens a connection for the user of a request, in a database. The caller closes it.
@@ -47,7 +46,8 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 		<-c.running
 		return nil, err
 	}
-	cn := &connection{console: c, conn: conn, reader: reader{in: bufio.NewReader(conn), budget: maxReplyBytes}}
+	cn := &connection{console: c, conn: conn, reader: resp.NewReplyReader(conn)}
+	cn.reader.SetBudget(maxReplyBytes)
 	if db != 0 {
 		answer, err := cn.do(words("SELECT", strconv.Itoa(db))...)
 		if err = cmp.Or(err, answer.failure()); err != nil {
@@ -89,7 +89,7 @@ func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 	replies := make([]reply, len(commands))
 	for i := range replies {
 		var err error
-		if replies[i], err = cn.reader.read(0); err != nil {
+		if replies[i], err = readReply(cn.reader); err != nil {
 			cn.conn.Close() // ends the writer
 			<-sent
 			if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -1,31 +1,22 @@
 package console
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-const (
-	// maxReplyBytes is the largest reply that the console reads, with all its elements.
-	maxReplyBytes = 1 << 20
-	// maxReplyDepth is the maximum depth of arrays in arrays.
-	maxReplyDepth = 8
-	// elementBytes is what an element counts in addition to its text, because an array of many empty elements needs
-	// memory too.
-	elementBytes = 32
-)
+// maxReplyBytes is the largest reply that the console reads, with all its elements.
+const maxReplyBytes = 1 << 20
 
 // errLargeReply means that a reply exceeds maxReplyBytes.
 var errLargeReply = errors.New("the reply is longer than 1 MiB: use vega-client or redis-cli for it")
 
-// errReply means that the reply is not valid RESP.
-var errReply = errors.New("the node's reply is not valid RESP")
+// errReply means that a reply does not have the form that its command promises.
+var errReply = errors.New("the node's reply has an unexpected form")
 
 // reply is a reply in RESP2.
 type reply struct {
@@ -52,84 +43,27 @@ func (r *reply) number() int64 {
 	return n
 }
 
-// reader reads replies. budget is the number of bytes that it still accepts.
-type reader struct {
-	in     *bufio.Reader
-	budget int
+// readReply reads one reply with all its elements.
+func readReply(in *resp.ReplyReader) (reply, error) {
+	v, err := in.ReadValue()
+	if errors.Is(err, resp.ErrTooLarge) {
+		err = errLargeReply
+	}
+	return replyOf(&v), err
 }
 
-func (r *reader) read(depth int) (reply, error) {
-	line, err := r.line()
-	if err != nil {
-		return reply{}, err
+func replyOf(v *resp.Value) reply {
+	r := reply{kind: v.Kind, text: v.Bulk, null: v.Null}
+	switch v.Kind {
+	case ':':
+		r.text = strconv.AppendInt(nil, v.N, 10)
+	case '%': // only HELLO 3 answers with a map
+		r.kind = '*'
 	}
-	out := reply{kind: line[0], text: line[1:]}
-	switch out.kind {
-	case '+', '-', ':':
-		return out, nil
-	case '$':
-		return out, r.bulk(&out)
-	case '*', '%': // a map only follows HELLO 3
-		return out, r.array(&out, depth)
+	for i := range v.Elements {
+		r.items = append(r.items, replyOf(&v.Elements[i]))
 	}
-	return out, errReply
-}
-
-// line reads a line that is not empty, without its end.
-func (r *reader) line() ([]byte, error) {
-	line, err := r.in.ReadSlice('\n')
-	if err != nil {
-		return nil, err
-	}
-	if r.budget -= len(line) + elementBytes; r.budget < 0 {
-		return nil, errLargeReply
-	}
-	if len(line) < 3 || line[len(line)-2] != '\r' {
-		return nil, errReply
-	}
-	return append([]byte(nil), line[:len(line)-2]...), nil
-}
-
-func (r *reader) bulk(out *reply) error {
-	size := int(out.number())
-	if out.null = string(out.text) == "-1"; out.null {
-		out.text = nil
-		return nil
-	}
-	if size < 0 {
-		return errReply
-	}
-	if r.budget -= size; r.budget < 0 {
-		return errLargeReply
-	}
-	text := make([]byte, size+2)
-	_, err := io.ReadFull(r.in, text)
-	out.text = text[:size]
-	return err
-}
-
-func (r *reader) array(out *reply, depth int) error {
-	count := int(out.number())
-	if out.null = string(out.text) == "-1"; out.null {
-		return nil
-	}
-	if count < 0 || depth == maxReplyDepth {
-		return errReply
-	}
-	if count > r.budget/elementBytes {
-		return errLargeReply
-	}
-	if out.kind == '%' {
-		out.kind, count = '*', 2*count
-	}
-	for range count {
-		item, err := r.read(depth + 1)
-		if err != nil {
-			return err
-		}
-		out.items = append(out.items, item)
-	}
-	return nil
+	return r
 }
 
 // String returns the reply as redis-cli shows it, but text of several lines as it is.

@@ -5,17 +5,16 @@
 package realredis
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // replyWithin is the longest wait for the replies to one call of Do or Pipeline. Then the connection is of no more use.
@@ -54,7 +53,7 @@ func StartProgram(t testing.TB, program string, options ...string) string {
 // Conn is a connection to any server that speaks RESP. Replies are returned as they came.
 type Conn struct {
 	net.Conn
-	r *bufio.Reader
+	r *resp.ReplyReader
 }
 
 // Dial connects to a Unix socket (a path) or a TCP address, and sends the commands of setup, each in one string.
@@ -69,7 +68,7 @@ func Dial(t testing.TB, address string, setup ...string) *Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	conn := &Conn{c, bufio.NewReader(c)}
+	conn := &Conn{c, resp.NewReplyReader(c)}
 	for _, command := range setup {
 		conn.Do(strings.Fields(command)...)
 	}
@@ -92,41 +91,14 @@ func (c *Conn) Pipeline(commands [][]string) []string {
 	_, err := c.Write(request)
 	replies := make([]string, len(commands))
 	for i := range replies {
-		var reply strings.Builder
+		var reply []byte
 		if err == nil {
-			err = c.copyReply(&reply)
+			reply, err = c.r.ReadRaw()
 		}
-		replies[i] = reply.String()
+		replies[i] = string(reply)
 		if err != nil {
 			replies[i] = "lost: " + err.Error()
 		}
 	}
 	return replies
-}
-
-func (c *Conn) copyReply(to *strings.Builder) error {
-	line, err := c.r.ReadString('\n')
-	if err != nil {
-		return err
-	}
-	to.WriteString(line)
-	n, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
-	switch line[0] {
-	case '$', '=':
-		if n >= 0 {
-			_, err = io.CopyN(to, c.r, int64(n)+2)
-		}
-		return err
-	case '%':
-		n *= 2
-	case '*', '~', '>':
-	default:
-		return nil
-	}
-	for range n {
-		if err := c.copyReply(to); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -3,7 +3,6 @@
 package world
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
@@ -23,7 +23,7 @@ type redisConn struct {
 	u     *user
 	port  string
 	conn  net.Conn // nil: not connected
-	in    *bufio.Reader
+	in    *resp.ReplyReader
 	to    *machine
 	life  *life
 	dials int // connections so far
@@ -47,7 +47,7 @@ func (c *redisConn) connect(ctx context.Context) error {
 	}
 	conn, err := c.u.network.DialContext(ctx, "tcp", c.to.at(c.port))
 	if err == nil {
-		c.conn, c.in, c.dials = conn, bufio.NewReader(conn), c.dials+1
+		c.conn, c.in, c.dials = conn, resp.NewReplyReader(conn), c.dials+1
 	}
 	return err
 }
@@ -101,31 +101,28 @@ func redisReply(text string) history.Reply {
 	return replyOf(text, nil)
 }
 
-// readPlain reads a reply in RESP2 and returns it as text: 3, nil, OK, [a [b c]], !ERR syntax error. No workload has values with line breaks.
-func readPlain(in interface{ ReadString(byte) (string, error) }) (string, error) {
-	line, err := in.ReadString('\n')
-	if err != nil {
-		return "", err
-	}
-	kind, text := line[0], strings.TrimSpace(line[1:])
+// readPlain reads a reply and returns it as text: 3, nil, OK, [a [b c]], !ERR syntax error.
+func readPlain(in *resp.ReplyReader) (string, error) {
+	v, err := in.ReadValue()
+	return plainText(&v), err
+}
+
+func plainText(v *resp.Value) string {
 	switch {
-	case kind == '-':
-		return "!" + text, nil
-	case kind == '+', kind == ':':
-		return text, nil
-	case text == "-1":
-		return "nil", nil
-	case kind == '$':
-		line, err = in.ReadString('\n')
-		return strings.TrimSpace(line), err
+	case v.Null:
+		return "nil"
+	case v.Kind == '-':
+		return "!" + string(v.Bulk)
+	case v.Kind == ':':
+		return strconv.FormatInt(v.N, 10)
+	case v.Kind != '*':
+		return strings.TrimSpace(string(v.Bulk))
 	}
 	var all []string
-	n, err := strconv.Atoi(text)
-	for ; n > 0 && err == nil; n-- {
-		text, err = readPlain(in)
-		all = append(all, text)
+	for i := range v.Elements {
+		all = append(all, plainText(&v.Elements[i]))
 	}
-	return array(all...), err
+	return array(all...)
 }
 
 // array returns an array as readPlain does.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
@@ -83,7 +84,7 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 	if err != nil {
 		return replyOf("", err)
 	}
-	text, err := readPlain(bytes.NewBuffer(raw))
+	text, err := readPlain(resp.NewReplyReader(bytes.NewReader(raw)))
 	if err != nil {
 		u.w.fail("the reply to %q is %q", args, raw)
 	}

@@ -1,0 +1,157 @@
+package resp
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// ErrTooLarge means that replies exceed the budget of a [ReplyReader].
+var ErrTooLarge = errors.New("the reply is too large")
+
+// elementBytes is what a reply counts against the budget beside its text, because an array of many
+// empty elements needs memory too.
+const elementBytes = 32
+
+// ReplyReader reads the replies of a server. A string may have 512 MiB.
+type ReplyReader struct {
+	r       *bufio.Reader
+	limited bool
+	budget  int64 // bytes that are still accepted, if limited
+}
+
+// NewReplyReader returns a reader of replies in RESP2 and RESP3.
+func NewReplyReader(r io.Reader) *ReplyReader {
+	return &ReplyReader{r: bufio.NewReaderSize(r, 64<<10)}
+}
+
+// SetBudget limits the memory of all further replies together, in bytes. A reply that announces
+// more fails with [ErrTooLarge] before it is read.
+func (rr *ReplyReader) SetBudget(bytes int64) {
+	rr.limited = true
+	rr.budget = bytes
+}
+
+// Read reads one reply, and only the length of an aggregate.
+func (rr *ReplyReader) Read(out *Reply) error {
+	_, err := rr.read(out, nil)
+	return err
+}
+
+// read is Read. If raw is not nil, it appends the reply's bytes to raw.
+func (rr *ReplyReader) read(out *Reply, raw []byte) ([]byte, error) {
+	line, err := rr.r.ReadSlice('\n')
+	if err == io.EOF {
+		err = errors.New("the server closed the connection")
+	}
+	if err != nil {
+		return nil, err
+	}
+	r, err := parseLine(line)
+	if err != nil {
+		return nil, err
+	}
+	r.Bulk = append(out.Bulk[:0], r.Bulk...)
+	*out = r
+	if rr.limited {
+		rr.budget -= int64(len(line)) + elementBytes
+		if r.hasBody() {
+			rr.budget -= r.N
+		}
+		if rr.budget < int64(r.Following())*elementBytes {
+			return nil, ErrTooLarge
+		}
+	}
+	if raw != nil {
+		raw = append(raw, line...)
+	}
+	if !r.hasBody() {
+		return raw, nil
+	}
+	err = rr.readBulk(out)
+	if raw != nil {
+		raw = append(append(raw, out.Bulk...), "\r\n"...)
+	}
+	return raw, err
+}
+
+// ReadRaw reads one reply with all its elements, and returns the bytes as they came.
+func (rr *ReplyReader) ReadRaw() (raw []byte, err error) {
+	var r Reply
+	raw = []byte{}
+	for left := 1; left > 0; left-- {
+		if raw, err = rr.read(&r, raw); err != nil {
+			return nil, err
+		}
+		left += r.Following()
+	}
+	return raw, nil
+}
+
+// readBulk reads the bytes of a bulk string. The buffer grows with the bytes received, not with the
+// announced length.
+func (rr *ReplyReader) readBulk(out *Reply) error {
+	const piece = 1 << 20
+	for left := int(out.N); left > 0; {
+		n := min(left, piece)
+		start := len(out.Bulk)
+		if cap(out.Bulk)-start < n {
+			out.Bulk = append(out.Bulk, make([]byte, n)...)
+		}
+		out.Bulk = out.Bulk[:start+n]
+		if _, err := io.ReadFull(rr.r, out.Bulk[start:]); err != nil {
+			return fmt.Errorf("read a value: %w", err)
+		}
+		left -= n
+	}
+	if end, err := rr.r.Peek(2); err != nil || string(end) != "\r\n" {
+		return fmt.Errorf("%w: a value does not end where it should", ErrMalformed)
+	}
+	_, err := rr.r.Discard(2)
+	return err
+}
+
+// Skip reads one reply with all its elements. It returns the first error reply among them.
+func (rr *ReplyReader) Skip() (err error) {
+	var r Reply
+	for left := 1; left > 0; left-- {
+		if err := rr.Read(&r); err != nil {
+			return err
+		}
+		left += r.Following()
+		if err == nil {
+			err = r.Err()
+		}
+	}
+	return err
+}
+
+// Value is a whole reply.
+type Value struct {
+	Reply
+	Elements []Value // of an aggregate; names and values of a map take turns
+}
+
+// maxDepth is the depth of nested arrays that ReadValue accepts. COMMAND and XINFO have the deepest replies.
+const maxDepth = 16
+
+// ReadValue reads one reply with all its elements.
+func (rr *ReplyReader) ReadValue() (Value, error) { return rr.value(maxDepth) }
+
+func (rr *ReplyReader) value(depth int) (v Value, err error) {
+	if depth == 0 {
+		return v, fmt.Errorf("%w: too many nested arrays", ErrMalformed)
+	}
+	if err := rr.Read(&v.Reply); err != nil {
+		return v, err
+	}
+	for range v.Following() {
+		e, err := rr.value(depth - 1)
+		if err != nil {
+			return v, err
+		}
+		v.Elements = append(v.Elements, e)
+	}
+	return v, nil
+}

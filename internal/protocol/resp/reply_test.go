@@ -1,0 +1,75 @@
+package resp
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+)
+
+var wholeReplies = []string{
+	"+OK\r\n", "-ERR no\r\n", ":-1\r\n", "$-1\r\n", "*-1\r\n", "*0\r\n", "$0\r\n\r\n",
+	"$4\r\na\r\nb\r\n", "_\r\n", "#t\r\n", ",1.5\r\n", "(12\r\n", "=5\r\ntxt:a\r\n", "!3\r\nERR\r\n",
+	"%1\r\n+a\r\n~2\r\n:1\r\n_\r\n", ">2\r\n*1\r\n$1\r\na\r\n:2\r\n",
+}
+
+func TestCutValue_EndsAfterTheLastElement(t *testing.T) {
+	for _, reply := range wholeReplies {
+		value, rest, ok := CutValue([]byte(reply + "+next\r\n"))
+		if !ok || string(value) != reply || string(rest) != "+next\r\n" {
+			t.Errorf("%q: %q and %q, %v", reply, value, rest, ok)
+		}
+		for n := range len(reply) {
+			if _, _, ok := CutValue([]byte(reply[:n])); ok {
+				t.Errorf("%q counts as a whole reply", reply[:n])
+			}
+		}
+	}
+}
+
+func TestCutReply_DoesNotAllocate(t *testing.T) {
+	b := []byte("$5\r\nhello\r\n")
+	allocations := testing.AllocsPerRun(10, func() {
+		if r, _, _ := CutReply(b); string(r.Bulk) != "hello" {
+			t.Errorf("got %q", r.Bulk)
+		}
+	})
+	if allocations > 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
+
+func TestReplyReader_RefusesMalformedAndLargeReplies(t *testing.T) {
+	for in, want := range map[string]error{
+		"$2000\r\n":                  ErrTooLarge,
+		"*100\r\n":                   ErrTooLarge,
+		"*-5\r\n":                    ErrMalformed,
+		"$-2\r\n":                    ErrMalformed,
+		"$1\r\nab\r\n":               ErrMalformed,
+		"?x\r\n":                     ErrMalformed,
+		"\r\n":                       ErrMalformed,
+		strings.Repeat("*1\r\n", 20): ErrMalformed,
+
+		"*28\r\n" + strings.Repeat("$1\r\nx\r\n", 28): ErrTooLarge,
+	} {
+		rr := NewReplyReader(strings.NewReader(in))
+		rr.SetBudget(1000)
+		if _, err := rr.ReadValue(); !errors.Is(err, want) {
+			t.Errorf("%.20q: %v, want %v", in, err, want)
+		}
+	}
+}
+
+func FuzzReply_StreamAndSliceAgree(f *testing.F) {
+	for _, reply := range wholeReplies {
+		f.Add([]byte(reply))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		data = data[:min(len(data), 64<<10)] // the reader's longest line
+		value, _, ok := CutValue(data)
+		raw, err := NewReplyReader(bytes.NewReader(data)).ReadRaw()
+		if ok != (err == nil) || !bytes.Equal(value, raw) {
+			t.Errorf("slice: %q, %v; stream: %q, %v", value, ok, raw, err)
+		}
+	})
+}
