@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -202,7 +203,7 @@ func (c *Client) onLeaders(ctx context.Context, op wire.Op, opts []Option, allow
 			return err
 		}
 		c.refreshSoon()
-		if !sleep(ctx, pause.Take(retry.ElectPauses(), rand.Uint64())) {
+		if !timeutil.Sleep(ctx, pause.Take(retry.ElectPauses(), rand.Uint64())) {
 			return err
 		}
 	}

@@ -230,15 +230,3 @@ func (cl *call) uncertain() bool { return cl.try.Unknown(cl.request()) }
 func (c *Client) malformed(cl *call, cause error) error {
 	return c.located(cl, &Error{Status: Status(wire.ProtocolError), Cause: cause})
 }
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

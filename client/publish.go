@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -33,7 +34,7 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
 	errs := c.together(ctx, calls)
-	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) && sleep(ctx, 50*time.Millisecond) {
+	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) && timeutil.Sleep(ctx, 50*time.Millisecond) {
 		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
 	}
 	answered := false

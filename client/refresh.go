@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -41,7 +42,7 @@ func (c *Client) keepFresh() {
 		if c.viewed() != before {
 			pause.Reset()
 		}
-		if !sleep(c.ctx, pause.Take(retry.RefreshPauses(), rand.Uint64())) {
+		if !timeutil.Sleep(c.ctx, pause.Take(retry.RefreshPauses(), rand.Uint64())) {
 			return
 		}
 	}

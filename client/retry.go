@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -34,7 +35,7 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 			if err := cl.via.awaitRoom(ctx, wait, began); err != nil {
 				return c.failure(cl, err)
 			}
-		} else if wait > 0 && !sleep(ctx, wait) {
+		} else if wait > 0 && !timeutil.Sleep(ctx, wait) {
 			return c.failure(cl, ctx.Err())
 		}
 		cn, err := c.connection(ctx, cl)

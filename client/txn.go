@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -67,7 +68,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 		if !again {
 			return err
 		}
-		if !sleep(ctx, pause.Take(txnPauses(), rand.Uint64())) {
+		if !timeutil.Sleep(ctx, pause.Take(txnPauses(), rand.Uint64())) {
 			return tx.failed(&Error{Status: Status(wire.Timeout), Cause: ctx.Err(), Message: "other clients keep changing the keys"})
 		}
 	}

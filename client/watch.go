@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -205,7 +206,7 @@ func (w *Watcher) fetch(ctx context.Context, part int, pages chan<- watchPage) {
 		page := watchPage{part: part}
 		page.err = w.ask(ctx, p, 0, watchWait, &reply)
 		if passes(page.err) {
-			if !sleep(ctx, watchAgain) {
+			if !timeutil.Sleep(ctx, watchAgain) {
 				return
 			}
 			continue

@@ -184,7 +184,7 @@
 //   - The invariants of truncation.go for snapshots and the log.
 //   - A snapshot is put in place only when the log is durable up to its index. So an older snapshot and the
 //     log always fit together.
-//   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries (whole.go).
+//   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries (recover_check.go).
 //     Otherwise it could serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the replica is not loaded.
 //     Its files do not change until its group has removed it (heal.go).

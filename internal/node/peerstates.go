@@ -17,7 +17,7 @@ type peerStates struct {
 	began time.Time // see steadyMs
 	heard sync.Map  // ring.NodeID → *sign
 	// joined holds the peer addresses that this node got when it joined, and hints possible addresses of silent
-	// peers, see seek.go. Both: ring.NodeID → string.
+	// peers, see rediscover.go. Both: ring.NodeID → string.
 	joined, hints sync.Map
 
 	mu      sync.Mutex

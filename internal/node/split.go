@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -176,7 +177,7 @@ func (s *splitter) writeFirst(q *Partition) bool {
 			return false
 		}
 		s.logger.Error("cannot write the first snapshot of a new partition; it is tried again", "partition", q.Number, "err", err)
-		if !s.pause(splitAgainAfter) {
+		if !timeutil.Sleep(s.ctx, splitAgainAfter) {
 			return false
 		}
 	}
@@ -194,21 +195,11 @@ func (s *splitter) run(q *Partition, hard replica.HardState, leads bool) bool {
 // splitAgainAfter is the pause after a failure: the disk may be full, or the leader may have changed.
 const splitAgainAfter = time.Second
 
-// pause returns false if the node closes.
-func (s *splitter) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-s.ctx.Done():
-		return false
-	}
-}
-
 // awaitMajority waits until the split is complete, or until the new partition's replica here was removed. A replica can only be removed by an entry
 // after the first one. It returns false if the node closes.
 func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
 	for !f.complete(q.view.Applied()) && q.mode.Load() != modeAbsent {
-		if !s.pause(10 * time.Millisecond) {
+		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
 			return false
 		}
 	}

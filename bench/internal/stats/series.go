@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
 // Series holds one value per round, in the order measured.
@@ -54,7 +56,7 @@ func Format(v float64) string {
 	case math.IsNaN(v):
 		return "–"
 	case a >= 1000:
-		return thousands(int64(math.Round(v)))
+		return status.Thousands(int64(math.Round(v)))
 	case a >= 100:
 		return fmt.Sprintf("%.0f", v)
 	case a >= 10:
@@ -74,16 +76,4 @@ func (s Series) String() string {
 		return Format(s[0])
 	}
 	return fmt.Sprintf("%s (%s–%s)", Format(s.Median()), Format(lo), Format(hi))
-}
-
-func thousands(n int64) string {
-	digits := fmt.Sprintf("%d", n)
-	sign := ""
-	if n < 0 {
-		sign, digits = "-", digits[1:]
-	}
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return sign + digits
 }

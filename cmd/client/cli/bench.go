@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
@@ -104,7 +105,7 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	f.BoolVar(&b.keep, "keep", false, "do not delete the records at the end")
 	f.BoolVar(&c.Verify, "verify", false, "check all reads, and all records at the end (exit code 9)")
 	f.Uint64Var(&b.seed, "seed", 0, "use the seed of an earlier run to repeat its requests (default: random, printed)")
-	f.StringVar(&b.plot, "plot", "", "write a latency chart to `FILE`.svg or .png")
+	f.StringVar(&b.plot, "plot", "", "write a latency chart to `FILE`.svg")
 	exclusive(cmd, "batch", "pipeline")
 	exclusive(cmd, "load", "no-load")
 }
@@ -129,8 +130,8 @@ func (b *benchFlags) complete() error {
 		return usagef("--protocol %s: use native or resp", b.protocol)
 	case b.protocol == protocolNative && c.Pipeline > 1:
 		return usagef("--pipeline needs --protocol resp: the native client pipelines automatically; use more --callers")
-	case b.plot != "" && !workload.PlotFormatKnown(b.plot):
-		return usagef("--plot %s: the name must end in .svg or .png", b.plot)
+	case b.plot != "" && !strings.HasSuffix(strings.ToLower(b.plot), ".svg"):
+		return usagef("--plot %s: the name must end in .svg", b.plot)
 	case b.connections < 0 || c.Count < 0 || b.duration < 0 || c.Warmup < 0:
 		return usagef("--connections, --count, --duration and --warmup must not be negative")
 	case c.Batch < 1 || c.Pipeline < 1:
@@ -191,7 +192,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	case err != nil:
 		return err
 	case report.Violations.Count > 0:
-		return &checkError{text: fmt.Sprintf("the verification failed for %s reads", thousands(report.Violations.Count))}
+		return &checkError{text: fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count))}
 	case report.Interrupted:
 		return &silentError{exitInterrupted} // the report already says it
 	}
@@ -230,7 +231,7 @@ func hostOf(address string) string {
 // showTick updates the live line. If standard error is not a terminal, it prints one line per second of the
 // measured run.
 func (a *app) showTick(line *statusLine, t workload.Tick) {
-	text := fmt.Sprintf("%-6s %4.0f s  %10s/s", t.Phase, t.Elapsed.Seconds(), thousands(int64(t.Rate)))
+	text := fmt.Sprintf("%-6s %4.0f s  %10s/s", t.Phase, t.Elapsed.Seconds(), status.Thousands(int64(t.Rate)))
 	if t.P50 > 0 {
 		text += fmt.Sprintf("   p50 %s   p99 %s", milliseconds(float64(t.P50)/1e3), milliseconds(float64(t.P99)/1e3))
 	}
@@ -238,7 +239,7 @@ func (a *app) showTick(line *statusLine, t workload.Tick) {
 		text += fmt.Sprintf("   %s %3.0f %%", bar(float64(t.Done)/float64(t.Of)), 100*float64(t.Done)/float64(t.Of))
 	}
 	if t.Errors > 0 {
-		text += a.errStyle().red(fmt.Sprintf("   %s errors", thousands(t.Errors)))
+		text += a.errStyle().red(fmt.Sprintf("   %s errors", status.Thousands(t.Errors)))
 	}
 	switch {
 	case line.on:
@@ -256,7 +257,7 @@ func (a *app) writePlot(name string, report *workload.Report) error {
 	if err != nil {
 		return fmt.Errorf("--plot: %w", err)
 	}
-	if err := errors.Join(workload.WritePlot(file, name, report), file.Close()); err != nil {
+	if err := errors.Join(workload.WritePlot(file, report), file.Close()); err != nil {
 		return fmt.Errorf("--plot %s: %w", name, err)
 	}
 	if !a.json {

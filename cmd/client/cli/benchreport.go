@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
@@ -14,16 +15,16 @@ func writeReport(w io.Writer, r *workload.Report, s style) error {
 	var out strings.Builder
 	out.WriteString(describeSettings(&r.Settings))
 	if r.Load != nil {
-		fmt.Fprintf(&out, "load    %s records in %s: %s per second%s\n", thousands(r.Load.Ops), inSeconds(r.Load.Seconds), perSecond(r.Load), errorsOf(r.Load, s))
+		fmt.Fprintf(&out, "load    %s records in %s: %s per second%s\n", status.Thousands(r.Load.Ops), inSeconds(r.Load.Seconds), perSecond(r.Load), errorsOf(r.Load, s))
 	}
 	if r.Run != nil {
-		fmt.Fprintf(&out, "run     %s requests in %s: %s per second%s\n", thousands(r.Run.Ops), inSeconds(r.Run.Seconds), s.bold(perSecond(r.Run)), errorsOf(r.Run, s))
+		fmt.Fprintf(&out, "run     %s requests in %s: %s per second%s\n", status.Thousands(r.Run.Ops), inSeconds(r.Run.Seconds), s.bold(perSecond(r.Run)), errorsOf(r.Run, s))
 		if r.Run.Misses > 0 {
-			fmt.Fprintf(&out, "        %s reads found no record: were all %s records loaded?\n", thousands(r.Run.Misses), thousands(r.Settings.Records))
+			fmt.Fprintf(&out, "        %s reads found no record: were all %s records loaded?\n", status.Thousands(r.Run.Misses), status.Thousands(r.Settings.Records))
 		}
 	}
 	if r.Verify != nil {
-		fmt.Fprintf(&out, "verify  %s records read back in %s\n", thousands(r.Verify.Ops), inSeconds(r.Verify.Seconds))
+		fmt.Fprintf(&out, "verify  %s records read back in %s\n", status.Thousands(r.Verify.Ops), inSeconds(r.Verify.Seconds))
 	}
 	if r.Run != nil && r.Run.All.Count > 0 {
 		out.WriteString("\n")
@@ -34,7 +35,7 @@ func writeReport(w io.Writer, r *workload.Report, s style) error {
 	}
 	switch {
 	case r.Violations.Count > 0:
-		fmt.Fprintf(&out, "\n%s\n", s.red(fmt.Sprintf("%s reads failed the verification", thousands(r.Violations.Count))))
+		fmt.Fprintf(&out, "\n%s\n", s.red(fmt.Sprintf("%s reads failed the verification", status.Thousands(r.Violations.Count))))
 		for _, v := range r.Violations.First {
 			fmt.Fprintf(&out, "  %s\n", v)
 		}
@@ -53,7 +54,7 @@ func describeSettings(c *workload.Settings) string {
 		}
 	}
 	parts := []string{
-		fmt.Sprintf("%s over %s records", c.Distribution, thousands(c.Records)),
+		fmt.Sprintf("%s over %s records", c.Distribution, status.Thousands(c.Records)),
 		fmt.Sprintf("keys of %d B, values of %s B", c.KeySize, c.ValueSize),
 		fmt.Sprintf("%d callers", c.Callers),
 	}
@@ -64,19 +65,19 @@ func describeSettings(c *workload.Settings) string {
 		parts = append(parts, fmt.Sprintf("pipelines of %d", c.Pipeline))
 	}
 	if c.Rate > 0 {
-		parts = append(parts, fmt.Sprintf("%s per second at fixed times", thousands(int64(c.Rate))))
+		parts = append(parts, fmt.Sprintf("%s per second at fixed times", status.Thousands(int64(c.Rate))))
 	}
 	return fmt.Sprintf("%s · %s · seed %d\n", strings.Join(shares, ", "), strings.Join(parts, " · "), c.Seed)
 }
 
-func perSecond(p *workload.PhaseReport) string { return thousands(int64(p.PerSecond)) }
+func perSecond(p *workload.PhaseReport) string { return status.Thousands(int64(p.PerSecond)) }
 
 func inSeconds(s float64) string { return fmt.Sprintf("%.2f s", s) }
 
 func errorsOf(p *workload.PhaseReport, s style) string {
 	var parts []string
 	for _, class := range p.ErrorClasses() {
-		parts = append(parts, fmt.Sprintf("%s %s", thousands(p.Errors[class]), class))
+		parts = append(parts, fmt.Sprintf("%s %s", status.Thousands(p.Errors[class]), class))
 	}
 	if len(parts) == 0 {
 		return ""
@@ -92,7 +93,7 @@ func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
 	}
 	var rows [][]string
 	for _, l := range list {
-		row := []string{l.Kind, thousands(l.Ops)}
+		row := []string{l.Kind, status.Thousands(l.Ops)}
 		for _, us := range []float64{l.Mean, l.P50, l.P90, l.P99, l.P999, l.P9999, l.Max} {
 			row = append(row, milliseconds(us))
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -185,7 +186,7 @@ func (f *checkFlags) decides(r *checker.Result) *history.Report {
 }
 
 func (a *app) checkTick(t checker.Tick, of time.Duration) string {
-	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown", t.Elapsed.Seconds(), thousands(t.OK), thousands(t.Failed), thousands(t.Unknown))
+	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown", t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
 	if of > 0 {
 		share := float64(t.Elapsed) / float64(of)
 		text = fmt.Sprintf("%s  %s", bar(share), text)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -13,14 +14,14 @@ import (
 func checkText(f *checkFlags, r *checker.Result, s style) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "%s operations on %s keys in %s by %d callers, %s reads: %s ok, %s failed, %s with unknown outcome\n",
-		thousands(int64(r.Promised.Ops)), thousands(int64(r.Promised.Keys)), inSeconds(r.Took.Seconds()), f.callers, f.consistency,
-		thousands(int64(r.Promised.OK)), thousands(int64(r.Promised.Failed)), thousands(int64(r.Promised.Unknown)))
+		status.Thousands(int64(r.Promised.Ops)), status.Thousands(int64(r.Promised.Keys)), inSeconds(r.Took.Seconds()), f.callers, f.consistency,
+		status.Thousands(int64(r.Promised.OK)), status.Thousands(int64(r.Promised.Failed)), status.Thousands(int64(r.Promised.Unknown)))
 	fmt.Fprintf(&out, "longest time without an answer: %s\n", r.Silence.Round(time.Millisecond))
 	if r.Full {
 		out.WriteString("the work ended early because the history was full: use a lower --rate or a shorter --duration\n")
 	}
 	if r.Unread > 0 {
-		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n", thousands(int64(r.Unread)))))
+		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n", status.Thousands(int64(r.Unread)))))
 	}
 	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), promised(f, r.Promised.Verdict))
 	writeProblems(&out, &r.Promised)
@@ -75,7 +76,7 @@ func writeProblems(out *strings.Builder, r *history.Report) {
 		out.WriteString(p.String())
 	}
 	if r.MoreProblems > 0 {
-		fmt.Fprintf(out, "and %s more\n", thousands(int64(r.MoreProblems)))
+		fmt.Fprintf(out, "and %s more\n", status.Thousands(int64(r.MoreProblems)))
 	}
 	if len(r.Undecided) > 0 {
 		fmt.Fprintf(out, "given up for %s\n", strings.Join(r.Undecided, ", "))
@@ -89,7 +90,7 @@ func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
 		if r.Clean != nil {
 			why = ": " + plainMessage(r.Clean)
 		}
-		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n", thousands(int64(r.Left)), f.prefix, why)
+		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n", status.Thousands(int64(r.Left)), f.prefix, why)
 	}
 	fmt.Fprintf(out, "seed %d\n", f.seed)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -61,7 +62,7 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 		text, err = db.Admin(ctx, body)
 	}
 	for end := a.env.Now().Add(15 * time.Second); request.Force && errors.Is(err, client.ErrInvalidArgument) && a.env.Now().Before(end) &&
-		a.seemsDown(ctx, request.Node) && a.pause(ctx, 200*time.Millisecond); {
+		a.seemsDown(ctx, request.Node) && timeutil.Sleep(ctx, 200*time.Millisecond); {
 		text, err = db.Admin(ctx, body)
 	}
 	if err != nil {

@@ -230,14 +230,14 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 	const most = 20
 	for i, problem := range problems {
 		if i == most {
-			fmt.Fprintf(a.env.Err, "… and %s more\n", thousands(int64(len(problems)-most)))
+			fmt.Fprintf(a.env.Err, "… and %s more\n", status.Thousands(int64(len(problems)-most)))
 			break
 		}
 		if !a.json {
 			fmt.Fprintln(a.env.Err, problem)
 		}
 	}
-	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable", dir, countOf(len(problems), "file"), thousands(int64(len(b.Files))))
+	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable", dir, countOf(len(problems), "file"), status.Thousands(int64(len(b.Files))))
 	if a.json {
 		text += ": " + problems[0].Error()
 	}

@@ -134,7 +134,7 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 		}
 	}
 	share := min(done/float64(max(total, 1)), 1)
-	text := fmt.Sprintf("%s %3.0f %%  %s of %s left", bar(share), share*100, thousands(int64(n.Replicas)), countOf(total, "replica"))
+	text := fmt.Sprintf("%s %3.0f %%  %s of %s left", bar(share), share*100, status.Thousands(int64(n.Replicas)), countOf(total, "replica"))
 	if rate > 0 {
 		text += ", " + byteSize(float64(rate)) + "/s"
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -227,7 +228,7 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 		if within > 0 && now.Sub(begin) >= within {
 			return &notYetError{fmt.Sprintf("not yet after %s: %s", span(within), withoutBar(last))}
 		}
-		if !a.pause(ctx, pollEvery) {
+		if !timeutil.Sleep(ctx, pollEvery) {
 			return ctx.Err()
 		}
 	}
@@ -240,16 +241,4 @@ func transient(err error) bool {
 		return true
 	}
 	return false
-}
-
-// pause waits for d. It returns false if ctx ends first.
-func (a *app) pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
@@ -98,7 +99,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 			err = bad.Err // a backup has no lines to name
 		}
 		if n := p.Loaded.Load(); n > 0 && !a.json {
-			fmt.Fprintf(a.env.Err, "%s of %s entries were restored; repeat the command with --overwrite\n", thousands(n), thousands(int64(b.Entries)))
+			fmt.Fprintf(a.env.Err, "%s of %s entries were restored; repeat the command with --overwrite\n", status.Thousands(n), status.Thousands(int64(b.Entries)))
 		}
 		return err
 	}
@@ -157,7 +158,7 @@ func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took
 			text += "; " + countOf(libraries, "function library")
 		}
 		if expired > 0 {
-			text += fmt.Sprintf("; %s left out: expired", thousands(expired))
+			text += fmt.Sprintf("; %s left out: expired", status.Thousands(expired))
 		}
 		return text
 	})

@@ -79,7 +79,7 @@ func (v *view) nodesTable(out *strings.Builder, s style, width int, now time.Tim
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
-		row := plainCells(v.ID(n.ID), orElse(n.Addr, "–"), n.Zone, n.State, thousands(int64(n.Leads)), thousands(int64(n.Replicas)),
+		row := plainCells(v.ID(n.ID), orElse(n.Addr, "–"), n.Zone, n.State, status.Thousands(int64(n.Leads)), status.Thousands(int64(n.Replicas)),
 			compact(n.Keys), byteSize(float64(n.Bytes)), compact(int64(n.AppliedLag)), v.joined(n, now), n.Version)
 		row[0].paint = style.bold
 		row[3] = v.nodeState(n, now)
@@ -221,7 +221,7 @@ func (v *view) movesTable(out *strings.Builder, s style, width, most int) {
 	}
 	drawTable(out, s, width, columns, rows)
 	if more := len(moves) - most; more > 0 {
-		fmt.Fprintf(out, "  … and %s more\n", thousands(int64(more)))
+		fmt.Fprintf(out, "  … and %s more\n", status.Thousands(int64(more)))
 	}
 }
 
@@ -229,7 +229,7 @@ func (v *view) movesTable(out *strings.Builder, s style, width, most int) {
 func compact(n int64) string {
 	switch {
 	case n < 10_000_000:
-		return thousands(n)
+		return status.Thousands(n)
 	case n < 10_000_000_000:
 		return fmt.Sprintf("%.1f M", float64(n)/1e6)
 	}

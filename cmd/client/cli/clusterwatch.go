@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -58,7 +59,7 @@ func (a *app) watchLines(ctx context.Context, interval time.Duration) error {
 				return err
 			}
 		}
-		if !a.pause(ctx, interval) {
+		if !timeutil.Sleep(ctx, interval) {
 			return ctx.Err()
 		}
 	}
@@ -111,7 +112,7 @@ func (a *app) watchScreen(ctx context.Context, interval time.Duration) error {
 			text = a.watchText(st)
 		}
 		a.paintScreen(text)
-		if !a.pause(ctx, interval) {
+		if !timeutil.Sleep(ctx, interval) {
 			return nil
 		}
 	}

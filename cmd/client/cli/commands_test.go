@@ -150,7 +150,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"--ttl and --keep-ttl cannot be used together", []string{"put", "k", "v", "--ttl", "1s", "--keep-ttl"}},
 		{"unknown workload", []string{"bench", "--workload", "z"}},
 		{"native client pipelines automatically", []string{"bench", "--pipeline", "4"}},
-		{"must end in .svg or .png", []string{"bench", "--plot", "x.gif"}},
+		{"must end in .svg", []string{"bench", "--plot", "x.gif"}},
 		{"at least one record", []string{"bench", "--records", "0"}},
 		{"unknown format", []string{"load", "x", "--format", "xml"}},
 		{"use stop or skip", []string{"load", "x", "--on-error", "explode"}},

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -154,7 +155,7 @@ func (a *app) summary(fields map[string]any, n int64, took time.Duration, words 
 		writeJSON(w, fields)
 		return nil
 	}
-	rate := fmt.Sprintf(" in %s: %s per second", span(took), thousands(int64(perSecond)))
+	rate := fmt.Sprintf(" in %s: %s per second", span(took), status.Thousands(int64(perSecond)))
 	fmt.Fprintln(a.env.Err, words(rate))
 	return nil
 }

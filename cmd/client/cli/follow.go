@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -184,9 +185,9 @@ func followText(all []*follow.Follower) string {
 	case follow.Connecting:
 		return "waiting for the old server"
 	case follow.Copying:
-		return fmt.Sprintf("copying: %s keys, %s read", thousands(records), byteSize(float64(sum.Read)))
+		return fmt.Sprintf("copying: %s keys, %s read", status.Thousands(records), byteSize(float64(sum.Read)))
 	}
-	return fmt.Sprintf("following: %s commands, %s behind (%v)", thousands(sum.Commands), byteSize(float64(sum.Behind)), sum.Lag.Round(100*time.Millisecond))
+	return fmt.Sprintf("following: %s commands, %s behind (%v)", status.Thousands(sum.Commands), byteSize(float64(sum.Behind)), sum.Lag.Round(100*time.Millisecond))
 }
 
 // switchOver ends the following of another vega-client.
@@ -247,7 +248,7 @@ func (a *app) printFence(f *follow.Fence) {
 // compare compares keys on both sides.
 func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.Server, sample int) error {
 	line := a.statusLine()
-	r, err := follow.Compare(ctx, shards, target, sample, func(n int64) { line.show(thousands(n) + " keys compared") })
+	r, err := follow.Compare(ctx, shards, target, sample, func(n int64) { line.show(status.Thousands(n) + " keys compared") })
 	line.wipe()
 	const most = 20
 	for _, d := range r.Differences[:min(most, len(r.Differences))] {
@@ -265,7 +266,7 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 			hint: "delete such keys, or raise VegaDB's limits and restart follow"}
 	}
 	if n := len(r.Differences); n > 0 {
-		return &checkError{text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}
+		return &checkError{text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}
 	}
 	fmt.Fprintf(a.env.Out, "%s compared: all are equal\n", countOf(int(r.Keys), "key"))
 	return nil

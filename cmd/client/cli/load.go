@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -196,13 +197,13 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 	return a.summary(fields, n, took, func(rate string) string {
 		text := fmt.Sprintf("%s: loaded %s (%s)%s", name, countOf(int(n), "record"), byteSize(float64(p.Bytes.Load())), rate)
 		if bad > 0 {
-			text += fmt.Sprintf("; %s bad", thousands(bad))
+			text += fmt.Sprintf("; %s bad", status.Thousands(bad))
 		}
 		if expired > 0 {
-			text += fmt.Sprintf("; %s left out: expired", thousands(expired))
+			text += fmt.Sprintf("; %s left out: expired", status.Thousands(expired))
 		}
 		if present > 0 {
-			text += fmt.Sprintf("; %s left out: the keys exist", thousands(present))
+			text += fmt.Sprintf("; %s left out: the keys exist", status.Thousands(present))
 		}
 		return text
 	})

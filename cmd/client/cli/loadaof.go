@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -82,7 +83,7 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad,
 		"cut_off_bytes": r.CutOff, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
 		if bad > 0 {
-			rate += fmt.Sprintf("; %s bad", thousands(bad))
+			rate += fmt.Sprintf("; %s bad", status.Thousands(bad))
 		}
 		if r.CutOff > 0 {
 			rate += fmt.Sprintf("; %s left out: cut off", countOf(int(r.CutOff), "byte"))

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
 // statusLine is a line at the bottom of a terminal that is updated in place. Without a terminal it prints
@@ -77,7 +79,7 @@ func withoutBar(text string) string { return strings.TrimLeft(text, "█▏▎�
 // progress bar and the remaining time.
 func progressText(what string, done int64, share float64, known bool, elapsed time.Duration) string {
 	rate := float64(done) / max(elapsed.Seconds(), 0.001)
-	text := fmt.Sprintf("%s %s, %s/s", thousands(done), what, thousands(int64(rate)))
+	text := fmt.Sprintf("%s %s, %s/s", status.Thousands(done), what, status.Thousands(int64(rate)))
 	if !known {
 		return text
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
@@ -203,7 +204,7 @@ func (a *app) printCount(n int64) error {
 	}
 	text := fmt.Sprint(n)
 	if a.env.OutTerminal {
-		text = thousands(n)
+		text = status.Thousands(n)
 	}
 	_, err := io.WriteString(a.env.Out, text+"\n")
 	return err

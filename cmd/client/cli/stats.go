@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
 // printStats prints any JSON object as sections with names and values, in the order of the server. It
@@ -225,7 +227,7 @@ func number(name string, n json.Number) string {
 		return span(time.Duration(f))
 	}
 	if i, err := strconv.ParseInt(n.String(), 10, 64); err == nil {
-		return thousands(i)
+		return status.Thousands(i)
 	}
 	return n.String()
 }

@@ -24,8 +24,5 @@ func (s style) cyan(text string) string   { return s.paint("36", text) }
 func (s style) dim(text string) string    { return s.paint("2", text) }
 func (s style) bold(text string) string   { return s.paint("1", text) }
 
-// thousands formats n with commas.
-func thousands(n int64) string { return status.Thousands(n) }
-
 // countOf returns a number with its noun: "3 nodes".
 func countOf(n int, noun string) string { return status.CountOf(n, noun) }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/theme"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
 // index serves the page that a person sees in a browser if the program has no console: its state, and links to
@@ -187,9 +188,5 @@ func humanSeconds(s float64) string {
 
 // thousands groups digits with no-break spaces: 1 234 567.
 func thousands(n uint64) string {
-	s := strconv.FormatUint(n, 10)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "\u00a0" + s[i:]
-	}
-	return s
+	return strings.ReplaceAll(status.Thousands(int64(n)), ",", "\u00a0")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -51,7 +52,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	for pause := pauseFirst; ; pause = min(2*pause, pauseLast) {
 		payload, err := function(ctx, t.db, []byte("DUMP"))
 		final := err == nil || lacksFunctions(err) || errors.Is(err, client.ErrPermission)
-		if final || t.o.Now().Sub(begun) > t.o.Patience || !sleep(ctx, pause) {
+		if final || t.o.Now().Sub(begun) > t.o.Patience || !timeutil.Sleep(ctx, pause) {
 			return payload, err
 		}
 	}

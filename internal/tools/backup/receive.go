@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -154,7 +155,7 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 		if err == nil || !again || flags&wire.BackupEnd != 0 || r.t.o.Now().Sub(begun) > r.t.o.Patience || ctx.Err() != nil {
 			return piece, err
 		}
-		if !sleep(ctx, pause) {
+		if !timeutil.Sleep(ctx, pause) {
 			return piece, context.Cause(ctx)
 		}
 		pause = min(2*pause, pauseLast)
@@ -179,16 +180,4 @@ func (r *reception) askOnce(ctx context.Context, within time.Duration, req *wire
 	}
 	return piece, reply.Status.Retry() != wire.RetryNone && reply.Status != wire.Internal,
 		&client.Error{Op: wire.OpBackup.Name(), Status: client.Status(reply.Status), Message: string(reply.Body)}
-}
-
-// sleep waits for d. It returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

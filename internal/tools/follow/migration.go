@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Migration runs a Follower for a server, or one for each primary of its cluster.
@@ -98,7 +100,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	m.followers.Store(&all)
 	if shards[0].Slots != nil {
 		watches.Go(func() {
-			for sleep(ctx, slotsEvery) {
+			for timeutil.Sleep(ctx, slotsEvery) {
 				if now, err := m.shards(ctx, shards); err == nil && !sameShards(now, shards) {
 					cancel(errMoved)
 				}
@@ -140,18 +142,8 @@ func (m *Migration) awaitRest(ctx context.Context, known []Shard) ([]Shard, erro
 		default:
 			before = nil
 		}
-		if !sleep(ctx, restTime) {
+		if !timeutil.Sleep(ctx, restTime) {
 			return nil, ctx.Err()
 		}
-	}
-}
-
-// sleep waits for d. It returns false if ctx has ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

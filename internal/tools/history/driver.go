@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Store executes one operation and returns the result. It receives an Op with the request fields set; ctx
@@ -115,7 +117,7 @@ func readUntil(ctx context.Context, rec *Recorder, store Store, op Op) bool {
 		if reply.Outcome == OK {
 			return true
 		}
-		if !pause(ctx, 10*time.Millisecond) {
+		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
 			return false
 		}
 	}
@@ -145,7 +147,7 @@ func (c *worker) run(ctx context.Context) {
 		cancel()
 		call.End(reply)
 		c.remember(op, reply)
-		if c.w.Pause > 0 && !pause(ctx, time.Duration(c.rng.Int64N(2*int64(c.w.Pause)+1))) {
+		if c.w.Pause > 0 && !timeutil.Sleep(ctx, time.Duration(c.rng.Int64N(2*int64(c.w.Pause)+1))) {
 			return
 		}
 	}
@@ -228,16 +230,4 @@ func (k *keyring) pick(rng *rand.Rand, counter bool) string {
 	}
 	generation := k.used[n].Add(1) / int64(k.w.OpsPerKey)
 	return fmt.Sprintf("%s%s-%d-%d", k.w.Prefix, kind, n, generation)
-}
-
-// pause waits for d. It returns false if ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Store stores the records of one batch. It calls fail for each record that the server refuses because of
@@ -283,7 +284,7 @@ func (l *load) store(ctx context.Context, b *batch) {
 		if l.o.Retry != nil {
 			wait, again = l.o.Retry(err, attempt)
 		}
-		if !again || !sleep(ctx, wait) {
+		if !again || !timeutil.Sleep(ctx, wait) {
 			first, last := &b.records[0], &b.records[len(b.records)-1]
 			l.cancel(fmt.Errorf("store %s of %s: %w", first.span(last), l.o.Name, err))
 			return
@@ -303,15 +304,4 @@ func (l *load) store(ctx context.Context, b *batch) {
 	}
 	l.p.Loaded.Add(int64(len(b.records) - len(refused)))
 	l.p.Bytes.Add(int64(len(b.bytes)))
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -348,16 +348,11 @@ func TestReport_IsJSONAndPlots(t *testing.T) {
 	if err != nil || !bytes.Contains(text, []byte(`"read-modify-write"`)) || !bytes.Contains(text, []byte(`"seed":1`)) {
 		t.Fatalf("%v %s", err, text)
 	}
-	for name, magic := range map[string]string{"a.svg": "<svg ", "b.PNG": "\x89PNG"} {
-		var out bytes.Buffer
-		if err := WritePlot(&out, name, report); err != nil || !strings.HasPrefix(out.String(), magic) {
-			t.Errorf("%s: %v", name, err)
-		}
+	var out bytes.Buffer
+	if err := WritePlot(&out, report); err != nil || !strings.Contains(out.String(), ">read-modify-write</text>") {
+		t.Errorf("%v: %s", err, &out)
 	}
-	if err := WritePlot(&bytes.Buffer{}, "c.gif", report); err == nil {
-		t.Error("plotted to a GIF")
-	}
-	if err := WritePlot(&bytes.Buffer{}, "c.svg", &Report{}); err == nil {
+	if err := WritePlot(&bytes.Buffer{}, &Report{}); err == nil {
 		t.Error("plotted nothing")
 	}
 }

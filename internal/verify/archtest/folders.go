@@ -47,7 +47,7 @@ var mayImport = map[string]string{
 	"server/native":   frontEnd,
 	"server/proxy":    "client cluster/ring command",
 	"server/remote":   "client cluster/ring command",
-	"server/admin":    "server server/auth server/metrics",
+	"server/admin":    "cluster/status server server/auth server/metrics",
 	"server/console":  "server/... cluster/status command types",
 	"server/router":   "server/... client command types",
 

@@ -1,0 +1,224 @@
+// Package chart draws line charts as SVG, for `vega-client bench --plot` and for the measurements
+// in the documentation. A chart is a column of panels, each with its own axes and legend.
+package chart
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"strings"
+)
+
+// Chart is a whole drawing.
+type Chart struct {
+	Title    string
+	Subtitle string
+	Panels   []Panel
+}
+
+// Panel has lines between two axes. The horizontal axis is linear and covers all points and ticks.
+type Panel struct {
+	Title  string
+	XTitle string
+	XTicks []Tick
+	Log    bool                 // the vertical axis is logarithmic; otherwise it begins at 0
+	Format func(float64) string // labels the vertical axis; nil: [Short]
+	Dots   bool                 // mark each point
+	Lines  []Line
+	Bands  []Band
+}
+
+// Tick is a label on the horizontal axis.
+type Tick struct {
+	X     float64
+	Label string
+}
+
+// Line connects points. The legend shows the names of the first six lines of a panel.
+type Line struct {
+	Name   string
+	Points []Point
+}
+
+// Point is one measurement. On a logarithmic axis, Y must be above 0.
+type Point struct {
+	X, Y     float64
+	AfterGap bool // not connected to the point before
+}
+
+// Band is a grey range of the horizontal axis, with a tooltip.
+type Band struct {
+	From, To float64
+	Title    string
+}
+
+// Dimensions in pixels.
+const (
+	width       = 960
+	left        = 90
+	right       = 770 // the legend follows
+	titleHeight = 104
+	panelHeight = 200
+	panelGap    = 84
+)
+
+const (
+	ink   = "#1f2933"
+	faint = "#616e7c"
+)
+
+// lineColours can be told apart by colour-blind readers (Okabe and Ito).
+var lineColours = [...]string{"#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"}
+
+// SVG returns the chart as a document.
+func (c *Chart) SVG() string {
+	var d drawing
+	height := titleHeight + len(c.Panels)*(panelHeight+panelGap) - panelGap/4
+	d.add(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="%s">`,
+		width, height, "Helvetica, Arial, sans-serif")
+	d.add(`<rect width="%d" height="%d" fill="#ffffff"/>`, width, height)
+	d.text(left, 34, 19, "start", ink, c.Title)
+	d.text(left, 58, 13, "start", faint, c.Subtitle)
+	for i := range c.Panels {
+		c.Panels[i].draw(&d, float64(titleHeight+i*(panelHeight+panelGap)))
+	}
+	d.add("</svg>")
+	return d.String()
+}
+
+func (p *Panel) draw(d *drawing, top float64) {
+	bottom := top + panelHeight
+	xs, ys := p.ranges()
+	ticks, share := p.verticalAxis(ys)
+	x := func(v float64) float64 { return left + (right-left)*xs.share(v) }
+	y := func(v float64) float64 { return bottom - panelHeight*share(v) }
+
+	d.text(left, top-14, 13, "start", ink, p.Title)
+	for _, b := range p.Bands {
+		d.add(`<rect x="%.1f" y="%.1f" width="%.1f" height="%d" fill="#f0f2f5"><title>%s</title></rect>`,
+			x(b.From), top, max(x(b.To)-x(b.From), 1), panelHeight, html.EscapeString(b.Title))
+	}
+	format := p.Format
+	if format == nil {
+		format = Short
+	}
+	for _, v := range ticks {
+		d.add(`<path d="M%d %.1fH%d" stroke="#dde1e6"/>`, left, y(v), right)
+		d.text(left-8, y(v)+4, 12, "end", faint, format(v))
+	}
+	for _, t := range p.XTicks {
+		d.text(x(t.X), bottom+20, 12, "middle", faint, t.Label)
+	}
+	d.text((left+right)/2, bottom+40, 12, "middle", faint, p.XTitle)
+
+	for i, line := range p.Lines {
+		colour := faint
+		if i < len(lineColours) {
+			colour = lineColours[i]
+			d.text(right+14, top+14+18*float64(i), 13, "start", colour, line.Name)
+		}
+		var path []byte
+		for j, point := range line.Points {
+			verb := 'L'
+			if j == 0 || point.AfterGap {
+				verb = 'M'
+			}
+			path = fmt.Appendf(path, "%c%.1f %.1f", verb, x(point.X), y(point.Y))
+			if p.Dots {
+				d.add(`<circle cx="%.1f" cy="%.1f" r="3" fill="%s"><title>%s</title></circle>`,
+					x(point.X), y(point.Y), colour, html.EscapeString(format(point.Y)))
+			}
+		}
+		d.add(`<path d="%s" fill="none" stroke="%s" stroke-width="1.8"/>`, path, colour)
+	}
+}
+
+// interval is the range of the values on an axis.
+type interval struct{ low, high float64 }
+
+func (i interval) with(v float64) interval { return interval{min(i.low, v), max(i.high, v)} }
+
+// share maps low to 0 and high to 1.
+func (i interval) share(v float64) float64 {
+	if i.high <= i.low {
+		return 0.5
+	}
+	return (v - i.low) / (i.high - i.low)
+}
+
+func (p *Panel) ranges() (xs, ys interval) {
+	xs = interval{math.Inf(1), math.Inf(-1)}
+	ys = xs
+	for _, t := range p.XTicks {
+		xs = xs.with(t.X)
+	}
+	for _, line := range p.Lines {
+		for _, point := range line.Points {
+			xs = xs.with(point.X)
+			ys = ys.with(point.Y)
+		}
+	}
+	return xs, ys
+}
+
+// verticalAxis returns round values that cover ys, and a function that maps a value to its share
+// of the panel's height.
+func (p *Panel) verticalAxis(ys interval) (ticks []float64, share func(float64) float64) {
+	if p.Log && ys.low > 0 && ys.low <= ys.high {
+		low := math.Floor(math.Log10(ys.low))
+		powers := interval{low, max(math.Ceil(math.Log10(ys.high)), low+1)}
+		for e := powers.low; e <= powers.high; e++ {
+			ticks = append(ticks, math.Pow(10, e))
+		}
+		return ticks, func(v float64) float64 { return powers.share(math.Log10(v)) }
+	}
+	step := roundUp(ys.high / 5)
+	all := interval{0, step * max(math.Ceil(ys.high/step), 1)}
+	for v := 0.0; v <= all.high; v += step {
+		ticks = append(ticks, v)
+	}
+	return ticks, all.share
+}
+
+// Ticks returns at most nine ticks at whole, round numbers from 0 to end, with a unit.
+func Ticks(end float64, unit string) (ticks []Tick) {
+	for v := 0.0; v <= end; v += roundUp(end / 8) {
+		ticks = append(ticks, Tick{v, fmt.Sprintf("%g %s", v, unit)})
+	}
+	return ticks
+}
+
+// roundUp returns the smallest of 1, 2, 5, 10, 20, … that is not below v.
+func roundUp(v float64) float64 {
+	power := math.Pow(10, math.Floor(math.Log10(max(v, 1))))
+	for _, n := range []float64{1, 2, 5} {
+		if n*power >= v {
+			return n * power
+		}
+	}
+	return 10 * power
+}
+
+// Short formats a number with at most four digits: 120000 is 120k.
+func Short(v float64) string {
+	switch {
+	case v >= 1e6:
+		return fmt.Sprintf("%.4gM", v/1e6)
+	case v >= 1e3:
+		return fmt.Sprintf("%.4gk", v/1e3)
+	}
+	return fmt.Sprintf("%.4g", v)
+}
+
+// drawing collects the elements of a document.
+type drawing struct{ strings.Builder }
+
+func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format+"\n", args...) }
+
+// text adds a line of text. anchor is the part that lies at x: start, middle or end.
+func (d *drawing) text(x, y float64, size int, anchor, colour, s string) {
+	if s != "" {
+		d.add(`<text x="%.1f" y="%.1f" font-size="%d" text-anchor="%s" fill="%s">%s</text>`,
+			x, y, size, anchor, colour, html.EscapeString(s))
+	}
+}
