@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // talker is a client that reads its replies when the test wants it to.
@@ -180,8 +181,9 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 
 // Each element is handed out once, whatever clients do at the same time.
 func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
+	t.Parallel()
 	onServers(t, func(t *testing.T, h *harness) {
-		const workers, jobs = 8, 2000
+		workers, jobs := 8, suite.Size(500, 2000)
 		done := make(chan string, jobs)
 		for i := range workers {
 			c := h.talker(t)
@@ -225,6 +227,7 @@ func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 }
 
 func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
+	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)

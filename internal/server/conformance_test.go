@@ -15,6 +15,7 @@ import (
 // TestConformance_SessionsAnswerAsRedisDoes puts the conformance cases of package command to
 // sessions of nodes that keep their data in each way.
 func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
+	t.Parallel()
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
 			datadriven.Walk(t, "../command/testdata/conformance", func(t *testing.T, path string) {

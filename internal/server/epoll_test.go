@@ -14,6 +14,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func openDescriptors(t *testing.T) (n int, what []string) {
@@ -73,10 +74,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
-	n := min(2000, int(limit.Cur)/2-200)
-	if testing.Short() {
-		n = min(n, 1000)
-	}
+	n := min(suite.Size(1000, 2000), int(limit.Cur)/2-200)
 	h := newHarness(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
 	h.listen("loops")
 	before := memoryInUse()

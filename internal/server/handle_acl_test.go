@@ -48,6 +48,7 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 }
 
 func TestACL_ChangesUsers(t *testing.T) {
+	t.Parallel()
 	h := guarded(t, harnessOptions{})
 	c, bob := h.connect(), h.connect()
 	c.send("AUTH root root\r\n")

@@ -27,6 +27,7 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 
 // A write that the source has confirmed is at the target when the key is no longer at the source.
 func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
+	t.Parallel()
 	from, to := newHarness(t, harnessOptions{}), newHarness(t, harnessOptions{})
 	to.listen("streams")
 	at := strings.Replace(to.srv.Addr().String(), ":", " ", 1)

@@ -15,6 +15,7 @@ import (
 
 // TestSessions_ExecuteRepeatedWritesOnceInARealCluster has the tests that need a real cluster. They share one, each with sessions of its own.
 func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
+	t.Parallel()
 	s := realCluster(t, wal.EverySec, func(c *config.Server) { c.MaxValueBytes = 1 << 20 })[0]
 	plain := redis.NewClient(&redis.Options{Addr: s.Addr().String()})
 	defer plain.Close()

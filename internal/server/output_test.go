@@ -13,6 +13,7 @@ import (
 
 // Many clients do: both sides would only write if the server stopped reading.
 func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
+	t.Parallel()
 	const size, gets = 4 << 10, 20_000 // 80 MiB: more than the kernel's buffers hold
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
@@ -32,6 +33,7 @@ func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 }
 
 func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
+	t.Parallel()
 	const size, gets = 4 << 10, 20_000
 	for name, test := range map[string]struct {
 		settings func(*config.Server)

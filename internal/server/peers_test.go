@@ -89,6 +89,7 @@ func settled(t *testing.T, s *Server) bool {
 }
 
 func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		t.Run(policy.String(), func(t *testing.T) {
 			servers := realCluster(t, policy)

@@ -18,6 +18,7 @@ func (h *harness) runningScripts() int {
 }
 
 func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
+	t.Parallel()
 	for name, requests := range map[string]string{
 		"alone":              endless,
 		"in a transaction":   "MULTI\r\n" + endless + "EXEC\r\n",

@@ -29,6 +29,7 @@ func ledKey(t *testing.T, s *Server) (key string, partition int) {
 }
 
 func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
+	t.Parallel()
 	servers := realCluster(t, wal.EverySec)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -93,6 +94,7 @@ func (c *nativeClient) do(sequence uint64, args ...string) string {
 
 // The first attempt of an EVALSHA was executed in a partition that only the script has known. The next leader does not know the script.
 func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
+	t.Parallel()
 	servers := realCluster(t, wal.EverySec)
 	s := servers[0]
 	key, _ := ledKey(t, s)
@@ -117,6 +119,7 @@ func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
 
 // A script decides by what it finds. Its second attempt finds what the first one has written, and must give the reply of the first.
 func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
+	t.Parallel()
 	servers := realCluster(t, wal.EverySec)
 	key, _ := ledKey(t, servers[0])
 	c := newNativeClient(t, servers[0])
@@ -129,6 +132,7 @@ func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 
 // A client gives up an attempt and sends the script again, on another connection. The first attempt arrives later, when it would find something else.
 func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
+	t.Parallel()
 	servers := realCluster(t, wal.EverySec)
 	key, _ := ledKey(t, servers[0])
 	c := newNativeClient(t, servers[0])
@@ -147,6 +151,7 @@ func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 }
 
 func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
+	t.Parallel()
 	servers := realCluster(t, wal.EverySec)
 	key, _ := ledKey(t, servers[0])
 	c := newNativeClient(t, servers[0])
@@ -191,6 +196,7 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 
 // The reply to a change of the libraries is lost, and the client sends it again to another node.
 func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
+	t.Parallel()
 	cluster := realCluster(t, wal.EverySec)
 	single, _ := scriptClient(t, harnessOptions{})
 	for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {

@@ -243,6 +243,7 @@ func TestEval_MessagesOfAScriptToItsOwnClientFollowItsReply(t *testing.T) {
 }
 
 func TestEval_EndsWithTheServer(t *testing.T) {
+	t.Parallel()
 	h, c := scriptClient(t, harnessOptions{})
 	go c.Eval(t.Context(), "while true do end", nil)
 	h.await("a running script", func() bool {

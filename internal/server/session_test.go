@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // policies are the ways a node keeps data, each of which takes its own way
@@ -64,11 +65,8 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 	}
 }
 
-func TestPipeline_OfAMillionCommandsInOneWriteIsAnswered(t *testing.T) {
-	n := 1_000_000
-	if testing.Short() { // the race detector makes each of them cost ten times as much
-		n = 50_000
-	}
+func TestPipeline_OfVeryManyCommandsInOneWriteIsAnswered(t *testing.T) {
+	n := suite.Size(50_000, 1_000_000)
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
 			c := newHarness(t, o).connect()

@@ -28,6 +28,7 @@ func repliesTo(increments, reads int) (size int64) {
 }
 
 func TestStop_AnswersWhatIsInFlight(t *testing.T) {
+	t.Parallel()
 	const writes = 200
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := newStallingDisk()
@@ -64,6 +65,7 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 // Clients that send without pause must not keep a server from stopping, and what
 // they were told must be on the disk.
 func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
+	t.Parallel()
 	const clients = 20
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := vfs.NewMem()

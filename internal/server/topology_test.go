@@ -278,6 +278,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 }
 
 func TestTopology_PushesComeOverBothDrivers(t *testing.T) {
+	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
 		h, p := clustered(t, harnessOptions{})
 		topology := threeNodes(8)

@@ -71,6 +71,7 @@ func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 }
 
 func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
+	t.Parallel()
 	onServers(t, func(t *testing.T, h *harness) {
 		c, other := h.talker(t), h.talker(t)
 		other.asks("CONFIG SET notify-keyspace-events KEA\r\nCONFIG GET notify-keyspace-events\r\n", "+OK", "*2", "notify", "AKE")

@@ -18,9 +18,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	suite.Overlap(8)
+	goleak.VerifyTestMain(m)
+}
 
 // patience bounds every wait of these tests for something that must happen.
 const patience = time.Minute

@@ -83,6 +83,7 @@ func TestPipeline_WritesThatAreRefusedTogetherAreSentApart(t *testing.T) {
 
 // Reads and writes take turns, so none are joined. Together they need more than request-timeout.
 func TestPipeline_WaitingBehindOwnCommandsUsesNoDeadline(t *testing.T) {
+	t.Parallel()
 	f := newFakeCluster(t)
 	f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) {
 		time.Sleep(50 * time.Millisecond) // the disk

@@ -61,6 +61,7 @@ func narrowOutput(s *config.Router) {
 }
 
 func TestLimits_ManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
+	t.Parallel()
 	f := newFakeCluster(t)
 	sent := largeValues(f, 100)
 	r := startRouter(t, f, narrowOutput)
@@ -91,6 +92,7 @@ func TestLimits_LargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
 
 // Small replies have opened the window wide when large ones come.
 func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
+	t.Parallel()
 	f := newFakeCluster(t)
 	sent := largeValues(f, 60)
 	b := newBlocker()
@@ -132,6 +134,7 @@ func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 }
 
 func TestLimits_PeerThatDoesNotReadIsGivenUp(t *testing.T) {
+	t.Parallel()
 	f := newFakeCluster(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
 	r := startRouter(t, f, func(s *config.Router) { s.Front.WriteTimeout = 200 * time.Millisecond })
@@ -221,6 +224,7 @@ func TestLimits_PeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
 }
 
 func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
+	t.Parallel()
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })

@@ -389,6 +389,7 @@ func TestNative_FrameThatIsTooLargeIsTheLastWord(t *testing.T) {
 }
 
 func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
+	t.Parallel()
 	f := newFakeCluster(t)
 	for i := range 3 {
 		f.data[f.keyIn(i, 0)] = strings.Repeat("x", 50<<20)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // shuffler holds requests and lets them go in an order of chance.
@@ -113,8 +114,9 @@ func randomCommand(r *rand.Rand) []string {
 // The replies to a pipeline are those of a single node that carries out one command
 // after the other, in whatever order the cluster gets to them.
 func TestPipeline_ReadsAsIfItHadBeenCarriedOutInOrder(t *testing.T) {
+	t.Parallel()
 	overlapped := false
-	for seed := range uint64(8) {
+	for seed := range suite.Size[uint64](3, 8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newShuffler(seed)
 			defer s.stop()

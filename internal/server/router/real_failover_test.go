@@ -15,6 +15,7 @@ import (
 // Writes are carried out once, whatever happens to the nodes meanwhile: the router
 // repeats them under the sessions of its clients, and under its own for those of RESP.
 func TestFailover_WritesAreCarriedOutOnceWhileNodesStopAndStart(t *testing.T) {
+	t.Parallel()
 	cluster := startDevCluster(t)
 	r := startRealRouter(t, cluster.Addrs(), func(s *config.Router) { s.RequestTimeout = time.Minute })
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Timeout: time.Minute})

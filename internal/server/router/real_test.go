@@ -33,9 +33,6 @@ func realClusters() []realCluster {
 
 func startDevCluster(t *testing.T) *vegadb.DevCluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a cluster takes its time")
-	}
 	cfg := vegadb.DefaultConfig()
 	cfg.AdminAddr, cfg.Partitions = "", 16
 	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
@@ -79,8 +76,10 @@ search:
 
 // What clients see through routers in front of each of the real clusters.
 func TestRouter_ServesARealCluster(t *testing.T) {
+	t.Parallel()
 	for _, c := range realClusters() {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			addresses := c.start(t)
 			routers := []*testRouter{startRealRouter(t, addresses), startRealRouter(t, addresses)}
 			t.Run("rueidis has a cache at a node", func(t *testing.T) { testCache(t, addresses[0]) })
