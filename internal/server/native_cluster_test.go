@@ -412,7 +412,7 @@ func TestNative_RunsRedisCommands(t *testing.T) {
 			{commandOf(0, 2, "DEL", h.keyIn(0), h.keyIn(1)), wire.OK, ":2\r\n"},
 			{commandOf(0, 2, "PING"), wire.Unsupported, ""},
 			{commandOf(0, 2, "FLUSHALL"), wire.Unsupported, ""},
-			{commandOf(0, 2, "CONFIG", "GET", "*"), wire.Unsupported, ""},
+			{commandOf(0, 2, "COMMAND", "COUNT"), wire.Unsupported, ""},
 			{commandOf(wire.CommandReads, 2, "SET", "k", "v"), wire.InvalidArgument, ""},
 			{commandOf(0, 4, "GET", "k"), wire.InvalidArgument, ""},
 			{wire.Request{Op: wire.OpCommand, Body: []byte{2, 1, 0}}, wire.InvalidArgument, ""},
