@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
 // The requests of memory_test.go. They are small, and ask for much: one large element many times,
@@ -50,7 +51,7 @@ type shape struct {
 }
 
 // words returns the words of one argument. A list is repeated.
-func (s *shape) words(a command.ArgDoc) []string {
+func (s *shape) words(a syntax.Arg) []string {
 	if a.Optional {
 		if s.seen++; s.option != s.seen && s.option != -1 {
 			return nil
@@ -62,10 +63,10 @@ func (s *shape) words(a command.ArgDoc) []string {
 	}
 	var value []string
 	switch a.Type {
-	case command.ArgToken:
-	case command.ArgBlock:
+	case syntax.Token:
+	case syntax.Block:
 		value = s.list(a.Args)
-	case command.ArgOneOf:
+	case syntax.OneOf:
 		chosen := a.Args[0]
 		for _, other := range a.Args[1:] {
 			if s.seen++; s.option == s.seen {
@@ -85,7 +86,7 @@ func (s *shape) words(a command.ArgDoc) []string {
 	return append(words, slices.Repeat(value, repetitions)...)
 }
 
-func (s *shape) list(args []command.ArgDoc) (words []string) {
+func (s *shape) list(args []syntax.Arg) (words []string) {
 	for _, a := range args {
 		words = append(words, s.words(a)...)
 	}
@@ -100,21 +101,21 @@ var plainWords = map[string]string{
 	"numreplicas": "0", "numlocal": "0", "script": "return {unpack(ARGV)}",
 }
 
-func (s *shape) word(a command.ArgDoc) string {
+func (s *shape) word(a syntax.Arg) string {
 	switch {
-	case a.Type == command.ArgKey && (strings.HasPrefix(a.Name, "dest") || a.Name == "dst" || a.Name == "newkey"):
+	case a.Type == syntax.Key && (strings.HasPrefix(a.Name, "dest") || a.Name == "dst" || a.Name == "newkey"):
 		return "{m}result"
-	case a.Type == command.ArgKey:
+	case a.Type == syntax.Key:
 		return s.key
 	case plainWords[a.Name] != "":
 		return plainWords[a.Name]
 	case a.Name == "start":
 		return "0"
-	case a.Type == command.ArgPattern && a.Token == "GET":
+	case a.Type == syntax.Pattern && a.Token == "GET":
 		return "#"
-	case a.Type == command.ArgPattern:
+	case a.Type == syntax.Pattern:
 		return "*"
-	case a.Type == command.ArgString && a.Name != "end" && a.Name != "offset":
+	case a.Type == syntax.String && a.Name != "end" && a.Name != "offset":
 		return "a"
 	}
 	return s.number

@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
@@ -270,8 +271,8 @@ func asBytes(args []string) (all [][]byte) {
 // shortestRequest makes a request from a command's syntax. named is false if it has no key or channel.
 func shortestRequest(spec *command.Spec, name string) (args []string, named bool) {
 	args = strings.Split(spec.FullName(), "|")
-	var add func(a command.ArgDoc)
-	add = func(a command.ArgDoc) {
+	var add func(a syntax.Arg)
+	add = func(a syntax.Arg) {
 		if a.Optional {
 			return
 		}
@@ -279,10 +280,10 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 			args = append(args, a.Token)
 		}
 		switch {
-		case a.Type == command.ArgToken:
-		case a.Type == command.ArgOneOf:
+		case a.Type == syntax.Token:
+		case a.Type == syntax.OneOf:
 			add(a.Args[0])
-		case a.Type == command.ArgBlock:
+		case a.Type == syntax.Block:
 			for _, inner := range a.Args {
 				add(inner)
 			}

@@ -48,7 +48,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		"append":          {AppendAppend(nil, key, []byte("new")), store.Entry{Value: []byte("new"), Version: 2}},
 		"increment":       {AppendIncr(nil, key, 5, IncrOp{ExpireAt: 300}), store.Entry{Value: []byte("5"), Version: 2, ExpireAt: 300}},
 	} {
-		x := newExecutor(t, 2)
+		x := newMachine(t)
 		mustApply(t, x.table, 1, 50, dead)
 		r := mustApply(t, x.table, 2, 100, c.op)[0]
 		if r.status != wire.OK {
@@ -64,7 +64,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		"persist": AppendPersist(nil, key, 0),
 		"present": AppendPut(nil, key, []byte("new"), PutOp{Flags: IfPresent}),
 	} {
-		x := newExecutor(t, 2)
+		x := newMachine(t)
 		mustApply(t, x.table, 1, 50, dead)
 		if r := mustApply(t, x.table, 2, 100, op)[0]; r.status != wire.NotFound || r.n != 0 {
 			t.Errorf("%s: %+v", name, r)
@@ -75,7 +75,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 // The entry's stamp decides, not how late it is applied: a follower that lags
 // must not see other expiries than its leader.
 func TestApply_ExpiryIsJudgedByTheStamp(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
 	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, IncrOp{}))[0]; r.n != 2 || r.expireAt != 100 {
 		t.Errorf("a millisecond before: %+v", r)
@@ -86,7 +86,7 @@ func TestApply_ExpiryIsJudgedByTheStamp(t *testing.T) {
 }
 
 func TestApply_OldValueIsToldBeforeItIsOverwritten(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	key := []byte("k")
 	results := mustApply(t, x.table, 1, 0,
 		AppendPut(nil, key, []byte("first"), PutOp{Flags: ReturnOld}),
@@ -120,7 +120,7 @@ func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 		"put":            {AppendPut(nil, key, []byte("x"), PutOp{}), wire.OK, false},
 		"delete":         {AppendDelete(nil, key, DeleteOp{}), wire.OK, false},
 	} {
-		x := newExecutor(t, 2)
+		x := newMachine(t)
 		h := x.table.Hash(key)
 		s := x.table.Stripe(h)
 		s.Lock()
@@ -136,7 +136,7 @@ func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 }
 
 func TestFlush_EmptiesAndSaysSo(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	mustApply(t, x.table, 1, 0, AppendPut(nil, []byte("a"), nil, PutOp{}), AppendPut(nil, []byte("b"), nil, PutOp{}))
 	if r := mustApply(t, x.table, 2, 0, AppendFlush(nil, database.All)); len(r) != 1 || r[0].status != wire.OK {
 		t.Errorf("%+v", r)
@@ -148,7 +148,7 @@ func TestFlush_EmptiesAndSaysSo(t *testing.T) {
 
 // A reader that locks both keys' stripes finds both of a batch or none.
 func TestBatch_IsSeenWholeOrNotAtAll(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	keys := [][]byte{[]byte("first"), []byte("second"), []byte("third")}
 	var mask uint64
 	for _, key := range keys {
@@ -192,7 +192,7 @@ type countSink struct{ n int }
 func (c *countSink) Result(int, *Result) { c.n++ }
 
 func TestApplier_DoesNotAllocate(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	key := []byte("key:000000000001")
 	entries := [][]byte{
 		AppendPut(Begin(nil), key, []byte("12"), PutOp{Flags: ReturnOld}),
@@ -313,7 +313,7 @@ func BenchmarkResolveAndEncodeSET(b *testing.B) {
 }
 
 func TestApply_EntryBornExpiredTakesNoRoom(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	key := []byte("k")
 	for name, op := range map[string][]byte{
 		"put":       AppendPut(nil, key, []byte("v"), PutOp{ExpireAt: 50}),

@@ -43,9 +43,6 @@ type Call struct {
 	refusal    *resp.Error // the limit that the command has exceeded; nil: none
 	replyLimit resp.Limit
 	unlimited  bool // W has no limit yet: see readShort
-	// counter only counts bytes, because its limit is 0.
-	counter      resp.Writer
-	counterLimit resp.Limit
 
 	spec     *Spec
 	observer store.Observer // of the changes; nil: nobody
@@ -72,20 +69,20 @@ type Data interface {
 // of elements that the read will visit.
 type unlocker interface{ Unlock(n int) }
 
-// unlockAt is the number of elements from which on Unlock has an effect. Fewer are read in less than 100 µs.
-const unlockAt = 1000
+// UnlockAt is the number of elements from which on Unlock has an effect. Fewer are read in less than 100 µs.
+const UnlockAt = 1000
 
 // Unlock lets writers continue while a command reads n elements, if these are many. The command must have opened all its keys.
 // The collections stay as they are now. The elements count as work. For a write, Unlock does nothing else.
 func (c *Call) Unlock(n int) {
-	c.worked(n)
-	c.detach(n)
+	c.AddWork(n)
+	c.Detach(n)
 }
 
-// detach is Unlock for a command that counts its work itself.
-func (c *Call) detach(n int) {
+// Detach is Unlock for a command that counts its work itself.
+func (c *Call) Detach(n int) {
 	data, ok := c.data.(unlocker)
-	if !ok || c.index != 0 || n < unlockAt {
+	if !ok || c.index != 0 || n < UnlockAt {
 		return
 	}
 	for _, k := range c.open[:c.opens] {
@@ -103,8 +100,8 @@ type openKey struct {
 	existed  bool   // before the command
 	also     string // see tellAlso
 	deleted  bool
-	replaces bool    // the key's value, even if it is empty
-	stream   *stream // kept for its buffers
+	replaces bool // the key's value, even if it is empty
+	state    any  // see State
 }
 
 // Read executes a command that only reads. seed decides its random choices.
@@ -134,7 +131,7 @@ func (c *Call) readShort(spec *Spec, args [][]byte, w *resp.Writer, data Data, n
 		w.Error(ErrReplyLimit)
 		size = 0
 	}
-	c.used = Usage{Reply: size, Work: size / bytesPerStep}
+	c.used = Usage{Reply: size, Work: size / BytesPerStep}
 	c.unlimited = false
 	c.Args, c.data = nil, nil
 }
@@ -185,7 +182,7 @@ func (c *Call) end() (changed bool) {
 		if !k.deleted && k.Changed() {
 			n := k.Len()
 			k.Close(store.Meta{Version: c.index, ExpireAt: k.expireAt})
-			c.tellStored(k, n)
+			c.notifyStored(k, n)
 		}
 		k.Discard()
 		k.key = nil
@@ -219,12 +216,12 @@ func (c *Call) Open(key []byte, kind uint8) *store.Collection {
 	if k := c.findOpen(key); k != nil {
 		return &k.Collection
 	}
-	if c.opens >= manyKeys && !c.mayBorrow(openKeyBytes) {
+	if c.opens >= manyKeys && !c.MayBorrow(openKeyBytes) {
 		return nil
 	}
 	s, h, found := c.data.Find(key, &c.entry)
 	if found && c.entry.Kind != kind {
-		c.W.Error(errWrongType)
+		c.W.Error(ErrWrongType)
 		return nil
 	}
 	k := c.newKey(key, kind, found)
@@ -280,41 +277,65 @@ func (c *Call) Entry(key []byte) *store.Entry {
 
 // String returns the string at key. exists is false if the key is absent. If the key holds another type, String replies with
 // that error, and ok is false.
-func (c *Call) String(key []byte) (value []byte, exists, ok bool) {
+func (c *Call) String(key []byte) (value []byte, exists, ok bool) { return c.Blob(key, KindString) }
+
+// Blob is String for any kind of blob. The value is a view, which is valid until the key changes.
+func (c *Call) Blob(key []byte, kind uint8) (value []byte, exists, ok bool) {
 	e := c.Entry(key)
 	switch {
 	case e == nil:
 		return nil, false, true
-	case e.Kind != KindString:
-		c.W.Error(errWrongType)
+	case e.Kind != kind:
+		c.W.Error(ErrWrongType)
 		return nil, true, false
 	}
 	return e.Value, true, true
 }
 
-// expiry returns when key expires, in unix ms; 0: never, or the key is absent.
-func (c *Call) expiry(key []byte) int64 {
+// View opens the collection at key for reading, if it is of this kind. Unlike Open it remembers
+// nothing, so it suits a command that visits any number of keys.
+func (c *Call) View(key []byte, kind uint8, to *store.Collection) bool {
+	s, h, found := c.data.Find(key, &c.entry)
+	if !found || c.entry.Kind != kind {
+		return false
+	}
+	to.Open(s, h, key, kind, true)
+	return true
+}
+
+// State returns a place in which a type can keep buffers for the open collection at key. The next
+// commands may find them there.
+func (c *Call) State(key []byte) *any { return &c.findOpen(key).state }
+
+// Table returns the table of the command.
+func (c *Call) Table() *Table { return c.spec.table }
+
+// ExpiryOf returns when key expires, in unix ms; 0: never, or the key is absent.
+func (c *Call) ExpiryOf(key []byte) int64 {
 	if e := c.Entry(key); e != nil {
 		return e.ExpireAt
 	}
 	return 0
 }
 
-// fail replies with an error of this package.
-func (c *Call) fail(err error) { c.W.Error(err.(*resp.Error)) }
+// Fail replies with an error of this package.
+func (c *Call) Fail(err error) { c.W.Error(err.(*resp.Error)) }
 
 // Put sets key to a string. expireAt is in unix ms; 0: never. value must not be a view of another entry.
-func (c *Call) Put(key, value []byte, expireAt int64) {
+func (c *Call) Put(key, value []byte, expireAt int64) { c.PutBlob(key, KindString, value, expireAt) }
+
+// PutBlob is Put for any kind of blob.
+func (c *Call) PutBlob(key []byte, kind uint8, value []byte, expireAt int64) {
 	c.forget(key)
 	s, h, found := c.data.Find(key, &c.entry)
 	if Expired(expireAt, c.Now) {
 		s.Delete(h, key)
-		c.tell(key, KindString, "del", true)
+		c.Notify(key, kind, "del", true)
 		return
 	}
-	s.Put(h, key, value, store.Meta{Version: c.index, ExpireAt: expireAt})
-	c.tellNew(key, found)
-	c.tell(key, KindString, "", false)
+	s.Put(h, key, value, store.Meta{Version: c.index, ExpireAt: expireAt, Kind: kind})
+	c.notifyNew(key, found)
+	c.Notify(key, kind, "", false)
 }
 
 // WriteAt replaces the bytes of the string at key from place at on by b, and keeps its expiry. If the string is shorter, zeros fill the gap.
@@ -326,7 +347,7 @@ func (c *Call) WriteAt(key []byte, at int, b []byte) {
 		return
 	}
 	s.WriteAt(h, key, at, b, store.Meta{Version: c.index, ExpireAt: c.entry.ExpireAt})
-	c.tell(key, KindString, "", false)
+	c.Notify(key, KindString, "", false)
 }
 
 // Copy sets key to to the value of from, which has any type, with another expiry. It returns false if from is absent.
@@ -346,21 +367,24 @@ func (c *Call) transfer(from, to []byte, expireAt int64, remove bool) bool {
 	}
 	s, h, existed := c.data.Find(to, &c.entry)
 	s.PutCopy(h, to, &e, store.Meta{Version: c.index, ExpireAt: expireAt, Kind: e.Kind})
-	c.tellNew(to, existed)
+	c.notifyNew(to, existed)
 	if remove {
-		c.Delete(from)
+		c.remove(from, "")
 	}
-	c.tell(to, e.Kind, "", false)
+	c.Notify(to, e.Kind, "", false)
 	return true
 }
 
 // Delete removes key, whatever it holds. It returns false if it is absent.
-func (c *Call) Delete(key []byte) bool {
+func (c *Call) Delete(key []byte) bool { return c.remove(key, "del") }
+
+// remove is Delete with an event as in Notify.
+func (c *Call) remove(key []byte, event string) bool {
 	c.forget(key)
 	s, h, found := c.data.Find(key, &c.entry)
 	s.Delete(h, key) // also an expired entry
 	if found {
-		c.tell(key, c.entry.Kind, c.spec.eventOfDelete(), true)
+		c.Notify(key, c.entry.Kind, event, true)
 	}
 	return found
 }
@@ -381,9 +405,9 @@ func (c *Call) Expire(key []byte, at int64) bool {
 	}
 	s.SetMeta(h, key, store.Meta{Version: c.index, ExpireAt: at, Kind: c.entry.Kind})
 	if at == 0 {
-		c.tell(key, c.entry.Kind, "persist", false)
+		c.Notify(key, c.entry.Kind, "persist", false)
 	} else {
-		c.tell(key, c.entry.Kind, "expire", false)
+		c.Notify(key, c.entry.Kind, "expire", false)
 	}
 	return true
 }

@@ -1,11 +1,11 @@
-// Package command defines every command, in one table. RESP sessions, the native protocol, the log, the
-// command COMMAND and docs/commands.md all use this table. The package is also the state machine of
-// replication: Apply changes a table as a log entry says.
+// Package command says what a command is (Spec, Type, Table), and gives it access to its keys (Call).
+// The commands themselves are in package types. This package is also the state machine of
+// replication: Applier.Apply changes the data as a log entry says.
 //
 // # How a command is executed
 //
 //	request ──Spec.Encode──▶ op in an entry ──log──▶ Apply ──Result──▶ Spec.Reply ──▶ reply
-//	request ──Spec.Read─────────────────────────▶ reply                     (reads)
+//	request ──Call.Read──▶ Spec.Do─────────────▶ reply                     (reads)
 //
 // Encode converts a write to an op: an operation on one key, in which relative times have become absolute.
 // Example: SET k v EX 10 becomes "put v at k, expires at 1766080012345". One or more ops form an entry, the
@@ -21,7 +21,7 @@
 //     must then halt; otherwise its data would differ from its peers' data. All other outcomes are a Result.
 //   - A key that has expired by the log entry's stamp counts as absent, even if its memory is not yet
 //     reclaimed. A write to such a key replaces or removes it.
-//     Expired fields of a hash count as absent, too; see hash_expiry.go.
+//     Expired fields of a hash count as absent, too; see package types/hash.
 //   - An op that changes a key's value or expiry sets the key's version to the index of the log entry.
 //   - The commands of an entry stay within its Limits. All replicas refuse the same commands.
 //   - Without a Sink, Apply builds no reply and executes no read.
@@ -83,13 +83,6 @@
 //	17 split        no key; new partition << 16 | its first slot, i64
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
-//
-// # Adding a command
-//
-// Add one Spec to the table of its group (table_*.go) with a function Do: see Call. Encode and Read are for the most frequent commands
-// on strings, which have ops of their own. Run go test ./internal/command -update to update docs/commands.md; COMMAND and HELP
-// need no change. If the command can cause much more work, reply or data than its request has bytes, it
-// must count them: see limits.go.
 //
 // # Left out
 //

@@ -10,52 +10,45 @@ import (
 
 // Errors with a constant text. They are shared and never changed.
 var (
-	errSyntax         = &resp.Error{Code: "ERR", Text: "syntax error"}
-	errNotInteger     = &resp.Error{Code: "ERR", Text: "value is not an integer or out of range"}
-	errOverflow       = &resp.Error{Code: "ERR", Text: "increment or decrement would overflow"}
-	errDecrOverflow   = &resp.Error{Code: "ERR", Text: "decrement would overflow"}
-	errWrongType      = &resp.Error{Code: "WRONGTYPE", Text: "Operation against a key holding the wrong kind of value"}
-	errStringTooLarge = &resp.Error{Code: "ERR", Text: "string exceeds maximum allowed size (proto-max-bulk-len)"}
-	errExpireNX       = &resp.Error{Code: "ERR", Text: "NX and XX, GT or LT options at the same time are not compatible"}
-	errExpireGTLT     = &resp.Error{Code: "ERR", Text: "GT and LT options at the same time are not compatible"}
+	ErrSyntax         = &resp.Error{Code: "ERR", Text: "syntax error"}
+	ErrNotInteger     = &resp.Error{Code: "ERR", Text: "value is not an integer or out of range"}
+	ErrOverflow       = &resp.Error{Code: "ERR", Text: "increment or decrement would overflow"}
+	ErrWrongType      = &resp.Error{Code: "WRONGTYPE", Text: "Operation against a key holding the wrong kind of value"}
+	ErrStringTooLarge = &resp.Error{Code: "ERR", Text: "string exceeds maximum allowed size (proto-max-bulk-len)"}
 )
 
 func (s *Spec) errArity() *resp.Error {
 	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", s.FullName())
 }
 
-func errExpireTime(command string) *resp.Error {
-	return resp.Errorf("ERR", "invalid expire time in '%s' command", command)
-}
-
-// quoteLimit is the maximum number of bytes of a client's request that an error repeats.
-const quoteLimit = 128
+// QuoteLimit is the maximum number of bytes of a client's request that an error repeats.
+const QuoteLimit = 128
 
 // unknownCommand returns Redis's error for an unknown command, with the beginning of its arguments. If Redis has the
 // command, the reason why it is missing here follows.
 func unknownCommand(args [][]byte) *resp.Error {
 	var quoted strings.Builder
 	for _, arg := range args[1:] {
-		room := quoteLimit - quoted.Len()
+		room := QuoteLimit - quoted.Len()
 		if room <= 0 {
 			break
 		}
 		quoted.WriteByte('\'')
-		quoted.Write(cString(arg, room))
+		quoted.Write(CString(arg, room))
 		quoted.WriteString("' ")
 	}
 	if reason := reasonMissing(args[0]); reason != "" {
 		quoted.WriteString("(" + reason + ")")
 	}
-	return resp.Errorf("ERR", "unknown command '%s', with args beginning with: %s", cString(args[0], quoteLimit), quoted.String())
+	return resp.Errorf("ERR", "unknown command '%s', with args beginning with: %s", CString(args[0], QuoteLimit), quoted.String())
 }
 
 func unknownSubcommand(container *Spec, name []byte) *resp.Error {
-	return resp.Errorf("ERR", "unknown subcommand '%s'. Try %s HELP.", cString(name, quoteLimit), strings.ToUpper(container.Name))
+	return resp.Errorf("ERR", "unknown subcommand '%s'. Try %s HELP.", CString(name, QuoteLimit), strings.ToUpper(container.Name))
 }
 
-// cString returns b as C prints it: up to the first NUL and at most limit bytes.
-func cString(b []byte, limit int) []byte {
+// CString returns b as C prints it: up to the first NUL and at most limit bytes.
+func CString(b []byte, limit int) []byte {
 	b = b[:min(len(b), limit)]
 	for i, c := range b {
 		if c == 0 {
@@ -65,24 +58,26 @@ func cString(b []byte, limit int) []byte {
 	return b
 }
 
-// quotedKey returns a key as errors repeat it: without the prefix of its database.
-func quotedKey(stored []byte) []byte {
+// QuotedKey returns a key as errors repeat it: without the prefix of its database.
+func QuotedKey(stored []byte) []byte {
 	_, key := database.Split(stored)
-	return cString(key, quoteLimit)
+	return CString(key, QuoteLimit)
 }
 
-// writeFailure writes the error for a status for which the command has no reply of its own.
-func writeFailure(w *resp.Writer, s wire.Status) {
+// WriteFailure writes the error for a status for which the command has no reply of its own.
+func WriteFailure(w *resp.Writer, s wire.Status) {
 	switch s {
 	case wire.WrongType:
-		w.Error(errWrongType)
+		w.Error(ErrWrongType)
 	case wire.NotInteger:
-		w.Error(errNotInteger)
+		w.Error(ErrNotInteger)
 	case wire.Overflow:
-		w.Error(errOverflow)
+		w.Error(ErrOverflow)
 	case wire.TooLarge:
-		w.Error(errStringTooLarge)
+		w.Error(ErrStringTooLarge)
 	default:
 		w.Error(&resp.Error{Code: s.RESPCode(), Text: s.Description()})
 	}
 }
+
+var ErrNoKey = &resp.Error{Code: "ERR", Text: "no such key"}

@@ -2,33 +2,25 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Names of the changes of keys, as in Redis's keyspace notifications.
+// This file names the changes of keys as Redis's keyspace notifications do.
 
-// silent is the name of a change without a notification.
-const silent = "-"
+// Silent in Spec.Events is for a change that has no notification.
+const Silent = "-"
 
-// eventNames has the names that differ from the command's. The second name is for the keys after the first.
-var eventNames = map[string][2]string{
-	"rpoplpush": {"rpop", "lpush"}, "brpoplpush": {"rpop", "lpush"},
-	"blpop": {"lpop", "lpop"}, "brpop": {"rpop", "rpop"}, "lpushx": {"lpush"}, "rpushx": {"rpush"},
-	"hsetnx": {"hset"}, "hmset": {"hset"},
-	"smove":   {"srem", "sadd"},
-	"zincrby": {"zincr"}, "geoadd": {"zadd"}, "bzpopmin": {"zpopmin", "zpopmin"}, "bzpopmax": {"zpopmax", "zpopmax"},
-	"hpexpire": {"hexpire"}, "hexpireat": {"hexpire"}, "hpexpireat": {"hexpire"}, "hgetdel": {"hdel"}, "hsetex": {"hset"},
-	"xreadgroup": {silent, silent}, "xack": {silent}, "xclaim": {silent}, "xautoclaim": {silent}, "xdelex": {"xdel"}, "xackdel": {"xdel"},
-	"vega|move": {"move_from", "move_to"}, "msetex": {"set", "set"},
-	"georadius": {"", "georadiusstore"}, "georadiusbymember": {"", "georadiusstore"}, "sort": {"", "sortstore"},
-	"rename": {"rename_from", "rename_to"}, "renamenx": {"rename_from", "rename_to"}, "copy": {"", "copy_to"},
-	"xgroup|create": {"xgroup-create"}, "xgroup|setid": {"xgroup-setid"}, "xgroup|destroy": {"xgroup-destroy"},
-	"xgroup|createconsumer": {"xgroup-createconsumer"}, "xgroup|delconsumer": {"xgroup-delconsumer"},
-	"pfmerge": {"pfadd"}, "bitop": {"set"}, "bitfield": {"setbit"}, "msetnx": {"set", "set"},
-}
+// Classes of events: their letters in notify-keyspace-events. Each Type has one more.
+const (
+	classGeneric = 'g'
+	classString  = '$'
+	classEvicted = 'e'
+	// ClassNew is the class of the event "new". The change that has created the key follows it.
+	ClassNew = 'n'
+)
 
 // event returns the name for what a command does to one of its keys.
 func (s *Spec) event(args [][]byte, key []byte) string {
@@ -37,119 +29,83 @@ func (s *Spec) event(args [][]byte, key []byte) string {
 	if keys.Len() > 0 && !bytes.Equal(keys.At(0), key) {
 		place = 1
 	}
-	switch s.Name {
-	case "lmove", "blmove":
-		return endOf(args[3+place]) + [...]string{"pop", "push"}[place]
-	case "zadd":
-		for _, option := range args[2:max(2, min(len(args)-2, 7))] {
-			if resp.EqualFold(option, "incr") {
-				return "zincr"
-			} else if len(option) != 2 || option[0] < 'A' {
-				break // a score, not NX or the like
-			}
-		}
-	case "lmpop", "blmpop":
-		return endOf(args[keys.Place(keys.Len()-1)+1]) + "pop"
-	case "zmpop", "bzmpop":
-		if resp.EqualFold(args[keys.Place(keys.Len()-1)+1], "max") {
-			return "zpopmax"
-		}
-		return "zpopmin"
+	if s.EventOf != nil {
+		return s.EventOf(args, &keys, place)
 	}
-	if name := eventNames[s.FullName()][place]; name != "" {
-		return name
-	}
-	return s.Name
+	return cmp.Or(s.Events[place], s.Name)
 }
 
-// eventOfDelete is the name for a key that the command removes.
-func (s *Spec) eventOfDelete() string {
-	if s.Name == "rename" || s.Name == "renamenx" || s.Name == "move" {
-		return "" // RENAME has names for both of its keys
-	}
-	return "del"
-}
-
-// endOf returns the letter that commands on an end of a list begin with: LEFT and RIGHT.
-func endOf(arg []byte) string {
-	if resp.EqualFold(arg, "right") {
-		return "r"
-	}
-	return "l"
-}
-
-// classes are the letters of the kinds of values in notify-keyspace-events, and events the usual change of each.
-var (
-	classes = [...]byte{store.KindString: '$', store.KindHash: 'h', store.KindSet: 's', store.KindSorted: 'z', store.KindList: 'l', store.KindStream: 't'}
-	events  = [...]string{store.KindString: "set", store.KindHash: "hset", store.KindSet: "sadd", store.KindSorted: "zadd", store.KindList: "rpush", store.KindStream: "xadd"}
-)
-
-// generic is the class of events that all kinds of values have.
-const generic = 'g'
-
-// ClassNew is the class of the event "new". The change that has created the key follows it.
-const ClassNew = 'n'
-
-func tellNew(o store.Observer, key []byte, version uint64) {
+func notifyNew(o store.Observer, key []byte, version uint64) {
 	o.KeyChanged(&store.Change{Key: key, Event: "new", Class: ClassNew, Version: version})
 }
 
-// tell tells the observer what the op in a.op has done, if it has taken effect. existed is about the time before the op.
-func (a *Applier) tell(o store.Observer, existed bool) {
-	c := store.Change{Key: a.op.key, Class: generic, Kind: a.old.Kind, Version: a.index}
+// notify emits the keyspace events of the op in a.op, if it has taken effect. existed says that the
+// key was present before.
+func (a *Applier) notify(o store.Observer, existed bool) {
 	if a.result.Status != wire.OK || a.result.Version != a.index {
 		return
 	}
+	c := store.Change{Key: a.op.key, Class: classString, Kind: KindString, Version: a.index}
+	generic := store.Change{Key: a.op.key, Class: classGeneric, Kind: a.old.Kind, Version: a.index}
 	gone := Expired(a.op.expireAt, a.now)
 	switch a.op.code {
 	case opPut:
-		c.Event, c.Class, c.Kind = "set", '$', KindString
+		c.Event = "set"
 	case opIncr:
-		c.Event, c.Class, c.Kind = "incrby", '$', KindString
+		c.Event = "incrby"
 	case opAppend:
-		c.Event, c.Class, c.Kind = "append", '$', KindString
+		c.Event = "append"
 	case opStore, opTake:
-		c.Event, c.Class, c.Kind = events[a.op.kind], classes[a.op.kind], a.op.kind
+		typ := a.Commands().TypeOf(a.op.kind)
+		c.Event, c.Class = typ.StoreEvent, typ.EventClass
+		c.Kind = typ.Kind
 	case opDelete:
-		c.Event, gone = "del", true
+		c, gone = generic, true
 	case opExpire:
-		c.Event, gone = "expire", a.op.expireAt <= a.now
+		c, gone = generic, a.op.expireAt <= a.now
+		c.Event = "expire"
 	case opPersist:
+		c = generic
 		c.Event = "persist"
 	default:
 		return
 	}
 	if !existed && !gone {
-		tellNew(o, c.Key, a.index)
+		notifyNew(o, c.Key, a.index)
 	}
-	if !gone || c.Class != generic {
+	if !gone || c.Class != classGeneric {
 		o.KeyChanged(&c)
 	}
-	if c.Class, c.Gone = generic, gone; gone {
-		if c.Event = "del"; a.op.code == opDelete && a.op.flags&Evicted != 0 {
-			c.Event, c.Class = "evicted", 'e'
-		}
-		o.KeyChanged(&c)
-	} else if a.op.code == opPut && a.op.expireAt != 0 {
+	c.Class, c.Gone = classGeneric, gone
+	switch {
+	case a.op.code == opDelete && a.op.flags&Evicted != 0:
+		c.Event, c.Class = "evicted", classEvicted
+	case gone:
+		c.Event = "del"
+	case a.op.code == opPut && a.op.expireAt != 0:
 		c.Event = "expire"
-		o.KeyChanged(&c)
+	default:
+		return
 	}
+	o.KeyChanged(&c)
 }
 
-// tell tells the observer what the command has done to a key. An empty event means the command's own.
-func (c *Call) tell(key []byte, kind uint8, event string, gone bool) {
-	c.tellLen(key, kind, event, gone, 0)
+// Notify emits a generic event such as "del" for a key that the command has changed. An empty event
+// means the command's own. gone says that the key was removed. The methods that change keys call it.
+func (c *Call) Notify(key []byte, kind uint8, event string, gone bool) {
+	c.notifyLen(key, kind, event, gone, 0)
 }
 
-// tellNew tells the observer that the command creates a key, unless it has existed.
-func (c *Call) tellNew(key []byte, existed bool) {
+// notifyNew emits the event "new", unless the key has existed.
+func (c *Call) notifyNew(key []byte, existed bool) {
 	if c.observer != nil && !existed {
-		tellNew(c.observer, key, c.index)
+		notifyNew(c.observer, key, c.index)
 	}
 }
 
-// tellAlso adds an event to the command's own event for an open collection. Example: XADD with MAXLEN causes xadd and xtrim.
-func (c *Call) tellAlso(key []byte, event string) {
+// AddEvent adds an event after the command's own for an open collection. Example: XADD with MAXLEN
+// causes xadd and xtrim.
+func (c *Call) AddEvent(key []byte, event string) {
 	for _, k := range c.open[:c.opens] {
 		if bytes.Equal(k.key, key) {
 			k.also = event
@@ -157,35 +113,41 @@ func (c *Call) tellAlso(key []byte, event string) {
 	}
 }
 
-// tellStored tells the observer of a collection that the command has changed, and that has n elements now.
-func (c *Call) tellStored(k *openKey, n int) {
-	if c.wrote = true; c.observer == nil {
-		return
-	}
-	empty := n == 0 && k.kind != store.KindStream
-	c.tellNew(k.key, k.existed || empty)
-	c.tellLen(k.key, k.kind, "", empty, n)
-	if k.also != "" {
-		c.observer.KeyChanged(&store.Change{Key: k.key, Event: k.also, Class: classes[k.kind], Kind: k.kind, Len: n, Version: c.index})
-	}
-	if empty {
-		c.tell(k.key, k.kind, "del", true)
-	}
-}
-
-// tellLen is tell for a collection with n elements.
-func (c *Call) tellLen(key []byte, kind uint8, event string, gone bool, n int) {
+// notifyStored emits the events of a collection that the command has changed. It has n elements now.
+func (c *Call) notifyStored(k *openKey, n int) {
 	c.wrote = true
 	if c.observer == nil {
 		return
 	}
-	change := store.Change{Key: key, Event: event, Class: generic, Kind: kind, Len: n, Gone: gone, Version: c.index}
+	empty := n == 0 && !store.KeepsEmpty(k.kind)
+	c.notifyNew(k.key, k.existed || empty)
+	c.notifyLen(k.key, k.kind, "", empty, n)
+	if k.also != "" {
+		class := c.Table().TypeOf(k.kind).EventClass
+		c.observer.KeyChanged(&store.Change{
+			Key: k.key, Event: k.also, Class: class, Kind: k.kind, Len: n, Version: c.index,
+		})
+	}
+	if empty {
+		c.Notify(k.key, k.kind, "del", true)
+	}
+}
+
+// notifyLen is Notify for a collection with n elements.
+func (c *Call) notifyLen(key []byte, kind uint8, event string, gone bool, n int) {
+	c.wrote = true
+	if c.observer == nil {
+		return
+	}
+	change := store.Change{
+		Key: key, Event: event, Class: classGeneric, Kind: kind, Len: n, Gone: gone, Version: c.index,
+	}
 	if event == "" {
 		change.Event = c.spec.event(c.Args, key)
-		if change.Event == silent {
+		if change.Event == Silent {
 			change.Class = 0
-		} else if c.spec.Group != "generic" && c.spec.Name != "move" || c.spec.Name == "sort" {
-			change.Class = classes[kind]
+		} else if !c.spec.GenericEvents {
+			change.Class = c.Table().TypeOf(kind).EventClass
 		}
 	}
 	c.observer.KeyChanged(&change)

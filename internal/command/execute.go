@@ -71,7 +71,7 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 		a.emit(i)
 	}
 	if o := a.table.Observer(); o != nil {
-		a.tell(o, live)
+		a.notify(o, live)
 	}
 }
 
@@ -131,7 +131,8 @@ func (a *Applier) execCall(i int) {
 func (a *Applier) replace(s *store.Stripe, h uint64, i int, found bool) {
 	o, r := &a.op, &a.result
 	r.Version, r.ExpireAt = a.index, o.expireAt
-	if o.kind != KindString {
+	blob := store.IsBlob(o.kind)
+	if !blob {
 		a.store.Open(s, h, o.key, o.kind, false)
 		if err := a.store.Load(o.value); err != nil {
 			r.Status, r.Version = wire.InvalidArgument, a.old.Version
@@ -144,8 +145,8 @@ func (a *Applier) replace(s *store.Stripe, h uint64, i int, found bool) {
 		if found {
 			s.Delete(h, o.key)
 		}
-	case o.kind == KindString:
-		s.Put(h, o.key, o.value, a.meta(o.expireAt))
+	case blob:
+		s.Put(h, o.key, o.value, store.Meta{Version: a.index, ExpireAt: o.expireAt, Kind: o.kind})
 	default:
 		a.store.Close(a.meta(o.expireAt))
 	}
@@ -295,7 +296,7 @@ func (a *Applier) expire(s *store.Stripe, h uint64, i int, found, live bool) {
 	switch {
 	case !live:
 		r.Status = wire.NotFound
-	case !expireWanted(o.flags, o.expireAt, a.old.ExpireAt):
+	case !ExpiryAllowed(o.flags, o.expireAt, a.old.ExpireAt):
 		r.Status = wire.ConditionFailed
 	default:
 		if r.Kind == ResultInt {
@@ -315,9 +316,9 @@ func (a *Applier) expire(s *store.Stripe, h uint64, i int, found, live bool) {
 	}
 }
 
-// expireWanted evaluates the conditions of expire like Redis: a key without expiry never expires, so no
+// ExpiryAllowed evaluates the conditions of expire like Redis: a key without expiry never expires, so no
 // time is later and every time is earlier.
-func expireWanted(flags OpFlags, at, present int64) bool {
+func ExpiryAllowed(flags OpFlags, at, present int64) bool {
 	switch {
 	case flags&ExpireNX != 0 && present != 0,
 		flags&ExpireXX != 0 && present == 0,

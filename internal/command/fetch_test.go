@@ -12,7 +12,7 @@ import (
 // Whatever the entries are, more than it takes and such as nobody understands included,
 // fetching changes nothing and needs no memory.
 func TestFetch_IsHarmless(t *testing.T) {
-	x := newExecutor(t, 2)
+	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("here"), []byte("v"), PutOp{}))
 	var many [][]byte
 	for i := range 3 * FetchAtOnce {

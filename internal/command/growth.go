@@ -3,25 +3,8 @@ package command
 import (
 	"encoding/binary"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
-
-// amplifies reports whether a command can add far more data than its request has. Examples: COPY,
-// SUNIONSTORE, and SETRANGE with a large offset.
-func (s *Spec) amplifies() bool {
-	if s.Flags&FlagDenyOOM == 0 || s.Do == nil {
-		return false
-	}
-	switch s.Name {
-	case "setrange", "setbit", "bitfield", "restore":
-		return true
-	case "lmove", "blmove", "rpoplpush", "brpoplpush", "msetnx", "msetex":
-		return false
-	}
-	return !s.OneKey() && s.Parent == nil // such as SUNIONSTORE, which stores a result computed from other keys
-}
 
 // Growth is an estimate of the data that an entry will add, in bytes.
 type Growth struct {
@@ -29,7 +12,7 @@ type Growth struct {
 	// Least is known in advance, for example the size of COPY's source, less that of the value which it
 	// replaces. It is 0 for an entry of AppendTime, whose script has measured its own growth.
 	Least int64
-	// Computed is an upper bound for the results of commands that amplify. The entry's length is a bound for
+	// Computed is an upper bound for the results of commands with Spec.Growth. The entry's length is a bound for
 	// the other commands.
 	Computed int64
 	// Offered says that the entry takes a value which is already in memory: see AppendTake.
@@ -38,8 +21,8 @@ type Growth struct {
 
 // Estimator estimates the Growth of entries without allocations.
 type Estimator struct {
-	op   op
-	ends map[string]int64 // lengths of the strings that earlier ops of the entry have made much longer
+	op    op
+	sizes Sizes
 }
 
 // NewEstimator returns an Estimator for entries with these commands.
@@ -57,12 +40,12 @@ func (t *Table) Plain(entry []byte) bool {
 		return true
 	}
 	_, size := binary.Uvarint(ops[2:])
-	name, _, ok := cutBytes(ops[2+max(size, 0):])
+	name, _, ok := CutBytes(ops[2+max(size, 0):])
 	if !ok {
 		return false
 	}
 	spec := t.Lookup(name)
-	return spec != nil && spec.Variant == nil && !spec.amplifies()
+	return spec != nil && spec.Variant == nil && spec.Growth == nil
 }
 
 // smallPut is the length of a value that is not worth a look at the value which it replaces.
@@ -73,6 +56,7 @@ const smallPut = 16 << 10
 func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Growth) {
 	h, ops, err := decodeHeader(entry)
 	o, measured := &e.op, false
+	e.sizes = Sizes{MaxValue: h.valueLimit, Pending: pending, data: t}
 	for i := uint32(0); i < h.count && err == nil; i++ {
 		if ops, err = o.decode(ops); err != nil {
 			break
@@ -87,8 +71,9 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 			g.Least += int64(len(o.value)) - t.ValueBytes(o.key)
 		case o.code == opPut, o.code == opAppend:
 			g.Least += int64(len(o.value))
-		case o.code == opCall && o.spec.amplifies():
-			least, most := e.amplified(t, h.valueLimit, pending)
+		case o.code == opCall && o.spec.Growth != nil:
+			e.sizes.spec = o.spec
+			least, most := o.spec.Growth(&e.sizes, o.args)
 			g.Least += least
 			g.Computed += most
 		case o.code == opCall && o.grows():
@@ -102,7 +87,8 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 		g.Least = 0
 	}
 	clear(o.args) // they are views into the entry, which may be large
-	o.key, o.value, e.ends = nil, nil, nil
+	o.key, o.value = nil, nil
+	e.sizes = Sizes{}
 	return g
 }
 
@@ -113,55 +99,50 @@ func (o *op) argumentBytes() (n int64) {
 	return n
 }
 
-// storeFactor is how much larger a stored result can be than its sources: ZUNIONSTORE of a set adds a
+// StoreFactor is how much larger a stored result can be than its sources: ZUNIONSTORE of a set adds a
 // score to each member, and a second tree.
-const storeFactor = 4
+const StoreFactor = 4
 
-// amplified returns the bounds of the growth by a call that amplifies.
-func (e *Estimator) amplified(t *store.Table, valueLimit, pending int64) (least, most int64) {
-	o, args := &e.op, e.op.args
-	switch o.spec.Name {
-	case "copy":
-		size := t.ValueBytes(args[1])
-		return size - t.ValueBytes(args[2]), size + pending
-	case "restore":
-		size := rdb.ExpandedSize(args[3])
-		return size - t.ValueBytes(args[1]), storeFactor * size
-	case "setrange", "setbit", "bitfield":
-		end := o.stringEnd(valueLimit)
-		grown := max(end-max(t.ValueBytes(args[1]), e.ends[string(args[1])]), 0)
-		if grown > smallPut {
-			if e.ends == nil {
-				e.ends = map[string]int64{}
-			}
-			e.ends[string(args[1])] = end
-		}
-		return grown, grown
-	}
-	if len(o.spec.PatternsOf(args)) > 0 { // SORT with GET can store any keys, many times
-		most = valueLimit
-	}
-	keys := o.spec.KeysOf(args)
-	for i := range keys.Len() {
-		most += storeFactor * t.ValueBytes(keys.At(i))
-	}
-	return 0, most + pending
+// Sizes is what Spec.Growth can know about the data. All numbers are bytes.
+type Sizes struct {
+	MaxValue int64 // see Call.MaxValue
+	Pending  int64 // what earlier entries that are not applied yet add at most
+
+	data *store.Table
+	spec *Spec
+	ends map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
 }
 
-// stringEnd returns the length that SETRANGE, SETBIT or BITFIELD needs; 0 if the command will fail.
-func (o *op) stringEnd(valueLimit int64) (end int64) {
-	if o.spec.Name == "bitfield" {
-		_, end, _ = parseBitField(o.args[2:], valueLimit)
-	} else if at, ok := resp.ParseInt(o.args[2]); ok && at >= 0 && at>>3 < valueLimit {
-		end = at>>3 + 1
-		if o.spec.Name == "setrange" {
-			end = at + int64(len(o.args[3]))
-		}
-	}
-	if end > valueLimit {
+// ValueBytes returns the present size of the value at key; 0 if it is absent.
+func (s *Sizes) ValueBytes(key []byte) int64 { return s.data.ValueBytes(key) }
+
+// Extend returns by how much the blob at key grows if it needs this length. A length above MaxValue
+// adds nothing, because the command will fail.
+func (s *Sizes) Extend(key []byte, length int64) int64 {
+	if length > s.MaxValue {
 		return 0
 	}
-	return end
+	grown := max(length-max(s.ValueBytes(key), s.ends[string(key)]), 0)
+	if grown > smallPut {
+		if s.ends == nil {
+			s.ends = map[string]int64{}
+		}
+		s.ends[string(key)] = length
+	}
+	return grown
+}
+
+// GrowthOfResult is Spec.Growth for a command that stores what it computes from other keys, such as
+// SUNIONSTORE.
+func GrowthOfResult(s *Sizes, args [][]byte) (least, most int64) {
+	if len(s.spec.PatternsOf(args)) > 0 { // SORT with GET can store any keys, many times
+		most = s.MaxValue
+	}
+	keys := s.spec.KeysOf(args)
+	for i := range keys.Len() {
+		most += StoreFactor * s.ValueBytes(keys.At(i))
+	}
+	return 0, most + s.Pending
 }
 
 // grows reports whether an op may add data.

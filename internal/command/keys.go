@@ -28,10 +28,10 @@ func (s *Spec) OneKey() bool { return s.LastKey == 1 && s.FindKeys == nil && s.F
 
 // ElementOf returns the argument of a request that is probably a field or member in the collection at args[1], or nil. It is a hint for prefetching.
 func (s *Spec) ElementOf(args [][]byte) []byte {
-	switch s.Name {
-	case "hget", "hset", "hsetnx", "hdel", "hexists", "hincrby", "sadd", "srem", "sismember", "zscore", "zrank", "zrevrank", "zrem":
-		return args[2]
-	case "zadd", "zincrby":
+	switch {
+	case s.Element > 0:
+		return args[s.Element]
+	case s.Element < 0:
 		return args[len(args)-1]
 	}
 	return nil

@@ -35,7 +35,8 @@ var (
 	ErrBufferLimit = &resp.Error{
 		Code: "OOM", Text: "the command needs more memory than buffer-limit has left: use fewer elements at once",
 	}
-	errGrowthLimit = &resp.Error{
+	// ErrGrowthLimit is for a command above Limits.Growth.
+	ErrGrowthLimit = &resp.Error{
 		Code: "OOM", Text: "command not allowed: its result does not fit into the memory that is left (memory-limit)",
 	}
 	// ErrWorkLimit is for a command above Limits.Work, and for those that follow it in its entry.
@@ -47,47 +48,47 @@ var (
 // Conversions into the units of Limits. They decide about log entries, so a change of any of them
 // needs a new version of the peer protocol.
 const (
-	bytesPerStep    = 64  // comparing or copying so many bytes is one step
-	elementOverhead = 32  // bytes of an element beside its content, in a reply or in the table
-	mergedBytes     = 128 // scratch memory for a member of a union or an intersection
+	BytesPerStep    = 64  // comparing or copying so many bytes is one step
+	ElementOverhead = 32  // bytes of an element beside its content, in a reply or in the table
+	MergedBytes     = 128 // scratch memory for a member of a union or an intersection
 	openKeyBytes    = 2048
 )
 
 // freeScratch is the scratch memory that a command gets without a call of its Account.
 const freeScratch = 64 << 10
 
-// stepsOf returns the work of visiting or looking up one element with n bytes.
-func stepsOf(n int) int { return 1 + n/bytesPerStep }
+// StepsOf returns the work of visiting or looking up one element with n bytes.
+func StepsOf(n int) int { return 1 + n/BytesPerStep }
 
-// bytesOf returns the size of an element for Limits.Reply and Limits.Growth.
-func bytesOf(e store.Element) int { return len(e.Key) + len(e.Value) + elementOverhead }
+// ElementBytes returns the size of an element for Limits.Reply and Limits.Growth.
+func ElementBytes(e store.Element) int { return len(e.Key) + len(e.Value) + ElementOverhead }
 
-// worked counts steps that the command has taken or will take in any case. Their number must be
+// AddWork counts steps that the command has taken or will take in any case. Their number must be
 // bounded by the size of the data. They count against the commands that follow.
-func (c *Call) worked(steps int) { c.used.Work += int64(steps) }
+func (c *Call) AddWork(steps int) { c.used.Work += int64(steps) }
 
-// mayWork counts steps that the command wants to take. If mayWork returns false, the command is
+// MayWork counts steps that the command wants to take. If mayWork returns false, the command is
 // refused, and must return without a change. Only the collections of Replace may have changed. The
 // same is true for mayGrow, mayBorrow and mayReply.
-func (c *Call) mayWork(steps int) bool {
-	c.worked(steps)
+func (c *Call) MayWork(steps int) bool {
+	c.AddWork(steps)
 	return c.within(c.used.Work, c.Limits.Work, ErrWorkLimit)
 }
 
-// mayGrow counts bytes that the command wants to add to the data.
-func (c *Call) mayGrow(bytes int) bool {
+// MayGrow counts bytes that the command wants to add to the data.
+func (c *Call) MayGrow(bytes int) bool {
 	c.used.Growth += int64(bytes)
-	return c.within(c.used.Growth, c.Limits.Growth, errGrowthLimit) && c.mayWork(stepsOf(bytes))
+	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(StepsOf(bytes))
 }
 
-// mayExtend is mayGrow for a string that gets at least this length.
-func (c *Call) mayExtend(value []byte, length int64) bool {
-	return c.mayGrow(max(int(length)-len(value), 0))
+// MayExtend is mayGrow for a string that gets at least this length.
+func (c *Call) MayExtend(value []byte, length int64) bool {
+	return c.MayGrow(max(int(length)-len(value), 0))
 }
 
-// mayBorrow counts scratch memory that the command wants to allocate. A write may also use the
+// MayBorrow counts scratch memory that the command wants to allocate. A write may also use the
 // unused part of Limits.Growth.
-func (c *Call) mayBorrow(bytes int) bool {
+func (c *Call) MayBorrow(bytes int) bool {
 	c.scratch += int64(bytes)
 	if !c.within(c.scratch-c.spareGrowth(), c.Limits.Scratch, ErrBufferLimit) {
 		return false
@@ -106,37 +107,24 @@ func (c *Call) mayBorrow(bytes int) bool {
 // spareGrowth returns the unused part of Limits.Growth.
 func (c *Call) spareGrowth() int64 { return max(c.Limits.Growth-c.used.Growth, 0) }
 
-// mayReply counts bytes of a write's reply. The write calls it before it removes or delivers
+// MayReply counts bytes of a write's reply. The write calls it before it removes or delivers
 // elements, so that no element is lost in a reply that cannot be sent.
-func (c *Call) mayReply(bytes int) bool {
+func (c *Call) MayReply(bytes int) bool {
 	c.used.Reply += int64(bytes)
-	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.mayWork(stepsOf(bytes))
+	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(StepsOf(bytes))
 }
 
-// mayReplyRange is mayReply for the elements at the places from … to-1.
-func (c *Call) mayReplyRange(all *store.Collection, from, to int) bool {
-	if c.Limits.Reply == 0 {
-		return true
-	}
-	for e := range elements(all, from, to, false) {
-		if !c.mayReply(bytesOf(e)) {
-			return false
-		}
-	}
-	return true
-}
-
-// mayCopy is mayGrow for a copy of an entry.
-func (c *Call) mayCopy(e *store.Entry) bool {
+// MayCopy is mayGrow for a copy of an entry.
+func (c *Call) MayCopy(e *store.Entry) bool {
 	if c.Limits.Growth == 0 {
 		return true
 	}
-	return eachSize(e, c.mayGrow)
+	return EachSize(e, c.MayGrow)
 }
 
-// eachSize calls f with the size of a string, or of each element of a collection, until f returns false.
-func eachSize(e *store.Entry, f func(bytes int) bool) bool {
-	if e.Kind == KindString {
+// EachSize calls f with the size of a string, or of each element of a collection, until f returns false.
+func EachSize(e *store.Entry, f func(bytes int) bool) bool {
+	if store.IsBlob(e.Kind) {
 		return f(len(e.Value))
 	}
 	var all store.Collection
@@ -146,13 +134,16 @@ func eachSize(e *store.Entry, f func(bytes int) bool) bool {
 			continue
 		}
 		for _, element := range part.From(0) {
-			if !f(bytesOf(element)) {
+			if !f(ElementBytes(element)) {
 				return false
 			}
 		}
 	}
 	return true
 }
+
+// Refused reports whether the command has exceeded a limit. It must then return without a change.
+func (c *Call) Refused() bool { return c.refusal != nil }
 
 // within refuses the command if used is above limit. It reports whether the command may continue.
 func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
@@ -169,7 +160,7 @@ func (c *Call) run(keepReply bool) {
 	if limited {
 		c.beginReply(keepReply)
 	}
-	if c.mayWork(0) { // earlier commands of the entry may have used up the limit
+	if c.MayWork(0) { // earlier commands of the entry may have used up the limit
 		c.spec.Do(c)
 	}
 	if limited {
@@ -209,7 +200,7 @@ func (c *Call) endReply(keep bool) {
 		return
 	}
 	c.used.Reply += int64(size)
-	c.worked(min(size, c.replyLimit.Bytes) / bytesPerStep)
+	c.AddWork(min(size, c.replyLimit.Bytes) / BytesPerStep)
 	switch {
 	case complete, c.refusal != nil:
 	case size > c.replyLimit.Bytes:
@@ -232,8 +223,9 @@ func (s *Spec) NeedsLimits(args [][]byte) bool {
 }
 
 // Values of Spec.Unbounded.
-func always([][]byte) bool         { return true }
-func withCount(args [][]byte) bool { return len(args) > 2 }
+func AlwaysUnbounded([][]byte) bool { return true }
+
+func UnboundedWithCount(args [][]byte) bool { return len(args) > 2 }
 
 // limitsBytes is the size of the limits at the end of an entry: the four fields of Limits, packed.
 const limitsBytes = 8

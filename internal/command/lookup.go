@@ -2,7 +2,6 @@ package command
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math/bits"
 	"strings"
 
@@ -19,7 +18,7 @@ type packedName struct{ head, tail uint64 }
 const lowerCase = 0x2020202020202020
 
 // pack packs a name of 1 to maxName bytes. Setting bit 5 of each byte makes letters lower case; it also
-// changes other bytes, but no other byte becomes a letter. An underscore becomes DEL, which no client sends.
+// changes other bytes, but no other byte becomes a letter. So DEL stands for an underscore, and byte 14 for a dot. No client sends them.
 func pack(name []byte) packedName {
 	switch n := len(name); {
 	case n >= 8:
@@ -46,24 +45,22 @@ type namePlace struct {
 	spec *Spec
 }
 
-func newNameIndex(specs []*Spec) *nameIndex {
+func newNameIndex(names int) *nameIndex {
 	size := 1
-	for size < 8*len(specs) {
+	for size < 8*names {
 		size *= 2
 	}
-	x := &nameIndex{shift: uint(64 - bits.TrailingZeros(uint(size))), places: make([]namePlace, size)}
-	for _, s := range specs {
-		if x.find([]byte(s.Name)) != nil {
-			panic(fmt.Sprintf("command: duplicate %s in the table", s.Name))
-		}
-		if len(s.Name) > maxName {
-			x.long = append(x.long, s)
-			continue
-		}
-		name := pack([]byte(s.Name))
-		*x.place(name, len(s.Name)) = namePlace{name, len(s.Name), s}
+	return &nameIndex{shift: uint(64 - bits.TrailingZeros(uint(size))), places: make([]namePlace, size)}
+}
+
+// add adds a command whose name is new.
+func (x *nameIndex) add(s *Spec) {
+	if len(s.Name) > maxName {
+		x.long = append(x.long, s)
+		return
 	}
-	return x
+	name := pack([]byte(s.Name))
+	*x.place(name, len(s.Name)) = namePlace{name, len(s.Name), s}
 }
 
 // place returns the place of a name, or the free place where it belongs.

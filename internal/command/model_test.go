@@ -372,7 +372,7 @@ func TestFingerprint_SeesEveryDifference(t *testing.T) {
 		"bytes moved":     {AppendPut(nil, []byte("a1"), nil, PutOp{}), 1, 1, 0},
 		"swapped":         {AppendPut(AppendPut(nil, []byte("a"), []byte("2"), PutOp{ExpireAt: 100}), []byte("b"), []byte("1"), PutOp{}), 2, 1, 0},
 	} {
-		x := newExecutor(t, 2)
+		x := newMachine(t)
 		entry := append(append(Begin(nil), base...), ops.more...)
 		SetCount(entry, 2+ops.n)
 		if err := theTable.Apply(x.table, ops.index, entry, nil); err != nil {

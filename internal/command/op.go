@@ -146,7 +146,7 @@ func AppendPut(dst, key, value []byte, o PutOp) []byte {
 	if flags&IfVersion != 0 {
 		dst = binary.LittleEndian.AppendUint64(dst, o.IfVersion)
 	}
-	return appendBytes(dst, value)
+	return AppendBytes(dst, value)
 }
 
 // AppendDelete appends an op that removes key.
@@ -171,7 +171,7 @@ func AppendIncr(dst, key []byte, delta int64, o IncrOp) []byte {
 // AppendAppend appends an op that adds tail to the end of the value at key.
 func AppendAppend(dst, key, tail []byte) []byte {
 	dst = appendKey(dst, opAppend, 0, key)
-	return appendBytes(dst, tail)
+	return AppendBytes(dst, tail)
 }
 
 // AppendExpire appends an op that sets the expiry of key, in unix ms. If at is not after the entry's stamp,
@@ -219,7 +219,7 @@ func AppendCall(dst []byte, args [][]byte) []byte {
 	dst = append(dst, opCall, 0)
 	dst = binary.AppendUvarint(dst, uint64(len(args)))
 	for _, arg := range args {
-		dst = appendBytes(dst, arg)
+		dst = AppendBytes(dst, arg)
 	}
 	return dst
 }
@@ -241,7 +241,7 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 	}
 	dst = appendKey(dst, opStore, flags, key)
 	dst = append(appendExpiry(dst, expireAt), kind)
-	return appendBytes(dst, value)
+	return AppendBytes(dst, value)
 }
 
 // AppendOnce appends an op that changes nothing. Nothing of the entry is executed if the group has already executed this write of the
@@ -253,12 +253,12 @@ func AppendOnce(dst []byte, s Session, reply []byte) []byte {
 		flags = onceCut
 	}
 	dst = s.append(append(dst, opOnce, byte(flags)))
-	return appendBytes(dst, reply)
+	return AppendBytes(dst, reply)
 }
 
 func appendKey(dst []byte, code byte, flags OpFlags, key []byte) []byte {
 	dst = append(dst, code, byte(flags))
-	return appendBytes(dst, key)
+	return AppendBytes(dst, key)
 }
 
 func appendExpiry(dst []byte, at int64) []byte {
@@ -272,7 +272,7 @@ func appendNumber(dst []byte, n int64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(n))
 }
 
-func appendBytes(dst, b []byte) []byte {
+func AppendBytes(dst, b []byte) []byte {
 	if len(b) < 0x80 {
 		dst = append(dst, byte(len(b)))
 	} else {
@@ -319,15 +319,15 @@ func (o *op) decode(b []byte) (rest []byte, err error) {
 	o.code, o.flags = b[0], OpFlags(b[1])
 	b = b[2:]
 	if o.code == 0 || int(o.code) >= len(formats) {
-		return nil, fmt.Errorf("operation %d is unknown to this version: run the version that wrote it, or a newer one", o.code)
+		return nil, fmt.Errorf("operation %d is unknown to this version: %s", o.code, runNewer)
 	}
 	format := &formats[o.code]
 	if unknown := o.flags &^ format.flags; unknown != 0 {
-		return nil, fmt.Errorf("operation %d has flags %#x unknown to this version: run the version that wrote it, or a newer one", o.code, uint8(unknown))
+		return nil, fmt.Errorf("operation %d has flags %#x unknown to this version: %s", o.code, uint8(unknown), runNewer)
 	}
 	ok, has := true, format.fields
 	if has&hasKey != 0 {
-		o.key, b, ok = cutBytes(b)
+		o.key, b, ok = CutBytes(b)
 	}
 	o.expireAt = 0
 	if o.flags != 0 { // few have any
@@ -348,6 +348,9 @@ func (o *op) decode(b []byte) (rest []byte, err error) {
 	if has&hasKind != 0 && ok {
 		if ok = len(b) > 0; ok {
 			o.kind, b = b[0], b[1:]
+			if o.commands != nil && o.commands.TypeOf(o.kind) == nil {
+				return nil, fmt.Errorf("values of kind %d are unknown to this version: %s", o.kind, runNewer)
+			}
 		}
 	}
 	if ok {
@@ -355,7 +358,7 @@ func (o *op) decode(b []byte) (rest []byte, err error) {
 		case hasArgs:
 			return o.decodeArgs(b)
 		case hasValue:
-			o.value, b, ok = cutBytes(b)
+			o.value, b, ok = CutBytes(b)
 		case hasDelta:
 			o.delta, b, ok = cutInt(b)
 		case hasTime:
@@ -376,7 +379,7 @@ func (o *op) decodeArgs(b []byte) (rest []byte, err error) {
 	}
 	b, o.args = b[size:], o.args[:0]
 	for range n {
-		arg, rest, ok := cutBytes(b)
+		arg, rest, ok := CutBytes(b)
 		if !ok {
 			return nil, errShortOp
 		}
@@ -387,16 +390,19 @@ func (o *op) decodeArgs(b []byte) (rest []byte, err error) {
 	}
 	o.spec, err = o.commands.Resolve(o.args)
 	if err != nil || o.spec.Do == nil {
-		return nil, fmt.Errorf("the command %.32q is unknown to this version: run the version that wrote it, or a newer one", o.args[0])
+		return nil, fmt.Errorf("the command %.32q is unknown to this version: %s", o.args[0], runNewer)
 	}
 	return b, nil
 }
 
+// runNewer ends the errors for entries that a newer version has written.
+const runNewer = "run the version that wrote it, or a newer one"
+
 var errShortOp = errors.New("an operation is cut short")
 
-// cutBytes reads a length and that many bytes from the start of b. It compares the length as an unsigned
+// CutBytes reads a length and that many bytes from the start of b. It compares the length as an unsigned
 // 64-bit number before any conversion.
-func cutBytes(b []byte) (v, rest []byte, ok bool) {
+func CutBytes(b []byte) (v, rest []byte, ok bool) {
 	if len(b) > 0 && b[0] < 0x80 {
 		n := int(b[0])
 		if len(b)-1 < n {

@@ -168,7 +168,7 @@ func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 		{"huge key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
 		{"endless key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
 	} {
-		x := newExecutor(t, 2)
+		x := newMachine(t)
 		err := theTable.Apply(x.table, 42, c.entry, nil)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "entry 42") {
 			t.Errorf("%s: %v", c.name, err)

@@ -1,6 +1,8 @@
 package command
 
-import "github.com/prakashpandey/vegadb/internal/protocol/wire"
+import (
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
 
 // ResultKind is the type of the value in a Result.
 type ResultKind uint8

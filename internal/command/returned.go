@@ -1,6 +1,8 @@
 package command
 
-import "github.com/prakashpandey/vegadb/internal/storage/store"
+import (
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
 
 // returnsData reports whether the result of an op can contain stored values. The result of any
 // other op is at most a few times as large as its request.
@@ -11,12 +13,7 @@ func (o *op) returnsData() bool {
 	case opPut, opDelete, opExpire, opPersist:
 		return o.flags&ReturnOld != 0
 	case opCall:
-		switch o.spec.Name {
-		case "lpop", "rpop", "lmpop", "lmove", "rpoplpush", "blpop", "brpop", "blmpop", "blmove", "brpoplpush",
-			"spop", "zpopmin", "zpopmax", "zmpop", "bzpopmin", "bzpopmax", "bzmpop",
-			"hgetdel", "hgetex", "xreadgroup", "xclaim", "xautoclaim":
-			return true
-		}
+		return o.spec.ReturnsData
 	}
 	return false
 }

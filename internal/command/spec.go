@@ -1,6 +1,7 @@
 package command
 
 import (
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -70,9 +71,9 @@ type Spec struct {
 	Since      string // the Redis version that introduced the command
 	Summary    string
 	Complexity string
-	Syntax     string   // the arguments, see syntax.go
-	Args       []ArgDoc // Syntax, parsed
-	Categories string   // ACL categories that cannot be derived from flags and group
+	Syntax     string       // the arguments, see syntax.go
+	Args       []syntax.Arg // Syntax, parsed
+	Categories string       // ACL categories that cannot be derived from flags and group
 	Tips       []string
 
 	Kind  Kind
@@ -92,6 +93,39 @@ type Spec struct {
 	// ShortRead marks a read that opens no collection, and replies with a few bytes or with one call
 	// of Call.ReplyValue. Call.Read then skips most of its work. Example: GET.
 	ShortRead bool
+
+	// PeerVersion is the first version of the peer protocol whose nodes can apply the command; 0: all
+	// can. PeerVersionOf raises it for some requests, and may be nil. See Table.PeerVersion.
+	PeerVersion   int
+	PeerVersionOf func(t *Table, args [][]byte) int
+
+	// Events are the names of the keyspace events for the first key and for the other keys. "" means
+	// Name; see also Silent. EventOf replaces them if they depend on the arguments; its place is 0 or 1.
+	Events  [2]string
+	EventOf func(args [][]byte, keys *KeyList, place int) string
+	// GenericEvents gives the events the class g, and not that of the value's type. Example: RENAME.
+	GenericEvents bool
+
+	// ReturnsData marks a write whose reply can contain stored values, such as LPOP. All replicas
+	// must agree on it: see Applier.ReturnedBytes.
+	ReturnsData bool
+
+	// Element is the place of the argument that is probably a field or member of the first key; -1:
+	// the last one, 0: none. It is a hint for prefetching.
+	Element int
+
+	// Growth is for a command that can add far more data than its request has, such as COPY. It
+	// returns the bytes that the request will add at least, and at most.
+	Growth func(s *Sizes, args [][]byte) (least, most int64)
+
+	// MayBeLong reports whether args[i] is exempt from the limits on keys and values, and CheckSize
+	// checks such an argument instead. See Validate. Both may be nil.
+	MayBeLong func(i int) bool
+	CheckSize func(args [][]byte, maxValue int64) error
+
+	// TargetDatabase returns the database of the second key, if the request names one: COPY a b DB 3.
+	// May be nil.
+	TargetDatabase func(args [][]byte) (db int, ok bool)
 
 	// Unbounded overrides the flags in NeedsLimits. Example: LPOP has FlagFast, but can return a whole list. May be nil.
 	Unbounded func(args [][]byte) bool
@@ -121,6 +155,9 @@ type Spec struct {
 
 	// Reply renders the result of a KindWrite command without Merge.
 	Reply func(w *resp.Writer, r *Result, mode uint8)
+
+	table      *Table
+	categories []string
 }
 
 // FullName returns the name with its container, for example "client|list".
@@ -173,4 +210,17 @@ func (t *Table) Resolve(args [][]byte) (*Spec, error) {
 		return s.Variant, nil
 	}
 	return s, nil
+}
+
+// encodeCall is Encode for commands of Spec.Do.
+func encodeCall(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return AppendCall(dst, args), nil
+}
+
+// HelpSubcommand returns the HELP subcommand that every container has. WriteHelp renders its reply.
+func HelpSubcommand(since string) *Spec {
+	return &Spec{
+		Name: "help", Arity: 2, Flags: FlagLoading | FlagStale, Since: since, Complexity: "O(1)",
+		Summary: "Lists the subcommands.",
+	}
 }

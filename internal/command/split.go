@@ -1,6 +1,8 @@
 package command
 
-import "bytes"
+import (
+	"bytes"
+)
 
 // Split is the order to a partition to give the slots from At on to a new partition. Package replica describes it.
 type Split struct {

@@ -14,36 +14,24 @@ type Step struct {
 // RecordSteps makes the next calls of Apply append the steps of their commands to steps. nil ends this.
 func (a *Applier) RecordSteps(steps *[]Step) { a.call.steps = steps }
 
-// step records a step whose key is its first argument.
-func (c *Call) step(name string, key, arg []byte) {
+// RecordStep records a step whose key is its first argument.
+func (c *Call) RecordStep(name string, key, arg []byte) {
 	if c.steps != nil {
-		c.stepOf(key, [][]byte{[]byte(name), key, arg})
+		c.RecordCommand(key, [][]byte{[]byte(name), key, arg})
 	}
 }
 
-// stepCount is step for a command that removes n elements.
-func (c *Call) stepCount(name string, key []byte, n int64) {
+// RecordRemoval is step for a command that removes n elements.
+func (c *Call) RecordRemoval(name string, key []byte, n int64) {
 	if c.steps != nil {
-		c.step(name, key, strconv.AppendInt(nil, n, 10))
+		c.RecordStep(name, key, strconv.AppendInt(nil, n, 10))
 	}
 }
 
-func (c *Call) stepOf(key []byte, args [][]byte) {
+// RecordsSteps reports whether the command's steps are wanted.
+func (c *Call) RecordsSteps() bool { return c.steps != nil }
+
+// RecordCommand records any command as a step. RecordsSteps must be true.
+func (c *Call) RecordCommand(key []byte, args [][]byte) {
 	*c.steps = append(*c.steps, Step{key, AppendCall(Begin(nil), args)})
-}
-
-// command returns the name of a command for this end. Example: "lpop" for "pop".
-func (end listEnd) command(verb string) string {
-	if end == left {
-		return "l" + verb
-	}
-	return "r" + verb
-}
-
-// popCommand returns the name of the command that removes members at this end.
-func (end sortedEnd) popCommand() string {
-	if end == lowest {
-		return "zpopmin"
-	}
-	return "zpopmax"
 }

@@ -1,94 +1,151 @@
 package command
 
-import "fmt"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
-// Table holds all commands. It never changes, so all goroutines may share it. Package types builds it.
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Table holds all commands and data types. It never changes, so all goroutines may share it.
+// Package types builds it.
 type Table struct {
-	commands []*Spec // top-level commands
-	byID     []*Spec // commands and subcommands
-	index    *nameIndex
+	commands   []*Spec // without subcommands
+	byID       []*Spec // commands and subcommands
+	index      *nameIndex
+	types      []*Type
+	byKind     [store.Kinds]*Type
+	groups     []Group
+	categories []string
 }
 
-// NewTable checks the specs and computes the derived fields. An invalid spec is a programming error; every
-// test of this package finds it.
-func NewTable(groups ...[]*Spec) *Table {
-	t := &Table{}
-	for _, group := range groups {
-		for _, s := range group {
-			t.commands = append(t.commands, s)
-			t.add(s)
-			for _, sub := range s.Subs {
-				sub.Parent = s
-				t.add(sub)
+// NewTable checks the types and the other commands, and computes their derived fields. The table
+// owns them from then on.
+func NewTable(types []*Type, others ...Family) (*Table, error) {
+	t := &Table{types: types, categories: redisCategories()}
+	var families []Family
+	for _, typ := range types {
+		if err := t.addType(typ); err != nil {
+			return nil, fmt.Errorf("command: %w", err)
+		}
+		families = append(families, typ.Family)
+	}
+	for _, family := range append(families, others...) {
+		t.commands = append(t.commands, family.Commands...)
+		for _, g := range family.Groups {
+			t.groups = append(t.groups, g)
+			if g.Category != "" && !slices.Contains(t.categories, g.Category) {
+				t.categories = append(t.categories, g.Category)
 			}
 		}
 	}
-	t.index = newNameIndex(t.commands)
-	return t
+	t.index = newNameIndex(len(t.commands))
+	for _, s := range t.commands {
+		if err := t.addCommand(s); err != nil {
+			return nil, fmt.Errorf("command: %s: %w", s.Name, err)
+		}
+	}
+	return t, nil
 }
 
-func (t *Table) add(s *Spec) {
+// Groups returns the groups of commands in the order of the documentation. The slice must not be
+// changed.
+func (t *Table) Groups() []Group { return t.groups }
+
+func (t *Table) addType(typ *Type) error {
+	if err := typ.check(); err != nil {
+		return err
+	}
+	if other := t.byKind[typ.Kind]; other != nil {
+		return fmt.Errorf("types %q and %q have the same Kind", other.Name, typ.Name)
+	}
+	t.byKind[typ.Kind] = typ
+	for _, s := range typ.Commands {
+		s.PeerVersion = max(s.PeerVersion, typ.PeerVersion)
+	}
+	return nil
+}
+
+func (t *Table) addCommand(s *Spec) error {
+	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz_.") != "" {
+		return errors.New("a name consists of lower-case letters, underscores and dots")
+	}
+	if t.index.find([]byte(s.Name)) != nil {
+		return errors.New("the table has this name twice")
+	}
+	t.index.add(s)
+	if err := t.add(s); err != nil {
+		return err
+	}
+	for _, sub := range s.Subs {
+		sub.Parent, sub.Group = s, s.Group
+		sub.Categories = cmp.Or(sub.Categories, s.Categories)
+		sub.PeerVersion = max(sub.PeerVersion, s.PeerVersion)
+		if err := t.add(sub); err != nil {
+			return fmt.Errorf("%s: %w", sub.Name, err)
+		}
+	}
+	return nil
+}
+
+// add gives a command or subcommand its ID and its derived fields.
+func (t *Table) add(s *Spec) (err error) {
+	at := slices.IndexFunc(t.groups, func(g Group) bool { return g.Name == s.Group })
+	if at < 0 {
+		return fmt.Errorf("no family declares the group %q", s.Group)
+	}
 	s.ID = uint16(len(t.byID))
 	t.byID = append(t.byID, s)
-	s.derive()
+	t.derive(s, t.groups[at])
 	if v := s.Variant; v != nil {
-		v.ID, v.Name, v.Arity, v.Group = s.ID, s.Name, s.Arity, s.Group
-		v.derive()
+		v.ID, v.Name = s.ID, s.Name
+		v.Arity, v.Group = s.Arity, s.Group
+		v.PeerVersion = s.PeerVersion
+		t.derive(v, t.groups[at])
+	}
+	s.Args, err = syntax.Parse(s.Syntax)
+	if err != nil {
+		return fmt.Errorf("syntax: %w", err)
+	}
+	return s.check()
+}
+
+// derive computes how a command is executed, its usual keys, and who may run it.
+func (t *Table) derive(s *Spec, group Group) {
+	s.table = t
+	switch {
+	case s.Do == nil:
+	case s.Flags&FlagWrite == 0:
+		s.Kind = KindRead
+	default:
+		s.Kind = KindWrite
+		s.Encode, s.Reply = encodeCall, replyCall
+	}
+	if s.KeyFlags != "" && s.FirstKey == 0 && s.FindKeys == nil { // one key, the first argument
+		s.FirstKey, s.LastKey, s.KeyStep = 1, 1, 1
 	}
 	if s.Merge != MergeNone {
 		s.LastKey = -1
 	}
-	if s.Parent != nil {
-		s.Group = s.Parent.Group
-		if s.Categories == "" {
-			s.Categories = s.Parent.Categories
-		}
-	}
+	s.categories = t.categoriesOf(s, group)
 	s.Access = s.deriveAccess()
-	if s.Variant != nil {
-		s.Variant.Access = s.Variant.deriveAccess()
-	}
-	args, err := parseSyntax(s.Syntax)
-	if err != nil {
-		panic(fmt.Sprintf("command: syntax of %s: %v", s.FullName(), err))
-	}
-	s.Args = args
-	if err := s.check(); err != nil {
-		panic(fmt.Sprintf("command: %s: %v", s.FullName(), err))
-	}
-}
-
-// derive computes how a command is executed, and the usual keys.
-func (s *Spec) derive() {
-	if s.Do != nil {
-		if s.Kind = KindRead; s.Flags&FlagWrite != 0 {
-			s.Kind, s.Encode, s.Reply = KindWrite, encodeCall, replyCall
-		}
-	}
-	if s.KeyFlags != "" && s.FirstKey == 0 && s.FindKeys == nil { // the usual case: one key, first argument
-		s.FirstKey, s.LastKey, s.KeyStep = 1, 1, 1
-	}
 }
 
 func (s *Spec) check() error {
-	if s.Parent == nil {
-		if s.Name == "" {
-			return fmt.Errorf("a command has a name")
-		}
-		for _, c := range s.Name {
-			if (c < 'a' || c > 'z') && c != '_' {
-				return fmt.Errorf("a name consists of lower-case letters and underscores")
-			}
-		}
-	}
+	hasKey := s.KeyFlags != ""
 	switch s.Kind {
 	case KindRead:
-		if s.Read == nil && s.Do == nil || s.KeyFlags == "" || s.Flags&FlagReadOnly == 0 {
-			return fmt.Errorf("a read has a key, a Read function and FlagReadOnly")
+		if s.Do == nil || !hasKey || s.Flags&FlagReadOnly == 0 {
+			return errors.New("a read has a key, a function Do and FlagReadOnly")
 		}
 	case KindWrite:
-		if s.Encode == nil || s.KeyFlags == "" || s.Flags&FlagWrite == 0 || (s.Reply == nil) != (s.Merge != MergeNone) {
-			return fmt.Errorf("a write has a key, an Encode function, FlagWrite, and Reply or Merge")
+		replies := (s.Reply == nil) == (s.Merge != MergeNone)
+		if s.Encode == nil || !hasKey || s.Flags&FlagWrite == 0 || !replies {
+			return errors.New("a write has a key, a function Encode, FlagWrite, and Reply or Merge")
 		}
 	}
 	return nil

@@ -39,18 +39,15 @@ func (s *Spec) Validate(args [][]byte, maxValue int64) error {
 			return err
 		}
 	}
-	if s.Name == "restore" && s.Parent == nil {
-		return CheckPayload(args[3], maxValue)
+	if s.CheckSize != nil {
+		return s.CheckSize(args, maxValue)
 	}
 	return nil
 }
 
 // checkLong checks the length of args[i].
 func (s *Spec) checkLong(args [][]byte, i int, maxValue int64) error {
-	switch {
-	case s.Name == "del", s.Name == "unlink", i == 1 && (s.Name == "rename" || s.Name == "renamenx"):
-		return nil // older versions have accepted longer keys, and these commands remove them
-	case s.Name == "restore" && i == 3:
+	if s.MayBeLong != nil && s.MayBeLong(i) {
 		return nil
 	}
 	keys := s.KeysOf(args)

@@ -27,6 +27,7 @@ import (
 // Nothing is on disk until the whole file was read and its checksum was right. A crash while snapshots are written is noticed at the next start:
 // see datadir.Dir.BeginImport.
 type importer struct {
+	commands *command.Table
 	*disk
 	file       string
 	partitions []*Partition
@@ -50,7 +51,8 @@ const writersPerCPU = 2
 
 func (n *Node) importer() *importer {
 	return &importer{
-		disk: &n.disk, file: n.opts.Import, partitions: n.present(), slots: n.slots.Load(), newTable: n.newTable, memory: n.memory, files: n.files,
+		commands: n.opts.Commands,
+		disk:     &n.disk, file: n.opts.Import, partitions: n.present(), slots: n.slots.Load(), newTable: n.newTable, memory: n.memory, files: n.files,
 		progress: &n.progress, logger: n.logger, now: n.Now(), workers: runtime.GOMAXPROCS(0),
 		maxValue: cmp.Or(n.opts.MaxValueBytes, command.MaxValueBytes),
 	}

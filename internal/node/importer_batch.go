@@ -48,7 +48,7 @@ func (i *importer) storeAll(ctx context.Context, r *rdb.Reader, size int64) (key
 	var all sync.WaitGroup
 	for range i.workers {
 		all.Go(func() {
-			w := importWorker{importer: i}
+			w := importWorker{importer: i, tables: command.NewImporter(i.commands)}
 			for b := range full {
 				if err := w.store(b); err != nil {
 					cancel(err)
@@ -126,7 +126,7 @@ func (b *importBatch) reset() {
 type importWorker struct {
 	*importer
 	values rdb.Restorer
-	tables command.Importer
+	tables *command.Importer
 	ahead  store.Prefetcher
 	places [32]importPlace
 }
@@ -156,10 +156,13 @@ func (w *importWorker) store(b *importBatch) error {
 			if err == nil { // a backup could not be restored otherwise
 				err = cmp.Or(command.CheckKey(p.key), command.CheckValue(v, w.maxValue))
 			}
+			if err == nil {
+				m := store.Meta{Version: importIndex, ExpireAt: k.expireAt}
+				err = w.tables.Store(b.table, p.hash, p.key, v, m, w.now)
+			}
 			if err != nil {
 				return fmt.Errorf("at byte %d: key %.64q: %w", k.offset, p.key, err)
 			}
-			w.tables.Store(b.table, p.hash, p.key, v, k.expireAt, w.now, importIndex)
 		}
 	}
 	if w.memory.Over() {

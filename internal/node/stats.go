@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -50,8 +48,8 @@ func (n *Node) Stats() Stats {
 		table := p.Table.Stats()
 		st.Keys += int64(table.Entries)
 		st.Expiring += int64(table.Expiring)
-		for kind, keys := range table.Kinds[:store.KindStream+1] {
-			st.Types[command.TypeName(uint8(kind))] += int64(keys)
+		for _, typ := range n.opts.Commands.Types() {
+			st.Types[typ.Name] += int64(table.Kinds[typ.Kind])
 		}
 	}
 	st.Watched, st.WatchBytes = n.watchStats()

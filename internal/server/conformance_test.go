@@ -10,15 +10,16 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 )
 
-// TestConformance_SessionsAnswerAsRedisDoes puts the conformance cases of package command to
+// TestConformance_SessionsAnswerAsRedisDoes puts the conformance cases of package types to
 // sessions of nodes that keep their data in each way.
 func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
 	t.Parallel()
 	for name, o := range policies() {
 		t.Run(name, func(t *testing.T) {
-			datadriven.Walk(t, "../command/testdata/conformance", func(t *testing.T, path string) {
+			commandtest.WalkConformance(t, "../types", func(t *testing.T, path string) {
 				conns := [2]*testConn{}
 				for i := range conns {
 					if o.fs != nil {

@@ -21,8 +21,8 @@ func (s *keyspace) storeKeys(spec *command.Spec, args [][]byte) {
 	if s.database == 0 && spec.LastKey == 1 && spec.FindKeys == nil && database.Plain(args[1]) {
 		return // the usual case: one key
 	}
-	if spec.Name == "copy" {
-		if db, ok := command.CopyDatabase(args); ok {
+	if spec.TargetDatabase != nil {
+		if db, ok := spec.TargetDatabase(args); ok {
 			args[2] = database.AppendKey(nil, db, args[2])
 			args[1] = database.AppendKey(nil, s.database, args[1])
 			return

@@ -105,9 +105,11 @@ func (s *forwarding) scanCommand(spec *command.Spec, args [][]byte, o scanArgs) 
 	walk, partitions := s.walk(o.Pattern), s.slots().Len()
 	wanted := true
 	if o.Kind != nil {
-		var kind uint8
-		kind, wanted = command.KindOf(o.Kind)
-		walk.flags = wire.ScanOfKind(kind)
+		typ := s.srv.table.TypeNamed(o.Kind)
+		wanted = typ != nil
+		if wanted {
+			walk.flags = wire.ScanOfKind(typ.Kind)
+		}
 	}
 	s.async(spec, args, func(ctx context.Context, w *resp.Writer) error {
 		keys, n, next := resp.Writer{Proto: w.Proto}, 0, o.Cursor

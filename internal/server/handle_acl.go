@@ -113,7 +113,7 @@ func handleACLGetUser(s *respSession, _ *command.Spec, args [][]byte) {
 }
 
 func handleACLCat(s *respSession, _ *command.Spec, args [][]byte) {
-	names := command.CategoryNames()
+	names := s.srv.table.Categories()
 	if len(args) > 2 {
 		var known bool
 		if names, known = s.srv.table.NamesInCategory(strings.ToLower(string(args[2]))); !known {

@@ -71,7 +71,7 @@ func handleScan(s *respSession, spec *command.Spec, args [][]byte) {
 		return
 	}
 	l := s.listing()
-	keys := keyList{now: s.now, db: s.database, user: s.login.user, pattern: o.Glob, kind: o.Kind}
+	keys := keyList{now: s.now, db: s.database, user: s.login.user, pattern: o.Glob, kind: o.Kind, table: s.srv.table}
 	next := keys.page(o, func(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 		return s.srv.scan(only, cursor, limit, l.has, visit)
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/catalog"
 )
 
 // handler executes a command of kind KindServer. It writes the reply to s.w, or starts an asynchronous
@@ -61,7 +62,7 @@ func newHandlers(table *command.Table, hasNode bool) handlers {
 			h[id] = named[name]
 			delete(named, name)
 		case spec.Parent != nil && spec.Name == "help":
-			h[id] = func(s *respSession, spec *command.Spec, _ [][]byte) { command.WriteHelp(&s.w, spec.Parent) }
+			h[id] = func(s *respSession, spec *command.Spec, _ [][]byte) { catalog.WriteHelp(&s.w, spec.Parent) }
 		case spec.Parent != nil && spec.Parent.Name == "command", len(spec.Subs) > 0:
 			h[id] = handleCommand
 		default:
@@ -77,6 +78,6 @@ func newHandlers(table *command.Table, hasNode bool) handlers {
 // handleCommand executes COMMAND. Its reply grows by kilobytes with each name in the request.
 func handleCommand(s *respSession, _ *command.Spec, args [][]byte) {
 	beginReply(&s.w, &s.multi.limit, s.srv.live.Current().OutputLimit, payer{s.Session})
-	s.srv.table.WriteCommand(&s.w, args)
+	catalog.WriteCommand(s.srv.table, &s.w, args)
 	endReply(&s.w, &s.multi.limit)
 }

@@ -13,7 +13,8 @@ import (
 // keyList collects the keys for a client's SCAN or KEYS. It copies keys while their table's stripe is
 // locked, and compares them with the pattern after that. So a slow comparison does not block other clients.
 type keyList struct {
-	now     int64 // unix ms
+	table   *command.Table // only needed with kind
+	now     int64          // unix ms
 	db      int
 	user    *auth.User
 	pattern *command.Pattern
@@ -35,7 +36,7 @@ const keyStep = 64
 func (l *keyList) visit(e *store.Entry) {
 	db, key := database.Split(e.Key)
 	if db != l.db || command.Expired(e.ExpireAt, l.now) || !l.user.AllowsKey(e.Key) || !l.pattern.MayMatch(key) ||
-		l.kind != nil && !strings.EqualFold(string(l.kind), command.TypeName(e.Kind)) {
+		l.kind != nil && !strings.EqualFold(string(l.kind), l.table.TypeName(e.Kind)) {
 		return
 	}
 	l.buf = append(l.buf, key...)

@@ -66,7 +66,7 @@ func (s *nativeSession) scan(req *wire.Request, w *wait) error {
 		case !keysOnly && e.Kind != command.KindString:
 			var payload []byte
 			if req.OpFlags&wire.ScanNoLarge == 0 || !isLarge(e) {
-				payload = command.Dump(e)
+				payload = s.srv.table.Dump(e)
 			}
 			if full = len(buf)+scanEntryBytes(e, true)+len(payload) > most; full {
 				return

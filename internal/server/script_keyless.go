@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/catalog"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
@@ -32,7 +33,7 @@ func (d *scriptData) answer(spec *command.Spec, args [][]byte) error {
 		return errMove(args)
 	case "command", "command|count", "command|docs", "command|getkeys", "command|getkeysandflags", "command|info", "command|list":
 		beginReply(&d.w, &d.limit, d.replyRoom(), jobPayer{&d.memory})
-		d.srv.table.WriteCommand(&d.w, args)
+		catalog.WriteCommand(d.srv.table, &d.w, args)
 		endReply(&d.w, &d.limit)
 	case "lastsave":
 		d.w.Int(d.srv.lastSaveUnix())

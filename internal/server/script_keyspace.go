@@ -105,7 +105,7 @@ func (d *scriptData) walk(only *store.Filter, cursor uint64, limit int, visit fu
 }
 
 func (d *scriptData) newKeyList(pattern *command.Pattern, kind []byte) *keyList {
-	return &keyList{now: d.now, db: d.database, user: cmp.Or(d.user, auth.Everybody()), pattern: pattern, kind: kind}
+	return &keyList{now: d.now, db: d.database, user: cmp.Or(d.user, auth.Everybody()), pattern: pattern, kind: kind, table: d.srv.table}
 }
 
 func (d *scriptData) listKeys(args [][]byte) error {

@@ -1,13 +1,38 @@
-// Package types lists the data types, and builds the table of all commands from them.
 package types
 
 import (
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/types/hash"
+	"github.com/prakashpandey/vegadb/internal/types/keys"
+	"github.com/prakashpandey/vegadb/internal/types/list"
+	"github.com/prakashpandey/vegadb/internal/types/set"
+	"github.com/prakashpandey/vegadb/internal/types/stream"
+	"github.com/prakashpandey/vegadb/internal/types/strings"
+	"github.com/prakashpandey/vegadb/internal/types/zset"
 )
 
-// Table returns the table of all commands. Each call returns the same table.
+// all lists the data types, in the order of the documentation.
+func all() []*command.Type {
+	return []*command.Type{
+		strings.Type(),
+		hash.Type(),
+		list.Type(),
+		set.Type(),
+		zset.Type(),
+		stream.Type(),
+	}
+}
+
+// Table returns the table of all commands and types. Each call returns the same table.
 func Table() *command.Table { return table() }
 
-var table = sync.OnceValue(func() *command.Table { return command.NewTable(command.AllCommands()...) })
+var table = sync.OnceValue(func() *command.Table {
+	t, err := command.NewTable(all(), keys.Commands(), catalog.Commands())
+	if err != nil {
+		panic(err) // a programming error, which every test finds
+	}
+	return t
+})

@@ -40,9 +40,9 @@
 // # Versions
 //
 // This package reads all types that Redis 2 to 8 and Valkey 7.2 to 9 write, except arrays and those of
-// modules, and writes only types that Redis 7.0 and later
+// unknown modules (module.go), and writes only types that Redis 7.0 and later
 // can read (hashes with fields that expire: Redis 7.4). From type 22 on, the meaning depends on the program, which the signature names.
-// A Reader goes on after an array or the value of a module; only decoding it fails.
+// A Reader goes on after an array or the value of such a module; only decoding it fails.
 //
 // # Left out
 //

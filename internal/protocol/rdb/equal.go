@@ -13,6 +13,8 @@ func (v *Value) Equal(w *Value) bool {
 		return false
 	case v.Type == String:
 		return bytes.Equal(withoutCount(v.Text), withoutCount(w.Text))
+	case v.Type == Module:
+		return v.Module.equal(w.Module)
 	case v.Type == StreamType:
 		return v.Stream.equal(w.Stream)
 	}

@@ -86,29 +86,6 @@ func (d *decoder) skipArray() {
 	}
 }
 
-// moduleItems has the shape of each kind of item that a module can write: signed and unsigned integer, float, double, string.
-const moduleItems = "ll48t"
-
-func (d *decoder) skipModuleData() {
-	for kind := d.length(); kind != 0; kind = d.length() {
-		if kind > uint64(len(moduleItems)) {
-			d.fail(errBad)
-			return
-		}
-		d.skip(moduleItems[kind-1 : kind])
-	}
-}
-
-// moduleName returns the name in the ID of a module's type: nine letters of 6 bits, before 10 bits of version.
-func moduleName(id uint64) string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	var name [9]byte
-	for i := range name {
-		name[i] = letters[id>>(58-6*i)&63]
-	}
-	return string(name[:])
-}
-
 // closing returns the place of the parenthesis that closes the first one.
 func closing(shape string) int {
 	open := 0

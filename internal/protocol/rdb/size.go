@@ -12,8 +12,11 @@ func ExpandedSize(payload []byte) int64 {
 }
 
 // Longest returns the length of the longest string in a value: the text, a field, an element, or the
-// name of a group or consumer.
+// name of a group or consumer. A module's value counts as one string.
 func (v *Value) Longest() int {
+	if v.Module != nil {
+		return v.Module.Bytes()
+	}
 	n := len(v.Text)
 	for i := range v.Elements {
 		n = max(n, len(v.Elements[i].Key), len(v.Elements[i].Value))

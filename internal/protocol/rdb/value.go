@@ -20,6 +20,7 @@ const (
 	Sorted
 	Hash
 	StreamType
+	Module
 )
 
 // Value is a value of any type.
@@ -28,6 +29,17 @@ type Value struct {
 	Text     []byte    // of a string
 	Elements []Element // of a list, set, sorted set or hash
 	Stream   *Stream
+	Module   *ModuleValue
+}
+
+// TypeName returns the name of the value's type, as in the reply of TYPE.
+func (v *Value) TypeName() string {
+	if v.Type == Module {
+		return v.Module.Name
+	}
+	return [...]string{
+		String: "string", List: "list", Set: "set", Sorted: "zset", Hash: "hash", StreamType: "stream",
+	}[v.Type]
 }
 
 // Element is an element of a collection.
@@ -127,6 +139,8 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 		d.hash(v, code)
 	case codeStream, codeStream2, codeStream3, codeStream4, codeStream5:
 		v.Type, v.Stream = StreamType, d.stream(code)
+	case codeModule:
+		v.Type, v.Module = Module, d.module()
 	default:
 		return UnsupportedError{code}
 	}
@@ -295,6 +309,8 @@ func (v *Value) append(dst []byte) []byte {
 		return appendText(append(dst, codeString), v.Text)
 	case StreamType:
 		return v.Stream.append(append(dst, codeStream2))
+	case Module:
+		return v.Module.append(append(dst, codeModule))
 	}
 	first := int64(0) // the smallest expiry of a field
 	for i := range v.Elements {

@@ -165,13 +165,14 @@ type Live struct {
 	About    [][2]string `json:"about"` // names and texts
 	Samples  []Sample    `json:"samples"`
 	Commands []Command   `json:"commands"`
+	Types    []TypeView  `json:"types"`
 }
 
 // live returns the samples after the time in the parameter since.
 func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	since, _ := strconv.ParseInt(r.FormValue("since"), 10, 64) // without it, everything
 	c.recorder.watch()
-	reply := Live{Rights: c.rights(userOf(r))}
+	reply := Live{Rights: c.rights(userOf(r)), Types: c.typeViews()}
 	reply.Samples, reply.Commands, reply.Facts = c.recorder.since(since)
 	reply.State, reply.About = admin.Describe(c.opts.Source.State()), admin.About(reply.Facts, c.opts.Clock())
 	reply.Facts.Commands, reply.Facts.Cluster, reply.Facts.Log.Fsync = nil, nil, admin.Histogram{}

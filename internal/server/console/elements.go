@@ -1,43 +1,41 @@
 package console
 
 import (
+	"cmp"
 	"errors"
-	"strconv"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// elementsShown is the largest number of elements of a key that the console shows.
-const elementsShown = 100
-
-// kinds has the types whose values are shown as elements, and not as text.
-var kinds = map[string]struct {
-	size  string   // command that returns the number of elements
-	read  []string // command and options, without the key, that return the elements to show
-	width int      // how many items of the reply make an element
-	pages bool     // the reply begins with a cursor
-}{
-	"hash":   {size: "HLEN", read: []string{"HSCAN", "0", "COUNT", strconv.Itoa(elementsShown)}, width: 2, pages: true},
-	"list":   {size: "LLEN", read: []string{"LRANGE", "0", strconv.Itoa(elementsShown - 1)}, width: 1},
-	"set":    {size: "SCARD", read: []string{"SSCAN", "0", "COUNT", strconv.Itoa(elementsShown)}, width: 1, pages: true},
-	"zset":   {size: "ZCARD", read: []string{"ZRANGE", "0", strconv.Itoa(elementsShown - 1), "WITHSCORES"}, width: 2},
-	"stream": {size: "XLEN", read: []string{"XREVRANGE", "+", "-", "COUNT", strconv.Itoa(elementsShown)}, width: 1},
+// TypeView tells the page how to show the values of a type. See command.Preview.
+type TypeView struct {
+	Name    string   `json:"name"`
+	Unit    string   `json:"unit"` // of Key.Size; "": bytes
+	Units   string   `json:"units"`
+	Columns []string `json:"columns"` // none: the value is text
 }
 
-// sizeCommand returns the command for Key.Size.
-func sizeCommand(kind string) string {
-	if k, ok := kinds[kind]; ok {
-		return k.size
+func (c *Console) typeViews() (views []TypeView) {
+	for _, typ := range c.opts.Commands.Types() {
+		p := &typ.Preview
+		views = append(views, TypeView{Name: typ.Name, Unit: p.Unit, Units: p.Units, Columns: p.Columns})
 	}
-	return "STRLEN"
+	return views
+}
+
+// preview returns how to read a value, by the name of its type. A newer node may have a type that
+// this one does not know: then the node refuses to read it as a string.
+func (cn *connection) preview(typeName string) *command.Preview {
+	commands := cn.console.opts.Commands
+	return &cmp.Or(commands.TypeNamed([]byte(typeName)), commands.TypeOf(command.KindString)).Preview
 }
 
 // elements returns the first elements of a key as text, for a stream the last ones. Each has the columns of its type: field and value,
 // member and score, or the ID of an entry with its fields and values. large: they are longer than the console reads.
-func (cn *connection) elements(kind string, key []byte) (out [][]string, large bool, err error) {
-	k := kinds[kind]
-	args := append(words(k.read[0]), key)
-	answer, err := cn.do(append(args, words(k.read[1:]...)...)...)
+func (cn *connection) elements(k *command.Preview, key []byte) (out [][]string, large bool, err error) {
+	args := append(words(k.Read[0]), key)
+	answer, err := cn.do(append(args, words(k.Read[1:]...)...)...)
 	if errors.Is(err, errLargeReply) {
 		return nil, true, nil
 	}
@@ -48,18 +46,18 @@ func (cn *connection) elements(kind string, key []byte) (out [][]string, large b
 		return nil, false, err
 	}
 	items := answer.items
-	if k.pages {
+	if k.Cursor {
 		if len(items) != 2 {
 			return nil, false, errReply
 		}
 		items = items[1].items
 	}
-	for len(items) >= k.width && len(out) < elementsShown {
+	for len(items) >= k.Width && len(out) < command.PreviewElements {
 		var columns []string
-		for i := range items[:k.width] {
+		for i := range items[:k.Width] {
 			columns = items[i].columns(columns)
 		}
-		out, items = append(out, columns), items[k.width:]
+		out, items = append(out, columns), items[k.Width:]
 	}
 	return out, false, nil
 }

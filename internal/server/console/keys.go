@@ -141,7 +141,8 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 		}
 		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.text), TTL: ttl.number()}
 		if k.Type != "none" { // the key has expired since
-			keys, sizes = append(keys, k), append(sizes, [][]byte{[]byte(sizeCommand(k.Type)), key})
+			keys = append(keys, k)
+			sizes = append(sizes, [][]byte{[]byte(cn.preview(k.Type).Size), key})
 		}
 	}
 	if replies, err = cn.all(sizes); err != nil {
@@ -156,7 +157,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 type valueReply struct {
 	Key
 	Value    string     `json:"value"`    // of a string
-	Elements [][]string `json:"elements"` // of other types: at most elementsShown, each with its columns
+	Elements [][]string `json:"elements"` // of other types: at most command.PreviewElements, each with its columns
 	Binary   bool       `json:"binary"`   // Value is quoted, because the value is no text
 	Large    bool       `json:"large"`    // larger than the console shows; Value and Elements are empty
 }
@@ -186,8 +187,8 @@ func (c *Console) value(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := valueReply{Key: keys[0]}
-	if _, ok := kinds[out.Type]; ok {
-		out.Elements, out.Large, err = cn.elements(out.Type, request.Key)
+	if preview := cn.preview(out.Type); preview.Read != nil {
+		out.Elements, out.Large, err = cn.elements(preview, request.Key)
 	} else {
 		err = cn.text(&out)
 	}

@@ -15,7 +15,19 @@ const (
 	KindSorted
 	KindList
 	KindStream
+	// FirstBlobKind and the kinds after it are blobs, like strings.
+	FirstBlobKind
+
+	// Kinds is the number of possible kinds. An entry's header has three bits for them: see evict.go.
+	Kinds = kindMask + 1
 )
+
+// IsBlob reports whether the values of a kind are runs of bytes that this package does not interpret.
+// Such a kind needs no change here.
+func IsBlob(kind uint8) bool { return kind == KindString || kind >= FirstBlobKind }
+
+// KeepsEmpty reports whether a collection of this kind stays in the table without elements.
+func KeepsEmpty(kind uint8) bool { return kind == KindStream }
 
 // Element is an element of a collection. Its slices are views: they are valid until the collection changes or its
 // stripe is unlocked.
@@ -196,7 +208,7 @@ func (c *Collection) Close(m Meta) {
 		}
 		c.pack()
 	}
-	if c.total() == 0 && c.kind != KindStream {
+	if c.total() == 0 && !KeepsEmpty(c.kind) {
 		c.stripe.Delete(c.hash, c.key)
 		return
 	}

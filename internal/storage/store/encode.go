@@ -34,10 +34,10 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// AppendValue appends the value of an entry that Find has returned, in the form that Collection.Load reads. A string is
+// AppendValue appends the value of an entry that Find has returned, in the form that Collection.Load reads. A blob is
 // appended as it is.
 func (s *Stripe) AppendValue(dst []byte, h uint64, e *Entry) []byte {
-	if e.Kind == KindString {
+	if IsBlob(e.Kind) {
 		return append(dst, e.Value...)
 	}
 	var c Collection

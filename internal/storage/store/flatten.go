@@ -86,7 +86,7 @@ func (t *Table) load(h uint64, e *Entry) error {
 func (s *Stripe) load(h uint64, e *Entry) error {
 	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
 	if e.Part == Whole {
-		if e.Kind != KindString && !packed(e.Value).valid(e.Kind) {
+		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
 			return fmt.Errorf("store: the value of %.100q is damaged", e.Key)
 		}
 		s.noteExpiring(e)

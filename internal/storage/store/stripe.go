@@ -14,7 +14,8 @@ func (s *Stripe) Find(h uint64, key []byte, e *Entry) bool {
 	if s.table.mem.counting.Load() {
 		s.shard.use(b)
 	}
-	if s.shard.entry(b, e); e.Kind != KindString {
+	s.shard.entry(b, e)
+	if !IsBlob(e.Kind) {
 		s.shard.found = b
 		prefetchLines(b.p, 2+len(e.Value)/64) // a packed value is searched from its start
 	}

@@ -3,8 +3,8 @@ package backup
 import (
 	"bytes"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // joiner passes on the entries of a snapshot. A large collection comes in several parts, which it joins.
@@ -25,12 +25,12 @@ func (j *joiner) take(e *store.Entry) error {
 		}
 	}
 	switch {
-	case e.Kind > store.KindStream:
+	case types.Table().TypeOf(e.Kind) == nil:
 		return errKind(j.path, e.Kind)
 	case e.Kind == store.KindString:
 		return j.pass(e, e.Value)
 	case e.Part == store.Whole:
-		return j.pass(e, command.Dump(e))
+		return j.pass(e, types.Table().Dump(e))
 	}
 	if j.table == nil {
 		j.table = store.New(store.Options{Stripes: 1})
@@ -50,7 +50,7 @@ func (j *joiner) end() error {
 	s.Lock()
 	var e store.Entry
 	s.Find(h, j.key, &e)
-	value := command.Dump(&e)
+	value := types.Table().Dump(&e)
 	e.Key = bytes.Clone(e.Key)
 	s.Delete(h, j.key)
 	s.Unlock()

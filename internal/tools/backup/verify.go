@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Verify reads all files completely. It returns one error for each file that is damaged or missing (the
@@ -105,7 +106,7 @@ func checkSnapshot(fs vfs.FS, path string, m *Manifest, f *File) error {
 // restore needs to know it before it writes the first entry.
 func (b *Backup) Readable() error {
 	for i := range b.Files {
-		if kind := b.Files[i].maxKind; kind > store.KindStream {
+		if kind := b.Files[i].maxKind; types.Table().TypeOf(kind) == nil {
 			return errKind(filepath.Join(b.dir, b.Files[i].Name), kind)
 		}
 	}

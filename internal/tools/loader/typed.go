@@ -19,9 +19,7 @@ import (
 //	{"key":"s","value_type":"set","value":["a","b"]}
 //	{"key":"z","value_type":"zset","value":[["a","1.5"],["b","inf"]]}
 //
-// If a value cannot be written so, because it has bytes that are not UTF-8, fields that expire or is a stream, value_base64 is its payload of DUMP.
-
-var typeNames = [...]string{rdb.String: "string", rdb.List: "list", rdb.Set: "set", rdb.Sorted: "zset", rdb.Hash: "hash", rdb.StreamType: "stream"}
+// If a value cannot be written so, because it has bytes that are not UTF-8, fields that expire, or is a stream or a module's value, value_base64 is its payload of DUMP.
 
 // typedJSON returns the name of a payload's type, and its readable form, or nil if that would lose something.
 func typedJSON(payload []byte) (name string, readable json.RawMessage, err error) {
@@ -32,7 +30,7 @@ func typedJSON(payload []byte) (name string, readable json.RawMessage, err error
 	if v.Type != rdb.StreamType && !slices.ContainsFunc(v.Elements, func(e rdb.Element) bool { return e.ExpireAt != 0 }) {
 		readable = elementsJSON(v)
 	}
-	return typeNames[v.Type], readable, nil
+	return v.TypeName(), readable, nil
 }
 
 // Describe returns a payload of DUMP as people read it: its type, and its elements as in JSONL. It leaves out the expiry of fields, and the consumer
@@ -45,12 +43,12 @@ func Describe(payload []byte) string {
 		return err.Error()
 	}
 	if readable := elementsJSON(v); readable != nil {
-		return typeNames[v.Type] + " " + string(readable)
+		return v.TypeName() + " " + string(readable)
 	}
-	return fmt.Sprintf("%s of %d bytes", typeNames[v.Type], len(payload))
+	return fmt.Sprintf("%s of %d bytes", v.TypeName(), len(payload))
 }
 
-// elementsJSON returns the elements of a collection, or nil if they are not UTF-8.
+// elementsJSON returns the elements of a collection, or nil if they are not UTF-8 or the value has none.
 func elementsJSON(v *rdb.Value) json.RawMessage {
 	var w orderedJSON
 	switch all := v.Elements; v.Type {
@@ -68,6 +66,8 @@ func elementsJSON(v *rdb.Value) json.RawMessage {
 		})
 	case rdb.StreamType:
 		w.join("{}", len(v.Stream.Entries), func(i int) { w.streamEntry(&v.Stream.Entries[i]) })
+	default:
+		return nil
 	}
 	if w.binary {
 		return nil

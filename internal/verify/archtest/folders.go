@@ -34,29 +34,30 @@ var mayImport = map[string]string{
 		"types verify/faultfs",
 
 	// Front ends. They reach the data through a command.Backend.
-	"server": "server/... client cluster/nodeapi cluster/ring command engine node script storage/... types",
+	"server": "server/... client cluster/nodeapi cluster/ring command/... engine node script storage/... types",
 
-	"server/...":      "command",
+	"server/...":      "command/...",
 	"server/local":    "cluster/nodeapi node",
 	"server/netloop":  "",
 	"server/keyqueue": "storage/store",
-	"server/metrics":  "command server/otlp",
-	"server/pubsub":   "cluster/ring command server/auth storage/store",
-	"server/session":  "command server/auth server/metrics server/netloop",
+	"server/metrics":  "command/... server/otlp",
+	"server/pubsub":   "cluster/ring command/... server/auth storage/store",
+	"server/session":  "command/... server/auth server/metrics server/netloop",
 	"server/redis":    frontEnd,
 	"server/native":   frontEnd,
-	"server/proxy":    "client cluster/ring command",
-	"server/remote":   "client cluster/ring command",
+	"server/proxy":    "client cluster/ring command/...",
+	"server/remote":   "client cluster/ring command/...",
 	"server/admin":    "cluster/status server server/auth server/metrics",
-	"server/console":  "server/... cluster/status command types",
-	"server/router":   "server/... client command types",
+	"server/console":  "server/... cluster/status command/... types",
+	"server/router":   "server/... client command/... types",
 
 	// The middle: from a request to the log. Data types do not import each other.
-	"engine/...": "engine/... cluster/ring command node script storage/store",
-	"script/...": "script/...",
-	"types":      "types/... command",
-	"types/...":  "command storage/hyperloglog storage/store",
-	"command":    "storage/hyperloglog storage/store",
+	"engine/...":  "engine/... cluster/ring command/... node script storage/store",
+	"script/...":  "script/...",
+	"types":       "types/... command/...",
+	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
+	"command":     "command/syntax storage/store",
+	"command/...": "command/... storage/store",
 
 	// Replication and storage.
 	"node":     "node/... cluster/... command storage/...",
@@ -77,14 +78,14 @@ var mayImport = map[string]string{
 		"storage/store types",
 
 	// Tests and helpers for the build.
-	"verify/...":    ". verify/... client cluster/... command node storage/... tools/... types/...",
+	"verify/...":    ". verify/... client cluster/... command/... node storage/... tools/... types/...",
 	"test/...":      "",
 	"scripts/...":   "",
 	"packaging/...": "",
 }
 
 // frontEnd is what the packages that speak a protocol to clients may import.
-const frontEnd = "cluster/nodeapi cluster/ring command server/auth server/metrics " +
+const frontEnd = "cluster/nodeapi cluster/ring command/... server/auth server/metrics " +
 	"server/pubsub server/session"
 
 const (

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
 )
 
@@ -189,7 +190,7 @@ func contents(t *store.Table, g *replica.Group) uint64 {
 			}
 			value := e.Value
 			if e.Kind != store.KindString {
-				value = command.Dump(e)
+				value = types.Table().Dump(e)
 			}
 			all = append(all, entry{string(e.Key), hashNumbers(hashOf(value), e.Version, uint64(e.ExpireAt))})
 		})

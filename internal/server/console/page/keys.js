@@ -5,21 +5,33 @@ import { bytes, count, span } from './format.js';
 import { post } from './server.js';
 
 let rights = {}, keys = [], cursor = '0', turn = 0;
-// elements has the columns that the console shows for the values of each type.
-const elements = { string: [], hash: ['field', 'value'], list: ['#index', 'element'], set: ['member'], zset: ['member', '#score'], stream: ['ID', 'fields'] };
+// types has the data types by name: the unit of their size, and the columns of their elements.
+let types = {};
 const prefix = h('input', { type: 'search', placeholder: 'Beginning of the key', 'aria-label': 'Beginning of the key', autocomplete: 'off', spellcheck: 'false' });
-const type = h('select', { 'aria-label': 'Type' }, ['', ...Object.keys(elements)].map(value => h('option', { value }, value || 'every type')));
+const type = h('select', { 'aria-label': 'Type' }, h('option', { value: '' }, 'every type'));
 const database = h('select', { 'aria-label': 'Database' }, Array.from({ length: 16 }, (_, n) => h('option', { value: n }, `database ${n}`)));
 const list = h('div', { class: 'card list' }), value = h('div', { class: 'card value' }), state = h('p', { class: 'none', role: 'status' });
 
-const size = k => k.size < 0 ? '–' : k.type === 'string' ? bytes(k.size) : `${count(k.size)} ${k.type === 'stream' ? k.size === 1 ? 'entry' : 'entries' : k.size === 1 ? 'element' : 'elements'}`;
+const size = k => {
+  const { unit, units } = types[k.type] ?? {};
+  return k.size < 0 ? '–' : unit ? `${count(k.size)} ${k.size === 1 ? unit : units}` : bytes(k.size);
+};
 const life = ms => ms < 0 ? '–' : span(ms / 1000);
 const binary = text => Uint8Array.from(atob(text), c => c.charCodeAt(0));
 const encode = bytes => { let s = ''; for (const b of bytes) s += String.fromCharCode(b); return btoa(s); };
 const word = text => encode(new TextEncoder().encode(text));
 
+// learn takes the user's rights and the data types from the server.
+function learn(live) {
+  rights = live.rights;
+  for (const t of live.types) {
+    if (!types[t.name]) type.append(h('option', { value: t.name }, t.name));
+    types[t.name] = t;
+  }
+}
+
 export function open(page, live) {
-  if (live) rights = live.rights;
+  if (live) learn(live);
   if (!page.firstChild) {
     put(page, h('div', { class: 'bar' }, h('h1', {}, 'Keys'), h('form', { class: 'search', role: 'search', onsubmit: e => { e.preventDefault(); search(); } }, prefix, type, database, h('button', { class: 'main' }, 'Search'))),
       h('div', { class: 'browser' }, list, value));
@@ -33,7 +45,7 @@ export function open(page, live) {
 
 export function show(live) {
   const first = rights.user === undefined;
-  rights = live.rights;
+  learn(live);
   if (first && list.isConnected) search();
 }
 
@@ -77,10 +89,10 @@ async function run(...args) {
   return reply.text;
 }
 
-// content shows the elements of a hash, list, set, sorted set or stream.
+// content shows the elements of a value that is not text.
 function content(k) {
   const shown = k.elements ?? [], cells = { list: (e, i) => [i, ...e], stream: ([id, ...fields]) => [id, fields.flatMap((f, i) => i % 2 ? [] : h('div', {}, `${f}: ${fields[i + 1]}`))] }[k.type] ?? (e => e);
-  return [table(elements[k.type] ?? ['element'], shown.map(cells)),
+  return [table(types[k.type]?.columns ?? ['element'], shown.map(cells)),
     shown.length < k.size && h('p', { class: 'none' }, `The ${k.type === 'stream' ? 'last' : 'first'} ${count(shown.length)} of ${size(k)}.`)];
 }
 

@@ -1,0 +1,53 @@
+package catalog
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+func aclCommands() []*command.Spec {
+	const admin = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const perUser = "O(N), N being the number of users"
+	return []*command.Spec{{
+		Name: "acl", Arity: -2, Group: "server", Since: "6.0.0", Complexity: "Depends on the subcommand",
+		Summary: "Commands about users and their rights.",
+		Subs: []*command.Spec{
+			{
+				Name: "whoami", Arity: 2, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale, Since: "6.0.0", Complexity: "O(1)",
+				Summary: "Returns the connection's user.",
+			},
+			{Name: "users", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: perUser, Summary: "Lists the names of all users."},
+			{Name: "list", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: perUser, Summary: "Describes all users by Redis's rules, without their passwords."},
+			{Name: "getuser", Arity: 3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username", Summary: "Describes a user by Redis's rules, without the password."},
+			{
+				Name: "cat", Arity: -2, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale, Since: "6.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[category]",
+				Summary: "Lists the categories of commands, or the commands of one.",
+			},
+			{
+				Name: "dryrun", Arity: -4, Flags: admin, Since: "7.0.0", Complexity: "O(1)", Syntax: "username command [arg...]",
+				Summary: "Returns whether a user may execute a command.",
+			},
+			{
+				Name: "log", Arity: -2, Flags: admin, Since: "6.0.0", Complexity: "O(N), N being the number of entries", Syntax: "operation:[count:integer | RESET]",
+				Summary: "Returns the last logins and commands that were refused.",
+			},
+			{
+				Name: "genpass", Arity: -2, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale, Since: "6.0.0", Complexity: "O(1)", Syntax: "[bits:integer]",
+				Summary: "Returns a random password.",
+			},
+			{Name: "load", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: perUser, Summary: "Reads the users file again."},
+			{
+				Name: "setuser", Arity: -3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username [rule...]",
+				Summary: "Creates or changes a user of the whole cluster.",
+			},
+			{
+				Name: "save", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: "O(1)",
+				Summary: "Has no effect: every change of a user is stored at once.",
+			},
+			{
+				Name: "deluser", Arity: -3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username...",
+				Summary: "Removes users from the whole cluster.",
+			},
+			command.HelpSubcommand("6.0.0"),
+		},
+	}}
+}

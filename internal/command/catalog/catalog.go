@@ -1,0 +1,28 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// Commands returns the commands that belong to no data type.
+func Commands() command.Family {
+	return command.Family{
+		Groups: []command.Group{
+			{Name: "transactions", Title: "Transactions", Category: "transaction"},
+			{Name: "pubsub", Title: "Publish and subscribe", Category: "pubsub"},
+			{Name: "scripting", Title: "Scripts", Category: "scripting"},
+			{Name: "connection", Title: "Connection", Category: "connection"},
+			{Name: "server", Title: "Server"},
+			{Name: "cluster", Title: "Cluster"},
+			{Name: "sentinel", Title: "Sentinel"},
+			{Name: "vegadb", Title: "VegaDB's own"},
+		},
+		Commands: slices.Concat(
+			connectionCommands(), serverCommands(), monitoringCommands(), memoryCommands(), aclCommands(),
+			scriptCommands(), clusterCommands(), pubsubCommands(), transactionCommands(),
+			sentinelCommands(), vegaCommands(),
+		),
+	}
+}

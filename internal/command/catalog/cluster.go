@@ -1,0 +1,90 @@
+package catalog
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+func clusterCommands() []*command.Spec {
+	const flags = command.FlagLoading | command.FlagStale | command.FlagFast
+	specs := []*command.Spec{
+		{
+			Name: "cluster", Arity: -2, Since: "3.0.0", Complexity: "Depends on the subcommand",
+			Summary: "Commands about slots and nodes.",
+			Subs:    clusterSubcommands(),
+		},
+		{
+			Name: "asking", Arity: 1, Flags: command.FlagFast, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Summary: "Marks the next request as redirected by ASK. VegaDB never sends ASK, so this has no effect.",
+		},
+		{
+			Name: "readonly", Arity: 1, Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Summary: "Allows reads from any replica, even if its data is old, unless VEGA CONSISTENCY has set a level.",
+		},
+		{
+			Name: "readwrite", Arity: 1, Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Summary: "Ends READONLY.",
+		},
+	}
+	return command.InGroup("cluster", specs)
+}
+
+func clusterSubcommands() []*command.Spec {
+	const flags = command.FlagStale
+	unsteady := []string{"nondeterministic_output"}
+	return []*command.Spec{
+		{
+			Name: "keyslot", Arity: 3, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the length of the key",
+			Syntax:  "key:string",
+			Summary: "Returns the slot of a key.",
+		},
+		{
+			Name: "info", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(1)", Tips: unsteady,
+			Summary: "Describes the state of the cluster.",
+		},
+		{
+			Name: "slots", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Summary: "Returns the slots and the nodes that have them.",
+		},
+		{
+			Name: "shards", Arity: 2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Summary: "Returns the slots and nodes of each shard.",
+		},
+		{
+			Name: "nodes", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Summary: "Describes the nodes, a line for each.",
+		},
+		{
+			Name: "myid", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(1)",
+			Summary: "Returns the node's ID.",
+		},
+		{
+			Name: "myshardid", Arity: 2, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
+		},
+		{
+			Name: "links", Arity: 2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Summary: "Lists the nodes to which this node is connected.",
+		},
+		{
+			Name: "replicas", Arity: 3, Flags: command.FlagAdmin | flags, Since: "5.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Syntax:  "node-id:string",
+			Summary: "Describes the nodes with replicas of the partitions that a node leads.",
+		},
+		{
+			Name: "slaves", Arity: 3, Flags: command.FlagAdmin | flags, Since: "3.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Syntax:  "node-id:string",
+			Summary: "The old name of CLUSTER REPLICAS.",
+		},
+		{
+			Name: "countkeysinslot", Arity: 3, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of keys in the partition",
+			Syntax:  "slot:integer",
+			Summary: "Returns the number of keys in a slot on this node.",
+		},
+		{
+			Name: "getkeysinslot", Arity: 4, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of keys in the partition",
+			Syntax: "slot:integer count", Tips: unsteady,
+			Summary: "Returns keys in a slot on this node.",
+		},
+		command.HelpSubcommand("5.0.0"),
+	}
+}

@@ -1,0 +1,143 @@
+package catalog
+
+import (
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// WriteCommand executes COMMAND and its subcommands. Resolve has already accepted the request.
+func WriteCommand(t *command.Table, w *resp.Writer, args [][]byte) {
+	if len(args) == 1 {
+		writeInfoOfAll(t, w)
+		return
+	}
+	names := args[2:]
+	switch container := t.Lookup(args[0]); container.Sub(args[1]).Name {
+	case "count":
+		w.Int(int64(len(t.All())))
+	case "docs":
+		writeDocsOf(t, w, names)
+	case "getkeys":
+		writeKeysOf(t, w, names, false)
+	case "getkeysandflags":
+		writeKeysOf(t, w, names, true)
+	case "info":
+		if len(names) == 0 {
+			writeInfoOfAll(t, w)
+			return
+		}
+		w.Array(len(names))
+		for _, name := range names {
+			if w.Exceeded() {
+				return
+			}
+			WriteInfo(w, t.Find(string(name)))
+		}
+	case "list":
+		writeList(t, w, names)
+	case "help":
+		WriteHelp(w, container)
+	}
+}
+
+func writeInfoOfAll(t *command.Table, w *resp.Writer) {
+	w.Array(len(t.All()))
+	for _, s := range t.All() {
+		WriteInfo(w, s)
+	}
+}
+
+func writeDocsOf(t *command.Table, w *resp.Writer, names [][]byte) {
+	var specs []*command.Spec
+	for _, name := range names {
+		if s := t.Find(string(name)); s != nil {
+			specs = append(specs, s)
+		}
+	}
+	if len(names) == 0 {
+		specs = t.All()
+	}
+	w.Map(len(specs))
+	for _, s := range specs {
+		if w.Exceeded() {
+			return
+		}
+		WriteDocs(w, s)
+	}
+}
+
+func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool) {
+	s := t.Lookup(request[0])
+	if s != nil && len(s.Subs) > 0 && len(request) > 1 {
+		s = s.Sub(request[1])
+	}
+	switch {
+	case s == nil:
+		w.Errorf("ERR", "Invalid command specified")
+	case !s.Keyed():
+		w.Errorf("ERR", "The command has no key arguments")
+	case !s.ArityOK(len(request)):
+		w.Errorf("ERR", "Invalid number of arguments specified for command")
+	default:
+		keys := s.KeysOf(request)
+		w.Array(keys.Len())
+		for i := range keys.Len() {
+			if flags {
+				w.Array(2)
+			}
+			w.Bulk(keys.At(i))
+			if flags {
+				writeWords(w, "", strings.Fields(s.KeyFlags))
+			}
+		}
+	}
+}
+
+// writeList executes COMMAND LIST [FILTERBY how what].
+func writeList(t *command.Table, w *resp.Writer, filter [][]byte) {
+	keep := func(*command.Spec) bool { return true }
+	if len(filter) > 0 {
+		if len(filter) != 3 || !resp.EqualFold(filter[0], "filterby") {
+			w.Error(command.ErrSyntax)
+			return
+		}
+		what := filter[2]
+		switch {
+		case resp.EqualFold(filter[1], "module"):
+			keep = func(*command.Spec) bool { return false }
+		case resp.EqualFold(filter[1], "aclcat"):
+			keep = func(s *command.Spec) bool { return s.InCategory(lower(what)) }
+		case resp.EqualFold(filter[1], "pattern"):
+			pattern := []byte(lower(what))
+			keep = func(s *command.Spec) bool { return command.Match(pattern, []byte(s.FullName())) }
+		default:
+			w.Error(command.ErrSyntax)
+			return
+		}
+	}
+	var names []string
+	for id := range t.MaxID() + 1 {
+		s := t.ByID(uint16(id))
+		// Without a filter Redis lists only commands; with a filter, subcommands too.
+		if (s.Parent == nil || len(filter) > 0) && keep(s) {
+			names = append(names, s.FullName())
+		}
+	}
+	w.Array(len(names))
+	for _, name := range names {
+		w.BulkString(name)
+	}
+}
+
+func lower(b []byte) string {
+	out := make([]byte, len(b))
+	for i, c := range b {
+		if c-'A' < 26 {
+			c |= 0x20
+		}
+		out[i] = c
+	}
+	return string(out)
+}

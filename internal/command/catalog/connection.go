@@ -1,0 +1,191 @@
+package catalog
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// greeting are the flags of commands that are allowed before authentication and while loading.
+const greeting = command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
+
+func connectionCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "ping", Arity: -1, Flags: command.FlagFast,
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "[message]",
+			Summary: "Returns PONG, or the given message.",
+			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+		},
+		{
+			Name: "echo", Arity: 2, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
+			Summary: "Returns the given message.",
+		},
+		{
+			Name: "auth", Arity: -2, Flags: greeting,
+			Since: "1.0.0", Complexity: "O(1); checking a password is slow on purpose", Syntax: "[username] password",
+			Summary: "Authenticates the connection.",
+		},
+		{
+			Name: "hello", Arity: -1, Flags: greeting,
+			Since: "6.0.0", Complexity: "O(1)",
+			Syntax:  "arguments:[protover:integer [AUTH username password] [SETNAME clientname]]",
+			Summary: "Chooses the protocol version, authenticates, and describes the server.",
+		},
+		{
+			Name: "select", Arity: 2, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
+			Summary: "Selects the database of the next commands, 0 to 15; in cluster mode there is only 0.",
+		},
+		{
+			Name: "quit", Arity: -1, Flags: greeting,
+			Since: "1.0.0", Complexity: "O(1)",
+			Summary: "Closes the connection.",
+		},
+		{
+			Name: "reset", Arity: 1, Flags: greeting,
+			Since: "6.2.0", Complexity: "O(1)",
+			Summary: "Resets the connection to the state of a new one.",
+		},
+		{
+			Name: "client", Arity: -2, Since: "2.4.0", Complexity: "Depends on the subcommand",
+			Summary: "Commands about connections.",
+			Subs:    clientSubcommands(),
+		},
+		{
+			Name: "command", Arity: -1, Flags: command.FlagLoading | command.FlagStale, Categories: "connection",
+			Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+			Summary: "Describes all commands.",
+			Tips:    []string{"nondeterministic_output_order"},
+			Subs:    commandSubcommands(),
+		},
+	}
+	for _, s := range specs {
+		s.Group = "connection"
+		if s.Name == "command" {
+			s.Group = "server"
+		}
+	}
+	return specs
+}
+
+func clientSubcommands() []*command.Spec {
+	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale
+	return []*command.Spec{
+		{
+			Name: "id", Arity: 2, Flags: flags, Since: "5.0.0", Complexity: "O(1)",
+			Summary: "Returns the connection's number.",
+		},
+		{
+			Name: "info", Arity: 2, Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+			Summary: "Describes the connection.",
+			Tips:    []string{"nondeterministic_output"},
+		},
+		{
+			Name: "list", Arity: -2, Flags: flags | command.FlagAdmin,
+			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
+			Syntax:  "[TYPE client-type:(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer...] [USER username] [ADDR ip-and-port] [LADDR ip-and-port] [SKIPME yes/no] [MAXAGE seconds:integer]",
+			Summary: "Describes all connections, or those that meet all conditions.",
+			Tips:    []string{"nondeterministic_output"},
+		},
+		{
+			Name: "getname", Arity: 2, Flags: flags, Since: "2.6.9", Complexity: "O(1)",
+			Summary: "Returns the connection's name.",
+		},
+		{
+			Name: "setname", Arity: 3, Flags: flags, Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
+			Summary: "Sets the connection's name.",
+		},
+		{
+			Name: "setinfo", Arity: 4, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Syntax:  "attr:(LIB-NAME libname | LIB-VER libver)",
+			Summary: "Sets the name or version of the client library.",
+		},
+		{
+			Name: "tracking", Arity: -3, Flags: flags, Since: "6.0.0", Complexity: "O(1)",
+			Syntax:  "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+			Summary: "Tells the client which of the keys that it has read have changed, so that it can cache them.",
+		},
+		{
+			Name: "caching", Arity: 3, Flags: flags, Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
+			Summary: "Says whether the client will cache the keys of the next command.",
+		},
+		{
+			Name: "trackinginfo", Arity: 2, Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+			Summary: "Returns the connection's settings of CLIENT TRACKING.",
+		},
+		{
+			Name: "getredir", Arity: 2, Flags: flags, Since: "6.0.0", Complexity: "O(1)",
+			Summary: "Returns the number of the connection that gets the messages of CLIENT TRACKING.",
+		},
+		{
+			Name: "unblock", Arity: -3, Flags: flags | command.FlagAdmin, Since: "5.0.0", Complexity: "O(N), N being the number of connections",
+			Syntax:  "client-id:integer [unblock-type:(TIMEOUT | ERROR)]",
+			Summary: "Ends the waiting of a client in a command such as BLPOP.",
+		},
+		{
+			Name: "kill", Arity: -3, Flags: flags | command.FlagAdmin, Since: "2.4.0", Complexity: "O(N), N being the number of connections",
+			Syntax:  "filter...",
+			Summary: "Closes the connection from an address, or those that match ID, TYPE, USER, ADDR, LADDR, SKIPME and MAXAGE, each with its value.",
+		},
+		{
+			Name: "reply", Arity: 3, Flags: flags, Since: "3.2.0", Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
+			Summary: "Says whether the client wants replies. Messages of its channels are always sent.",
+		},
+		{
+			Name: "pause", Arity: -3, Flags: flags | command.FlagAdmin, Since: "3.0.0", Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
+			Summary: "Lets the commands of all RESP clients of this node wait, or only writes.",
+		},
+		{
+			Name: "unpause", Arity: 2, Flags: flags | command.FlagAdmin, Since: "6.2.0", Complexity: "O(N), N being the number of connections",
+			Summary: "Ends CLIENT PAUSE.",
+		},
+		{
+			Name: "no-evict", Arity: 3, Flags: flags | command.FlagAdmin, Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
+			Summary: "Has no effect: no client is disconnected to free memory.",
+		},
+		{
+			Name: "no-touch", Arity: 3, Flags: flags, Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
+			Summary: "Has no effect.",
+		},
+		command.HelpSubcommand("5.0.0"),
+	}
+}
+
+func commandSubcommands() []*command.Spec {
+	const flags = command.FlagLoading | command.FlagStale
+	return []*command.Spec{
+		{
+			Name: "count", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)",
+			Summary: "Returns the number of commands.",
+		},
+		{
+			Name: "docs", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Syntax:  "[command-name...]",
+			Summary: "Documents commands.",
+			Tips:    []string{"nondeterministic_output_order"},
+		},
+		{
+			Name: "getkeys", Arity: -3, Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of arguments",
+			Syntax:  "command [arg...]",
+			Summary: "Returns the keys in a request.",
+		},
+		{
+			Name: "getkeysandflags", Arity: -3, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of arguments",
+			Syntax:  "command [arg...]",
+			Summary: "Returns the keys in a request, and how the command uses them.",
+		},
+		{
+			Name: "info", Arity: -2, Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+			Syntax:  "[command-name...]",
+			Summary: "Returns the documentation of commands.",
+			Tips:    []string{"nondeterministic_output_order"},
+		},
+		{
+			Name: "list", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Syntax:  "filterby:[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern)]",
+			Summary: "Lists the names of commands.",
+			Tips:    []string{"nondeterministic_output_order"},
+		},
+		command.HelpSubcommand("5.0.0"),
+	}
+}

@@ -1,0 +1,87 @@
+package catalog
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+func memoryCommands() []*command.Spec {
+	return []*command.Spec{{
+		Name: "memory", Arity: -2, Group: "server", Since: "4.0.0", Complexity: "Depends on the subcommand",
+		Summary: "Commands about memory.",
+		Subs: []*command.Spec{
+			{
+				Name: "usage", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO", FirstKey: 2, LastKey: 2, KeyStep: 1, Since: "4.0.0",
+				Complexity: "O(N), N being the number of samples", Syntax: "key [SAMPLES count]", Do: doMemoryUsage,
+				Summary: "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
+			},
+			{
+				Name: "stats", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+				Summary: "Describes how the server uses memory.",
+			},
+			{
+				Name: "doctor", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+				Summary: "Tells whether the server needs more memory.",
+			},
+			{
+				Name: "purge", Arity: 2, Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap", Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+				Summary: "Returns unused memory to the operating system. The server also does this by itself.",
+			},
+			command.HelpSubcommand("4.0.0"),
+		},
+	}}
+}
+
+const (
+	entryOverhead = 24 // about what an entry takes in addition to its bytes
+	memorySamples = 5  // as in Redis
+)
+
+func doMemoryUsage(c *command.Call) {
+	samples := int64(memorySamples)
+	if len(c.Args) > 3 {
+		n, ok := resp.ParseInt(c.Args[len(c.Args)-1])
+		if len(c.Args) != 5 || !resp.EqualFold(c.Args[3], "samples") || ok && n < 0 {
+			c.W.Error(command.ErrSyntax)
+			return
+		}
+		if !ok {
+			c.W.Error(command.ErrNotInteger)
+			return
+		}
+		samples = n
+	}
+	key := c.Args[2]
+	e := c.Entry(key)
+	if e == nil {
+		c.W.Null()
+		return
+	}
+	size := int64(entryOverhead + len(key))
+	if store.IsBlob(e.Kind) {
+		c.W.Int(size + int64(len(e.Value)))
+		return
+	}
+	typ, large := c.Table().TypeOf(e.Kind), e.Large()
+	all := c.Open(key, typ.Kind)
+	if samples == 0 || samples >= command.UnlockAt {
+		c.Unlock(all.Len())
+	}
+	if side := all.Side(); side != nil { // groups and pending entries
+		size += sampledBytes(side, typ, large, samples)
+	}
+	c.W.Int(size + sampledBytes(all, typ, large, samples))
+}
+
+// sampledBytes estimates the size of all elements from the first ones; samples 0: from all.
+func sampledBytes(all *store.Collection, typ *command.Type, large bool, samples int64) int64 {
+	seen, bytes := int64(0), int64(0)
+	for _, e := range all.From(0) {
+		bytes += int64(typ.ElementBytes(&e, large))
+		if seen++; seen == samples {
+			break
+		}
+	}
+	return bytes * int64(all.Len()) / max(seen, 1)
+}

@@ -1,0 +1,88 @@
+package catalog
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+// monitoringCommands tell administrators and their tools what the server does.
+func monitoringCommands() []*command.Spec {
+	const admin = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
+	specs := []*command.Spec{
+		{
+			Name: "role", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagFast, Categories: "dangerous", Since: "2.8.12", Complexity: "O(1)",
+			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
+		},
+		{
+			Name: "monitor", Arity: 1, Flags: admin, Since: "1.0.0", Complexity: "O(1)",
+			Summary: "Shows each command that RESP clients of this node execute, from now on.",
+		},
+		{
+			Name: "slowlog", Arity: -2, Since: "2.2.12", Complexity: "Depends on the subcommand",
+			Summary: "Commands about the last commands that took 100 ms or more.",
+			Subs: []*command.Spec{
+				{
+					Name: "get", Arity: -2, Flags: admin, Since: "2.2.12", Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
+					Summary: "Returns the last slow commands, without their arguments.",
+					Tips:    []string{"request_policy:all_nodes", "nondeterministic_output"},
+				},
+				{
+					Name: "len", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)", Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
+					Summary: "Returns the number of slow commands that the server remembers.",
+				},
+				{
+					Name: "reset", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)", Tips: []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+					Summary: "Forgets the slow commands.",
+				},
+				command.HelpSubcommand("6.2.0"),
+			},
+		},
+		{
+			Name: "latency", Arity: -2, Since: "2.8.13", Complexity: "Depends on the subcommand",
+			Summary: "Commands about latency.",
+			Subs:    latencySubcommands(admin),
+		},
+	}
+	return append(command.InGroup("server", specs), waitCommands()...)
+}
+
+func latencySubcommands(flags command.Flags) []*command.Spec {
+	tips := []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"}
+	return []*command.Spec{
+		{
+			Name: "latest", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
+			Summary: "Returns the latest and the longest slow command, as the event command.",
+		},
+		{
+			Name: "history", Arity: 3, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "event", Tips: tips,
+			Summary: "Returns the times of the event command and how long each took, in milliseconds.",
+		},
+		{
+			Name: "reset", Arity: -2, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "[event...]",
+			Summary: "Forgets events, and returns of how many kinds. SLOWLOG keeps them.",
+			Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum"},
+		},
+		{
+			Name: "histogram", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
+			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
+		},
+		{
+			Name: "doctor", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
+			Summary: "Describes the slow commands in a sentence.",
+		},
+		command.HelpSubcommand("2.8.13"),
+	}
+}
+
+func waitCommands() []*command.Spec {
+	tips := []string{"request_policy:all_shards", "response_policy:agg_min"}
+	return []*command.Spec{
+		{
+			Name: "wait", Arity: 3, Group: "generic", Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer", Tips: tips,
+			Summary: "Returns how many replicas certainly have this connection's writes. It never waits, because replies to writes do.",
+		},
+		{
+			Name: "waitaof", Arity: 4, Group: "generic", Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer", Tips: tips,
+			Summary: "Waits until this connection's writes are on the disk, and returns on how many nodes they are: here, and on replicas.",
+		},
+	}
+}

@@ -1,0 +1,146 @@
+package catalog
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// scriptCommands run Lua scripts. Package server also checks the keys of each command that a script calls.
+func scriptCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "eval", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale,
+			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
+			Summary: "Executes a Lua script.",
+		},
+		{
+			Name: "evalsha", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale,
+			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "sha1 numkeys:integer [key...] [arg...]",
+			Summary: "Executes a Lua script that the server has, by its SHA-1 digest.",
+		},
+		{
+			Name: "eval_ro", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale | command.FlagReadOnly,
+			Since: "7.0.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
+			Summary: "Executes a Lua script that may only read.",
+		},
+		{
+			Name: "evalsha_ro", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale | command.FlagReadOnly,
+			Since: "7.0.0", Complexity: "Depends on the script", Syntax: "sha1 numkeys:integer [key...] [arg...]",
+			Summary: "Executes a Lua script that may only read, by its SHA-1 digest.",
+		},
+		{
+			Name: "fcall", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale,
+			Since: "7.0.0", Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
+			Summary: "Calls a function of a library.",
+		},
+		{
+			Name: "fcall_ro", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale | command.FlagReadOnly,
+			Since: "7.0.0", Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
+			Summary: "Calls a function of a library that may only read.",
+		},
+		{
+			Name: "function", Arity: -2, Since: "7.0.0", Complexity: "Depends on the subcommand",
+			Summary: "Commands about the libraries of functions, which all nodes of a cluster have.",
+			Subs:    functionSubcommands(),
+		},
+		{
+			Name: "script", Arity: -2, Since: "2.6.0", Complexity: "Depends on the subcommand",
+			Summary: "Commands about the scripts that the server has.",
+			Subs:    scriptSubcommands(),
+		},
+	}
+	return command.InGroup("scripting", specs)
+}
+
+func scriptSubcommands() []*command.Spec {
+	return []*command.Spec{
+		{
+			Name: "debug", Arity: 3, Flags: command.FlagNoScript, Since: "3.2.0", Complexity: "O(1)", Syntax: "mode:(YES | SYNC | NO)",
+			Summary: "Refuses to debug scripts.",
+		},
+		{
+			Name: "exists", Arity: -3, Flags: command.FlagNoScript, Since: "2.6.0", Complexity: "O(N), N being the number of digests",
+			Syntax:  "sha1...",
+			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
+		},
+		{
+			Name: "flush", Arity: -2, Flags: command.FlagNoScript, Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
+			Syntax:  "[flush-type:(ASYNC | SYNC)]",
+			Summary: "Removes all scripts from the server.",
+		},
+		{
+			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
+			Summary: "Ends the script that has run for the longest time, on each node. None of its writes happen.",
+		},
+		{
+			Name: "load", Arity: 3, Flags: command.FlagNoScript | command.FlagStale, Since: "2.6.0", Complexity: "O(N), N being the length of the script",
+			Syntax:  "script",
+			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
+		},
+		{
+			Name: "show", Arity: 3, Flags: command.FlagNoScript, Since: "8.0.0", Complexity: "O(N), N being the length of the script",
+			Syntax:  "sha1",
+			Summary: "Returns the source of a script that the server has.",
+		},
+		command.HelpSubcommand("5.0.0"),
+	}
+}
+
+func functionSubcommands() []*command.Spec {
+	return []*command.Spec{
+		{
+			Name: "delete", Arity: 3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
+			Syntax:  "library-name",
+			Summary: "Deletes a library with its functions.",
+		},
+		{
+			Name: "dump", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Summary: "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
+		},
+		{
+			Name: "flush", Arity: -2, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+			Syntax:  "[flush-type:(ASYNC | SYNC)]",
+			Summary: "Deletes all libraries.",
+		},
+		{
+			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
+			Summary: "Ends the function that has run for the longest time, on each node. None of its writes happen.",
+		},
+		{
+			Name: "list", Arity: -2, Kind: command.KindScript, Flags: command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+			Summary: "Returns the libraries with their functions.",
+		},
+		{
+			Name: "load", Arity: -3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Syntax:  "[REPLACE] function-code",
+			Summary: "Adds a library and returns its name.",
+		},
+		{
+			Name: "restore", Arity: -3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Syntax:  "serialized-value [policy:(FLUSH | APPEND | REPLACE)]",
+			Summary: "Adds the libraries that FUNCTION DUMP has returned.",
+		},
+		{
+			Name: "stats", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
+			Summary: "Returns the function that has run for the longest time, and the number of libraries and functions.",
+		},
+		command.HelpSubcommand("7.0.0"),
+	}
+}
+
+// scriptKeys returns a FindKeys for keys that follow their number, which may be 0 and is the argument at this position. Example: EVAL script 2
+// a b x has the keys a and b.
+func scriptKeys(at int) func(args [][]byte) []int {
+	return func(args [][]byte) []int {
+		n, ok := resp.ParseInt(args[at])
+		if !ok || n < 0 || n > int64(len(args)-at-1) {
+			return nil
+		}
+		places := make([]int, n)
+		for i := range places {
+			places[i] = at + 1 + i
+		}
+		return places
+	}
+}

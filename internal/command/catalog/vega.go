@@ -1,0 +1,116 @@
+package catalog
+
+import (
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// vegaCommands are the commands that Redis does not have.
+func vegaCommands() []*command.Spec {
+	const flags = command.FlagLoading | command.FlagStale | command.FlagFast
+	return []*command.Spec{{
+		Name: "vega", Arity: -2, Group: "vegadb", Since: "7.2.0", Complexity: "Depends on the subcommand",
+		Summary: "Commands for features that only VegaDB has.",
+		Subs: []*command.Spec{
+			{
+				Name: "consistency", Arity: -2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(1)",
+				Syntax:  "[level:(LINEARIZABLE | LEASE | SESSION | BOUNDED milliseconds:integer | LOCAL | DEFAULT)]",
+				Summary: "Returns or sets the consistency level of this connection's reads in a cluster.",
+			},
+			{
+				Name: "info", Arity: 2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(N), N being the number of partitions",
+				Tips:    []string{"nondeterministic_output"},
+				Summary: "Describes the node's partitions in the cluster, and this connection.",
+			},
+			{
+				Name: "exec", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction", Since: "7.2.0", Complexity: "Depends on the commands",
+				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]", Kind: command.KindScript, FindKeys: transactionKeys, KeyFlags: "RW access update",
+				Summary: "Executes a transaction in one request: the commands, each after the number of its arguments, if the keys still have the versions that VEGA VERSION has returned. The version * fits always.",
+			},
+			{
+				Name: "commit", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction", Since: "7.2.0", Complexity: "Depends on the commands",
+				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]", Kind: command.KindScript, FindKeys: transactionKeys, KeyFlags: "RW access update",
+				Summary: "Is VEGA EXEC, but all or nothing: if a command fails, nothing is changed, and the reply is the error of that command.",
+			},
+			{
+				Name: "version", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, FirstKey: 2, LastKey: -1, KeyStep: 1, KeyFlags: "RO", Since: "7.2.0",
+				Complexity: "O(N), N being the number of keys", Syntax: "key...", Do: doVersion,
+				Summary: "Returns the version of each key, 0 if it is absent. A version changes with each write of the key.",
+			},
+			{
+				Name: "move", Arity: 4, Flags: command.FlagWrite, FirstKey: 2, LastKey: 3, KeyStep: 1, KeyFlags: "RW access delete", Since: "7.2.0",
+				Complexity: "O(1)", Syntax: "key newkey:key", Do: doMove,
+				Summary: "Executes MOVE: gives a key another name if it exists and the other does not. Returns whether it did.",
+				Events:  [2]string{"move_from", "move_to"}, GenericEvents: true,
+			},
+			{
+				Name: "as", Arity: -5, Flags: command.FlagNoScript, Categories: "scripting", Since: "7.2.0", Complexity: "That of the command",
+				Syntax: "role:(READ | WRITE | ADMIN) numprefixes:integer [prefix...] command [arg...]", Kind: command.KindScript, FindKeys: restrictedKeys, KeyFlags: "RW access update",
+				Summary: "Executes a script or VEGA EXEC with at most this role, and only on keys with these prefixes. Proxy ports and routers send it for their users. For ADMIN, the two prefixes are the name and the address for the audit log.",
+			},
+			{
+				Name: "trace", Arity: -2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(1)", Syntax: "[traceparent]",
+				Summary: "Sets the trace (W3C Trace Context) that this connection's next commands belong to, or none. It has an effect if the server has the setting otlp-endpoint.",
+			},
+			command.HelpSubcommand("7.2.0"),
+		},
+	}}
+}
+
+func doVersion(c *command.Call) {
+	c.W.Array(len(c.Args) - 2)
+	for _, key := range c.Args[2:] {
+		if e := c.Entry(key); e != nil {
+			c.W.BulkString(strconv.FormatUint(e.Version, 10))
+		} else {
+			c.W.BulkString("0")
+		}
+	}
+}
+
+func doMove(c *command.Call) {
+	from, to := c.Args[2], c.Args[3]
+	e := c.Entry(from)
+	if e == nil {
+		c.W.Int(0)
+		return
+	}
+	expireAt := e.ExpireAt
+	if c.Entry(to) != nil {
+		c.W.Int(0)
+		return
+	}
+	c.Move(from, to, expireAt)
+	c.W.Int(1)
+}
+
+func restrictedKeys(args [][]byte) []int {
+	at := command.Restricted(args)
+	if at == 0 {
+		return nil
+	}
+	find := scriptKeys(2)
+	if resp.EqualFold(args[at], "vega") {
+		find = transactionKeys
+	}
+	places := find(args[at:])
+	for i := range places {
+		places[i] += at
+	}
+	return places
+}
+
+// transactionKeys finds the keys of VEGA EXEC and VEGA COMMIT.
+func transactionKeys(args [][]byte) []int {
+	n, ok := resp.ParseInt(args[2])
+	if !ok || n < 0 || n > int64(len(args)-3)/2 {
+		return nil
+	}
+	places := make([]int, n)
+	for i := range places {
+		places[i] = 3 + 2*i
+	}
+	return places
+}

@@ -1,0 +1,52 @@
+package syntax
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestSyntax_BecomesArguments(t *testing.T) {
+	token := func(word string) Arg {
+		return Arg{Name: strings.ToLower(word), Type: Token, Token: word}
+	}
+	key := Arg{Name: "key", Type: Key}
+	value := Arg{Name: "value", Type: String}
+	for _, c := range []struct {
+		syntax string
+		want   []Arg
+		plain  string
+	}{
+		{"", nil, ""},
+		{"key value", []Arg{key, value}, "key value"},
+		{"key...", []Arg{{Name: "key", Type: Key, Multiple: true}}, "key [key ...]"},
+		{"[GET]", []Arg{{Name: "get", Type: Token, Token: "GET", Optional: true}}, "[GET]"},
+		{"condition:[NX | XX]", []Arg{{Name: "condition", Type: OneOf, Optional: true, Args: []Arg{token("NX"), token("XX")}}}, "[NX | XX]"},
+		{"[EX seconds | PERSIST]", []Arg{{Name: "option", Type: OneOf, Optional: true, Args: []Arg{
+			{Name: "seconds", Type: Integer, Token: "EX"}, token("PERSIST")}}}, "[EX seconds | PERSIST]"},
+		{"data:(key value)...", []Arg{{Name: "data", Type: Block, Multiple: true, Args: []Arg{key, value}}}, "key value [key value ...]"},
+		{"[AUTH username password]", []Arg{{Name: "auth", Type: Block, Token: "AUTH", Optional: true, Args: []Arg{
+			{Name: "username", Type: String}, {Name: "password", Type: String}}}}, "[AUTH username password]"},
+		{"index:integer", []Arg{{Name: "index", Type: Integer}}, "index"},
+		{"[ID id:integer...]", []Arg{{Name: "id", Type: Integer, Token: "ID", Optional: true, Multiple: true}}, "[ID id [id ...]]"},
+		{"[TYPE kind:(A | B)]", []Arg{{Name: "kind", Type: OneOf, Token: "TYPE", Optional: true, Args: []Arg{token("A"), token("B")}}}, "[TYPE <A | B>]"},
+	} {
+		got, err := Parse(c.syntax)
+		if err != nil || !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%q: %+v, %v", c.syntax, got, err)
+		}
+		if plain := Print(got); plain != c.plain {
+			t.Errorf("%q prints as %q, want %q", c.syntax, plain, c.plain)
+		}
+	}
+}
+
+func TestSyntax_FaultySyntaxIsRefused(t *testing.T) {
+	for _, syntax := range []string{"[key", "key]", "(a", "a | b", "[]", "[a |]", "[a | ]", "()", ":", "key :", ")"} {
+		if args, err := Parse(syntax); err == nil {
+			t.Errorf("%q: %+v", syntax, args)
+		}
+	}
+}
+
+// redis-cli prints a warning at its start for each other type.

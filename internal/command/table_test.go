@@ -1,0 +1,79 @@
+package command
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+var theTable *Table
+
+// SetTestTable is for TestMain.
+func SetTestTable(t *Table) { theTable = t }
+
+// machine is a table of keys with an Applier.
+type machine struct {
+	table   *store.Table
+	applier *Applier
+}
+
+func newMachine(t testing.TB) *machine {
+	m := &machine{table: store.New(store.Options{}), applier: NewApplier(theTable)}
+	t.Cleanup(m.table.Close)
+	return m
+}
+
+// completeType returns a blob type with one command.
+func completeType(commandName string) *Type {
+	read := &Spec{Name: commandName, Arity: 2, Flags: FlagReadOnly, KeyFlags: "RO", Do: func(*Call) {}}
+	return &Type{
+		Kind: store.FirstBlobKind, Name: "something", EventClass: 'd', StoreEvent: "restore",
+		Family: Family{
+			Groups:   []Group{{Name: "things", Category: "thing"}},
+			Commands: InGroup("things", []*Spec{read}),
+		},
+		Encoding:    func(*store.Entry) string { return "raw" },
+		Format:      rdb.Module,
+		Dump:        func(*store.Entry) rdb.Value { return rdb.Value{} },
+		RestoreBlob: func(*rdb.Value) ([]byte, error) { return nil, nil },
+		Preview:     Preview{Size: "T.SIZE"},
+	}
+}
+
+func TestNewTable_TakesNamesAndCategoriesFromATypeAlone(t *testing.T) {
+	table, err := NewTable([]*Type{completeType("t.size")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	names, known := table.NamesInCategory("thing")
+	if table.Lookup([]byte("T.Size")) == nil || !known || !slices.Equal(names, []string{"t.size"}) {
+		t.Errorf("the category has %q, known: %v", names, known)
+	}
+}
+
+func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
+	for want, spoil := range map[string]func(*Type){
+		"lacks Dump":              func(typ *Type) { typ.Dump = nil },
+		"lacks Encoding":          func(typ *Type) { typ.Encoding = nil },
+		"lacks EventClass":        func(typ *Type) { typ.EventClass = 0 },
+		"lacks RestoreBlob":       func(typ *Type) { typ.RestoreBlob = nil },
+		"lacks RestoreCollection": func(typ *Type) { typ.Kind = store.FirstBlobKind - 1 },
+		"lacks a Kind":            func(typ *Type) { typ.Kind = store.Kinds },
+		"lacks a Format":          func(typ *Type) { typ.Format = rdb.String },
+		"lacks Preview.Size":      func(typ *Type) { typ.Preview = Preview{} },
+		"the same Kind":           func(typ *Type) { typ.Kind++ },
+		"this name twice":         func(typ *Type) { typ.Commands[0].Name = "other" },
+		"lower-case letters":      func(typ *Type) { typ.Commands[0].Name = "t-size" },
+		"declares the group":      func(typ *Type) { typ.Commands[0].Group = "nothing" },
+	} {
+		typ, other := completeType("t.size"), completeType("other")
+		other.Kind++
+		spoil(typ)
+		if _, err := NewTable([]*Type{other, typ}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

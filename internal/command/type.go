@@ -1,0 +1,155 @@
+package command
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Type is a data type. Each folder in package types exports one, and types.Table lists them.
+//
+// A type is a blob or a collection, by its Kind (see store.IsBlob). A blob is one run of bytes, which
+// commands read with Call.Blob and change with Call.PutBlob and Call.WriteAt. The log, snapshots and
+// Raft treat it like a string.
+type Type struct {
+	// Kind is the number of the type in logs and snapshots, so it never changes.
+	Kind uint8
+	// Name is the reply of TYPE. SCAN, INFO and the console use it too.
+	Name string
+	// EventClass is the letter of the type's events in notify-keyspace-events.
+	EventClass byte
+	// StoreEvent is the event for a whole value that arrives from another partition, such as "hset".
+	StoreEvent string
+	// PeerVersion is the first version of the peer protocol whose nodes know the type; 0: all do.
+	// A cluster refuses to create such values until all of its nodes have this version.
+	PeerVersion int
+
+	Family
+
+	// Encoding returns the reply of OBJECT ENCODING.
+	Encoding func(e *store.Entry) string
+
+	// Format is the type of the values in Redis's snapshots and in the payloads of DUMP. For
+	// rdb.Module, Name is the name of the module's type.
+	Format rdb.Type
+	// Dump converts a value to this format. The result may refer to the entry.
+	Dump func(e *store.Entry) rdb.Value
+	// RestoreBlob converts a value of this format to a blob. The value comes from a client, so
+	// RestoreBlob must check it. Only blobs have this function.
+	RestoreBlob func(v *rdb.Value) ([]byte, error)
+	// RestoreCollection fills an empty collection, without the elements that have expired at now
+	// (unix ms). room is scratch memory. Only collections have this function.
+	RestoreCollection func(to *store.Collection, v *rdb.Value, now int64, room *store.StreamElements)
+	// RestoredBytes returns the size of a restored value for Limits.Growth; nil: the size of its
+	// text and its elements.
+	RestoredBytes func(v *rdb.Value) int
+	// ElementBytes estimates the memory of an element for MEMORY USAGE. large says that the
+	// collection is a tree. Only collections have this function.
+	ElementBytes func(e *store.Element, large bool) int
+
+	Preview Preview
+}
+
+// Family is a set of commands that are defined together.
+type Family struct {
+	// Groups declares the values of Spec.Group that are new in this family.
+	Groups   []Group
+	Commands []*Spec
+}
+
+// Group is a group of commands, as in COMMAND DOCS.
+type Group struct {
+	Name     string
+	Title    string // in docs/commands.md
+	Category string // the ACL category of all its commands; "": none
+}
+
+// InGroup joins lists of commands, and sets their Spec.Group.
+func InGroup(name string, lists ...[]*Spec) []*Spec {
+	specs := slices.Concat(lists...)
+	for _, s := range specs {
+		s.Group = name
+	}
+	return specs
+}
+
+// PreviewElements is the largest number of elements of a value that the console shows.
+const PreviewElements = 100
+
+// Preview tells the console how to show a value.
+type Preview struct {
+	// Size is the command that returns the size of a value, and Unit what it counts: "element".
+	// Units is the plural. They are empty if it counts bytes.
+	Size, Unit, Units string
+	// Read is the command that returns the elements, with its options and without the key. nil: the
+	// value is text.
+	Read []string
+	// Width is the number of items in that reply that make one element.
+	Width int
+	// Columns are the headings of the table of elements. # marks a column of numbers, and "#index"
+	// one that counts the elements.
+	Columns []string
+	// Cursor says that the reply begins with a cursor, as that of HSCAN does.
+	Cursor bool
+}
+
+// check returns an error if the type is incomplete.
+func (t *Type) check() error {
+	blob := store.IsBlob(t.Kind)
+	for _, part := range []struct {
+		name    string
+		present bool
+	}{
+		{"a Kind below store.Kinds", t.Kind < store.Kinds},
+		{"Name", t.Name != ""},
+		{"EventClass", t.EventClass != 0},
+		{"StoreEvent", t.StoreEvent != ""},
+		{"Groups", len(t.Groups) > 0},
+		{"Commands", len(t.Commands) > 0},
+		{"Encoding", t.Encoding != nil},
+		{"a Format", t.Format != rdb.String || t.Kind == store.KindString},
+		{"Dump", t.Dump != nil},
+		{"RestoreBlob", !blob || t.RestoreBlob != nil},
+		{"RestoreCollection", blob || t.RestoreCollection != nil},
+		{"ElementBytes", blob || t.ElementBytes != nil},
+		{"Preview.Size", t.Preview.Size != ""},
+		{"Preview.Width and Columns", t.Preview.Read == nil || t.Preview.Width > 0 && len(t.Preview.Columns) > 0},
+	} {
+		if !part.present {
+			return fmt.Errorf("type %q lacks %s", t.Name, part.name)
+		}
+	}
+	return nil
+}
+
+// Types returns all types. The slice must not be changed.
+func (t *Table) Types() []*Type { return t.types }
+
+// TypeOf returns the type of a kind, or nil if this version does not know the kind.
+func (t *Table) TypeOf(kind uint8) *Type {
+	if kind >= store.Kinds {
+		return nil
+	}
+	return t.byKind[kind]
+}
+
+// TypeNamed returns the type with a name, in upper or lower case, or nil.
+func (t *Table) TypeNamed(name []byte) *Type {
+	for _, typ := range t.types {
+		if strings.EqualFold(string(name), typ.Name) {
+			return typ
+		}
+	}
+	return nil
+}
+
+// TypeName returns the name of a kind in the reply of TYPE.
+func (t *Table) TypeName(kind uint8) string {
+	if typ := t.TypeOf(kind); typ != nil {
+		return typ.Name
+	}
+	return "unknown"
+}

@@ -1,0 +1,20 @@
+// Package types lists the data types, and builds the table of all commands from them.
+//
+// Each type is a folder with its commands, the names of their events, its format in DUMP, and its
+// tests. The folders never import each other. They share internal/parse for arguments, and
+// internal/collection for elements. Folder keys has the commands for keys of any type.
+//
+// # Adding a command
+//
+// Add a command.Spec with a function Do to the list in its folder; see command.Call. Add cases to
+// testdata/conformance there, and let a real Redis write the replies (see commandtest.Conformance).
+// Then go test ./internal/types -update writes docs/commands.md. A write needs a new version of the
+// peer protocol in Spec.PeerVersion. If the command can cause much more work, reply or data than its
+// request has bytes, it must count them: see command.Limits.
+//
+// # Adding a type
+//
+// Make a folder with a function that returns a command.Type. For a blob, three files change outside
+// it: the list in all.go, the version of the peer protocol in package transport, and the list of
+// modules in package rdb. The log, snapshots, backups, the tools and the console need no change.
+package types

@@ -1,0 +1,134 @@
+package hash
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+func hashCommands() []*command.Spec {
+	specs := append(hashWrites(), hashReads()...)
+	specs = append(specs, hashExpiryCommands()...)
+	return command.InGroup("hash", specs)
+}
+
+func hashWrites() []*command.Spec {
+	const flags = command.FlagWrite | command.FlagDenyOOM | command.FlagFast
+	return []*command.Spec{
+		{
+			Name: "hset", Arity: -4, Flags: flags, KeyFlags: "RW update",
+			Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key data:(field value)...",
+			Summary: "Sets fields of a hash and returns how many were new.",
+			Do:      doHSet,
+			Element: 2,
+		},
+		{
+			Name: "hmset", Arity: -4, Flags: flags, KeyFlags: "RW update",
+			Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key data:(field value)...",
+			Summary: "Sets fields of a hash. HSET does the same.",
+			Do:      doHMSet,
+			Events:  [2]string{"hset"},
+		},
+		{
+			Name: "hsetnx", Arity: 4, Flags: flags, KeyFlags: "RW insert",
+			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field value",
+			Summary: "Sets a field of a hash if the field does not exist.",
+			Do:      doHSetNX,
+			Events:  [2]string{"hset"},
+			Element: 2,
+		},
+		{
+			Name: "hdel", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Since: "2.0.0", Complexity: "O(N), N being the number of fields", Syntax: "key field...",
+			Summary: "Removes fields from a hash and returns how many it had.",
+			Do:      func(c *command.Call) { collection.RemoveNamed(c, openHash(c)) },
+			Element: 2,
+		},
+		{
+			Name: "hincrby", Arity: 4, Flags: flags, KeyFlags: "RW access update",
+			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field increment",
+			Summary: "Adds a number to the integer in a field of a hash.",
+			Do:      doHIncrBy,
+			Element: 2,
+		},
+		{
+			Name: "hincrbyfloat", Arity: 4, Flags: flags, KeyFlags: "RW access update",
+			Since: "2.6.0", Complexity: "O(1)", Syntax: "key field increment:double",
+			Summary: "Adds a number to the number in a field of a hash, which may have decimals.",
+			Do:      doHIncrByFloat,
+		},
+	}
+}
+
+func hashReads() []*command.Spec {
+	const all = "O(N), N being the number of fields in the hash"
+	return []*command.Spec{
+		{
+			Name: "hget", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
+			Summary: "Returns the value of a field in a hash.",
+			Do:      doHGet,
+			Element: 2,
+		},
+		{
+			Name: "hmget", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: "O(N), N being the number of fields asked for", Syntax: "key field...",
+			Summary: "Returns the values of several fields in a hash.",
+			Do:      doHMGet,
+		},
+		{
+			Name: "hgetall", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: all, Syntax: "key",
+			Summary: "Returns all fields of a hash with their values.",
+			Tips:    []string{"nondeterministic_output_order"},
+			Do:      doHGetAll,
+		},
+		{
+			Name: "hkeys", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: all, Syntax: "key",
+			Summary: "Returns the names of all fields of a hash.",
+			Tips:    []string{"nondeterministic_output_order"},
+			Do:      doHKeys,
+		},
+		{
+			Name: "hvals", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: all, Syntax: "key",
+			Summary: "Returns the values of all fields of a hash.",
+			Tips:    []string{"nondeterministic_output_order"},
+			Do:      doHVals,
+		},
+		{
+			Name: "hlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "2.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the number of fields in a hash.",
+			Do:      doHLen,
+		},
+		{
+			Name: "hexists", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
+			Summary: "Returns whether a hash has a field.",
+			Do:      doHExists,
+			Element: 2,
+		},
+		{
+			Name: "hstrlen", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "3.2.0", Complexity: "O(1)", Syntax: "key field",
+			Summary: "Returns the length of the value of a field in a hash.",
+			Do:      doHStrLen,
+		},
+		{
+			Name: "hrandfield", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "6.2.0", Complexity: "O(N), N being the number of fields returned", Syntax: "key options:[count [WITHVALUES]]",
+			Summary: "Returns random fields of a hash; with a negative count, a field may be returned several times.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      doHRandField,
+		},
+		{
+			Name: "hscan", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
+			Summary: "Lists the fields of a hash page by page.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      func(c *command.Call) { collection.Scan(c, store.KindHash) },
+		},
+	}
+}

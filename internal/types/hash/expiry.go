@@ -1,0 +1,219 @@
+package hash
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// openHash is Open for a hash that the command changes. It removes expired fields: all those that the command names, and some others.
+func openHash(c *command.Call) *store.Collection {
+	h := c.Open(c.Args[1], store.KindHash)
+	if h == nil || h.RemoveExpired(c.Now, command.ExpiredAtOnce) {
+		return h
+	}
+	for _, arg := range c.Args[2:] {
+		if _, found := liveField(c, h, arg); !found {
+			h.Delete(arg)
+		}
+	}
+	return h
+}
+
+// liveField returns a field of a hash, if it has not expired.
+func liveField(c *command.Call, h *store.Collection, name []byte) (e store.Element, found bool) {
+	if e, found = h.Get(name); found && command.Expired(e.ExpireAt, c.Now) {
+		return store.Element{}, false
+	}
+	return e, found
+}
+
+// setExpiry sets when a field expires, or removes it if the time has passed.
+func setExpiry(c *command.Call, h *store.Collection, field []byte, at int64) (removed bool) {
+	if at <= c.Now {
+		return h.Delete(field)
+	}
+	h.SetExpiry(field, at)
+	return false
+}
+
+// fieldTime reads a time in the arguments of a command on fields, and returns it in unix ms.
+func fieldTime(c *command.Call, number []byte, unit parse.ExpiryUnit) (at int64, err *resp.Error) {
+	v, ok := resp.ParseInt(number)
+	switch {
+	case !ok:
+		return 0, command.ErrNotInteger
+	case v < 0:
+		return 0, resp.Errorf("ERR", "invalid expire time, must be >= 0")
+	}
+	if at, ok = unit.Absolute(v, c.Now); !ok || at >= command.MaxFieldExpiry {
+		return 0, parse.ErrExpireTime(string(bytes.ToLower(c.Args[0])))
+	}
+	return at, nil
+}
+
+func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
+	return func(c *command.Call) {
+		h := openHash(c)
+		if h == nil {
+			return
+		}
+		at, err := fieldTime(c, c.Args[2], unit)
+		var conditions command.OpFlags
+		var fields [][]byte
+		if err == nil {
+			fields, err = parseFields(c.Args[3:], 1, expireFaults, func(args [][]byte) (int, *resp.Error) { return conditionOption(&conditions, args[0]) })
+		}
+		if err != nil {
+			c.W.Error(err)
+			return
+		}
+		c.W.Array(len(fields))
+		for _, name := range fields {
+			e, found := liveField(c, h, name)
+			switch {
+			case !found:
+				c.W.Int(-2)
+			case !command.ExpiryAllowed(conditions, at, e.ExpireAt):
+				c.W.Int(0)
+			default:
+				c.W.Int(1 + collection.OneIf(setExpiry(c, h, name, at)))
+			}
+		}
+	}
+}
+
+// doHTTL returns when fields expire, or with left, how long they have left. -1: never; -2: the field is absent.
+func doHTTL(left bool, unit int64) func(*command.Call) {
+	return func(c *command.Call) {
+		eachField(c, c.Open(c.Args[1], store.KindHash), func(_ []byte, e store.Element, found bool) {
+			at := e.ExpireAt
+			switch {
+			case !found:
+				c.W.Int(-2)
+				return
+			case at == 0:
+				c.W.Int(-1)
+				return
+			case left:
+				at -= c.Now
+			}
+			c.W.Int((at + unit - 1) / unit)
+		})
+	}
+}
+
+func doHPersist(c *command.Call) {
+	h := openHash(c)
+	eachField(c, h, func(name []byte, e store.Element, found bool) {
+		switch {
+		case !found:
+			c.W.Int(-2)
+		case e.ExpireAt == 0:
+			c.W.Int(-1)
+		default:
+			h.SetExpiry(name, 0)
+			c.W.Int(1)
+		}
+	})
+}
+
+// mayReplyFields is mayReply for the values of these fields.
+func mayReplyFields(c *command.Call, h *store.Collection, fields [][]byte) bool {
+	if c.Limits.Reply == 0 {
+		return true
+	}
+	for _, name := range fields {
+		if e, _ := liveField(c, h, name); !c.MayReply(len(e.Value) + command.ElementOverhead) {
+			return false
+		}
+	}
+	return true
+}
+
+func doHGetDel(c *command.Call) {
+	h := openHash(c)
+	if fields, _ := fieldsAfter(c.Args[2:]); h == nil || !mayReplyFields(c, h, fields) {
+		return
+	}
+	eachField(c, h, func(name []byte, e store.Element, found bool) {
+		if !found {
+			c.W.Null()
+			return
+		}
+		c.W.Bulk(e.Value)
+		h.Delete(name)
+	})
+}
+
+func doHGetEX(c *command.Call) {
+	h := openHash(c)
+	if h == nil {
+		return
+	}
+	x := fieldExpiry{other: "persist"}
+	fields, err := parseFields(c.Args[2:], 1, otherFaults, func(args [][]byte) (int, *resp.Error) { return x.option(c, args) })
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	if !mayReplyFields(c, h, fields) {
+		return
+	}
+	c.W.Array(len(fields))
+	for _, name := range fields {
+		e, found := liveField(c, h, name)
+		if !found {
+			c.W.Null()
+			continue
+		}
+		c.W.Bulk(e.Value)
+		switch {
+		case x.chosen:
+			h.SetExpiry(name, 0)
+		case x.given:
+			setExpiry(c, h, name, x.at)
+		}
+	}
+}
+
+func doHSetEX(c *command.Call) {
+	x := fieldExpiry{other: "keepttl"}
+	var conditions command.OpFlags
+	fields, err := parseFields(c.Args[2:], 2, otherFaults, func(args [][]byte) (int, *resp.Error) {
+		if used, err := existsOption(&conditions, args[0]); used > 0 || err != nil {
+			return used, err
+		}
+		return x.option(c, args)
+	})
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	h := openHash(c)
+	if h == nil {
+		return
+	}
+	for i := 0; i < len(fields) && conditions != 0; i += 2 {
+		if _, found := liveField(c, h, fields[i]); found != (conditions == command.IfPresent) {
+			c.W.Int(0)
+			return
+		}
+	}
+	for i := 0; i < len(fields); i += 2 {
+		name, at := fields[i], x.at
+		if x.chosen {
+			e, _ := liveField(c, h, name)
+			at = e.ExpireAt
+		}
+		h.Set(name, fields[i+1])
+		if at != 0 || x.given && !x.chosen {
+			setExpiry(c, h, name, at)
+		}
+	}
+	c.W.Int(1)
+}

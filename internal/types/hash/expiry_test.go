@@ -1,0 +1,86 @@
+package hash_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// A write removes a limited number of expired fields. The others must not be seen either.
+func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
+	const fields = 2*command.ExpiredAtOnce + 10
+	x := commandtest.New(t, types.Table(), 2)
+	fill := func() {
+		x.Line("DEL h")
+		for i := range fields {
+			x.Line(fmt.Sprintf("HSETEX h PX 10 FIELDS 1 f%d 1", i))
+		}
+		x.Line("HSET h stays 1 all 1 the 1 time 1")
+		x.Now += 10
+	}
+	for request, want := range map[string]string{
+		"HLEN h":                             ":4\r\n",
+		"HGET h f500":                        "$-1\r\n",
+		"HDEL h f500 f501 stays":             ":1\r\n",
+		"HSET h f500 2 f501 2 stays 2":       ":2\r\n",
+		"HSETNX h f500 2":                    ":1\r\n",
+		"HINCRBY h f500 5":                   ":5\r\n",
+		"HEXPIRE h 10 FIELDS 1 f500":         "*1\r\n:-2\r\n",
+		"HPERSIST h FIELDS 1 f500":           "*1\r\n:-2\r\n",
+		"HTTL h FIELDS 1 f500":               "*1\r\n:-2\r\n",
+		"HGETDEL h FIELDS 1 f500":            "*1\r\n$-1\r\n",
+		"HGETEX h FIELDS 1 f500":             "*1\r\n$-1\r\n",
+		"HSETEX h FXX FIELDS 1 f500 1":       ":0\r\n",
+		"HSETEX h KEEPTTL FIELDS 1 f500 1":   ":1\r\n",
+		"HRANDFIELD h 1000000":               "*4\r\n",
+		"HSCAN h 0 COUNT 10000 MATCH *tay*":  "*2\r\n$1\r\n0\r\n*2\r\n$5\r\nstays\r\n$1\r\n1\r\n",
+		"HSCAN h 0 COUNT 10000 MATCH f5?1":   "*2\r\n$1\r\n0\r\n*0\r\n",
+		"HRANDFIELD h 0 WITHVALUES":          "*0\r\n",
+		"HGETALL h":                          "*8\r\n",
+		"HMGET h f500 stays":                 "*2\r\n$-1\r\n$1\r\n1\r\n",
+		"HSTRLEN h f500":                     ":0\r\n",
+		"HEXISTS h f500":                     ":0\r\n",
+		"HSET h a 1":                         ":1\r\n",
+		"HPEXPIRE h 100 NX FIELDS 1 stays":   "*1\r\n:1\r\n",
+		"HEXPIRETIME h FIELDS 2 f500 stays":  "*2\r\n:-2\r\n:-1\r\n",
+		"HINCRBYFLOAT h f501 1.5":            "$3\r\n1.5\r\n",
+		"HSETEX h FNX FIELDS 2 f500 1 f1 1":  ":1\r\n",
+		"HSETEX h FNX FIELDS 2 f500 1 all 1": ":0\r\n",
+	} {
+		fill()
+		if got := x.Line(request); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %q, want %q", request, got, want)
+		}
+	}
+}
+
+// The writes of package node remove all expired fields in the end, and the hash with its last one.
+func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	for i := range 3 * command.ExpiredAtOnce {
+		x.Line(fmt.Sprintf("HSETEX h%d PX %d FIELDS 1 f%d 1", i%2, 10+i, i))
+	}
+	x.Line("HSET other a 1")
+	if key, n := x.Data.ExpiredFields(x.Now, 1000); n != 0 {
+		t.Fatalf("%d fields of %s have expired", n, key)
+	}
+	x.Now += 1e6
+	for round := 0; ; round++ {
+		key, n := x.Data.ExpiredFields(x.Now, 1000)
+		if n == 0 {
+			break
+		}
+		if round == 10 {
+			t.Fatalf("%s has %d expired fields after many writes", key, n)
+		}
+		x.Entry = command.AppendRemoveExpired(command.Begin(x.Entry[:0]), key)
+		x.Apply(nil)
+	}
+	if got := x.Line("EXISTS h0 h1 other"); got != ":1\r\n" {
+		t.Fatalf("EXISTS: %q", got)
+	}
+}

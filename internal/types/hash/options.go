@@ -1,0 +1,147 @@
+package hash
+
+import (
+	"math"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// This file reads the arguments FIELDS count field..., and the options around them.
+
+// fieldsAfter reads the arguments FIELDS count field... of commands without options.
+func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
+	if !resp.EqualFold(args[0], "fields") {
+		return nil, resp.Errorf("ERR", "Mandatory argument FIELDS is missing or not at the right position")
+	}
+	n, ok := resp.ParseInt(args[1])
+	switch {
+	case !ok || n < 1:
+		return nil, resp.Errorf("ERR", "Number of fields must be a positive integer")
+	case n != int64(len(args)-2):
+		return nil, resp.Errorf("ERR", "The `numfields` parameter must match the number of arguments")
+	}
+	return args[2:], nil
+}
+
+// eachField executes a command of the form KEY FIELDS count field...: its reply is an array of what reply writes for each field. h is
+// nil if the key holds another type.
+func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e store.Element, found bool)) {
+	if h == nil {
+		return
+	}
+	fields, err := fieldsAfter(c.Args[2:])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	c.W.Array(len(fields))
+	for _, name := range fields {
+		e, found := liveField(c, h, name)
+		reply(name, e, found)
+	}
+}
+
+// fieldFaults are texts of errors, which depend on the command.
+type fieldFaults struct {
+	count string // the number of fields is not positive
+	short string // there is nothing after it
+}
+
+var (
+	expireFaults = fieldFaults{"Parameter `numFields` should be greater than 0", "FIELDS requires at least numfields and one field argument"}
+	otherFaults  = fieldFaults{"invalid number of fields", "wrong number of arguments"}
+)
+
+// parseFields reads FIELDS count field..., with options before and after it. Each field has width arguments. option reads an option at the
+// beginning of args and returns the number of its arguments, or 0 if it is none.
+func parseFields(args [][]byte, width int64, faults fieldFaults, option func(args [][]byte) (used int, err *resp.Error)) (fields [][]byte, err *resp.Error) {
+	for len(args) > 0 {
+		if !resp.EqualFold(args[0], "fields") {
+			used, err := option(args)
+			if err != nil {
+				return nil, err
+			}
+			if used == 0 {
+				return nil, resp.Errorf("ERR", "unknown argument: %s", command.CString(args[0], command.QuoteLimit))
+			}
+			args = args[used:]
+			continue
+		}
+		if fields != nil {
+			return nil, resp.Errorf("ERR", "FIELDS keyword specified multiple times")
+		}
+		if len(args) < 3 {
+			return nil, &resp.Error{Code: "ERR", Text: faults.short}
+		}
+		n, ok := resp.ParseInt(args[1])
+		switch args = args[2:]; {
+		case !ok || n < 1 || n > math.MaxInt32:
+			return nil, &resp.Error{Code: "ERR", Text: faults.count}
+		case n*width > int64(len(args)):
+			return nil, resp.Errorf("ERR", "wrong number of arguments")
+		}
+		fields, args = args[:n*width], args[n*width:]
+	}
+	if fields == nil {
+		return nil, resp.Errorf("ERR", "missing FIELDS argument")
+	}
+	return fields, nil
+}
+
+// conditionOption reads NX, XX, GT or LT.
+func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
+	flag, bad := parse.ExpireConditions([][]byte{arg})
+	switch {
+	case bad != nil:
+		return 0, nil
+	case *flags != 0 && *flags != flag:
+		return 0, resp.Errorf("ERR", "Multiple condition flags specified")
+	}
+	*flags = flag
+	return 1, nil
+}
+
+// existsOption reads FNX or FXX.
+func existsOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
+	flag := command.IfAbsent
+	if resp.EqualFold(arg, "fxx") {
+		flag = command.IfPresent
+	} else if !resp.EqualFold(arg, "fnx") {
+		return 0, nil
+	}
+	if *flags != 0 {
+		return 0, resp.Errorf("ERR", "Only one of FXX or FNX arguments can be specified")
+	}
+	*flags = flag
+	return 1, nil
+}
+
+// fieldExpiry is the expiry in HGETEX and HSETEX.
+type fieldExpiry struct {
+	other  string // the option that can be in place of a time, in lower case
+	given  bool   // there is a time, or the other option
+	chosen bool   // there is the other option
+	at     int64  // unix ms
+}
+
+func (x *fieldExpiry) option(c *command.Call, args [][]byte) (used int, err *resp.Error) {
+	unit, other := parse.ExpiryOption(args[0]), resp.EqualFold(args[0], x.other)
+	switch {
+	case unit == parse.NoExpiry && !other:
+		return 0, nil
+	case x.given:
+		return 0, resp.Errorf("ERR", "Only one of EX, PX, EXAT, PXAT or %s arguments can be specified", strings.ToUpper(x.other))
+	case other:
+		x.given, x.chosen = true, true
+		return 1, nil
+	case len(args) < 2:
+		return 0, resp.Errorf("ERR", "missing expire time")
+	}
+	x.given = true
+	x.at, err = fieldTime(c, args[1], unit)
+	return 2, err
+}

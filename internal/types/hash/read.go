@@ -1,0 +1,119 @@
+package hash
+
+import (
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// writeField writes the value of a field, or null.
+func writeField(c *command.Call, h *store.Collection, field []byte) {
+	if e, found := liveField(c, h, field); found {
+		c.W.Bulk(e.Value)
+		return
+	}
+	c.W.Null()
+}
+
+func doHGet(c *command.Call) {
+	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+		writeField(c, h, c.Args[2])
+	}
+}
+
+func doHMGet(c *command.Call) {
+	h := c.Open(c.Args[1], store.KindHash)
+	if h == nil {
+		return
+	}
+	c.W.Array(len(c.Args) - 2)
+	for _, field := range c.Args[2:] {
+		writeField(c, h, field)
+	}
+}
+
+func doHGetAll(c *command.Call) {
+	writeFields(c, c.W.Map, func(e store.Element) {
+		c.W.Bulk(e.Key)
+		c.W.Bulk(e.Value)
+	})
+}
+
+func doHKeys(c *command.Call) { writeFields(c, c.W.Array, func(e store.Element) { c.W.Bulk(e.Key) }) }
+
+func doHVals(c *command.Call) { writeFields(c, c.W.Array, func(e store.Element) { c.W.Bulk(e.Value) }) }
+
+// writeFields writes all fields of a hash after a header with their number.
+func writeFields(c *command.Call, header func(n int), write func(store.Element)) {
+	h := c.Open(c.Args[1], store.KindHash)
+	if h == nil {
+		return
+	}
+	c.Unlock(h.Len())
+	header(h.Len() - h.Expired(c.Now))
+	for _, e := range h.From(0) {
+		if !command.Expired(e.ExpireAt, c.Now) {
+			write(e)
+		}
+	}
+}
+
+func doHLen(c *command.Call) {
+	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+		c.W.Int(int64(h.Len() - h.Expired(c.Now)))
+	}
+}
+
+func doHExists(c *command.Call) {
+	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+		_, found := liveField(c, h, c.Args[2])
+		c.W.Int(collection.OneIf(found))
+	}
+}
+
+func doHStrLen(c *command.Call) {
+	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+		e, _ := liveField(c, h, c.Args[2])
+		c.W.Int(int64(len(e.Value)))
+	}
+}
+
+func doHRandField(c *command.Call) {
+	count, pairs := int64(1), len(c.Args) == 4
+	if len(c.Args) > 2 {
+		var ok bool
+		if count, ok = parse.NegatableInt(c, c.Args[2]); !ok {
+			return
+		}
+		if len(c.Args) > 4 || pairs && !resp.EqualFold(c.Args[3], "withvalues") {
+			c.W.Error(command.ErrSyntax)
+			return
+		}
+		if pairs && (count < -math.MaxInt64/2 || count > math.MaxInt64/2) {
+			c.W.Error(parse.ErrOutOfRange)
+			return
+		}
+	}
+	h := c.Open(c.Args[1], store.KindHash)
+	if h == nil {
+		return
+	}
+	size, at := collection.Unexpired(c, h)
+	switch {
+	case len(c.Args) > 2:
+		collection.ReplyRandom(c, h, count, pairs, func(e store.Element) {
+			c.W.Bulk(e.Key)
+			if pairs {
+				c.W.Bulk(e.Value)
+			}
+		})
+	case size == 0:
+		c.W.Null()
+	default:
+		c.W.Bulk(at(c.Random(size)).Key)
+	}
+}

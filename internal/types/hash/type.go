@@ -1,0 +1,41 @@
+package hash
+
+import (
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+// Type returns the type of hashes.
+func Type() *command.Type {
+	return &command.Type{
+		Kind:       store.KindHash,
+		Name:       "hash",
+		EventClass: 'h',
+		StoreEvent: "hset",
+		Family: command.Family{
+			Groups: []command.Group{
+				{Name: "hash", Title: "Hashes", Category: "hash"},
+			},
+			Commands: hashCommands(),
+		},
+		Encoding:          encoding,
+		Format:            rdb.Hash,
+		Dump:              collection.Dump(rdb.Hash),
+		RestoreCollection: collection.Restore,
+		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + len(e.Value) + 6 },
+		Preview: command.Preview{
+			Size: "HLEN", Unit: "element", Units: "elements",
+			Read: []string{"HSCAN", "0", "COUNT", strconv.Itoa(command.PreviewElements)}, Cursor: true,
+			Width: 2, Columns: []string{"field", "value"},
+		},
+	}
+}
+
+// listpackFields is Redis's default limit for the fields of a hash in the encoding listpack.
+const listpackFields = 512
+
+func encoding(e *store.Entry) string { return collection.Encoding(e, listpackFields, "hashtable") }

@@ -1,0 +1,129 @@
+package hash
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func doHSet(c *command.Call) {
+	if created, ok := setFields(c); ok {
+		c.W.Int(created)
+	}
+}
+
+func doHMSet(c *command.Call) {
+	if _, ok := setFields(c); ok {
+		c.W.OK()
+	}
+}
+
+// setFields sets the fields of HSET and HMSET, and returns how many were new. If it has replied with an error, ok is false.
+func setFields(c *command.Call) (created int64, ok bool) {
+	fields := c.Args[2:]
+	if len(fields)%2 != 0 {
+		parse.RefuseArity(c)
+		return 0, false
+	}
+	h := openHash(c)
+	if h == nil {
+		return 0, false
+	}
+	if len(fields) > 2 && h.Len() == 0 && !h.Changed() { // a new hash is written once, and not once per field
+		h.Fill(len(fields)/2, func(i int) store.Element { return store.Element{Key: fields[2*i], Value: fields[2*i+1]} })
+		return int64(h.Len()), true
+	}
+	for i := 0; i < len(fields); i += 2 {
+		if i%(2*store.PrefetchAtOnce) == 0 {
+			h.Prefetch(fields[i:], 2)
+		}
+		created += collection.OneIf(h.Set(fields[i], fields[i+1]))
+	}
+	return created, true
+}
+
+func doHSetNX(c *command.Call) {
+	h := openHash(c)
+	if h == nil {
+		return
+	}
+	_, found := h.Get(c.Args[2])
+	if !found {
+		h.Set(c.Args[2], c.Args[3])
+	}
+	c.W.Int(collection.OneIf(!found))
+}
+
+// replaceValue sets the field of HINCRBY and HINCRBYFLOAT, which keeps its expiry.
+func replaceValue(c *command.Call, h *store.Collection, value []byte, expireAt int64) {
+	h.Set(c.Args[2], value)
+	if expireAt != 0 {
+		h.SetExpiry(c.Args[2], expireAt)
+	}
+}
+
+func doHIncrBy(c *command.Call) {
+	by, ok := parse.Int(c, c.Args[3])
+	if !ok {
+		return
+	}
+	h := openHash(c)
+	if h == nil {
+		return
+	}
+	v := int64(0)
+	e, found := h.Get(c.Args[2])
+	if found {
+		if v, ok = resp.ParseInt(e.Value); !ok {
+			c.W.Errorf("ERR", "hash value is not an integer")
+			return
+		}
+	}
+	if by > 0 && v > math.MaxInt64-by || by < 0 && v < math.MinInt64-by {
+		c.W.Error(command.ErrOverflow)
+		return
+	}
+	var room [20]byte
+	replaceValue(c, h, strconv.AppendInt(room[:0], v+by, 10), e.ExpireAt)
+	c.W.Int(v + by)
+}
+
+func doHIncrByFloat(c *command.Call) {
+	by, ok := parse.LongFloat(c.Args[3])
+	switch {
+	case !ok:
+		c.W.Error(parse.ErrNotFloat)
+		return
+	case by.IsInf():
+		c.W.Errorf("ERR", "value is NaN or Infinity")
+		return
+	}
+	h := openHash(c)
+	if h == nil {
+		return
+	}
+	old := []byte("0")
+	e, found := h.Get(c.Args[2])
+	if found {
+		old = e.Value
+		if _, ok = parse.LongFloat(old); !ok {
+			c.W.Errorf("ERR", "hash value is not a float")
+			return
+		}
+	}
+	sum, err := parse.AddFloats(old, c.Args[3])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	if !c.MayReply(len(sum)) { // it can have thousands of digits
+		return
+	}
+	replaceValue(c, h, sum, e.ExpireAt)
+	c.W.Bulk(sum)
+}

@@ -1,0 +1,123 @@
+package collection
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// What the commands on hashes, sets and sorted sets have in common.
+
+func OneIf(v bool) int64 {
+	if v {
+		return 1
+	}
+	return 0
+}
+
+// ReplyCounted writes an array, set or map whose size is known only after its elements: body writes them and returns their number,
+// and header writes the beginning.
+func ReplyCounted(w *resp.Writer, header func(n int), body func() (n int)) {
+	start := len(w.Buf)
+	n := body()
+	end := len(w.Buf)
+	header(n)
+	var room [64]byte
+	size := copy(room[:], w.Buf[end:])
+	copy(w.Buf[start+size:], w.Buf[start:end])
+	copy(w.Buf[start:], room[:size])
+}
+
+// RemoveNamed executes SREM, HDEL and ZREM. s is nil if the key holds another type.
+func RemoveNamed(c *command.Call, s *store.Collection) {
+	if s == nil {
+		return
+	}
+	removed := int64(0)
+	for _, key := range c.Args[2:] {
+		if s.Delete(key) {
+			removed++
+		}
+	}
+	c.W.Int(removed)
+}
+
+// Unexpired returns how many elements have not expired, and a function that returns one of them by its number.
+func Unexpired(c *command.Call, s *store.Collection) (size int, at func(i int) store.Element) {
+	if s.Expired(c.Now) == 0 {
+		return s.Len(), s.At
+	}
+	c.AddWork(s.Len())
+	var places []int
+	for i, e := range s.From(0) {
+		if !command.Expired(e.ExpireAt, c.Now) {
+			places = append(places, i)
+		}
+	}
+	return len(places), func(i int) store.Element { return s.At(places[i]) }
+}
+
+// maxRepeated limits the reply to a negative count, in bytes: it may return the same elements any number of times.
+const maxRepeated = 64 << 20
+
+// ReplyRandom writes an array with count random elements, or with all if there are no more. If count is negative, it writes -count of
+// them, and an element may be written several times. write writes an element: one value, or two if pairs is set. Pairs are arrays in
+// RESP3.
+func ReplyRandom(c *command.Call, s *store.Collection, count int64, pairs bool, write func(store.Element)) {
+	if count <= -command.UnlockAt || count >= command.UnlockAt { // a reply may have millions of elements, even those of a small collection
+		c.Detach(command.UnlockAt)
+	}
+	size, at := Unexpired(c, s)
+	start := len(c.W.Buf)
+	header := func(n int) {
+		if pairs && c.W.Proto < 3 {
+			n *= 2
+		}
+		c.W.Array(n)
+	}
+	add := func(e store.Element) {
+		if pairs && c.W.Proto >= 3 {
+			c.W.Array(2)
+		}
+		write(e)
+	}
+	switch {
+	case size == 0:
+		c.W.Array(0)
+	case count < 0:
+		for header(int(-count)); count < 0; count++ {
+			add(at(c.Random(size)))
+			if !c.MayWork(1) || c.W.Exceeded() {
+				return
+			}
+			if len(c.W.Buf)-start > maxRepeated {
+				c.W.Buf = c.W.Buf[:start]
+				c.W.Error(parse.ErrOutOfRange)
+				return
+			}
+		}
+	case count >= int64(size):
+		header(size)
+		for i := range size {
+			add(at(i))
+		}
+	case c.MayBorrow(int(count) * command.ElementOverhead):
+		header(int(count))
+		sample(c, size, int(count), func(i int) { add(at(i)) })
+	}
+}
+
+// sample calls each for count different numbers below n, which are all equally likely. This is Floyd's algorithm (Bentley and Floyd, A
+// Sample of Brilliance, 1987): it needs no memory for the others.
+func sample(c *command.Call, n, count int, each func(i int)) {
+	chosen := make(map[int]struct{}, count)
+	for last := n - count; last < n; last++ {
+		i := c.Random(last + 1)
+		if _, again := chosen[i]; again {
+			i = last
+		}
+		chosen[i] = struct{}{}
+		each(i)
+	}
+}

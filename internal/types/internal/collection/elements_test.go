@@ -1,0 +1,21 @@
+package collection
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+func TestSample_EveryNumberIsEquallyLikely(t *testing.T) {
+	const draws, size = 20_000, 5
+	c := new(command.Call)
+	var seen [size]int
+	for range draws {
+		sample(c, size, 2, func(i int) { seen[i]++ })
+	}
+	for i, n := range seen {
+		if want := draws * 2 / size; n < want*9/10 || n > want*11/10 {
+			t.Errorf("%d was drawn %d times, not about %d", i, n, want)
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package collection
+
+import (
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// maxScanCount limits the work of one SSCAN, HSCAN or ZSCAN, even if COUNT is higher.
+const maxScanCount = 10_000
+
+// Scan executes SSCAN, HSCAN and ZSCAN.
+func Scan(c *command.Call, kind uint8) {
+	cursor, bad := strconv.ParseUint(string(c.Args[2]), 10, 64)
+	if bad != nil {
+		c.W.Errorf("ERR", "invalid cursor")
+		return
+	}
+	s := c.Open(c.Args[1], kind)
+	if s == nil {
+		return
+	}
+	o := scanOptions{count: 10, values: kind != store.KindSet}
+	if s.Len() > 0 { // Redis ignores all options if the key is absent
+		if err := o.parse(c.Args[3:], kind); err != nil {
+			c.W.Error(err)
+			return
+		}
+	}
+	c.W.Array(2)
+	writeCursor := func(int) { c.W.BulkString(strconv.FormatUint(cursor, 10)) }
+	ReplyCounted(c.W, writeCursor, func() int { // the cursor comes first, and is known last
+		ReplyCounted(c.W, c.W.Array, func() (n int) {
+			cursor = s.Scan(cursor, o.count, func(e store.Element) {
+				c.AddWork(command.StepsOf(len(e.Key)))
+				if !command.Expired(e.ExpireAt, c.Now) && o.pattern.Match(e.Key) {
+					n += o.write(c.W, e, kind)
+				}
+			})
+			return n
+		})
+		return 1
+	})
+}
+
+type scanOptions struct {
+	count   int
+	pattern *command.Pattern
+	values  bool // with the values of fields, or scores of members
+}
+
+func (o *scanOptions) parse(args [][]byte, kind uint8) (err *resp.Error) {
+	for len(args) > 0 {
+		noValues, noScores := resp.EqualFold(args[0], "novalues"), resp.EqualFold(args[0], "noscores")
+		switch {
+		case noValues && kind != store.KindHash:
+			return resp.Errorf("ERR", "NOVALUES option can only be used in HSCAN")
+		case noScores && kind != store.KindSorted:
+			return resp.Errorf("ERR", "NOSCORES option can only be used in ZSCAN")
+		case noValues, noScores:
+			o.values, args = false, args[1:]
+			continue
+		case len(args) < 2:
+			return command.ErrSyntax
+		}
+		switch {
+		case resp.EqualFold(args[0], "count"):
+			n, ok := resp.ParseInt(args[1])
+			if !ok {
+				return command.ErrNotInteger
+			}
+			if n < 1 {
+				return command.ErrSyntax
+			}
+			o.count = int(min(n, maxScanCount))
+		case resp.EqualFold(args[0], "match"):
+			if o.pattern, err = command.CompilePattern(args[1]); err != nil {
+				return err
+			}
+		default:
+			return command.ErrSyntax
+		}
+		args = args[2:]
+	}
+	return nil
+}
+
+// write writes an element and returns the number of its values.
+func (o *scanOptions) write(w *resp.Writer, e store.Element, kind uint8) int {
+	w.Bulk(e.Key)
+	if !o.values {
+		return 1
+	}
+	if kind == store.KindSorted {
+		var room [32]byte
+		w.Bulk(resp.AppendDouble(room[:0], e.Score)) // a string in RESP3, too
+	} else {
+		w.Bulk(e.Value)
+	}
+	return 2
+}

@@ -1,0 +1,88 @@
+package parse
+
+import (
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+var errExpireNX = &resp.Error{Code: "ERR", Text: "NX and XX, GT or LT options at the same time are not compatible"}
+
+var errExpireGTLT = &resp.Error{Code: "ERR", Text: "GT and LT options at the same time are not compatible"}
+
+func ErrExpireTime(command string) *resp.Error {
+	return resp.Errorf("ERR", "invalid expire time in '%s' command", command)
+}
+
+// ExpiryUnit is the meaning of a number in an expiry option.
+type ExpiryUnit uint8
+
+const (
+	NoExpiry  ExpiryUnit = iota
+	InSeconds            // from now
+	InMillis
+	AtSeconds // since 1970
+	AtMillis
+)
+
+// Absolute converts v to unix ms. It accepts negative and past times. ok is false if the result would
+// overflow.
+func (u ExpiryUnit) Absolute(v, now int64) (at int64, ok bool) {
+	if u == InSeconds || u == AtSeconds {
+		if v > math.MaxInt64/1000 || v < math.MinInt64/1000 {
+			return 0, false
+		}
+		v *= 1000
+	}
+	if u == InSeconds || u == InMillis {
+		if v > math.MaxInt64-now {
+			return 0, false
+		}
+		v += now
+	}
+	return v, true
+}
+
+func ExpiryOption(word []byte) ExpiryUnit {
+	switch {
+	case resp.EqualFold(word, "ex"):
+		return InSeconds
+	case resp.EqualFold(word, "px"):
+		return InMillis
+	case resp.EqualFold(word, "exat"):
+		return AtSeconds
+	case resp.EqualFold(word, "pxat"):
+		return AtMillis
+	}
+	return NoExpiry
+}
+
+func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
+	for _, word := range args {
+		switch {
+		case resp.EqualFold(word, "nx"):
+			flags |= command.ExpireNX
+		case resp.EqualFold(word, "xx"):
+			flags |= command.ExpireXX
+		case resp.EqualFold(word, "gt"):
+			flags |= command.ExpireGT
+		case resp.EqualFold(word, "lt"):
+			flags |= command.ExpireLT
+		default:
+			return 0, resp.Errorf("ERR", "Unsupported option %s", command.CString(word, command.QuoteLimit))
+		}
+	}
+	switch {
+	case flags&command.ExpireNX != 0 && flags != command.ExpireNX:
+		return 0, errExpireNX
+	case flags&command.ExpireGT != 0 && flags&command.ExpireLT != 0:
+		return 0, errExpireGTLT
+	}
+	return flags, nil
+}
+
+const ConditionSyntax = " condition:[NX | XX | GT | LT]"
+
+// ExpirySyntax is shared by the commands that accept an expiry in four forms.
+const ExpirySyntax = "EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds"

@@ -1,0 +1,94 @@
+package parse
+
+import (
+	"bytes"
+	"math"
+	"math/big"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// Redis calculates INCRBYFLOAT and HINCRBYFLOAT with the x86 type of 80 bits: a mantissa of 64 bits and an exponent of 15. A
+// big.Float with that precision gives the same digits on every processor.
+const (
+	longMantissa    = 64
+	longMaxExponent = 16384
+	longMinExponent = -16445
+	maxFloatDigits  = 5 << 10 // bytes of a number's text
+	floatDecimals   = 17      // digits after the point in a result
+)
+
+var (
+	ErrNotFloat  = &resp.Error{Code: "ERR", Text: "value is not a valid float"}
+	errNaNOrInf  = &resp.Error{Code: "ERR", Text: "increment would produce NaN or Infinity"}
+	floatLetters = []byte("0123456789+-.eE")
+)
+
+// AddFloats returns the sum of two numbers in Redis's form: without exponent, and with as few digits as possible. Example: "3.0" and "1e-1"
+// give "3.1".
+func AddFloats(a, b []byte) ([]byte, *resp.Error) {
+	x, ok1 := LongFloat(a)
+	y, ok2 := LongFloat(b)
+	if !ok1 || !ok2 {
+		return nil, ErrNotFloat
+	}
+	if x.IsInf() || y.IsInf() {
+		return nil, errNaNOrInf
+	}
+	if x.Add(x, y); x.MantExp(nil) > longMaxExponent {
+		return nil, errNaNOrInf
+	}
+	text := x.Append(nil, 'f', floatDecimals)
+	if text = bytes.TrimRight(text, "0"); text[len(text)-1] == '.' {
+		text = text[:len(text)-1]
+	}
+	if string(text) == "-0" {
+		text = text[1:]
+	}
+	return text, nil
+}
+
+// LongFloat accepts what C's strtold accepts, but for spaces and NaN.
+func LongFloat(b []byte) (*big.Float, bool) {
+	if len(b) == 0 || len(b) > maxFloatDigits {
+		return nil, false
+	}
+	f := new(big.Float).SetPrec(longMantissa)
+	digits := bytes.TrimLeft(b[:1], "+-")
+	digits = b[1-len(digits):]
+	switch {
+	case resp.EqualFold(digits, "inf"), resp.EqualFold(digits, "infinity"):
+		return f.SetInf(b[0] == '-'), true
+	case len(digits) > 2 && digits[0] == '0' && digits[1]|0x20 == 'x': // hexadecimal
+		if bytes.IndexByte(digits, '_') >= 0 {
+			return nil, false
+		}
+	default:
+		for _, c := range b {
+			if bytes.IndexByte(floatLetters, c) < 0 {
+				return nil, false
+			}
+		}
+	}
+	// A long exponent would take long to calculate.
+	if at := bytes.LastIndexAny(b, "eEpP"); at >= 0 && len(bytes.TrimLeft(b[at+1:], "+-0")) > len("99999") {
+		return nil, false
+	}
+	if _, _, err := f.Parse(string(b), 0); err != nil {
+		return nil, false
+	}
+	exponent := f.MantExp(nil)
+	return f, exponent <= longMaxExponent && exponent >= longMinExponent
+}
+
+// Double accepts what C's strtod accepts, but for NaN. Nothing is 0.
+func Double(b []byte) (float64, bool) {
+	if v, ok := resp.ParseInt(b); ok || len(b) == 0 {
+		return float64(v), true
+	}
+	if f, ok := LongFloat(bytes.TrimLeft(b, " \t\n\v\f\r")); ok {
+		v, _ := f.Float64()
+		return v, !math.IsInf(v, 0) || f.IsInf()
+	}
+	return 0, false
+}

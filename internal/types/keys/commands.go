@@ -1,0 +1,181 @@
+package keys
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// Commands returns the commands that work on keys of any type.
+func Commands() command.Family {
+	return command.Family{
+		Groups:   []command.Group{{Name: "generic", Title: "Keys", Category: "keyspace"}},
+		Commands: slices.Concat(keyCommands(), dumpCommands(), expiryCommands()),
+	}
+}
+
+func keyCommands() []*command.Spec {
+	const perKey = "O(N), N being the number of keys"
+	specs := []*command.Spec{
+		{
+			Name: "del", Arity: -2, Flags: command.FlagWrite, KeyFlags: "RM delete",
+			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
+			Summary: "Removes keys and returns how many existed.",
+			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+			Kind:    command.KindWrite, Merge: command.MergeSum, Encode: encodeDel,
+			MayBeLong: anyKey,
+		},
+		{
+			Name: "unlink", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RM delete",
+			Since: "4.0.0", Complexity: perKey, Syntax: "key...",
+			Summary: "Removes keys and returns how many existed, like DEL.",
+			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+			Kind:    command.KindWrite, Merge: command.MergeSum, Encode: encodeDel,
+			MayBeLong: anyKey,
+		},
+		{
+			Name: "exists", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
+			Summary: "Returns how many of the keys exist.",
+			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+			Kind:    command.KindRead, Merge: command.MergeSum, Read: readExists, Do: doExists, ShortRead: true,
+		},
+		{
+			Name: "touch", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "3.2.1", Complexity: perKey, Syntax: "key...",
+			Summary: "Returns how many of the keys exist, like EXISTS.",
+			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
+			Kind:    command.KindRead, Merge: command.MergeSum, Read: readExists, Do: doExists, ShortRead: true,
+		},
+		{
+			Name: "type", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the type of a key's value.",
+			Do:      doType, ShortRead: true,
+		},
+		{
+			Name: "move", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
+			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
+		},
+		{
+			Name: "migrate", Arity: -6, Kind: command.KindScript, Flags: command.FlagWrite, KeyFlags: "RW access delete", FindKeys: migrateKeys, Categories: "dangerous",
+			Since: "2.6.0", Complexity: "O(N), N being the size of the values",
+			Syntax:  "host port key destination-db:integer timeout:integer [COPY] [REPLACE] [authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
+			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
+			Tips:    []string{"nondeterministic_output"},
+		},
+		{
+			Name: "scan", Arity: -2, Flags: command.FlagReadOnly,
+			Since: "2.8.0", Complexity: "O(1) per call",
+			Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
+			Summary: "Lists keys page by page.",
+			Tips:    []string{"nondeterministic_output", "request_policy:special"},
+		},
+		{
+			Name: "keys", Arity: 2, Flags: command.FlagReadOnly, Categories: "dangerous",
+			Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern",
+			Summary: "Lists the keys that match a pattern.",
+			Tips:    []string{"request_policy:all_shards", "nondeterministic_output_order"},
+		},
+	}
+	specs = append(specs, renameCommands()...)
+	specs = append(specs, sortCommands()...)
+	specs = append(specs, objectCommand(), &command.Spec{
+		Name: "randomkey", Arity: 1, Flags: command.FlagReadOnly,
+		Since: "1.0.0", Complexity: "O(1)",
+		Summary: "Returns any key.",
+		Tips:    []string{"request_policy:all_shards", "nondeterministic_output"},
+	})
+	return command.InGroup("generic", specs)
+}
+
+func expiryCommands() []*command.Spec {
+	const flags = command.FlagWrite | command.FlagFast
+	specs := []*command.Spec{
+		{
+			Name: "expire", Arity: -3, Flags: flags, KeyFlags: "RW update",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds" + parse.ConditionSyntax,
+			Summary: "Sets the expiry of a key, in seconds from now.",
+			Kind:    command.KindWrite, Encode: encodeExpire, Reply: command.ReplyInt,
+		},
+		{
+			Name: "pexpire", Arity: -3, Flags: flags, KeyFlags: "RW update",
+			Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds" + parse.ConditionSyntax,
+			Summary: "Sets the expiry of a key, in milliseconds from now.",
+			Kind:    command.KindWrite, Encode: encodePExpire, Reply: command.ReplyInt,
+		},
+		{
+			Name: "expireat", Arity: -3, Flags: flags, KeyFlags: "RW update",
+			Since: "1.2.0", Complexity: "O(1)", Syntax: "key unix-time-seconds" + parse.ConditionSyntax,
+			Summary: "Sets the expiry of a key to a time in unix seconds.",
+			Kind:    command.KindWrite, Encode: encodeExpireAt, Reply: command.ReplyInt,
+		},
+		{
+			Name: "pexpireat", Arity: -3, Flags: flags, KeyFlags: "RW update",
+			Since: "2.6.0", Complexity: "O(1)", Syntax: "key unix-time-milliseconds" + parse.ConditionSyntax,
+			Summary: "Sets the expiry of a key to a time in unix milliseconds.",
+			Kind:    command.KindWrite, Encode: encodePExpireAt, Reply: command.ReplyInt,
+		},
+		{
+			Name: "persist", Arity: 2, Flags: flags, KeyFlags: "RW update",
+			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Removes the expiry of a key.",
+			Kind:    command.KindWrite, Encode: encodePersist, Reply: command.ReplyInt,
+		},
+	}
+	specs = append(specs, expiryReads()...)
+	return command.InGroup("generic", specs)
+}
+
+func expiryReads() []*command.Spec {
+	const flags = command.FlagReadOnly | command.FlagFast
+	return []*command.Spec{
+		{
+			Name: "ttl", Arity: 2, Flags: flags, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
+			Tips:    []string{"nondeterministic_output"},
+			Kind:    command.KindRead, Read: readTTL, Do: doTTL, ShortRead: true,
+		},
+		{
+			Name: "pttl", Arity: 2, Flags: flags, KeyFlags: "RO access",
+			Since: "2.6.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the remaining time to live of a key in milliseconds; -1: no expiry, -2: no such key.",
+			Tips:    []string{"nondeterministic_output"},
+			Kind:    command.KindRead, Read: readPTTL, Do: doPTTL, ShortRead: true,
+		},
+		{
+			Name: "expiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
+			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
+			Kind:    command.KindRead, Read: readExpireTime, Do: doExpireTime, ShortRead: true,
+		},
+		{
+			Name: "pexpiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
+			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the time at which a key expires, in unix milliseconds; -1: no expiry, -2: no such key.",
+			Kind:    command.KindRead, Read: readPExpireTime, Do: doPExpireTime, ShortRead: true,
+		},
+	}
+}
+
+// migrateKeys finds the keys of MIGRATE: the third argument, or those after KEYS.
+func migrateKeys(args [][]byte) (places []int) {
+	for i := 6; i < len(args) && len(args[3]) == 0; i++ {
+		switch {
+		case resp.EqualFold(args[i], "auth"):
+			i++
+		case resp.EqualFold(args[i], "auth2"):
+			i += 2
+		case resp.EqualFold(args[i], "keys"):
+			for i++; i < len(args); i++ {
+				places = append(places, i)
+			}
+			return places
+		}
+	}
+	return []int{3}
+}

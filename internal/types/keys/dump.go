@@ -1,0 +1,109 @@
+package keys
+
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+func dumpCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "dump", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
+			Summary: "Returns a value in the format of Redis's snapshots, for RESTORE.",
+			Do:      doDump,
+		},
+		{
+			Name: "restore", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			Since: "2.6.0", Complexity: "O(N*log(N)), N being the number of elements",
+			Syntax:        "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency:integer]",
+			Summary:       "Creates a key from a value that DUMP has returned, also of Redis or Valkey.",
+			Do:            doRestore,
+			GenericEvents: true,
+			Growth:        restoreGrowth, CheckSize: checkRestoreSize,
+			MayBeLong: func(i int) bool { return i == 3 },
+		},
+	}
+	return command.InGroup("generic", specs)
+}
+
+func doDump(c *command.Call) {
+	e := c.Entry(c.Args[1])
+	if e == nil {
+		c.W.Null()
+		return
+	}
+	size := 0
+	command.EachSize(e, func(bytes int) bool {
+		size += bytes
+		return true
+	})
+	if c.MayWork(command.StepsOf(size)) && c.MayBorrow(2*size) { // the elements, and the payload
+		c.W.Bulk(c.Table().Dump(e))
+	}
+}
+
+var (
+	errBusyKey    = &resp.Error{Code: "BUSYKEY", Text: "Target key name already exists."}
+	errBadPayload = &resp.Error{Code: "ERR", Text: "DUMP payload version or checksum are wrong"}
+	errBadData    = &resp.Error{Code: "ERR", Text: "Bad data format"}
+)
+
+func doRestore(c *command.Call) {
+	key, payload := c.Args[1], c.Args[3]
+	replace, absolute := false, false
+	for args := c.Args[4:]; len(args) > 0; args = args[1:] {
+		switch {
+		case resp.EqualFold(args[0], "replace"):
+			replace = true
+		case resp.EqualFold(args[0], "absttl"):
+			absolute = true
+		case (resp.EqualFold(args[0], "idletime") || resp.EqualFold(args[0], "freq")) && len(args) > 1: // for eviction, which does not need them
+			if n, ok := resp.ParseInt(args[1]); !ok || n < 0 {
+				c.W.Errorf("ERR", "Invalid %s value, must be >= 0", args[0])
+				return
+			}
+			args = args[1:]
+		default:
+			c.W.Error(command.ErrSyntax)
+			return
+		}
+	}
+	at, ok := resp.ParseInt(c.Args[2])
+	switch {
+	case !ok:
+		c.W.Error(command.ErrNotInteger)
+		return
+	case at < 0:
+		c.W.Errorf("ERR", "Invalid TTL value, must be >= 0")
+		return
+	case !replace && c.Entry(key) != nil:
+		c.W.Error(errBusyKey)
+		return
+	case at > 0 && !absolute:
+		at += c.Now
+	}
+	var unsupported rdb.UnsupportedError
+	switch err := c.Restore(key, payload, at); {
+	case err == nil:
+		c.W.OK()
+	case errors.Is(err, rdb.ErrChecksum):
+		c.W.Error(errBadPayload)
+	case errors.As(err, &unsupported):
+		c.W.Errorf("ERR", "Bad data format: %v", err)
+	default:
+		c.W.Error(errBadData)
+	}
+}
+
+func restoreGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+	size := rdb.ExpandedSize(args[3])
+	return size - s.ValueBytes(args[1]), command.StoreFactor * size
+}
+
+func checkRestoreSize(args [][]byte, maxValue int64) error {
+	return command.CheckPayload(args[3], maxValue)
+}

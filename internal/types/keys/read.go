@@ -1,0 +1,80 @@
+package keys
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+func readExists(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
+	if e == nil {
+		w.Int(0)
+		return
+	}
+	w.Int(1)
+}
+
+// Replies of TTL and similar commands when the key has no expiry or does not exist.
+const (
+	replyNoExpiry = -1
+	replyNoKey    = -2
+)
+
+func readTTL(w *resp.Writer, _ [][]byte, e *store.Entry, now int64) {
+	writeExpiry(w, e, now, true)
+}
+
+func readPTTL(w *resp.Writer, _ [][]byte, e *store.Entry, now int64) {
+	writeExpiry(w, e, now, false)
+}
+
+func readExpireTime(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
+	writeExpiry(w, e, 0, true)
+}
+
+func readPExpireTime(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
+	writeExpiry(w, e, 0, false)
+}
+
+// writeExpiry replies with the time from since to the entry's expiry, in ms or rounded to the nearest
+// second.
+func writeExpiry(w *resp.Writer, e *store.Entry, since int64, seconds bool) {
+	switch {
+	case e == nil:
+		w.Int(replyNoKey)
+	case e.ExpireAt == 0:
+		w.Int(replyNoExpiry)
+	case seconds:
+		ms := e.ExpireAt - since
+		w.Int(ms/1000 + (ms%1000+500)/1000)
+	default:
+		w.Int(e.ExpireAt - since)
+	}
+}
+
+func doExists(c *command.Call) {
+	var present int64
+	for _, key := range c.Args[1:] {
+		if c.Entry(key) != nil {
+			present++
+		}
+	}
+	c.W.Int(present)
+}
+
+func doType(c *command.Call) {
+	e := c.Entry(c.Args[1])
+	if e == nil {
+		c.W.Simple("none")
+		return
+	}
+	c.W.Simple(c.Table().TypeName(e.Kind))
+}
+
+func doTTL(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), c.Now, true) }
+
+func doPTTL(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), c.Now, false) }
+
+func doExpireTime(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), 0, true) }
+
+func doPExpireTime(c *command.Call) { writeExpiry(c.W, c.Entry(c.Args[1]), 0, false) }

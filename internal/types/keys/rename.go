@@ -1,0 +1,140 @@
+package keys
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+func renameCommands() []*command.Spec {
+	return []*command.Spec{
+		{
+			Name: "rename", Arity: 3, Flags: command.FlagWrite, KeyFlags: "RW access delete", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
+			Summary:       "Gives a key another name, and replaces the key that has it.",
+			Do:            doRename,
+			Events:        [2]string{"rename_from", "rename_to"},
+			GenericEvents: true,
+			MayBeLong:     sourceKey,
+		},
+		{
+			Name: "renamenx", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
+			Summary:       "Gives a key another name that no other key has.",
+			Do:            doRenameNX,
+			Events:        [2]string{"rename_from", "rename_to"},
+			GenericEvents: true,
+			MayBeLong:     sourceKey,
+		},
+		{
+			Name: "copy", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "6.2.0", Complexity: "O(1) for collections, O(N) for a string of N bytes", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
+			Summary:       "Copies the value of a key to another key.",
+			Do:            doCopy,
+			Events:        [2]string{"", "copy_to"},
+			GenericEvents: true,
+			Growth:        copyGrowth, TargetDatabase: copyDatabase,
+		},
+	}
+}
+
+func doRename(c *command.Call) {
+	if renameKey(c) {
+		c.W.OK()
+	}
+}
+
+func doRenameNX(c *command.Call) {
+	if c.Entry(c.Args[1]) != nil && c.Entry(c.Args[2]) != nil {
+		c.W.Int(0)
+		return
+	}
+	if renameKey(c) {
+		c.W.Int(1)
+	}
+}
+
+// renameKey moves a value with its expiry. If the key is absent, it replies with that error and returns false.
+func renameKey(c *command.Call) bool {
+	from, to := c.Args[1], c.Args[2]
+	e := c.Entry(from)
+	if e == nil {
+		c.W.Error(command.ErrNoKey)
+		return false
+	}
+	if store.IsBlob(e.Kind) { // its bytes are copied
+		c.AddWork(command.StepsOf(len(e.Value)))
+	}
+	if !bytes.Equal(from, to) {
+		c.Move(from, to, e.ExpireAt)
+	}
+	return true
+}
+
+// copyDatabase returns the database in the option DB of a COPY. ok is false if there is none. The destination in the arguments is then the stored key
+// of that database.
+func copyDatabase(args [][]byte) (db int, ok bool) {
+	o, err := parseCopy(args)
+	return int(o.db), err == nil && o.db >= 0
+}
+
+type copyOptions struct {
+	replace bool
+	db      int64 // -1: that of the source
+}
+
+func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
+	o.db = -1
+	for i := 3; i < len(args); i++ {
+		switch word := args[i]; {
+		case resp.EqualFold(word, "replace"):
+			o.replace = true
+		case resp.EqualFold(word, "db") && i+1 < len(args):
+			i++
+			var ok bool
+			if o.db, ok = resp.ParseInt(args[i]); !ok {
+				return o, command.ErrNotInteger
+			}
+			if o.db < 0 || o.db >= database.Count {
+				return o, resp.Errorf("ERR", "DB index is out of range")
+			}
+		default:
+			return o, command.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+func doCopy(c *command.Call) {
+	o, err := parseCopy(c.Args)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	from, to := c.Args[1], c.Args[2]
+	if bytes.Equal(from, to) {
+		c.W.Errorf("ERR", "source and destination objects are the same")
+		return
+	}
+	if !o.replace && c.Entry(to) != nil {
+		c.W.Int(0)
+		return
+	}
+	if e := c.Entry(from); e != nil && !c.MayCopy(e) {
+		return
+	}
+	c.W.Int(collection.OneIf(c.Copy(from, to, c.ExpiryOf(from))))
+}
+
+func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+	size := s.ValueBytes(args[1])
+	return size - s.ValueBytes(args[2]), size + s.Pending
+}
+
+// Values of Spec.MayBeLong. Older versions have accepted longer keys, and DEL and RENAME remove them.
+func anyKey(int) bool      { return true }
+func sourceKey(i int) bool { return i == 1 }

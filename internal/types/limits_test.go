@@ -1,0 +1,280 @@
+package types_test
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// newFilledExecutor returns an commandtest.Executor with about 100 kB of each type.
+func newFilledExecutor(t *testing.T) *commandtest.Executor {
+	x := commandtest.New(t, types.Table(), 2)
+	long := strings.Repeat("v", 200)
+	x.Line("XGROUP CREATE stream old 0 MKSTREAM")
+	x.Line("XGROUP CREATE stream new 0")
+	for i := range 500 {
+		member := fmt.Sprint(long, i)
+		x.Line("RPUSH list " + member)
+		x.Line("SADD set " + member)
+		x.Line(fmt.Sprint("ZADD sorted ", i, " ", member))
+		x.Line("GEOADD places 13 52 " + member)
+		x.Line(fmt.Sprint("XADD stream ", i+1, " f ", member))
+		x.Line("APPEND string " + long)
+	}
+	x.Line("XREADGROUP GROUP old alice STREAMS stream >")
+	x.Line("HSET hash f " + strings.Repeat(long, 10))
+	x.Line("PFADD sketch a b c")
+	x.Line("SET result before")
+	return x
+}
+
+func words(line string) (args [][]byte) {
+	for word := range strings.FieldsSeq(line) {
+		args = append(args, []byte(word))
+	}
+	return args
+}
+
+func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
+
+func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
+	times := strings.Repeat
+	reply, growth := command.Limits{Reply: 20_000}, command.Limits{Growth: 20_000}
+	work, scratch := command.Limits{Work: 20_000}, command.Limits{Scratch: 20_000}
+	for _, c := range []struct {
+		limits command.Limits
+		want   *resp.Error
+		lines  []string
+	}{
+		{reply, command.ErrReplyLimit, []string{
+			"LPOP list 400", "RPOP list 400", "LMPOP 1 list LEFT COUNT 400", "BLMPOP 0 1 list RIGHT COUNT 400",
+			"SPOP set 400", "SPOP set 500", "ZPOPMIN sorted 400", "ZPOPMAX sorted 400",
+			"ZMPOP 1 sorted MIN COUNT 400", "BZMPOP 0 1 sorted MAX COUNT 400",
+			"HGETDEL hash FIELDS 20" + times(" f", 20), "HGETEX hash EX 5 FIELDS 20" + times(" f", 20),
+			"XREADGROUP GROUP new bob NOACK STREAMS stream >", "XREADGROUP GROUP old alice STREAMS stream 0",
+			"XREADGROUP GROUP new bob COUNT 10 STREAMS" + times(" stream", 20) + times(" >", 20),
+			"XCLAIM stream old bob 0" + times(" 1", 200), "XAUTOCLAIM stream old bob 0 0 COUNT 400",
+		}},
+		{growth, command.ErrGrowthLimit, []string{
+			"SUNIONSTORE result set", "SINTERSTORE result set set", "SDIFFSTORE result set none", "SUNIONSTORE set set",
+			"ZUNIONSTORE result 1 sorted", "ZINTERSTORE result 2 sorted sorted", "ZDIFFSTORE result 1 sorted",
+			"ZUNIONSTORE sorted 2 sorted set", "ZRANGESTORE result sorted 0 -1",
+			"GEOSEARCHSTORE result places FROMLONLAT 13 52 BYRADIUS 1 KM", "GEORADIUS places 13 52 1 KM STORE result",
+			"SORT list ALPHA STORE result", "SORT list BY none LIMIT 0 1" + times(" GET #", 200) + " STORE result",
+			"COPY string result REPLACE", "COPY list result REPLACE", "COPY stream result REPLACE",
+			"BITOP NOT result string", "SETRANGE result 30000 x", "SETBIT result 300000 1",
+			"BITFIELD result SET u8 300000 1",
+		}},
+		{work, command.ErrWorkLimit, []string{
+			"ZUNIONSTORE result 50" + times(" sorted", 50), "ZINTERSTORE result 50" + times(" sorted", 50),
+			"ZDIFFSTORE result 50 sorted" + times(" none", 49), "SUNIONSTORE result" + times(" set", 50),
+			"SINTERSTORE result" + times(" set", 50), "SDIFFSTORE result set" + times(" none", 50),
+			"BITOP OR result" + times(" string", 50), "PFMERGE other" + times(" sketch", 100),
+			"SORT list BY none" + times(" GET none", 50) + " STORE result",
+		}},
+		{scratch, command.ErrBufferLimit, []string{
+			"ZUNIONSTORE result 1 sorted", "SORT list ALPHA LIMIT 0 1 STORE result",
+			"GEOSEARCHSTORE result places FROMLONLAT 13 52 BYRADIUS 1 KM COUNT 1",
+			"SUNIONSTORE result" + numbered(" key", 100),
+		}},
+	} {
+		leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+		before := command.Fingerprint(leader.Data, leader.Now)
+		for _, line := range c.lines {
+			name := line[:min(len(line), 50)]
+			if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) {
+				t.Errorf("%s: its entry would get no limits", name)
+			}
+			var replies []string
+			leader.ApplyLimited(c.limits, &replies, line)
+			follower.ApplyLimited(c.limits, nil, line)
+			if replies[0] != replyOf(c.want) {
+				t.Errorf("%s: %.80q", name, replies[0])
+			}
+			if command.Fingerprint(leader.Data, leader.Now) != before || command.Fingerprint(follower.Data, leader.Now) != before {
+				t.Fatalf("%s has changed the data", name)
+			}
+		}
+		for _, line := range c.lines { // with room, the limits change nothing
+			var replies []string
+			leader.ApplyLimited(command.Limits{Reply: 1 << 30, Scratch: 1 << 30, Growth: 1 << 30, Work: 1 << 30}, &replies, line)
+			if want := follower.Run(words(line)); replies[0] != want {
+				t.Errorf("%.50s within its limits: %.80q, want %.80q", line, replies[0], want)
+			}
+		}
+	}
+}
+
+func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
+	x := newFilledExecutor(t)
+	for i := range 100 {
+		x.Line(fmt.Sprint("XGROUP CREATE stream g", i, " $"))
+	}
+	x.Line("XGROUP SETID stream new $")
+	before := command.Fingerprint(x.Data, x.Now)
+	for _, line := range []string{
+		"XTRIM stream MAXLEN 0 DELREF", "XTRIM stream MAXLEN 499 ACKED", "XADD stream DELREF MAXLEN 0 * f v",
+		"XDELEX stream DELREF IDS 500" + strings.Repeat(" 1", 500),
+		"XACKDEL stream old ACKED IDS 500" + strings.Repeat(" 1", 500),
+	} {
+		var replies []string
+		x.ApplyLimited(command.Limits{Work: 20_000}, &replies, line)
+		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(command.ErrWorkLimit) {
+			t.Errorf("%.50s gets no limits, or the reply %.50q", line, replies[0])
+		}
+		if command.Fingerprint(x.Data, x.Now) != before {
+			t.Fatalf("%.50s has changed the data", line)
+		}
+	}
+	var replies []string
+	x.ApplyLimited(command.Limits{Work: 20_000}, &replies, "XTRIM stream MAXLEN 490 DELREF", "XTRIM stream MAXLEN 0")
+	if got := strings.Join(replies, ""); got != ":10\r\n:490\r\n" {
+		t.Errorf("within the limit: %q", got)
+	}
+}
+
+func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
+	x := newFilledExecutor(t)
+	for lines, want := range map[string]*resp.Error{
+		"SET string v IFEQ other GET,":                 command.ErrReplyLimit,
+		"INCRBYFLOAT float 1e4000,":                    command.ErrReplyLimit,
+		"HINCRBYFLOAT hash float 1e4000,":              command.ErrReplyLimit,
+		"RENAME string a,RENAMENX a string,":           command.ErrWorkLimit,
+		"LPOS list " + strings.Repeat("v", 200) + "0,": nil, // it is the first element
+	} {
+		var replies []string
+		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
+		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
+		last := replies[len(replies)-1]
+		if replies[0][0] == '-' || want == nil && last[0] == '-' || want != nil && last != replyOf(want) {
+			t.Errorf("%.50s: first %.40q, last %.40q", lines, replies[0], last)
+		}
+		x.Line("RENAMENX a string")
+	}
+}
+
+func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
+	const line = "SORT list BY store GET store GET #"
+	if spec, _ := types.Table().Resolve(words(line)); spec.Kind != command.KindRead {
+		t.Error("it would enter the log, and its reply would have no limit")
+	}
+	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+	lines := []string{line + strings.Repeat(" GET #", 20), "SADD after a"}
+	leader.ApplyLimited(command.Limits{Work: 20_000}, new([]string), lines...)
+	follower.ApplyLimited(command.Limits{Work: 20_000}, nil, lines...)
+	if command.Fingerprint(leader.Data, leader.Now) != command.Fingerprint(follower.Data, leader.Now) {
+		t.Error("the replicas differ")
+	}
+}
+
+func TestRestore_CountsWhatItsPayloadBecomes(t *testing.T) {
+	stream := &rdb.Stream{Last: rdb.StreamID{Ms: 100}, Added: 100}
+	for i := range uint64(100) {
+		fields := [][]byte{make([]byte, 1000), []byte("v")} // the payload has the name only once
+		stream.Entries = append(stream.Entries, rdb.StreamEntry{ID: rdb.StreamID{Ms: i + 1}, Fields: fields})
+	}
+	x := commandtest.New(t, types.Table(), 2)
+	for want, v := range map[*resp.Error]*rdb.Value{
+		command.ErrGrowthLimit: {Type: rdb.StreamType, Stream: stream},
+		command.ErrBufferLimit: {Type: rdb.List, Elements: make([]rdb.Element, 100_000)},
+	} {
+		entry := command.AppendRestore(command.Begin(nil), []byte("result"), rdb.Dump(v), 0, false)
+		x.Entry = command.AppendLimits(entry, command.Limits{Growth: 20_000, Scratch: 20_000})
+		var reply string
+		allocated := allocatedBy(func() { x.Apply(command.SinkFunc(func(_ int, r *command.Result) { reply = string(r.Bytes) })) })
+		if reply != replyOf(want) || allocated > 1<<20 {
+			t.Errorf("type %d: %d bytes allocated for %q", v.Type, allocated, reply)
+		}
+	}
+}
+
+func numbered(prefix string, n int) (s string) {
+	for i := range n {
+		s += fmt.Sprint(prefix, i)
+	}
+	return s
+}
+
+func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
+	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+	limits := command.Limits{Reply: 30_000, Growth: 250_000, Work: 1 << 20}
+	lines := []string{
+		"LRANGE list 0 -1", // too large, and a follower does not execute it
+		"COPY string a", "COPY string b", "COPY string c", "SETBIT d 7 1",
+		"LPOP list 100", "LPOP list 100", "LPOP list 10",
+	}
+	var replies []string
+	leader.ApplyLimited(limits, &replies, lines...)
+	follower.ApplyLimited(limits, nil, lines...)
+	refused := ""
+	for _, reply := range replies {
+		refused += fmt.Sprint(collection.OneIf(reply[0] == '-'))
+	}
+	if want := "10010010"; refused != want {
+		t.Errorf("refused: %s, want %s", refused, want)
+	}
+	if command.Fingerprint(leader.Data, leader.Now) != command.Fingerprint(follower.Data, leader.Now) {
+		t.Error("the replicas differ")
+	}
+}
+
+func TestLimits_EndATransactionOfManyScans(t *testing.T) {
+	x := newFilledExecutor(t)
+	for _, line := range []string{
+		"LREM list 0 none", "LINSERT list BEFORE none x", "LPOS list none", "BITCOUNT string", "BITPOS string 1",
+		"LRANGE list 0 -1", "SORT_RO list ALPHA LIMIT 0 1", "ZINTERCARD 2 sorted sorted", "SINTERCARD 1 set",
+		"XPENDING stream old IDLE 5000 - + 10", "XAUTOCLAIM stream old bob 5000 0", "DUMP list",
+		"SSCAN set 0 COUNT 1000 MATCH none", "MEMORY USAGE list SAMPLES 0",
+	} {
+		var replies []string
+		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
+		if replies[0][0] == '-' || replies[99] != replyOf(command.ErrWorkLimit) {
+			t.Errorf("%s: first %.40q, last %.40q", line, replies[0], replies[99])
+		}
+	}
+}
+
+func allocatedBy(f func()) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
+	x := newFilledExecutor(t)
+	times := strings.Repeat
+	for _, line := range []string{
+		"HMGET hash" + times(" f", 5000), "HRANDFIELD hash -5000 WITHVALUES", "SRANDMEMBER set -50000",
+		"ZRANDMEMBER sorted -50000", "SORT_RO list BY none" + times(" GET #", 100),
+		"XREAD STREAMS" + times(" stream", 100) + times(" 0", 100),
+	} {
+		args := words(line)
+		spec, _ := types.Table().Resolve(args)
+		call, w := command.Call{Limits: command.Limits{Reply: 200_000}}, resp.Writer{Proto: 2}
+		allocated := allocatedBy(func() { call.Read(spec, args, &w, x, x.Now, 1) })
+		if string(w.Buf) != replyOf(command.ErrReplyLimit) || allocated > 1<<20 { // the reply would have 10 MB
+			t.Errorf("%.40s: %d bytes allocated for %.60q", line, allocated, w.Buf)
+		}
+	}
+}
+
+func TestApply_BuildsNoReplyWithoutASink(t *testing.T) {
+	x := newFilledExecutor(t)
+	x.Entry = command.AppendCall(command.Begin(nil), words("HGETEX hash FIELDS 5000"+strings.Repeat(" f", 5000)))
+	x.Entry = command.AppendCall(x.Entry, words("SRANDMEMBER set -50000"))
+	command.SetCount(x.Entry, 2)
+	if allocated := allocatedBy(func() { x.Apply(nil) }); allocated > 1<<20 { // the replies would have 20 MB
+		t.Errorf("%d bytes allocated", allocated)
+	}
+}

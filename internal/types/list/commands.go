@@ -1,0 +1,152 @@
+package list
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func listCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "llen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the length of a list.",
+			Do:      doLLen,
+		},
+		{
+			Name: "lindex", Arity: 3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(log N), N being the length of the list", Syntax: "key index:integer",
+			Summary: "Returns the element at a place of a list. Negative places count from the end.",
+			Do:      doLIndex,
+		},
+		{
+			Name: "lrange", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(log N + M), N being the length of the list and M the number of elements returned",
+			Syntax:  "key start:integer stop:integer",
+			Summary: "Returns a range of elements of a list. Negative places count from the end.",
+			Do:      doLRange,
+		},
+		{
+			Name: "lpos", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "6.0.6", Complexity: "O(N), N being the number of elements that are compared",
+			Syntax:  "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
+			Summary: "Returns the places of an element in a list.",
+			Do:      doLPos,
+		},
+		{
+			Name: "lset", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
+			Since: "1.0.0", Complexity: "O(log N), N being the length of the list", Syntax: "key index:integer element",
+			Summary: "Replaces the element at a place of a list.",
+			Do:      doLSet,
+		},
+		{
+			Name: "linsert", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW insert",
+			Since: "2.2.0", Complexity: "O(N), N being the number of elements before the one that is looked for",
+			Syntax:  "key where:(BEFORE | AFTER) pivot element",
+			Summary: "Inserts an element before or after another one in a list.",
+			Do:      doLInsert,
+		},
+		{
+			Name: "lrem", Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
+			Since: "1.0.0", Complexity: "O(N + M log N), N being the length of the list and M the number of elements removed",
+			Syntax:  "key count element",
+			Summary: "Removes elements with this value from a list: all (0), the first ones, or the last ones (negative).",
+			Do:      doLRem,
+		},
+		{
+			Name: "ltrim", Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
+			Since: "1.0.0", Complexity: "O(N), N being the number of elements removed", Syntax: "key start:integer stop:integer",
+			Summary: "Removes all elements of a list but a range.",
+			Do:      doLTrim,
+		},
+	}
+	specs = append(specs, pushCommands()...)
+	specs = append(specs, popCommands()...)
+	return command.InGroup("list", specs)
+}
+
+func pushCommands() []*command.Spec {
+	const (
+		flags      = command.FlagWrite | command.FlagDenyOOM | command.FlagFast
+		complexity = "O(N), N being the number of elements added"
+	)
+	return []*command.Spec{
+		{
+			Name: "lpush", Arity: -3, Flags: flags, KeyFlags: "RW insert",
+			Since: "1.0.0", Complexity: complexity, Syntax: "key element...",
+			Summary: "Adds elements at the head of a list, one after another, and returns its length.",
+			Do:      func(c *command.Call) { pushElements(c, left, false) },
+		},
+		{
+			Name: "rpush", Arity: -3, Flags: flags, KeyFlags: "RW insert",
+			Since: "1.0.0", Complexity: complexity, Syntax: "key element...",
+			Summary: "Adds elements at the tail of a list and returns its length.",
+			Do:      func(c *command.Call) { pushElements(c, right, false) },
+		},
+		{
+			Name: "lpushx", Arity: -3, Flags: flags, KeyFlags: "RW insert",
+			Since: "2.2.0", Complexity: complexity, Syntax: "key element...",
+			Summary: "Adds elements at the head of a list if it exists.",
+			Do:      func(c *command.Call) { pushElements(c, left, true) },
+			Events:  [2]string{"lpush"},
+		},
+		{
+			Name: "rpushx", Arity: -3, Flags: flags, KeyFlags: "RW insert",
+			Since: "2.2.0", Complexity: complexity, Syntax: "key element...",
+			Summary: "Adds elements at the tail of a list if it exists.",
+			Do:      func(c *command.Call) { pushElements(c, right, true) },
+			Events:  [2]string{"rpush"},
+		},
+	}
+}
+
+func popCommands() []*command.Spec {
+	return []*command.Spec{
+		{
+			Name: "lpop", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Unbounded: command.UnboundedWithCount,
+			Since:     "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
+			Summary:     "Removes elements from the head of a list and returns them.",
+			Do:          func(c *command.Call) { popElements(c, left) },
+			ReturnsData: true,
+		},
+		{
+			Name: "rpop", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Unbounded: command.UnboundedWithCount,
+			Since:     "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count]",
+			Summary:     "Removes elements from the tail of a list and returns them.",
+			Do:          func(c *command.Call) { popElements(c, right) },
+			ReturnsData: true,
+		},
+		{
+			Name: "lmpop", Arity: -4, Flags: command.FlagWrite, KeyFlags: "RW access delete",
+			FindKeys: parse.FindNumberedKeys(1), Since: "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
+			Syntax:      "numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
+			Summary:     "Removes elements from the first list that has any, and returns its key and them.",
+			Do:          doLMPop,
+			EventOf:     multiPopEvent,
+			ReturnsData: true,
+		},
+		{
+			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access delete insert", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "6.2.0", Complexity: "O(1)",
+			Syntax:      "source:key destination:key wherefrom:(LEFT | RIGHT) whereto:(LEFT | RIGHT)",
+			Summary:     "Moves an element from one end of a list to an end of another list, or of the same, and returns it.",
+			Do:          doLMove,
+			EventOf:     moveEvent,
+			ReturnsData: true,
+		},
+		{
+			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access delete insert", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
+			Summary: "Moves the last element of a list to the head of another list, or of the same, and returns it.",
+			Do: func(c *command.Call) {
+				if !moveElement(c, c.Args[1], c.Args[2], right, left) {
+					c.W.Null()
+				}
+			},
+			Events:      [2]string{"rpop", "lpush"},
+			ReturnsData: true,
+		},
+	}
+}

@@ -1,0 +1,177 @@
+package list
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+var (
+	errIndexRange = &resp.Error{Code: "ERR", Text: "index out of range"}
+)
+
+func doLLen(c *command.Call) {
+	if list := c.Open(c.Args[1], store.KindList); list != nil {
+		c.W.Int(int64(list.Len()))
+	}
+}
+
+func doLIndex(c *command.Call) {
+	list := c.Open(c.Args[1], store.KindList)
+	switch {
+	case list == nil:
+		return
+	case list.Len() == 0: // Redis does not look at the index then
+		c.W.Null()
+		return
+	}
+	index, ok := parse.Int(c, c.Args[2])
+	if !ok {
+		return
+	}
+	if i, ok := placeOf(index, list.Len()); ok {
+		c.W.Bulk(list.At(i).Value)
+		return
+	}
+	c.W.Null()
+}
+
+// placeOf converts an index, which counts from the end if it is negative, to the place of one of n elements.
+func placeOf(index int64, n int) (i int, ok bool) {
+	if index < 0 {
+		index += int64(n)
+	}
+	return int(index), index >= 0 && index < int64(n)
+}
+
+func doLSet(c *command.Call) {
+	list := c.Open(c.Args[1], store.KindList)
+	switch {
+	case list == nil:
+		return
+	case list.Len() == 0:
+		c.W.Error(command.ErrNoKey)
+		return
+	}
+	index, ok := parse.Int(c, c.Args[2])
+	if !ok {
+		return
+	}
+	i, ok := placeOf(index, list.Len())
+	if !ok {
+		c.W.Error(errIndexRange)
+		return
+	}
+	list.Replace(i, c.Args[3])
+	c.W.OK()
+}
+
+// rangeOf reads the first and the last place of a range of a list.
+func rangeOf(c *command.Call) (list *store.Collection, from, to int) {
+	first, ok := parse.Int(c, c.Args[2])
+	if !ok {
+		return nil, 0, 0
+	}
+	last, ok := parse.Int(c, c.Args[3])
+	if !ok {
+		return nil, 0, 0
+	}
+	if list = c.Open(c.Args[1], store.KindList); list != nil {
+		from, to = collection.Places(first, last, list.Len())
+	}
+	return list, from, to
+}
+
+func doLRange(c *command.Call) {
+	list, from, to := rangeOf(c)
+	if list == nil {
+		return
+	}
+	c.Unlock(to - from)
+	c.W.Array(to - from)
+	for e := range collection.Range(list, from, to, false) {
+		c.W.Bulk(e.Value)
+	}
+}
+
+func doLTrim(c *command.Call) {
+	list, from, to := rangeOf(c)
+	if list == nil {
+		return
+	}
+	list.Cut(to, list.Len())
+	list.Cut(0, from)
+	c.W.OK()
+}
+
+func doLInsert(c *command.Call) {
+	after := resp.EqualFold(c.Args[2], "after")
+	if !after && !resp.EqualFold(c.Args[2], "before") {
+		c.W.Error(command.ErrSyntax)
+		return
+	}
+	list := c.Open(c.Args[1], store.KindList)
+	switch {
+	case list == nil:
+		return
+	case list.Len() == 0:
+		c.W.Int(0)
+		return
+	}
+	for i, e := range list.From(0) {
+		c.AddWork(command.StepsOf(len(e.Value)))
+		if bytes.Equal(e.Value, c.Args[3]) {
+			if after {
+				i++
+			}
+			list.Insert(i, c.Args[4])
+			c.W.Int(int64(list.Len()))
+			return
+		}
+	}
+	c.W.Int(-1)
+}
+
+func doLRem(c *command.Call) {
+	count, ok := parse.Int(c, c.Args[2])
+	if !ok {
+		return
+	}
+	list := c.Open(c.Args[1], store.KindList)
+	if list == nil {
+		return
+	}
+	var found []int
+	search, limit := list.From(0), int(count)
+	if count < 0 {
+		search, limit = list.Back(list.Len()-1), int(-count)
+	}
+	for i, e := range search {
+		c.AddWork(command.StepsOf(len(e.Value)))
+		if bytes.Equal(e.Value, c.Args[3]) {
+			if found = append(found, i); len(found) == limit {
+				break
+			}
+		}
+	}
+	slices.Sort(found)
+	cutPlaces(list, found)
+	c.W.Int(int64(len(found)))
+}
+
+// cutPlaces removes the elements at these places, which ascend. Neighbours are removed together.
+func cutPlaces(list *store.Collection, found []int) {
+	for last := len(found) - 1; last >= 0; {
+		first := last
+		for first > 0 && found[first-1] == found[first]-1 {
+			first--
+		}
+		list.Cut(found[first], found[last]+1)
+		last = first - 1
+	}
+}

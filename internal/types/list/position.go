@@ -1,0 +1,98 @@
+package list
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+var (
+	errRankZero = &resp.Error{Code: "ERR", Text: "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"}
+	errPosCount = &resp.Error{Code: "ERR", Text: "COUNT can't be negative"}
+	errPosLen   = &resp.Error{Code: "ERR", Text: "MAXLEN can't be negative"}
+)
+
+// position is a request of LPOS.
+type position struct {
+	rank   int64 // the first match that counts, from 1; negative: from the end
+	count  int64 // the most matches; 0: all
+	many   bool  // COUNT was given: the reply is an array
+	maxLen int64 // the most comparisons; 0: all
+}
+
+func readPosition(c *command.Call) (p position, ok bool) {
+	p = position{rank: 1, count: 1}
+	options := c.Args[3:]
+	for ; len(options) >= 2; options = options[2:] {
+		switch word, number := options[0], options[1]; {
+		case resp.EqualFold(word, "rank"):
+			if p.rank, ok = parse.NegatableInt(c, number); ok && p.rank == 0 {
+				c.W.Error(errRankZero)
+				return p, false
+			}
+		case resp.EqualFold(word, "count"):
+			p.many = true
+			p.count, ok = parse.IntAtLeast(c, 0, number, errPosCount)
+		case resp.EqualFold(word, "maxlen"):
+			p.maxLen, ok = parse.IntAtLeast(c, 0, number, errPosLen)
+		default:
+			c.W.Error(command.ErrSyntax)
+			return p, false
+		}
+		if !ok {
+			return p, false
+		}
+	}
+	if len(options) > 0 {
+		c.W.Error(command.ErrSyntax)
+		return p, false
+	}
+	return p, true
+}
+
+func doLPos(c *command.Call) {
+	p, ok := readPosition(c)
+	if !ok {
+		return
+	}
+	list := c.Open(c.Args[1], store.KindList)
+	if list == nil {
+		return
+	}
+	c.Detach(list.Len())
+	found, compared := p.find(list, c.Args[2])
+	c.AddWork(int(compared) * command.StepsOf(len(c.Args[2])))
+	if p.many {
+		c.W.Array(len(found))
+	} else if len(found) == 0 {
+		c.W.Null()
+	}
+	for _, i := range found {
+		c.W.Int(int64(i))
+	}
+}
+
+func (p position) find(list *store.Collection, element []byte) (found []int, compared int64) {
+	search, skip := list.From(0), p.rank-1
+	if p.rank < 0 {
+		search, skip = list.Back(list.Len()-1), -p.rank-1
+	}
+	for i, e := range search {
+		compared++
+		if bytes.Equal(e.Value, element) {
+			if skip--; skip < 0 {
+				found = append(found, i)
+			}
+			if p.count > 0 && int64(len(found)) == p.count {
+				break
+			}
+		}
+		if compared == p.maxLen {
+			break
+		}
+	}
+	return found, compared
+}

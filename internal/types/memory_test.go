@@ -1,0 +1,27 @@
+package types_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func TestMemoryUsage_IsNearTheRealMemory(t *testing.T) {
+	for _, form := range []string{"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d", "ZADD k %[1]d member:%013[1]d", "RPUSH k item:%011d", "XADD k * sensor %016d"} {
+		x := commandtest.New(t, types.Table(), 2)
+		add := func(from, to int) (estimate, real int64) {
+			for i := from; i < to; i++ {
+				x.Line(fmt.Sprintf(form, i*7919%10_000))
+			}
+			fmt.Sscanf(x.Line("MEMORY USAGE k SAMPLES 0"), ":%d", &estimate)
+			return estimate, x.Data.Stats().Bytes
+		}
+		estimateBefore, realBefore := add(0, 1000) // leaves out what an empty table takes
+		estimate, real := add(1000, 10_000)
+		if ratio := float64(estimate-estimateBefore) / float64(real-realBefore); ratio < 0.85 || ratio > 1.15 {
+			t.Errorf("%s: the estimate is %.2f times the memory", form, ratio)
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package set
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func setCombinations() []*command.Spec {
+	const all = "O(N), N being the number of members in all sets"
+	const smallest = "O(N*M), N being the size of the smallest set and M the number of sets"
+	read := func(name, complexity, summary string, combine combination) *command.Spec {
+		return &command.Spec{
+			Name: name, Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access", FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Since: "1.0.0", Complexity: complexity, Syntax: "key...", Summary: "Returns " + summary,
+			Tips: []string{"nondeterministic_output_order"},
+			Do:   func(c *command.Call) { returnCombination(c, combine) },
+		}
+	}
+	write := func(name, complexity, summary string, combine combination) *command.Spec {
+		return &command.Spec{
+			Name: name, Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Since: "1.0.0", Complexity: complexity, Syntax: "destination:key key...", Summary: "Stores " + summary,
+			Do:     func(c *command.Call) { storeCombination(c, combine) },
+			Growth: command.GrowthOfResult,
+		}
+	}
+	return []*command.Spec{
+		read("sinter", smallest, "the members that several sets have in common.", intersection),
+		read("sunion", all, "the members of several sets.", union),
+		read("sdiff", all, "the members of the first set that no other set has.", difference),
+		write("sinterstore", smallest, "the members that several sets have in common, and returns their number.", intersection),
+		write("sunionstore", all, "the members of several sets, and returns their number.", union),
+		write("sdiffstore", all, "the members of the first set that no other set has, and returns their number.", difference),
+		{
+			Name: "sintercard", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access", FindKeys: parse.FindNumberedKeys(1),
+			Since: "7.0.0", Complexity: smallest, Syntax: "numkeys:integer key... [LIMIT limit:integer]",
+			Summary: "Returns how many members several sets have in common.",
+			Do:      doSInterCard,
+		},
+	}
+}
+
+// A combination calls each for every member of its result, until each returns false or the
+// command exceeds its limits.
+type combination func(c *command.Call, sets []*store.Collection, each func(member []byte) bool)
+
+func intersection(c *command.Call, sets []*store.Collection, each func(member []byte) bool) {
+	smallest := slices.MinFunc(sets, func(a, b *store.Collection) int { return cmp.Compare(a.Len(), b.Len()) })
+	for _, e := range smallest.From(0) {
+		if allOrNone(c, sets, e.Key, true) && !each(e.Key) || c.Refused() {
+			return
+		}
+	}
+}
+
+// fewSets is the number of sets up to which a union looks for each member in the sets before.
+// That needs no memory, but its time grows with the square of their number.
+const fewSets = 8
+
+func union(c *command.Call, sets []*store.Collection, each func(member []byte) bool) {
+	if len(sets) > fewSets {
+		unionOfMany(c, sets, each)
+		return
+	}
+	for i, s := range sets {
+		for _, e := range s.From(0) {
+			if allOrNone(c, sets[:i], e.Key, false) && !each(e.Key) || c.Refused() {
+				return
+			}
+		}
+	}
+}
+
+func unionOfMany(c *command.Call, sets []*store.Collection, each func(member []byte) bool) {
+	seen := map[string]struct{}{}
+	for _, s := range sets {
+		for _, e := range s.From(0) {
+			if !c.MayWork(command.StepsOf(len(e.Key))) {
+				return
+			}
+			if _, again := seen[string(e.Key)]; again {
+				continue
+			}
+			if !c.MayBorrow(command.MergedBytes/2+len(e.Key)) || !each(e.Key) {
+				return
+			}
+			seen[string(e.Key)] = struct{}{}
+		}
+	}
+}
+
+func difference(c *command.Call, sets []*store.Collection, each func(member []byte) bool) {
+	for _, e := range sets[0].From(0) {
+		if allOrNone(c, sets[1:], e.Key, false) && !each(e.Key) || c.Refused() {
+			return
+		}
+	}
+}
+
+// allOrNone reports whether all sets have a member, or with has = false, whether none has it.
+func allOrNone(c *command.Call, sets []*store.Collection, member []byte, has bool) bool {
+	steps := command.StepsOf(len(member))
+	if !c.MayWork(steps) {
+		return false
+	}
+	for _, s := range sets {
+		if _, found := s.Get(member); !c.MayWork(steps) || found != has {
+			return false
+		}
+	}
+	return true
+}
+
+// openSets opens all keys as sets. It returns nil if one has another type, which is then the reply.
+func openSets(c *command.Call, keys [][]byte) (sets []*store.Collection) {
+	for _, key := range keys {
+		s := c.Open(key, store.KindSet)
+		if s == nil {
+			return nil
+		}
+		sets = append(sets, s)
+	}
+	return sets
+}
+
+func returnCombination(c *command.Call, combine combination) {
+	sets := openSets(c, c.Args[1:])
+	if sets == nil {
+		return
+	}
+	c.Detach(sizeOfAll(sets))
+	collection.ReplyCounted(c.W, c.W.Set, func() (n int) {
+		combine(c, sets, func(member []byte) bool {
+			c.W.Bulk(member)
+			n++
+			return !c.W.Exceeded()
+		})
+		return n
+	})
+}
+
+func storeCombination(c *command.Call, combine combination) {
+	sets := openSets(c, c.Args[2:])
+	if sets == nil {
+		return
+	}
+	result := c.Replace(c.Args[1], store.KindSet)
+	combine(c, sets, func(member []byte) bool {
+		if !c.MayGrow(len(member) + command.ElementOverhead) {
+			return false
+		}
+		result.Set(member, nil)
+		return true
+	})
+	c.W.Int(int64(result.Len()))
+}
+
+func doSInterCard(c *command.Call) {
+	count, ok := parse.IntAtLeast(c, 1, c.Args[1], parse.ErrNumKeys)
+	if !ok {
+		return
+	}
+	rest := c.Args[2:]
+	if count > int64(len(rest)) {
+		c.W.Errorf("ERR", "Number of keys can't be greater than number of args")
+		return
+	}
+	keys, rest := rest[:count], rest[count:]
+	limit := int64(0)
+	for ; len(rest) > 0; rest = rest[2:] {
+		if len(rest) < 2 || !resp.EqualFold(rest[0], "limit") {
+			c.W.Error(command.ErrSyntax)
+			return
+		}
+		if limit, ok = parse.IntAtLeast(c, 0, rest[1], parse.ErrLimit); !ok {
+			return
+		}
+	}
+	sets := openSets(c, keys)
+	if sets == nil {
+		return
+	}
+	c.Detach(sizeOfAll(sets))
+	n := int64(0)
+	intersection(c, sets, func([]byte) bool {
+		n++
+		return n != limit
+	})
+	c.W.Int(n)
+}
+
+// sizeOfAll returns the number of members in all sets. A set that is named twice counts twice.
+func sizeOfAll(sets []*store.Collection) (n int) {
+	for _, s := range sets {
+		n += s.Len()
+	}
+	return n
+}

@@ -1,0 +1,251 @@
+package set
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func setCommands() []*command.Spec {
+	specs := append(setWrites(), setReads()...)
+	specs = append(specs, setCombinations()...)
+	return command.InGroup("set", specs)
+}
+
+func setWrites() []*command.Spec {
+	return []*command.Spec{
+		{
+			Name: "sadd", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW insert",
+			Since: "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key member...",
+			Summary: "Adds members to a set and returns how many were new.",
+			Do:      doSAdd,
+			Element: 2,
+		},
+		{
+			Name: "srem", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Since: "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key member...",
+			Summary: "Removes members from a set and returns how many it had.",
+			Do:      func(c *command.Call) { collection.RemoveNamed(c, c.Open(c.Args[1], store.KindSet)) },
+			Element: 2,
+		},
+		{
+			Name: "smove", Arity: 4, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "source:key destination:key member",
+			Summary: "Moves a member from one set to another.",
+			Do:      doSMove,
+			Events:  [2]string{"srem", "sadd"},
+		},
+		{
+			Name: "spop", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Unbounded: command.UnboundedWithCount,
+			Since:     "1.0.0", Complexity: "O(N), N being the number of members returned", Syntax: "key [count]",
+			Summary:     "Removes random members from a set and returns them.",
+			Tips:        []string{"nondeterministic_output"},
+			Do:          doSPop,
+			ReturnsData: true,
+		},
+	}
+}
+
+func setReads() []*command.Spec {
+	return []*command.Spec{
+		{
+			Name: "scard", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the number of members in a set.",
+			Do:      doSCard,
+		},
+		{
+			Name: "sismember", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key member",
+			Summary: "Returns whether a set has a member.",
+			Do:      doSIsMember,
+			Element: 2,
+		},
+		{
+			Name: "smismember", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
+			Summary: "Returns for each of several members whether a set has it.",
+			Do:      doSMIsMember,
+		},
+		{
+			Name: "smembers", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key",
+			Summary: "Returns all members of a set.",
+			Tips:    []string{"nondeterministic_output_order"},
+			Do:      doSMembers,
+		},
+		{
+			Name: "srandmember", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(N), N being the number of members returned", Syntax: "key [count]",
+			Summary: "Returns random members of a set; with a negative count, a member may be returned several times.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      doSRandMember,
+		},
+		{
+			Name: "sscan", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count]",
+			Summary: "Lists the members of a set page by page.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      func(c *command.Call) { collection.Scan(c, store.KindSet) },
+		},
+	}
+}
+
+func doSAdd(c *command.Call) {
+	s := c.Open(c.Args[1], store.KindSet)
+	if s == nil {
+		return
+	}
+	added := int64(0)
+	for _, member := range c.Args[2:] {
+		if s.Set(member, nil) {
+			added++
+		}
+	}
+	c.W.Int(added)
+}
+
+func doSMove(c *command.Call) {
+	if c.Entry(c.Args[1]) == nil {
+		c.W.Int(0) // whatever the destination holds
+		return
+	}
+	from := c.Open(c.Args[1], store.KindSet)
+	if from == nil {
+		return
+	}
+	to := c.Open(c.Args[2], store.KindSet)
+	if to == nil {
+		return
+	}
+	member := c.Args[3]
+	_, found := from.Get(member)
+	if found && from != to {
+		from.Delete(member)
+		to.Set(member, nil)
+		c.RecordStep("srem", c.Args[1], member)
+		c.RecordStep("sadd", c.Args[2], member)
+	}
+	c.W.Int(collection.OneIf(found))
+}
+
+func doSPop(c *command.Call) {
+	count, one := int64(1), len(c.Args) == 2
+	if len(c.Args) > 3 {
+		c.W.Error(command.ErrSyntax)
+		return
+	}
+	if !one {
+		var ok bool
+		if count, ok = parse.IntAtLeast(c, 0, c.Args[2], parse.ErrNotPositive); !ok {
+			return
+		}
+	}
+	s := c.Open(c.Args[1], store.KindSet)
+	if s == nil {
+		return
+	}
+	count = min(count, int64(s.Len()))
+	if !mayPop(c, s, int(count)) {
+		return
+	}
+	if !one {
+		c.W.Set(int(count))
+	} else if count == 0 {
+		c.W.Null()
+	}
+	if int(count) == s.Len() {
+		for _, e := range s.From(0) {
+			c.W.Bulk(e.Key)
+		}
+		if count > 0 {
+			c.Notify(c.Args[1], store.KindSet, "", true)
+		}
+		c.Delete(c.Args[1])
+		return
+	}
+	for range count {
+		e := s.At(c.Random(s.Len()))
+		c.W.Bulk(e.Key)
+		s.Delete(e.Key)
+	}
+}
+
+// mayPop is mayReply for count random members. SPOP chooses each member after it has removed the
+// last one, so mayPop can only estimate their size, from as many members at equal distances.
+func mayPop(c *command.Call, s *store.Collection, count int) bool {
+	if c.Limits.Reply == 0 || count == 0 {
+		return true
+	}
+	step := s.Len() / count
+	for i := range count {
+		if !c.MayReply(command.ElementBytes(s.At(i * step))) {
+			return false
+		}
+	}
+	return true
+}
+
+func doSCard(c *command.Call) {
+	if s := c.Open(c.Args[1], store.KindSet); s != nil {
+		c.W.Int(int64(s.Len()))
+	}
+}
+
+func doSIsMember(c *command.Call) {
+	if s := c.Open(c.Args[1], store.KindSet); s != nil {
+		_, found := s.Get(c.Args[2])
+		c.W.Int(collection.OneIf(found))
+	}
+}
+
+func doSMIsMember(c *command.Call) {
+	s := c.Open(c.Args[1], store.KindSet)
+	if s == nil {
+		return
+	}
+	c.W.Array(len(c.Args) - 2)
+	for _, member := range c.Args[2:] {
+		_, found := s.Get(member)
+		c.W.Int(collection.OneIf(found))
+	}
+}
+
+func doSMembers(c *command.Call) {
+	s := c.Open(c.Args[1], store.KindSet)
+	if s == nil {
+		return
+	}
+	c.Unlock(s.Len())
+	c.W.Set(s.Len())
+	for _, e := range s.From(0) {
+		c.W.Bulk(e.Key)
+	}
+}
+
+func doSRandMember(c *command.Call) {
+	count, one := int64(1), len(c.Args) == 2
+	if len(c.Args) > 3 {
+		c.W.Error(command.ErrSyntax)
+		return
+	}
+	if !one {
+		var ok bool
+		if count, ok = parse.NegatableInt(c, c.Args[2]); !ok {
+			return
+		}
+	}
+	s := c.Open(c.Args[1], store.KindSet)
+	switch {
+	case s == nil:
+	case !one:
+		collection.ReplyRandom(c, s, count, false, func(e store.Element) { c.W.Bulk(e.Key) })
+	case s.Len() == 0:
+		c.W.Null()
+	default:
+		c.W.Bulk(s.At(c.Random(s.Len())).Key)
+	}
+}

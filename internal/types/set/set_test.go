@@ -1,0 +1,68 @@
+package set_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// members are the words of a reply that is an array or a set.
+func members(reply string) (words []string) {
+	lines := strings.Split(reply, "\r\n")
+	for i := 2; i < len(lines); i += 2 {
+		words = append(words, lines[i])
+	}
+	slices.Sort(words)
+	return words
+}
+
+func TestSRandMember_MembersAreDifferentAndComeFromTheSet(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	var all []string
+	for i := range 50 {
+		all = append(all, fmt.Sprintf("m%02d", i))
+	}
+	x.Line("SADD s " + strings.Join(all, " "))
+	for count := range 51 {
+		got := members(x.Line(fmt.Sprint("SRANDMEMBER s ", count)))
+		if len(slices.Compact(slices.Clone(got))) != count {
+			t.Fatalf("SRANDMEMBER s %d returns %v", count, got)
+		}
+	}
+	var popped []string
+	for len(popped) < 50 {
+		x.Now++
+		popped = append(popped, members(x.Line("SPOP s 7"))...)
+	}
+	if slices.Sort(popped); !slices.Equal(popped, all) {
+		t.Fatalf("popped were %v", popped)
+	}
+	if got := x.Line("EXISTS s"); got != ":0\r\n" {
+		t.Fatalf("EXISTS after all members were popped: %q", got)
+	}
+}
+
+func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	x.Run([][]byte{[]byte("SADD"), []byte("s"), make([]byte, 16<<20)})
+	x.W.Buf = make([]byte, 0, 128<<20) // growing would take most of the test's time
+	if got, want := x.Line("SRANDMEMBER s -9223372036854775807"), "-ERR value is out of range\r\n"; got != want {
+		t.Fatalf("the reply is %.100q", got)
+	}
+}
+
+// WATCH and compare-and-set rely on it.
+func TestSAdd_AddingWhatASetHasIsNoChange(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	version := func() string { return x.Line("VEGA VERSION s") }
+	x.Line("SADD s a b")
+	before := version()
+	x.Line("SADD s b a")
+	if got := version(); got != before {
+		t.Fatalf("the version went from %q to %q", before, got)
+	}
+}

@@ -1,0 +1,198 @@
+package stream
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+)
+
+func streamCommands() []*command.Spec {
+	const (
+		write  = command.FlagWrite | command.FlagFast
+		bounds = "MAXLEN [= | ~] threshold | MINID [= | ~] threshold"
+		refs   = "references:[KEEPREF | DELREF | ACKED]"
+		block  = "[COUNT count] [BLOCK milliseconds] "
+		ids    = " IDS ids:(numids:integer id...)"
+	)
+	specs := []*command.Spec{
+		{
+			Name: "xadd", Arity: -5, Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
+			Since: "5.0.0", Complexity: "O(log(N)), N being the number of entries",
+			Syntax:  "key [NOMKSTREAM] " + refs + " trim:[" + bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
+			Summary: "Appends an entry to a stream, and may remove old ones.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      doXAdd, Unbounded: trimsReferences,
+		},
+		{
+			Name: "xtrim", Arity: -4, Flags: command.FlagWrite, KeyFlags: "RW delete",
+			Since: "5.0.0", Complexity: "O(log(N)), with DELREF and ACKED O(N), N being the number of removed entries",
+			Syntax:  "key trim:(" + bounds + ") [LIMIT count] " + refs,
+			Summary: "Removes the oldest entries of a stream.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      doXTrim,
+		},
+		{
+			Name: "xdel", Arity: -3, Flags: write, KeyFlags: "RW delete",
+			Since: "5.0.0", Complexity: "O(log(N)) for each entry", Syntax: "key id...",
+			Summary: "Removes entries from a stream.",
+			Do:      doXDel,
+		},
+		{
+			Name: "xdelex", Arity: -5, Flags: write, KeyFlags: "RW delete",
+			Since: "8.2.0", Complexity: "O(log(N)) for each entry and group", Syntax: "key " + refs + ids,
+			Summary: "Removes entries from a stream, and decides about their pending entries in groups.",
+			Do:      doXDelEx, Unbounded: command.AlwaysUnbounded,
+			Events: [2]string{"xdel"},
+		},
+		{
+			Name: "xackdel", Arity: -6, Flags: write, KeyFlags: "RW delete",
+			Since: "8.2.0", Complexity: "O(log(N)) for each entry and group", Syntax: "key group " + refs + ids,
+			Summary: "Acknowledges entries of a group and removes them from the stream.",
+			Do:      doXAckDel, Unbounded: command.AlwaysUnbounded,
+			Events: [2]string{"xdel"},
+		},
+		{
+			Name: "xsetid", Arity: -3, Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
+			Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
+			Summary: "Sets the last ID of a stream. It is for tools that copy streams.",
+			Do:      doXSetID,
+		},
+		{
+			Name: "xlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "5.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the number of entries in a stream.",
+			Do:      doXLen,
+		},
+		{
+			Name: "xrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries", Syntax: "key start end [COUNT count]",
+			Summary: "Returns the entries of a stream between two IDs.",
+			Do:      doXRange,
+		},
+		{
+			Name: "xrevrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries", Syntax: "key end start [COUNT count]",
+			Summary: "Returns the entries of a stream between two IDs, the last one first.",
+			Do:      doXRevRange,
+		},
+		{
+			Name: "xread", Arity: -4, Flags: command.FlagReadOnly | command.FlagBlocking, KeyFlags: "RO access", FindKeys: streamReadKeys,
+			Since: "5.0.0", Complexity: "O(log(N)+M) for each stream, M being the number of returned entries",
+			Syntax:  block + "STREAMS streams:(key... id...)",
+			Summary: "Returns the entries of streams after certain IDs.",
+			Do:      doXRead, Wait: waitForStreams,
+		},
+		{
+			Name: "xreadgroup", Arity: -7, Flags: command.FlagWrite | command.FlagBlocking, KeyFlags: "RO access", FindKeys: streamReadKeys,
+			Unbounded: command.AlwaysUnbounded,
+			Since:     "5.0.0", Complexity: "O(M*log(N)) for each stream, M being the number of returned entries",
+			Syntax:  "GROUP group-block:(group consumer) " + block + "[NOACK] STREAMS streams:(key... id...)",
+			Summary: "Delivers entries of streams to a consumer of a group.",
+			Do:      doXRead, Wait: waitForStreams,
+			Events:      [2]string{command.Silent, command.Silent},
+			ReturnsData: true,
+		},
+		{
+			Name: "xack", Arity: -4, Flags: write, KeyFlags: "RW update",
+			Since: "5.0.0", Complexity: "O(log(N)) for each entry", Syntax: "key group id...",
+			Summary: "Acknowledges entries that a group has delivered, and returns how many were pending.",
+			Do:      doXAck,
+			Events:  [2]string{command.Silent},
+		},
+		{
+			Name: "xpending", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries or consumers",
+			Syntax:  "key group filters:[[IDLE min-idle-time:integer] start end count [consumer]]",
+			Summary: "Returns the entries that a group has delivered and that were not acknowledged.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      doXPending,
+		},
+		{
+			Name: "xclaim", Arity: -6, Flags: write, KeyFlags: "RW update",
+			Unbounded: command.AlwaysUnbounded,
+			Since:     "5.0.0", Complexity: "O(log(N)) for each entry",
+			Syntax: "key group consumer min-idle-time id... [IDLE ms:integer] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] " +
+				"[LASTID lastid]",
+			Summary:     "Gives pending entries to a consumer.",
+			Tips:        []string{"nondeterministic_output"},
+			Do:          doXClaim,
+			Events:      [2]string{command.Silent},
+			ReturnsData: true,
+		},
+		{
+			Name: "xautoclaim", Arity: -6, Flags: write, KeyFlags: "RW access delete",
+			Unbounded: command.AlwaysUnbounded,
+			Since:     "6.2.0", Complexity: "O(log(N)) for each entry", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
+			Summary:     "Gives pending entries to a consumer that were not acknowledged for some time.",
+			Tips:        []string{"nondeterministic_output"},
+			Do:          doXAutoClaim,
+			Events:      [2]string{command.Silent},
+			ReturnsData: true,
+		},
+		groupCommand(),
+		infoCommand(),
+	}
+	return command.InGroup("stream", specs)
+}
+
+func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec {
+	for _, s := range subs {
+		s.FirstKey, s.LastKey, s.KeyStep = 2, 2, 1
+		if s.Since == "" {
+			s.Since = "5.0.0"
+		}
+	}
+	return &command.Spec{
+		Name: name, Arity: -2, Since: "5.0.0", Complexity: "Depends on the subcommand", Summary: summary,
+		Subs: append(subs, command.HelpSubcommand("5.0.0")),
+	}
+}
+
+func groupCommand() *command.Spec {
+	const flags, logarithmic = command.FlagWrite, "O(log(N))"
+	return streamContainer("xgroup", "Commands about the consumer groups of a stream.",
+		&command.Spec{
+			Name: "create", Arity: -5, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic,
+			Syntax:  "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+			Summary: "Creates a group, which begins after an ID, or with $ after the last entry.", Do: doXGroupCreate,
+			Events: [2]string{"xgroup-create"},
+		},
+		&command.Spec{
+			Name: "createconsumer", Arity: 5, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic, Since: "6.2.0",
+			Syntax: "key group consumer", Summary: "Creates a consumer of a group.", Do: doXGroupCreateConsumer,
+			Events: [2]string{"xgroup-createconsumer"},
+		},
+		&command.Spec{
+			Name: "delconsumer", Arity: 5, Flags: flags, KeyFlags: "RW delete", Complexity: "O(M*log(N)), M being the number of the consumer's pending entries",
+			Syntax: "key group consumer", Summary: "Removes a consumer with its pending entries, and returns their number.", Do: doXGroupDelConsumer,
+			Events: [2]string{"xgroup-delconsumer"},
+		},
+		&command.Spec{
+			Name: "destroy", Arity: 4, Flags: flags, KeyFlags: "RW delete", Complexity: logarithmic,
+			Syntax: "key group", Summary: "Removes a group.", Do: doXGroupDestroy,
+			Events: [2]string{"xgroup-destroy"},
+		},
+		&command.Spec{
+			Name: "setid", Arity: -5, Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
+			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
+			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
+			Events: [2]string{"xgroup-setid"},
+		},
+	)
+}
+
+func infoCommand() *command.Spec {
+	const flags = command.FlagReadOnly
+	return streamContainer("xinfo", "Commands that describe a stream.",
+		&command.Spec{
+			Name: "consumers", Arity: 4, Flags: flags, KeyFlags: "RO access", Complexity: "O(M*log(N)), M being the number of consumers",
+			Syntax: "key group", Summary: "Lists the consumers of a group.", Tips: []string{"nondeterministic_output"}, Do: doXInfoConsumers,
+		},
+		&command.Spec{
+			Name: "groups", Arity: 3, Flags: flags, KeyFlags: "RO access", Complexity: "O(M*log(N)), M being the number of groups",
+			Syntax: "key", Summary: "Lists the groups of a stream.", Do: doXInfoGroups,
+		},
+		&command.Spec{
+			Name: "stream", Arity: -3, Flags: flags, KeyFlags: "RO access", Complexity: "O(log(N)), with FULL also the number of returned entries",
+			Syntax: "key full-block:[FULL [COUNT count]]", Summary: "Describes a stream, with FULL also its first entries, groups and consumers.", Do: doXInfoStream,
+		},
+	)
+}

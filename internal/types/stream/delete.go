@@ -1,0 +1,129 @@
+package stream
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+func doXDel(c *command.Call) {
+	s := openStream(c, c.Args[1])
+	switch {
+	case s == nil:
+		return
+	case !s.exists:
+		c.W.Int(0)
+		return
+	}
+	ids, err := parseStreamIDs(c.Args[2:])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	n := int64(0)
+	for _, id := range ids {
+		n += collection.OneIf(s.remove(id))
+	}
+	if n > 0 {
+		s.save()
+	}
+	c.W.Int(n)
+}
+
+// Replies of XDELEX and XACKDEL for an ID.
+const (
+	entryMissing    = -1
+	entryDeleted    = 1
+	entryReferenced = 2 // with ACKED: a group has not read or not acknowledged it
+)
+
+// parseDeletions parses the arguments of XDELEX and XACKDEL: KEEPREF, DELREF or ACKED, and IDS with their number.
+func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error) {
+	given := false
+	for i := 0; i < len(args); i++ {
+		refs, isRefs := parseReferences(args[i])
+		switch {
+		case isRefs && !given:
+			r, given = refs, true
+		case resp.EqualFold(args[i], "ids") && i+1 < len(args):
+			n, ok := resp.ParseInt(args[i+1])
+			i += 2
+			switch {
+			case !ok || n < 1:
+				return r, nil, resp.Errorf("ERR", "Number of IDs must be a positive integer")
+			case n > int64(len(args)-i):
+				return r, nil, resp.Errorf("ERR", "The `numids` parameter must match the number of arguments")
+			}
+			ids = args[i:][:n]
+			i += int(n) - 1
+		default:
+			return r, nil, command.ErrSyntax
+		}
+	}
+	if ids == nil {
+		return r, nil, command.ErrSyntax
+	}
+	return r, ids, nil
+}
+
+func doXDelEx(c *command.Call) {
+	deleteEntries(c, c.Args[2:], nil)
+}
+
+func doXAckDel(c *command.Call) {
+	deleteEntries(c, c.Args[3:], c.Args[2])
+}
+
+// deleteEntries executes XDELEX, and with the name of a group XACKDEL, which only deletes entries that it has acknowledged.
+func deleteEntries(c *command.Call, args [][]byte, name []byte) {
+	refs, args, err := parseDeletions(args)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	s := openStream(c, c.Args[1])
+	if s == nil {
+		return
+	}
+	var g *group
+	if name != nil {
+		g = s.group(name)
+	}
+	if !s.exists || name != nil && g == nil {
+		c.W.Array(len(args))
+		for range args {
+			c.W.Int(entryMissing)
+		}
+		return
+	}
+	ids, err := parseStreamIDs(args)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	groups := s.groupsFor(refs)
+	if !c.MayWork(len(ids) * len(groups)) {
+		return
+	}
+	c.W.Array(len(ids))
+	for _, id := range ids {
+		if g != nil && !g.acknowledge(id) {
+			c.W.Int(entryMissing)
+			continue
+		}
+		c.W.Int(s.removeReferenced(groups, id, refs, g != nil))
+	}
+	s.save()
+}
+
+// removeReferenced deletes an entry, and returns what the reply has for it. acknowledged: a missing entry counts as deleted.
+func (s *stream) removeReferenced(groups []*group, id streamID, r references, acknowledged bool) int64 {
+	if r == onlyAcknowledged && referenced(groups, id) {
+		return entryReferenced
+	}
+	s.forget(groups, id, r)
+	if !s.remove(id) && !acknowledged {
+		return entryMissing
+	}
+	return entryDeleted
+}

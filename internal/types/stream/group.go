@@ -1,0 +1,299 @@
+package stream
+
+import (
+	"encoding/binary"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+// group is a consumer group of a stream.
+type group struct {
+	*stream
+	name   []byte
+	number uint32
+	last   streamID // delivered last
+	read   int64    // entries read, counted from the first one ever; unknownRead
+	newest uint32   // number of the newest consumer
+}
+
+// unknownRead is group.read when entries before the last delivered one were deleted, so that they cannot be counted.
+const unknownRead = -1
+
+// consumer is a consumer of a group.
+type consumer struct {
+	group  *group
+	name   []byte
+	number uint32
+	seen   int64 // unix ms
+	active int64 // unix ms; -1: never
+}
+
+// pending is an entry that a group has delivered and that was not acknowledged yet.
+type pending struct {
+	id       streamID
+	consumer uint32
+	at       int64 // delivered last, unix ms
+	times    int64 // delivered so often
+}
+
+func groupOf(s *stream, name, v []byte) *group {
+	return &group{
+		stream: s, name: name, number: binary.BigEndian.Uint32(v), last: streamIDOf(v[4:]),
+		read: int64(binary.BigEndian.Uint64(v[20:])), newest: binary.BigEndian.Uint32(v[28:]),
+	}
+}
+
+// group finds a group by its name. It returns nil if there is none.
+func (s *stream) group(name []byte) *group {
+	e, ok := s.side.Get(append(s.key(sideGroup), name...))
+	if !ok {
+		return nil
+	}
+	return groupOf(s, name, e.Value)
+}
+
+// groups returns all groups in the order of their names.
+func (s *stream) groups() (all []*group) {
+	from, to := s.span([]byte{sideGroup})
+	for e := range collection.Range(s.side, from, to, false) {
+		all = append(all, groupOf(s, e.Key[1:], e.Value))
+	}
+	return all
+}
+
+// create adds a group, which must not exist, and saves the stream.
+func (s *stream) create(name []byte, last streamID, read int64) *group {
+	s.newest = s.newNumber(s.newest)
+	s.save()
+	g := &group{stream: s, name: name, number: s.newest, last: last, read: read}
+	g.save()
+	s.put(s.key(sideName, g.number), name)
+	return g
+}
+
+func (g *group) save() {
+	var room [32]byte
+	v := g.last.append(binary.BigEndian.AppendUint32(room[:0], g.number))
+	v = binary.BigEndian.AppendUint64(v, uint64(g.read))
+	g.put(append(g.key(sideGroup), g.name...), binary.BigEndian.AppendUint32(v, g.newest))
+}
+
+// destroy removes a group with its consumers and pending entries.
+func (g *group) destroy() {
+	g.side.Delete(append(g.key(sideGroup), g.name...))
+	for _, kind := range []byte{sideConsumer, sideName, sidePending, sideOwned} {
+		g.side.Cut(g.span(g.key(kind, g.number)))
+	}
+}
+
+func consumerOf(g *group, name, v []byte) *consumer {
+	return &consumer{
+		group: g, name: name, number: binary.BigEndian.Uint32(v),
+		seen: int64(binary.BigEndian.Uint64(v[4:])), active: int64(binary.BigEndian.Uint64(v[12:])),
+	}
+}
+
+// consumer finds a consumer by its name. It returns nil if there is none.
+func (g *group) consumer(name []byte) *consumer {
+	e, ok := g.side.Get(append(g.key(sideConsumer, g.number), name...))
+	if !ok {
+		return nil
+	}
+	return consumerOf(g, name, e.Value)
+}
+
+// consumers returns all consumers in the order of their names.
+func (g *group) consumers() (all []*consumer) {
+	from, to := g.span(g.key(sideConsumer, g.number))
+	for e := range collection.Range(g.side, from, to, false) {
+		all = append(all, consumerOf(g, e.Key[5:], e.Value))
+	}
+	return all
+}
+
+// seen returns the consumer with this name, which it creates if there is none, and notes that it was there.
+func (g *group) seen(name []byte, now int64) *consumer {
+	c := g.consumer(name)
+	if c == nil {
+		c = g.join(name)
+	}
+	c.seen = now
+	c.save()
+	return c
+}
+
+// reader is group.seen for the commands that create a consumer in passing. key is that of the stream.
+func joinConsumer(c *command.Call, key []byte, g *group, name []byte) *consumer {
+	before := g.newest
+	r := g.seen(name, c.Now)
+	if g.newest != before {
+		c.AddEvent(key, "xgroup-createconsumer")
+	}
+	return r
+}
+
+// join creates a consumer.
+func (g *group) join(name []byte) *consumer {
+	g.newest = g.newNumber(g.newest, g.number)
+	g.save()
+	g.put(g.key(sideName, g.number, g.newest), name)
+	return &consumer{group: g, name: name, number: g.newest, active: -1}
+}
+
+func (r *consumer) save() {
+	var room [20]byte
+	v := binary.BigEndian.AppendUint32(room[:0], r.number)
+	v = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(v, uint64(r.seen)), uint64(r.active))
+	g := r.group
+	g.put(append(g.key(sideConsumer, g.number), r.name...), v)
+}
+
+// pending returns the number of the consumer's pending entries.
+func (r *consumer) pending() int64 {
+	return r.group.count(r.group.key(sideOwned, r.group.number, r.number))
+}
+
+// leave removes a consumer with its pending entries.
+func (r *consumer) leave() {
+	g := r.group
+	from, to := g.span(g.key(sideOwned, g.number, r.number))
+	ids := make([]streamID, 0, to-from)
+	for e := range collection.Range(g.side, from, to, false) {
+		ids = append(ids, streamIDOf(e.Key[9:]))
+	}
+	g.side.Cut(from, to)
+	for _, id := range ids {
+		g.side.Delete(id.append(g.key(sidePending, g.number)))
+	}
+	g.side.Delete(g.key(sideName, g.number, r.number))
+	g.side.Delete(append(g.key(sideConsumer, g.number), r.name...))
+}
+
+// nameOf returns the name of a consumer by its number.
+func (g *group) nameOf(number uint32) []byte {
+	e, _ := g.side.Get(g.key(sideName, g.number, number))
+	return e.Value
+}
+
+func pendingOf(id streamID, v []byte) pending {
+	return pending{id, binary.BigEndian.Uint32(v), int64(binary.BigEndian.Uint64(v[4:])), int64(binary.BigEndian.Uint64(v[12:]))}
+}
+
+// places returns the places from … to-1 in the Side of the pending entries with IDs from first to last: of a consumer, or of all if owner is nil.
+func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
+	if last.less(first) {
+		return 0, 0
+	}
+	prefix := func() []byte {
+		if owner == nil {
+			return g.key(sidePending, g.number)
+		}
+		return g.key(sideOwned, g.number, owner.number)
+	}
+	from = g.side.BelowKey(first.append(prefix()), false)
+	return from, g.side.BelowKey(last.append(prefix()), true)
+}
+
+// pendingAt returns the pending entry at one of these places.
+func (g *group) pendingAt(i int) pending {
+	e := g.side.At(i)
+	id := streamIDOf(e.Key[len(e.Key)-16:])
+	if e.Key[0] == sideOwned {
+		p, _ := g.pending(id)
+		return p
+	}
+	return pendingOf(id, e.Value)
+}
+
+// pending finds a pending entry.
+func (g *group) pending(id streamID) (p pending, ok bool) {
+	e, ok := g.side.Get(id.append(g.key(sidePending, g.number)))
+	if !ok {
+		return p, false
+	}
+	return pendingOf(id, e.Value), true
+}
+
+// assign makes p a pending entry of its consumer. before is the consumer that it had, or 0.
+func (g *group) assign(p pending, before uint32) {
+	var room [20]byte
+	v := binary.BigEndian.AppendUint32(room[:0], p.consumer)
+	v = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(v, uint64(p.at)), uint64(p.times))
+	g.put(p.id.append(g.key(sidePending, g.number)), v)
+	if before == p.consumer {
+		return
+	}
+	if before != 0 {
+		g.side.Delete(p.id.append(g.key(sideOwned, g.number, before)))
+	}
+	g.put(p.id.append(g.key(sideOwned, g.number, p.consumer)), nil)
+}
+
+// acknowledge removes a pending entry.
+func (g *group) acknowledge(id streamID) bool {
+	p, ok := g.pending(id)
+	if ok {
+		g.side.Delete(id.append(g.key(sidePending, g.number)))
+		g.side.Delete(id.append(g.key(sideOwned, g.number, p.consumer)))
+	}
+	return ok
+}
+
+// advance notes that the group has read the entry after its last one.
+func (g *group) advance(id, first streamID) {
+	switch {
+	case g.read != unknownRead && !g.last.less(first) && !g.hasGapAfter(g.last):
+		g.read++
+	case g.added != 0:
+		g.read = g.distance(id, first)
+	}
+	if mutant.On(mutant.RepeatedDelivery) {
+		return // bug: the next consumer gets the same entries
+	}
+	g.last = id
+}
+
+// hasGapAfter reports whether an entry at or after id may have been deleted.
+func (s *stream) hasGapAfter(id streamID) bool {
+	return s.Len() > 0 && !s.deleted.isZero() && !s.deleted.less(id)
+}
+
+// distance returns how many entries were added up to id, or unknownRead if deletions make that uncertain. first is s.first().
+func (s *stream) distance(id, first streamID) int64 {
+	length := int64(s.Len())
+	switch {
+	case s.added == 0:
+		return 0
+	case length == 0 && !s.last.less(id), id == s.last:
+		return s.added
+	case !id.isZero() && id.less(s.deleted), s.last.less(id):
+		return unknownRead
+	case !s.deleted.isZero() && !s.deleted.less(first): // a gap may follow
+		return unknownRead
+	case id.less(first):
+		return s.added - length
+	case id == first:
+		return s.added - length + 1
+	}
+	return unknownRead
+}
+
+// writeLag writes how many entries the group has not read yet, or null if that is unknown.
+func (g *group) writeLag(w *resp.Writer) {
+	first, length := g.first(), int64(g.Len())
+	switch {
+	case length == 0 || g.last.less(first) && g.deleted.less(first): // nothing is left to read, or everything without a gap
+		w.Int(length)
+	case g.read != unknownRead && !g.hasGapAfter(g.last):
+		w.Int(g.added - g.read)
+	default:
+		if read := g.distance(g.last, first); read != unknownRead {
+			w.Int(g.added - read)
+		} else {
+			w.Null()
+		}
+	}
+}

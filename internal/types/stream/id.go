@@ -1,0 +1,147 @@
+package stream
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// streamID is the ID of a stream's entry. Example: 1700000000000-0.
+type streamID struct {
+	ms, seq uint64
+}
+
+var maxStreamID = streamID{math.MaxUint64, math.MaxUint64}
+
+var errStreamID = &resp.Error{Code: "ERR", Text: "Invalid stream ID specified as stream command argument"}
+
+func (a streamID) compare(b streamID) int {
+	switch {
+	case a == b:
+		return 0
+	case a.ms < b.ms || a.ms == b.ms && a.seq < b.seq:
+		return -1
+	}
+	return 1
+}
+
+func (a streamID) less(b streamID) bool { return a.compare(b) < 0 }
+
+func (a streamID) isZero() bool { return a == streamID{} }
+
+// next returns the ID after a. ok is false if there is none.
+func (a streamID) next() (b streamID, ok bool) {
+	if a.seq++; a.seq == 0 {
+		a.ms++
+	}
+	return a, !a.isZero()
+}
+
+// previous returns the ID before a. ok is false if there is none.
+func (a streamID) previous() (b streamID, ok bool) {
+	if a.isZero() {
+		return a, false
+	}
+	if a.seq--; a.seq == math.MaxUint64 {
+		a.ms--
+	}
+	return a, true
+}
+
+// append appends the ID as 16 bytes, which have the order of IDs.
+func (a streamID) append(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, a.ms), a.seq)
+}
+
+func streamIDOf(key []byte) streamID {
+	return streamID{binary.BigEndian.Uint64(key), binary.BigEndian.Uint64(key[8:])}
+}
+
+func writeStreamID(w *resp.Writer, a streamID) {
+	var room [41]byte
+	w.Bulk(a.text(room[:0]))
+}
+
+// text appends the ID as clients see it.
+func (a streamID) text(dst []byte) []byte {
+	return strconv.AppendUint(append(strconv.AppendUint(dst, a.ms, 10), '-'), a.seq, 10)
+}
+
+// parseStreamID parses an ID such as 5-1 or 5, which has the sequence number missing.
+func parseStreamID(arg []byte, missing uint64) (a streamID, err *resp.Error) {
+	ms, seq, full := bytes.Cut(arg, []byte("-"))
+	ok := true
+	if a.seq = missing; full {
+		a.seq, ok = parseUint(seq)
+	}
+	if !ok {
+		return a, errStreamID
+	}
+	if a.ms, ok = parseUint(ms); !ok {
+		return a, errStreamID
+	}
+	return a, nil
+}
+
+// parseUint accepts what Redis accepts for unsigned numbers: a number as resp.ParseInt wants it, or one above its range.
+func parseUint(b []byte) (uint64, bool) {
+	if v, ok := resp.ParseInt(b); ok {
+		return uint64(v), v >= 0
+	}
+	v, err := strconv.ParseUint(string(b), 10, 64)
+	return v, err == nil && v > math.MaxInt64
+}
+
+// parseStreamRange parses the two ends of a range: an ID, "-" for the lowest, "+" for the highest one, and "(" before an ID that does not belong to
+// the range.
+func parseStreamRange(first, last []byte) (from, to streamID, err *resp.Error) {
+	if from, err = parseRangeStart(first); err != nil {
+		return from, to, err
+	}
+	last, open := bytes.CutPrefix(last, []byte("("))
+	if to, err = parseRangeEnd(last, open, math.MaxUint64); err != nil || !open {
+		return from, to, err
+	}
+	var ok bool
+	if to, ok = to.previous(); !ok {
+		return from, to, resp.Errorf("ERR", "invalid end ID for the interval")
+	}
+	return from, to, nil
+}
+
+func parseRangeStart(first []byte) (from streamID, err *resp.Error) {
+	first, open := bytes.CutPrefix(first, []byte("("))
+	if from, err = parseRangeEnd(first, open, 0); err != nil || !open {
+		return from, err
+	}
+	var ok bool
+	if from, ok = from.next(); !ok {
+		return from, resp.Errorf("ERR", "invalid start ID for the interval")
+	}
+	return from, nil
+}
+
+func parseRangeEnd(arg []byte, open bool, missing uint64) (streamID, *resp.Error) {
+	switch {
+	case !open && string(arg) == "-":
+		return streamID{}, nil
+	case !open && string(arg) == "+":
+		return maxStreamID, nil
+	}
+	return parseStreamID(arg, missing)
+}
+
+// parseStreamIDs parses arguments that are all complete IDs, or have the sequence number 0.
+func parseStreamIDs(args [][]byte) ([]streamID, *resp.Error) {
+	ids := make([]streamID, len(args))
+	for i, arg := range args {
+		var err *resp.Error
+		if ids[i], err = parseStreamID(arg, 0); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}

@@ -1,0 +1,367 @@
+package stream
+
+import (
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func doXAck(c *command.Call) {
+	s := openStream(c, c.Args[1])
+	if s == nil {
+		return
+	}
+	g := s.group(c.Args[2])
+	if g == nil {
+		c.W.Int(0)
+		return
+	}
+	ids, err := parseStreamIDs(c.Args[3:])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	n := int64(0)
+	for _, id := range ids {
+		n += collection.OneIf(g.acknowledge(id))
+	}
+	c.W.Int(n)
+}
+
+// groupAt finds a group. If there is none, it replies with an error and returns nil.
+func groupAt(c *command.Call, key, name []byte) *group {
+	s := openStream(c, key)
+	if s == nil {
+		return nil
+	}
+	g := s.group(name)
+	if g == nil {
+		c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s'", command.QuotedKey(key), command.CString(name, command.QuoteLimit))
+	}
+	return g
+}
+
+func doXPending(c *command.Call) {
+	if len(c.Args) == 3 {
+		if g := groupAt(c, c.Args[1], c.Args[2]); g != nil {
+			g.summary(c.W)
+		}
+		return
+	}
+	options := c.Args[3:]
+	if len(options) < 3 || len(options) > 6 {
+		c.W.Error(command.ErrSyntax)
+		return
+	}
+	idle := int64(0)
+	if resp.EqualFold(options[0], "idle") {
+		var ok bool
+		if idle, ok = parse.Int(c, options[1]); !ok {
+			return
+		}
+		if options = options[2:]; len(options) < 3 {
+			c.W.Error(command.ErrSyntax)
+			return
+		}
+	}
+	count, ok := parse.Int(c, options[2])
+	if !ok {
+		return
+	}
+	first, last, err := parseStreamRange(options[0], options[1])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	g := groupAt(c, c.Args[1], c.Args[2])
+	if g == nil {
+		return
+	}
+	var owner *consumer
+	if len(options) > 3 {
+		if owner = g.consumer(options[3]); owner == nil {
+			c.W.Array(0)
+			return
+		}
+	}
+	collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
+		for i, to := g.places(owner, first, last); i < to && int64(n) < count; i++ {
+			p := g.pendingAt(i)
+			c.AddWork(1)
+			if idle > 0 && c.Now-p.at < idle {
+				continue
+			}
+			c.W.Array(4)
+			writeStreamID(c.W, p.id)
+			c.W.Bulk(g.nameOf(p.consumer))
+			c.W.Int(max(c.Now-p.at, 0))
+			c.W.Int(p.times)
+			n++
+		}
+		return n
+	})
+}
+
+// summary writes the short reply of XPENDING.
+func (g *group) summary(w *resp.Writer) {
+	from, to := g.span(g.key(sidePending, g.number))
+	w.Array(4)
+	w.Int(int64(to - from))
+	if from == to {
+		w.Null()
+		w.Null()
+		w.NullArray()
+		return
+	}
+	writeStreamID(w, streamIDOf(g.side.At(from).Key[5:]))
+	writeStreamID(w, streamIDOf(g.side.At(to - 1).Key[5:]))
+	collection.ReplyCounted(w, w.Array, func() (n int) {
+		for _, c := range g.consumers() {
+			if pending := c.pending(); pending > 0 {
+				w.Array(2)
+				w.Bulk(c.name)
+				w.BulkInt(pending)
+				n++
+			}
+		}
+		return n
+	})
+}
+
+// claim are the arguments that XCLAIM and XAUTOCLAIM have in common.
+type claim struct {
+	group    *group
+	consumer *consumer
+	idle     int64 // the least time since the last delivery, in ms
+	at       int64 // the new time of delivery
+	times    int64 // the new number of deliveries; -1: one more
+	justID   bool
+}
+
+// fits reports whether a pending entry was delivered long enough ago.
+func (t *claim) fits(p pending, now int64) bool { return t.idle <= 0 || now-p.at >= t.idle }
+
+// mayTake is mayReply for an entry that may be claimed.
+func (t *claim) mayTake(c *command.Call, id streamID) bool {
+	if t.justID || c.Limits.Reply == 0 {
+		return c.MayReply(2 * command.ElementOverhead)
+	}
+	return mayReplyID(c, t.group.stream, id)
+}
+
+// mayTakeFrom is mayTake for all entries that claimFrom will find.
+func (t *claim) mayTakeFrom(c *command.Call, first streamID, count int64) bool {
+	if c.Limits.Reply == 0 {
+		return true
+	}
+	g := t.group
+	i, end := g.places(nil, first, maxStreamID)
+	for attempts := count * claimAttempts; attempts > 0 && count > 0 && i < end; attempts-- {
+		p := g.pendingAt(i)
+		i++
+		c.AddWork(1)
+		if g.has(p.id) && !t.fits(p, c.Now) {
+			continue
+		}
+		if !t.mayTake(c, p.id) {
+			return false
+		}
+		count--
+	}
+	return true
+}
+
+// take gives a pending entry to the consumer, and writes its part of the reply.
+func (t *claim) take(w *resp.Writer, p pending, now int64) {
+	before := p.consumer
+	p.consumer, p.at = t.consumer.number, t.at
+	switch {
+	case t.times >= 0:
+		p.times = t.times
+	case !t.justID:
+		p.times++
+	}
+	t.group.assign(p, before)
+	t.consumer.active = now
+	if t.justID {
+		writeStreamID(w, p.id)
+		return
+	}
+	e, _ := t.group.Get(t.group.entryKey(p.id))
+	t.group.writeEntry(w, e)
+}
+
+func doXClaim(c *command.Call) {
+	g := groupAt(c, c.Args[1], c.Args[2])
+	if g == nil {
+		return
+	}
+	t := claim{group: g, at: c.Now, times: -1}
+	var ok bool
+	if t.idle, ok = resp.ParseInt(c.Args[4]); !ok {
+		c.W.Errorf("ERR", "Invalid min-idle-time argument for XCLAIM")
+		return
+	}
+	var ids []streamID
+	options := c.Args[5:]
+	for len(options) > 0 {
+		id, err := parseStreamID(options[0], 0)
+		if err != nil {
+			break
+		}
+		ids, options = append(ids, id), options[1:]
+	}
+	force, last, err := t.parse(options, c.Now)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	for _, id := range ids {
+		if !t.mayTake(c, id) {
+			return
+		}
+	}
+	if g.last.less(last) {
+		g.last = last
+		g.save()
+	}
+	t.consumer = joinConsumer(c, c.Args[1], g, c.Args[3])
+	collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
+		for _, id := range ids {
+			p, found := g.pending(id)
+			switch {
+			case !g.has(id):
+				g.acknowledge(id)
+			case !found && !force, found && !t.fits(p, c.Now):
+			default:
+				if !found {
+					p = pending{id: id, times: 1}
+				}
+				t.take(c.W, p, c.Now)
+				n++
+			}
+		}
+		return n
+	})
+	t.consumer.save()
+}
+
+// parse parses the options of XCLAIM after the IDs.
+func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, err *resp.Error) {
+	number := func(i int, name string) (v int64) {
+		v, ok := resp.ParseInt(options[i])
+		if !ok {
+			err = resp.Errorf("ERR", "Invalid %s option argument for XCLAIM", name)
+		}
+		return v
+	}
+	for i := 0; i < len(options) && err == nil; i++ {
+		more := i+1 < len(options)
+		switch word := options[i]; {
+		case resp.EqualFold(word, "force"):
+			force = true
+		case resp.EqualFold(word, "justid"):
+			t.justID = true
+		case resp.EqualFold(word, "idle") && more:
+			i++
+			t.at = now - number(i, "IDLE")
+		case resp.EqualFold(word, "time") && more:
+			i++
+			t.at = number(i, "TIME")
+		case resp.EqualFold(word, "retrycount") && more:
+			i++
+			t.times = max(number(i, "RETRYCOUNT"), -1)
+		case resp.EqualFold(word, "lastid") && more:
+			i++
+			last, err = parseStreamID(options[i], 0)
+		default:
+			err = resp.Errorf("ERR", "Unrecognized XCLAIM option '%s'", command.CString(word, command.QuoteLimit))
+		}
+	}
+	if t.at < 0 || t.at > now { // clients calculate with their own clocks
+		t.at = now
+	}
+	return force, last, err
+}
+
+// claimAttempts is how many pending entries XAUTOCLAIM looks at for each one that it may return.
+const claimAttempts = 10
+
+func doXAutoClaim(c *command.Call) {
+	t := claim{at: c.Now, times: -1}
+	var ok bool
+	if t.idle, ok = resp.ParseInt(c.Args[4]); !ok {
+		c.W.Errorf("ERR", "Invalid min-idle-time argument for XAUTOCLAIM")
+		return
+	}
+	first, err := parseRangeStart(c.Args[5])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	count := int64(100)
+	for i := 6; i < len(c.Args); i++ {
+		switch word := c.Args[i]; {
+		case resp.EqualFold(word, "count") && i+1 < len(c.Args):
+			i++
+			if count, ok = resp.ParseInt(c.Args[i]); !ok || count < 1 || count > math.MaxInt64/16 {
+				c.W.Errorf("ERR", "COUNT must be > 0")
+				return
+			}
+		case resp.EqualFold(word, "justid"):
+			t.justID = true
+		default:
+			c.W.Error(command.ErrSyntax)
+			return
+		}
+	}
+	g := groupAt(c, c.Args[1], c.Args[2])
+	if g == nil {
+		return
+	}
+	t.group = g
+	if !t.mayTakeFrom(c, first, count) {
+		return
+	}
+	t.consumer = joinConsumer(c, c.Args[1], g, c.Args[3])
+	t.claimFrom(c, first, count)
+	t.consumer.save()
+}
+
+// claimFrom writes the reply of XAUTOCLAIM: the ID from which the next call goes on, what was claimed, and the IDs of entries that do not exist any more.
+func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
+	g := t.group
+	i, _ := g.places(nil, first, maxStreamID)
+	_, end := g.span(g.key(sidePending, g.number))
+	var next streamID // 0-0: everything was looked at
+	var gone []streamID
+	c.W.Array(3)
+	collection.ReplyCounted(c.W, func(int) { writeStreamID(c.W, next) }, func() int {
+		collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
+			for attempts := count * claimAttempts; attempts > 0 && count > 0 && i < end; attempts-- {
+				p := g.pendingAt(i)
+				if !g.has(p.id) {
+					g.acknowledge(p.id)
+					gone, end, count = append(gone, p.id), end-1, count-1
+					continue
+				}
+				if i++; t.fits(p, c.Now) {
+					t.take(c.W, p, c.Now)
+					n, count = n+1, count-1
+				}
+			}
+			return n
+		})
+		if i < end {
+			next = g.pendingAt(i).id
+		}
+		return 0
+	})
+	c.W.Array(len(gone))
+	for _, id := range gone {
+		writeStreamID(c.W, id)
+	}
+}

@@ -1,0 +1,165 @@
+package stream
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/keys"
+)
+
+// Whatever happens to a stream, its Side stays consistent: see checkSide. Large streams are trees, small ones packed values.
+func TestXGroup_GroupsStayConsistent(t *testing.T) {
+	for seed := range uint64(6) {
+		x := commandtest.New(t, testTable(t), 2)
+		rng := rand.New(rand.NewPCG(seed, 0))
+		group := func() string { return "g" + string('a'+rune(rng.IntN(3))) }
+		consumer := func() string { return "c" + string('a'+rune(rng.IntN(4))) }
+		id := func() string { return fmt.Sprintf("%d-%d", 1+rng.IntN(300), rng.IntN(2)) }
+		refs := func() string { return []string{"KEEPREF", "DELREF", "ACKED"}[rng.IntN(3)] }
+		for i := range 3000 {
+			line := ""
+			switch rng.IntN(16) {
+			case 0, 1, 2, 3:
+				line = fmt.Sprintf("XADD s %d-* field %0*d", 1+i/10, rng.IntN(100), i)
+			case 4, 5:
+				line = fmt.Sprintf("XREADGROUP GROUP %s %s COUNT %d STREAMS s >", group(), consumer(), rng.IntN(200))
+			case 6:
+				line = fmt.Sprintf("XREADGROUP GROUP %s %s COUNT 3 STREAMS s %s", group(), consumer(), id())
+			case 7, 8:
+				line = fmt.Sprintf("XACK s %s %s %s", group(), id(), id())
+			case 9:
+				line = fmt.Sprintf("XCLAIM s %s %s %d %s %s FORCE", group(), consumer(), rng.IntN(5), id(), id())
+			case 10:
+				line = fmt.Sprintf("XAUTOCLAIM s %s %s 0 %s COUNT %d", group(), consumer(), id(), 1+rng.IntN(20))
+			case 11:
+				line = fmt.Sprintf("XDELEX s %s IDS 2 %s %s", refs(), id(), id())
+			case 12:
+				line = fmt.Sprintf("XACKDEL s %s %s IDS 1 %s", group(), refs(), id())
+			case 13:
+				line = fmt.Sprintf("XGROUP CREATE s %s %s MKSTREAM", group(), id())
+			case 14:
+				if line = fmt.Sprintf("XGROUP SETID s %s %s", group(), id()); rng.IntN(10) == 0 {
+					line = fmt.Sprintf("XTRIM s MAXLEN %d %s", 100+rng.IntN(1000), refs())
+				}
+			case 15:
+				if line = fmt.Sprintf("XGROUP DELCONSUMER s %s %s", group(), consumer()); rng.IntN(4) == 0 {
+					line = "XGROUP DESTROY s " + group()
+				}
+			}
+			x.Now += rng.Int64N(3)
+			if reply := x.Line(line); strings.HasPrefix(reply, "-ERR ") && !strings.Contains(reply, "requires the key to exist") {
+				t.Fatalf("%s: %s", line, reply)
+			}
+			if i%100 == 0 {
+				checkSide(t, x, line)
+			}
+		}
+		checkSide(t, x, "the end")
+		x.Line("XGROUP DESTROY s ga")
+		x.Line("XGROUP DESTROY s gb")
+		x.Line("XGROUP DESTROY s gc")
+		withStream(x, func(s *stream) {
+			if n := s.side.Len(); n != 1 {
+				t.Errorf("%d keys are left in the Side without groups, want 1", n)
+			}
+		})
+	}
+}
+
+func withStream(x *commandtest.Executor, fn func(s *stream)) {
+	x.Data.LockMask(x.Data.AllStripes())
+	defer x.Data.UnlockMask(x.Data.AllStripes())
+	var e store.Entry
+	if _, _, found := x.Find([]byte("s"), &e); found {
+		fn(streamOf(collection.View(&e)))
+	}
+}
+
+// checkSide checks that every key in the Side of a stream has its counterparts.
+func checkSide(t *testing.T, x *commandtest.Executor, after string) {
+	withStream(x, func(s *stream) {
+		groups := map[uint32]*group{}
+		for _, g := range s.groups() {
+			groups[g.number] = g
+		}
+		kinds := map[byte]int{}
+		for _, e := range s.side.From(0) {
+			kind, rest := e.Key[0], e.Key[1:]
+			if kinds[kind]++; kind < sideConsumer {
+				continue
+			}
+			g := groups[binary.BigEndian.Uint32(rest)]
+			if g == nil {
+				t.Fatalf("after %s: a key %x of a group that does not exist", after, e.Key)
+			}
+			switch rest = rest[4:]; kind {
+			case sideConsumer:
+				if c := g.consumer(rest); string(g.nameOf(c.number)) != string(rest) {
+					t.Fatalf("after %s: consumer %d is %s and %s", after, c.number, rest, g.nameOf(c.number))
+				}
+			case sidePending:
+				p := pendingOf(streamIDOf(rest), e.Value)
+				if _, ok := s.side.Get(p.id.append(s.key(sideOwned, g.number, p.consumer))); !ok || g.nameOf(p.consumer) == nil {
+					t.Fatalf("after %s: the pending entry %v is not with its consumer %d", after, p.id, p.consumer)
+				}
+			}
+		}
+		if kinds[sidePending] != kinds[sideOwned] || kinds[sideName] != kinds[sideGroup]+kinds[sideConsumer] {
+			t.Fatalf("after %s: the numbers of keys do not fit together: %v", after, kinds)
+		}
+	})
+}
+
+// The replies are those of Redis, whose nodes have 100 entries.
+func TestXTrim_RoughTrimmingRemovesWholeNodes(t *testing.T) {
+	x := commandtest.New(t, testTable(t), 2)
+	for range 330 {
+		x.Line("XADD s * a b")
+	}
+	for _, test := range []struct{ request, reply string }{
+		{"XTRIM s MAXLEN ~ 300", ":0"}, {"XTRIM s MAXLEN ~ 230", ":100"}, {"XTRIM s MAXLEN 195", ":35"}, {"XTRIM s MAXLEN ~ 150", ":0"},
+		{"XTRIM s MAXLEN ~ 130", ":65"}, {"XLEN s", ":130"}, {"XTRIM s MINID ~ 1", ":0"}, {"XTRIM s MAXLEN ~ 0 LIMIT 10", ":0"},
+		{"XTRIM s MAXLEN ~ 0 LIMIT 100", ":100"}, {"XTRIM s MAXLEN ~ 0 LIMIT 29", ":0"}, {"XTRIM s MAXLEN ~ 0", ":30"},
+	} {
+		if got := x.Line(test.request); got != test.reply+"\r\n" {
+			t.Errorf("%s: %q, want %s", test.request, got, test.reply)
+		}
+	}
+}
+
+// The time of the commands that queues use does not depend on the size of the stream.
+func BenchmarkStreamQueue(b *testing.B) {
+	for _, size := range []int{100, 100_000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			x := commandtest.New(b, testTable(b), 2)
+			x.Line("XGROUP CREATE s g 0 MKSTREAM")
+			for range size {
+				x.Line("XADD s * field value")
+			}
+			x.Line("XREADGROUP GROUP g c STREAMS s >")
+			b.ReportAllocs()
+			for b.Loop() {
+				id := x.Line("XADD s MAXLEN " + fmt.Sprint(size) + " * field value")
+				x.Line("XREADGROUP GROUP g c COUNT 1 STREAMS s >")
+				x.Line("XACK s g " + strings.Split(id, "\r\n")[1])
+			}
+		})
+	}
+}
+
+// testTable returns a table with the commands of streams, and those for all keys.
+func testTable(t testing.TB) *command.Table {
+	table, err := command.NewTable([]*command.Type{Type()}, keys.Commands(), catalog.Commands())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}

@@ -1,0 +1,45 @@
+package stream
+
+import (
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+// Type returns the type of streams.
+func Type() *command.Type {
+	return &command.Type{
+		Kind:       store.KindStream,
+		Name:       "stream",
+		EventClass: 't',
+		StoreEvent: "xadd",
+		Family: command.Family{
+			Groups: []command.Group{
+				{Name: "stream", Title: "Streams", Category: "stream"},
+			},
+			Commands: streamCommands(),
+		},
+		Encoding:          func(*store.Entry) string { return "stream" },
+		Format:            rdb.StreamType,
+		Dump:              dump,
+		RestoreCollection: restore,
+		RestoredBytes:     func(v *rdb.Value) int { return bytesOfEntries(v.Stream.Entries) },
+		ElementBytes:      func(e *store.Element, _ bool) int { return len(e.Key) + len(e.Value) + 6 },
+		Preview: command.Preview{
+			Size: "XLEN", Unit: "entry", Units: "entries",
+			Read:  []string{"XREVRANGE", "+", "-", "COUNT", strconv.Itoa(command.PreviewElements)},
+			Width: 1, Columns: []string{"ID", "fields"},
+		},
+	}
+}
+
+func dump(e *store.Entry) rdb.Value {
+	return rdb.Value{Type: rdb.StreamType, Stream: streamOf(collection.View(e)).dump()}
+}
+
+func restore(to *store.Collection, v *rdb.Value, _ int64, room *store.StreamElements) {
+	streamOf(to).restore(v.Stream, room)
+}

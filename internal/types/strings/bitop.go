@@ -1,0 +1,317 @@
+package strings
+
+import (
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// bitOps are the operations of BITOP: the number of strings that each needs, and whether that is also the most.
+var bitOps = map[string]struct {
+	least int
+	exact bool
+}{
+	"and": {1, false}, "or": {1, false}, "xor": {1, false}, "not": {1, true},
+	"diff": {2, false}, "diff1": {2, false}, "andor": {2, false}, "one": {1, false},
+}
+
+func doBitOp(c *command.Call) {
+	name := strings.ToLower(string(command.CString(c.Args[1], command.QuoteLimit)))
+	operation, known := bitOps[name]
+	sources := c.Args[3:]
+	switch {
+	case !known:
+		c.W.Error(command.ErrSyntax)
+		return
+	case operation.exact && len(sources) != operation.least:
+		c.W.Errorf("ERR", "BITOP NOT must be called with a single source key.")
+		return
+	case len(sources) < operation.least:
+		c.W.Errorf("ERR", "BITOP %s must be called with at least two source keys.", strings.ToUpper(name))
+		return
+	}
+	values, length := make([][]byte, len(sources)), 0
+	for i, key := range sources {
+		value, _, ok := c.String(key)
+		if !ok {
+			return
+		}
+		values[i], length = value, max(length, len(value))
+	}
+	if !c.MayWork(len(values)*command.StepsOf(length)) || !c.MayGrow(length) || !c.MayBorrow(2*length) {
+		return
+	}
+	if length == 0 {
+		c.Delete(c.Args[2])
+	} else {
+		c.Put(c.Args[2], combineBits(name, values, length), 0)
+	}
+	c.W.Int(int64(length))
+}
+
+// combineBits executes an operation of BITOP. Short strings count as if zeros followed.
+func combineBits(name string, values [][]byte, length int) []byte {
+	out := make([]byte, length)
+	copy(out, values[0])
+	rest := values[1:]
+	switch name {
+	case "not":
+		for i := range out {
+			out[i] = ^out[i]
+		}
+	case "and":
+		for _, v := range rest {
+			for i, b := range v {
+				out[i] &= b
+			}
+			clear(out[len(v):])
+		}
+	case "or":
+		orBits(out, rest)
+	case "xor":
+		for _, v := range rest {
+			for i, b := range v {
+				out[i] ^= b
+			}
+		}
+	case "one":
+		several := make([]byte, length) // the bits that two or more strings have
+		for _, v := range rest {
+			for i, b := range v {
+				several[i] |= out[i] & b
+				out[i] |= b
+			}
+		}
+		for i := range out {
+			out[i] &^= several[i]
+		}
+	default: // the first string against any of the others
+		others := make([]byte, length)
+		orBits(others, rest)
+		for i, b := range others {
+			switch name {
+			case "diff":
+				out[i] &^= b
+			case "diff1":
+				out[i] = b &^ out[i]
+			case "andor":
+				out[i] &= b
+			}
+		}
+	}
+	return out
+}
+
+func orBits(out []byte, values [][]byte) {
+	for _, v := range values {
+		for i, b := range v {
+			out[i] |= b
+		}
+	}
+}
+
+// bitFieldOp is an operation of BITFIELD on an integer of some bits from offset on, the highest bit first.
+type bitFieldOp struct {
+	kind     byte // 'g': GET, 's': SET, 'i': INCRBY
+	signed   bool
+	bits     int
+	offset   int64
+	number   int64
+	overflow byte // 'w': WRAP, 's': SAT, 'f': FAIL
+}
+
+var (
+	errFieldType    = &resp.Error{Code: "ERR", Text: "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."}
+	errOverflowType = &resp.Error{Code: "ERR", Text: "Invalid OVERFLOW type specified"}
+	errFieldRO      = &resp.Error{Code: "ERR", Text: "BITFIELD_RO only supports the GET subcommand"}
+)
+
+// parseBitField parses the operations of BITFIELD. end is the number of bytes that the string must have for the writes.
+func parseBitField(args [][]byte, limit int64) (ops []bitFieldOp, end int64, err *resp.Error) {
+	overflow := byte('w')
+	for len(args) > 0 {
+		var op bitFieldOp
+		size := 4
+		switch word := args[0]; {
+		case resp.EqualFold(word, "get") && len(args) >= 3:
+			op.kind, size = 'g', 3
+		case resp.EqualFold(word, "set") && len(args) >= 4:
+			op.kind = 's'
+		case resp.EqualFold(word, "incrby") && len(args) >= 4:
+			op.kind = 'i'
+		case resp.EqualFold(word, "overflow") && len(args) >= 2:
+			switch word := args[1]; {
+			case resp.EqualFold(word, "wrap"), resp.EqualFold(word, "sat"), resp.EqualFold(word, "fail"):
+				overflow = word[0] | 0x20
+			default:
+				return nil, 0, errOverflowType
+			}
+			args = args[2:]
+			continue
+		default:
+			return nil, 0, command.ErrSyntax
+		}
+		if err := op.parsePlace(args[1], args[2], limit); err != nil {
+			return nil, 0, err
+		}
+		if op.kind != 'g' {
+			var ok bool
+			if op.number, ok = resp.ParseInt(args[3]); !ok {
+				return nil, 0, command.ErrNotInteger
+			}
+			end = max(end, (op.offset+int64(op.bits)+7)/8)
+		}
+		op.overflow = overflow
+		ops, args = append(ops, op), args[size:]
+	}
+	return ops, end, nil
+}
+
+// parsePlace parses a type, such as u8, and an offset. Offset #2 means two integers of this type from the start.
+func (op *bitFieldOp) parsePlace(kind, offset []byte, limit int64) *resp.Error {
+	if len(kind) < 2 {
+		return errFieldType
+	}
+	n, ok := resp.ParseInt(kind[1:])
+	op.signed, op.bits = kind[0] == 'i', int(n)
+	if !ok || n < 1 || !op.signed && (kind[0] != 'u' || n > 63) || n > 64 {
+		return errFieldType
+	}
+	factor := int64(1)
+	if len(offset) > 0 && offset[0] == '#' {
+		offset, factor = offset[1:], n
+	}
+	at, ok := resp.ParseInt(offset)
+	if !ok || at < 0 || at > limit*8/factor || at*factor>>3 >= limit {
+		return errBitOffset
+	}
+	op.offset = at * factor
+	return nil
+}
+
+// onlyGets reports whether a BITFIELD writes nothing.
+func onlyGets(args [][]byte) bool {
+	for _, word := range args[2:] {
+		if resp.EqualFold(word, "set") || resp.EqualFold(word, "incrby") {
+			return false
+		}
+	}
+	return true
+}
+
+func doBitFieldRO(c *command.Call) {
+	if _, end, err := parseBitField(c.Args[2:], c.MaxValue); err == nil && end > 0 {
+		c.W.Error(errFieldRO)
+		return
+	}
+	doBitField(c)
+}
+
+func doBitField(c *command.Call) {
+	key := c.Args[1]
+	ops, end, err := parseBitField(c.Args[2:], c.MaxValue)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	value, _, ok := c.String(key)
+	if !ok {
+		return
+	}
+	if end > c.MaxValue {
+		c.W.Error(command.ErrStringTooLarge)
+		return
+	}
+	if !c.MayExtend(value, end) {
+		return
+	}
+	if end > int64(len(value)) { // even if the operations fail, as in Redis
+		c.WriteAt(key, int(end-1), []byte{0})
+	}
+	c.W.Array(len(ops))
+	for i := range ops {
+		op := &ops[i]
+		value, _, _ := c.String(key)
+		old := op.read(value)
+		if op.kind == 'g' {
+			c.W.Int(old)
+			continue
+		}
+		result, fits := op.result(old)
+		switch {
+		case !fits && op.overflow == 'f':
+			c.W.Null()
+			continue
+		case op.kind == 's':
+			c.W.Int(old)
+		default:
+			c.W.Int(result)
+		}
+		first := op.offset >> 3
+		last := (op.offset + int64(op.bits) - 1) >> 3
+		c.WriteAt(key, int(first), op.write(append([]byte(nil), value[first:last+1]...), result))
+	}
+}
+
+// read returns the integer. Behind the end of the string, all bits are 0.
+func (op *bitFieldOp) read(b []byte) (v int64) {
+	for at := op.offset; at < op.offset+int64(op.bits); at++ {
+		v <<= 1
+		if at>>3 < int64(len(b)) {
+			v |= int64(b[at>>3] >> (7 - at&7) & 1)
+		}
+	}
+	return op.wrap(v)
+}
+
+// write writes v into b, which begins with the byte of the first bit.
+func (op *bitFieldOp) write(b []byte, v int64) []byte {
+	for i := range op.bits {
+		at := int(op.offset&7) + i
+		mask := byte(0x80) >> (at & 7)
+		b[at>>3] &^= mask
+		if v>>(op.bits-1-i)&1 != 0 {
+			b[at>>3] |= mask
+		}
+	}
+	return b
+}
+
+// wrap returns the integer in the lowest bits of v.
+func (op *bitFieldOp) wrap(v int64) int64 {
+	unused := 64 - op.bits
+	if op.signed {
+		return v << unused >> unused
+	}
+	return int64(uint64(v) << unused >> unused)
+}
+
+// result returns what is to be written in place of old. fits is false if it had to be changed to have enough room.
+func (op *bitFieldOp) result(old int64) (v int64, fits bool) {
+	least, most := int64(0), int64(1)<<(op.bits-1)-1
+	if op.signed {
+		least = -most - 1
+	} else {
+		most = most<<1 | 1
+	}
+	above, below := false, false
+	if v = op.number; op.kind == 'i' {
+		v += old
+		above = old >= 0 && op.number >= 0 && v < 0 // the sum has no room in 64 bits either
+		below = old < 0 && op.number < 0 && v >= 0
+	} else {
+		above = !op.signed && v < 0 // Redis takes it for a large unsigned number
+	}
+	above = above || v > most && !below
+	below = !above && (below || v < least)
+	switch {
+	case !above && !below:
+		return v, true
+	case op.overflow != 's':
+		return op.wrap(v), false
+	case above:
+		return most, false
+	}
+	return least, false
+}

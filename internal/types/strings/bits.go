@@ -1,0 +1,271 @@
+package strings
+
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+func bitCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "getbit", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "2.2.0", Complexity: "O(1)", Syntax: "key offset:integer",
+			Summary: "Returns a bit of a string.",
+			Do:      doGetBit,
+		},
+		{
+			Name: "setbit", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update",
+			Since: "2.2.0", Complexity: "O(1)", Syntax: "key offset:integer value:integer",
+			Summary: "Sets or clears a bit of a string and returns its old value.",
+			Do:      doSetBit,
+			Growth:  setBitGrowth,
+		},
+		{
+			Name: "bitcount", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.6.0", Complexity: "O(N)", Syntax: "key range:[start:integer end-unit-block:[end:integer unit:[BYTE | BIT]]]",
+			Summary: "Counts the bits that are set in a string.",
+			Do:      doBitCount,
+		},
+		{
+			Name: "bitpos", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.8.7", Complexity: "O(N)",
+			Syntax:  "key bit:integer range:[start:integer end-unit-block:[end:integer unit:[BYTE | BIT]]]",
+			Summary: "Finds the first bit that is set, or clear, in a string.",
+			Do:      doBitPos,
+		},
+		{
+			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FirstKey: 2, LastKey: -1, KeyStep: 1,
+			Since: "2.6.0", Complexity: "O(N)", Syntax: "operation:(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key...",
+			Summary: "Combines strings bit by bit and stores the result.",
+			Do:      doBitOp,
+			Events:  [2]string{"set"},
+			Growth:  command.GrowthOfResult,
+		},
+		{
+			Name: "bitfield", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update variable_flags",
+			Since: "3.2.0", Complexity: "O(1) for each operation",
+			Syntax: "key operation:[GET get-block:(encoding offset:integer) | " +
+				"write:([OVERFLOW overflow-block:(WRAP | SAT | FAIL)] write-operation:(SET set-block:(encoding offset:integer value:integer) | " +
+				"INCRBY incrby-block:(encoding offset:integer increment)))]...",
+			Summary: "Reads and changes integers of any width in a string.",
+			Do:      doBitField,
+			Variant: &command.Spec{Flags: command.FlagReadOnly, KeyFlags: "RO access", Do: doBitField}, UseVariant: onlyGets,
+			Events: [2]string{"setbit"},
+			Growth: bitFieldGrowth,
+		},
+		{
+			Name: "bitfield_ro", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "6.0.0", Complexity: "O(1) for each operation", Syntax: "key [GET get-block:(encoding offset:integer)...]",
+			Summary: "Reads integers of any width in a string.",
+			Do:      doBitFieldRO,
+		},
+	}
+	return command.InGroup("bitmap", specs)
+}
+
+var errBitOffset = &resp.Error{Code: "ERR", Text: "bit offset is not an integer or out of range"}
+
+// bitOffset parses the place of a bit in a string of at most limit bytes.
+func bitOffset(arg []byte, limit int64) (int64, *resp.Error) {
+	at, ok := resp.ParseInt(arg)
+	if !ok || at < 0 || at>>3 >= limit {
+		return 0, errBitOffset
+	}
+	return at, nil
+}
+
+func doGetBit(c *command.Call) {
+	at, err := bitOffset(c.Args[2], c.MaxValue)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	value, _, ok := c.String(c.Args[1])
+	switch {
+	case !ok:
+	case at>>3 >= int64(len(value)):
+		c.W.Int(0)
+	default:
+		c.W.Int(int64(value[at>>3] >> (7 - at&7) & 1))
+	}
+}
+
+func doSetBit(c *command.Call) {
+	at, err := bitOffset(c.Args[2], c.MaxValue)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	bit, ok := resp.ParseInt(c.Args[3])
+	if !ok || bit&^1 != 0 {
+		c.W.Errorf("ERR", "bit is not an integer or out of range")
+		return
+	}
+	value, _, ok := c.String(c.Args[1])
+	if !ok {
+		return
+	}
+	if !c.MayExtend(value, at>>3+1) {
+		return
+	}
+	var b byte
+	if at>>3 < int64(len(value)) {
+		b = value[at>>3]
+	}
+	shift := 7 - at&7
+	c.W.Int(int64(b >> shift & 1))
+	c.WriteAt(c.Args[1], int(at>>3), []byte{b&^(1<<shift) | byte(bit)<<shift})
+}
+
+// bitRange is the part of a string that BITCOUNT and BITPOS look at, in bits.
+type bitRange struct{ from, to int64 } // to is not part of it
+
+// bitArguments are the arguments start, end and unit. Negative places count from the end.
+type bitArguments struct{ from, to, unit int64 }
+
+// parseBitRange parses them. All may be missing.
+func parseBitRange(args [][]byte) (r bitArguments, err *resp.Error) {
+	r = bitArguments{0, -1, 8}
+	var ok bool
+	if len(args) > 0 {
+		if r.from, ok = resp.ParseInt(args[0]); !ok {
+			return r, command.ErrNotInteger
+		}
+	}
+	if len(args) > 2 {
+		switch {
+		case len(args) == 3 && resp.EqualFold(args[2], "bit"):
+			r.unit = 1
+		case len(args) > 3 || !resp.EqualFold(args[2], "byte"):
+			return r, command.ErrSyntax
+		}
+	}
+	if len(args) > 1 {
+		if r.to, ok = resp.ParseInt(args[1]); !ok {
+			return r, command.ErrNotInteger
+		}
+	}
+	return r, nil
+}
+
+// of returns the range in a string of length bytes. Places before the string mean its first byte.
+func (r bitArguments) of(length int64) bitRange {
+	size := length * 8 / r.unit
+	if r.from < 0 {
+		r.from = max(r.from+size, 0)
+	}
+	if r.to < 0 {
+		r.to = max(r.to+size, 0)
+	}
+	if r.to = min(r.to, size-1); r.from > r.to {
+		return bitRange{}
+	}
+	return bitRange{r.from * r.unit, (r.to + 1) * r.unit}
+}
+
+func doBitCount(c *command.Call) {
+	places, err := parseBitRange(c.Args[2:])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	value, _, ok := c.String(c.Args[1])
+	if !ok {
+		return
+	}
+	r := places.of(int64(len(value)))
+	// In Redis, nothing is between -2 and -3, even if both mean the first byte.
+	if r.from == r.to || places.from < 0 && places.to < 0 && places.from > places.to {
+		c.W.Int(0)
+		return
+	}
+	c.AddWork(command.StepsOf(int(r.to-r.from) / 8))
+	c.W.Int(countBits(value, r))
+}
+
+func countBits(b []byte, r bitRange) (n int64) {
+	first, last := r.from>>3, (r.to-1)>>3
+	// The bits of the first and the last byte that are not in the range.
+	n -= int64(bits.OnesCount8(b[first] &^ (0xff >> (r.from & 7))))
+	n -= int64(bits.OnesCount8(b[last] & (0x7f >> ((r.to - 1) & 7))))
+	b = b[first : last+1]
+	for ; len(b) >= 8; b = b[8:] {
+		n += int64(bits.OnesCount64(binary.LittleEndian.Uint64(b)))
+	}
+	for _, x := range b {
+		n += int64(bits.OnesCount8(x))
+	}
+	return n
+}
+
+func doBitPos(c *command.Call) {
+	bit, ok := resp.ParseInt(c.Args[2])
+	if !ok {
+		c.W.Error(command.ErrNotInteger)
+		return
+	}
+	if bit&^1 != 0 {
+		c.W.Errorf("ERR", "The bit argument must be 1 or 0.")
+		return
+	}
+	options := c.Args[3:]
+	places, err := parseBitRange(options)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	value, exists, ok := c.String(c.Args[1])
+	if !ok {
+		return
+	}
+	r := places.of(int64(len(value)))
+	c.AddWork(command.StepsOf(int(r.to-r.from) / 8))
+	switch at := findBit(value, r, byte(bit)); {
+	case !exists:
+		c.W.Int(-bit)
+	case at < 0 && bit == 0 && len(options) < 2 && r.from < r.to:
+		c.W.Int(r.to) // without an end, zeros follow the string
+	default:
+		c.W.Int(at)
+	}
+}
+
+// findBit returns the place of the first bit with this value, or -1.
+func findBit(b []byte, r bitRange, bit byte) int64 {
+	same := byte(0) // the bytes that cannot have it
+	if bit == 0 {
+		same = 0xff
+	}
+	for at := r.from; at < r.to; at++ {
+		if at&7 == 0 {
+			for at+8 <= r.to && b[at>>3] == same {
+				at += 8
+			}
+			if at >= r.to {
+				break
+			}
+		}
+		if b[at>>3]>>(7-at&7)&1 == bit {
+			return at
+		}
+	}
+	return -1
+}
+
+func setBitGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+	at, ok := resp.ParseInt(args[2])
+	if !ok || at < 0 {
+		return 0, 0
+	}
+	grown := s.Extend(args[1], at>>3+1)
+	return grown, grown
+}
+
+func bitFieldGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+	_, end, _ := parseBitField(args[2:], s.MaxValue)
+	grown := s.Extend(args[1], end)
+	return grown, grown
+}

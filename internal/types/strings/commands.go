@@ -1,0 +1,128 @@
+package strings
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func stringCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "get", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the value of a key.",
+			Kind:    command.KindRead, Read: readValue, Do: doGet, ShortRead: true,
+		},
+		{
+			Name: "set", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update variable_flags",
+			Since: "1.0.0", Complexity: "O(1)",
+			Syntax:  "key value condition:[NX | XX | IFEQ comparison-value] [GET] expiration:[" + parse.ExpirySyntax + " | KEEPTTL]",
+			Summary: "Sets the value of a key, optionally with a condition and an expiry.",
+			Kind:    command.KindWrite, Encode: encodeSet, Mode: modeSet, Reply: replySet,
+			Variant: setIfEqual, UseVariant: hasIfEqual,
+		},
+		{
+			Name: "setnx", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "OW insert",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
+			Summary: "Sets the value of a key if the key does not exist.",
+			Kind:    command.KindWrite, Encode: encodeSetNX, Reply: replySetNX,
+		},
+		{
+			Name: "setex", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds value",
+			Summary: "Sets the value and the expiry of a key, in seconds from now.",
+			Kind:    command.KindWrite, Encode: encodeSetEX, Reply: command.ReplyOK,
+		},
+		{
+			Name: "psetex", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds value",
+			Summary: "Sets the value and the expiry of a key, in milliseconds from now.",
+			Kind:    command.KindWrite, Encode: encodePSetEX, Reply: command.ReplyOK,
+		},
+		{
+			Name: "getset", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW access update",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
+			Summary: "Sets the value of a key and returns the old value.",
+			Kind:    command.KindWrite, Encode: encodeGetSet, Reply: replyOld,
+		},
+		{
+			Name: "getdel", Arity: 2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Removes a key and returns its value.",
+			Kind:    command.KindWrite, Encode: encodeGetDel, Reply: replyOld,
+		},
+		{
+			Name: "getex", Arity: -2, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
+			Since: "6.2.0", Complexity: "O(1)",
+			Syntax:  "key expiration:[" + parse.ExpirySyntax + " | PERSIST]",
+			Summary: "Returns the value of a key and sets or removes its expiry.",
+			Kind:    command.KindWrite, Encode: encodeGetEX, Reply: replyOld,
+		},
+		{
+			Name: "mget", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
+			Summary: "Returns the values of several keys.",
+			Tips:    []string{"request_policy:multi_shard"},
+			Kind:    command.KindRead, Merge: command.MergeArray, Read: readValue, Do: doMGet,
+		},
+		{
+			Name: "mset", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
+			FirstKey: 1, LastKey: -1, KeyStep: 2,
+			Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "data:(key value)...",
+			Summary: "Sets the values of several keys. Keys in one partition change atomically.",
+			Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+			Kind:    command.KindWrite, Merge: command.MergeOK, Encode: encodeMSet, Check: checkMSet,
+		},
+		{
+			Name: "append", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW insert",
+			Since: "2.0.0", Complexity: "O(1), amortized", Syntax: "key value",
+			Summary: "Appends to the value of a key and returns its new length.",
+			Kind:    command.KindWrite, Encode: encodeAppend, Reply: command.ReplyInt,
+		},
+		{
+			Name: "strlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the length of the value of a key.",
+			Kind:    command.KindRead, Read: readLength, Do: doStrLen, ShortRead: true,
+		},
+		{
+			Name: "getrange", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.4.0", Complexity: "O(N), N being the number of bytes returned", Syntax: "key start:integer end:integer",
+			Summary: "Returns a part of the value of a key. Negative positions count from the end.",
+			Kind:    command.KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
+		},
+	}
+	specs = append(specs, counterCommands()...)
+	specs = append(specs, moreStringCommands()...)
+	return command.InGroup("string", specs)
+}
+
+func counterCommands() []*command.Spec {
+	const flags = command.FlagWrite | command.FlagDenyOOM | command.FlagFast
+	return []*command.Spec{
+		{
+			Name: "incr", Arity: 2, Flags: flags, KeyFlags: "RW access update",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Adds one to the integer at a key.",
+			Kind:    command.KindWrite, Encode: encodeIncr, Reply: command.ReplyInt,
+		},
+		{
+			Name: "decr", Arity: 2, Flags: flags, KeyFlags: "RW access update",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Subtracts one from the integer at a key.",
+			Kind:    command.KindWrite, Encode: encodeDecr, Reply: command.ReplyInt,
+		},
+		{
+			Name: "incrby", Arity: 3, Flags: flags, KeyFlags: "RW access update",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key increment",
+			Summary: "Adds a number to the integer at a key.",
+			Kind:    command.KindWrite, Encode: encodeIncrBy, Reply: command.ReplyInt,
+		},
+		{
+			Name: "decrby", Arity: 3, Flags: flags, KeyFlags: "RW access update",
+			Since: "1.0.0", Complexity: "O(1)", Syntax: "key decrement",
+			Summary: "Subtracts a number from the integer at a key.",
+			Kind:    command.KindWrite, Encode: encodeDecrBy, Reply: command.ReplyInt,
+		},
+	}
+}

@@ -1,0 +1,129 @@
+package strings
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+// Modes for Reply functions.
+const modeReturnOld = 1 // SET with GET
+
+func encodeSet(dst []byte, args [][]byte, now int64) ([]byte, error) {
+	var o command.PutOp
+	if len(args) > 3 {
+		options, err := parseStringOptions(args[3:], allowedSet)
+		if err != nil {
+			return dst, err
+		}
+		o.Flags = options.flags
+		if options.unit != parse.NoExpiry {
+			at, ok := expiryFromNow(options.expiry, options.unit, now)
+			if !ok {
+				return dst, expiryFault(options.expiry, "set")
+			}
+			o.ExpireAt = at
+		}
+	}
+	return command.AppendPut(dst, args[1], args[2], o), nil
+}
+
+func modeSet(args [][]byte) uint8 {
+	for _, option := range args[3:] {
+		if resp.EqualFold(option, "get") {
+			return modeReturnOld
+		}
+	}
+	return 0
+}
+
+func encodeSetNX(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendPut(dst, args[1], args[2], command.PutOp{Flags: command.IfAbsent}), nil
+}
+
+func encodeSetEX(dst []byte, args [][]byte, now int64) ([]byte, error) {
+	return encodeSetExpiring(dst, args, parse.InSeconds, now, "setex")
+}
+
+func encodePSetEX(dst []byte, args [][]byte, now int64) ([]byte, error) {
+	return encodeSetExpiring(dst, args, parse.InMillis, now, "psetex")
+}
+
+func encodeSetExpiring(dst []byte, args [][]byte, unit parse.ExpiryUnit, now int64, name string) ([]byte, error) {
+	at, ok := expiryFromNow(args[2], unit, now)
+	if !ok {
+		return dst, expiryFault(args[2], name)
+	}
+	return command.AppendPut(dst, args[1], args[3], command.PutOp{ExpireAt: at}), nil
+}
+
+func encodeGetSet(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendPut(dst, args[1], args[2], command.PutOp{Flags: command.ReturnOld}), nil
+}
+
+func encodeGetDel(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendDelete(dst, args[1], command.DeleteOp{Flags: command.ReturnOld}), nil
+}
+
+func encodeGetEX(dst []byte, args [][]byte, now int64) ([]byte, error) {
+	options, err := parseStringOptions(args[2:], allowedGetEX)
+	if err != nil {
+		return dst, err
+	}
+	switch {
+	case options.unit != parse.NoExpiry:
+		at, ok := expiryFromNow(options.expiry, options.unit, now)
+		if !ok {
+			return dst, expiryFault(options.expiry, "getex")
+		}
+		return command.AppendExpire(dst, args[1], at, command.ReturnOld), nil
+	case options.persist:
+		return command.AppendPersist(dst, args[1], command.ReturnOld), nil
+	}
+	return command.AppendGet(dst, args[1]), nil
+}
+
+// encodeMSet is called with one key and its value.
+func encodeMSet(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendPut(dst, args[0], args[1], command.PutOp{}), nil
+}
+
+func checkMSet(args [][]byte) error {
+	if len(args)%2 == 0 {
+		return &resp.Error{Code: "ERR", Text: "wrong number of arguments for 'mset' command"}
+	}
+	return nil
+}
+
+func encodeAppend(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendAppend(dst, args[1], args[2]), nil
+}
+
+func encodeIncr(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendIncr(dst, args[1], 1, command.IncrOp{}), nil
+}
+
+func encodeDecr(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	return command.AppendIncr(dst, args[1], -1, command.IncrOp{}), nil
+}
+
+func encodeIncrBy(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	delta, ok := resp.ParseInt(args[2])
+	if !ok {
+		return dst, command.ErrNotInteger
+	}
+	return command.AppendIncr(dst, args[1], delta, command.IncrOp{}), nil
+}
+
+func encodeDecrBy(dst []byte, args [][]byte, _ int64) ([]byte, error) {
+	delta, ok := resp.ParseInt(args[2])
+	if !ok {
+		return dst, command.ErrNotInteger
+	}
+	if delta == -delta && delta != 0 { // the smallest integer cannot be negated
+		return dst, errDecrOverflow
+	}
+	return command.AppendIncr(dst, args[1], -delta, command.IncrOp{}), nil
+}
+
+var errDecrOverflow = &resp.Error{Code: "ERR", Text: "decrement would overflow"}

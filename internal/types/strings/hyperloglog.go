@@ -1,0 +1,117 @@
+package strings
+
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/storage/hyperloglog"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+func hyperloglogCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "pfadd", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW insert",
+			Since: "2.8.9", Complexity: "O(N), N being the number of elements", Syntax: "key [element...]",
+			Summary: "Adds elements to a HyperLogLog, which estimates how many different ones there were. Returns whether the estimate may have changed.",
+			Do:      doPFAdd,
+		},
+		{
+			Name: "pfcount", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access", FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "key...",
+			Summary: "Estimates how many different elements were added to HyperLogLogs. The standard error is 0.81 %.",
+			Do:      doPFCount,
+		},
+		{
+			Name: "pfmerge", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access insert", FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "destination:key [key...]",
+			Summary: "Adds the elements of several HyperLogLogs to another one.",
+			Do:      doPFMerge,
+			Events:  [2]string{"pfadd"},
+			Growth:  command.GrowthOfResult,
+		},
+	}
+	return command.InGroup("hyperloglog", specs)
+}
+
+// sketch returns the HyperLogLog at key, or nil if the key is absent. If the key holds something else, it replies with that error,
+// and ok is false.
+func sketch(c *command.Call, key []byte) (v []byte, ok bool) {
+	v, exists, ok := c.String(key)
+	if exists && ok {
+		ok = sketchOK(c, hyperloglog.Check(v))
+	}
+	return v, ok
+}
+
+// sketchOK replies with err if it is not nil.
+func sketchOK(c *command.Call, err error) bool {
+	switch {
+	case errors.Is(err, hyperloglog.ErrFormat):
+		c.W.Errorf("WRONGTYPE", "Key is not a valid HyperLogLog string value.")
+	case err != nil:
+		c.W.Errorf("INVALIDOBJ", "Corrupted HLL object detected")
+	}
+	return err == nil
+}
+
+// sketches returns the HyperLogLogs at those keys that exist.
+func sketches(c *command.Call, keys [][]byte) (values [][]byte, ok bool) {
+	for _, key := range keys {
+		v, ok := sketch(c, key)
+		if !ok {
+			return nil, false
+		}
+		if v != nil {
+			if !c.MayWork(sketchSteps) {
+				return nil, false
+			}
+			values = append(values, v)
+		}
+	}
+	return values, true
+}
+
+func doPFAdd(c *command.Call) {
+	key := c.Args[1]
+	old, ok := sketch(c, key)
+	if !ok {
+		return
+	}
+	created := old == nil
+	if created {
+		old = hyperloglog.New()
+	}
+	v, changed, err := hyperloglog.Add(old, c.Args[2:]...)
+	if !sketchOK(c, err) {
+		return
+	}
+	if created || changed {
+		c.Put(key, v, c.ExpiryOf(key))
+	}
+	c.W.Int(collection.OneIf(created || changed))
+}
+
+func doPFCount(c *command.Call) {
+	if values, ok := sketches(c, c.Args[1:]); ok {
+		if n, err := hyperloglog.Count(values...); sketchOK(c, err) {
+			c.W.Int(int64(n))
+		}
+	}
+}
+
+func doPFMerge(c *command.Call) {
+	values, ok := sketches(c, c.Args[1:])
+	if !ok {
+		return
+	}
+	v, err := hyperloglog.Merge(values...)
+	if !sketchOK(c, err) || !c.MayGrow(len(v)) {
+		return
+	}
+	c.Put(c.Args[1], v, c.ExpiryOf(c.Args[1]))
+	c.W.OK()
+}
+
+// sketchSteps is the work of reading the 16,384 registers of a sketch.
+const sketchSteps = 256

@@ -1,0 +1,166 @@
+package strings
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// lcsOptions are the options of LCS.
+type lcsOptions struct {
+	length, ranges, rangeLengths bool
+	shortest                     int64 // of the ranges in the reply
+}
+
+func (o *lcsOptions) parse(args [][]byte) *resp.Error {
+	for i := 0; i < len(args); i++ {
+		switch word := args[i]; {
+		case resp.EqualFold(word, "idx"):
+			o.ranges = true
+		case resp.EqualFold(word, "len"):
+			o.length = true
+		case resp.EqualFold(word, "withmatchlen"):
+			o.rangeLengths = true
+		case resp.EqualFold(word, "minmatchlen") && i+1 < len(args):
+			i++
+			var ok bool
+			if o.shortest, ok = resp.ParseInt(args[i]); !ok {
+				return command.ErrNotInteger
+			}
+		default:
+			return command.ErrSyntax
+		}
+	}
+	if o.length && o.ranges {
+		return resp.Errorf("ERR", "If you want both the length and indexes, please just use IDX.")
+	}
+	return nil
+}
+
+func doLCS(c *command.Call) {
+	var texts [2][]byte
+	for i := range texts {
+		if e := c.Entry(c.Args[1+i]); e != nil {
+			if e.Kind != command.KindString {
+				c.W.Errorf("ERR", "The specified keys must contain string values")
+				return
+			}
+			texts[i] = e.Value
+		}
+	}
+	var o lcsOptions
+	if err := o.parse(c.Args[3:]); err != nil {
+		c.W.Error(err)
+		return
+	}
+	a, b := texts[0], texts[1]
+	if int64(len(a)+1)*int64(len(b)+1) > command.MaxValueBytes/4 { // Redis's limit; here it bounds the time
+		c.W.Errorf("ERR", "Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
+		return
+	}
+	cells := len(a) * len(b)
+	if !c.MayWork((cells+len(a)+len(b))/command.BytesPerStep) || !c.MayBorrow(cells/8+4*len(b)) {
+		return
+	}
+	table := newLCSTable(a, b)
+	switch {
+	case o.length:
+		c.W.Int(int64(table.length))
+	case o.ranges:
+		o.write(c.W, table.ranges(), table.length)
+	default:
+		common := make([]byte, table.length)
+		at := table.length
+		for _, r := range table.ranges() {
+			at -= r.n
+			copy(common[at:], a[r.a:r.a+r.n])
+		}
+		c.W.Bulk(common)
+	}
+}
+
+func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
+	shown := ranges[:0]
+	for _, r := range ranges {
+		if int64(r.n) >= o.shortest {
+			shown = append(shown, r)
+		}
+	}
+	w.Map(2)
+	w.BulkString("matches")
+	w.Array(len(shown))
+	for _, r := range shown {
+		if o.rangeLengths {
+			w.Array(3)
+		} else {
+			w.Array(2)
+		}
+		for _, from := range [...]int{r.a, r.b} {
+			w.Array(2)
+			w.Int(int64(from))
+			w.Int(int64(from + r.n - 1))
+		}
+		if o.rangeLengths {
+			w.Int(int64(r.n))
+		}
+	}
+	w.BulkString("len")
+	w.Int(int64(length))
+}
+
+// lcsTable is the result of the usual dynamic programming (Wagner and Fischer, 1974). To find the way back through the table, one bit for each
+// pair of prefixes is enough: shorten a, or shorten b.
+type lcsTable struct {
+	a, b     []byte
+	length   int
+	shortenA []uint64
+}
+
+func newLCSTable(a, b []byte) *lcsTable {
+	t := &lcsTable{a: a, b: b, shortenA: make([]uint64, (len(a)*len(b)+63)/64)}
+	row := make([]uint32, len(b)+1) // the lengths for the present prefix of a
+	bit := 0
+	for _, x := range a {
+		diagonal := uint32(0)
+		for j, y := range b {
+			above := row[j+1]
+			switch {
+			case x == y:
+				row[j+1] = diagonal + 1
+			case above > row[j]:
+				t.shortenA[bit>>6] |= 1 << (bit & 63)
+			default:
+				row[j+1] = row[j]
+			}
+			diagonal = above
+			bit++
+		}
+	}
+	t.length = int(row[len(b)])
+	return t
+}
+
+// lcsRange is a common part: n bytes from a and b on.
+type lcsRange struct{ a, b, n int }
+
+// ranges returns the parts of the longest common subsequence, the last one first.
+func (t *lcsTable) ranges() (all []lcsRange) {
+	open := false // the last range may grow
+	for i, j := len(t.a), len(t.b); i > 0 && j > 0; {
+		if t.a[i-1] == t.b[j-1] {
+			i, j = i-1, j-1
+			if !open {
+				all = append(all, lcsRange{})
+			}
+			last := &all[len(all)-1]
+			last.a, last.b, last.n, open = i, j, last.n+1, true
+			continue
+		}
+		open = false
+		if bit := (i-1)*len(t.b) + j - 1; t.shortenA[bit>>6]>>(bit&63)&1 != 0 {
+			i--
+		} else {
+			j--
+		}
+	}
+	return all
+}

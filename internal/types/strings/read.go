@@ -1,0 +1,109 @@
+package strings
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// readValue executes GET, and MGET for each key. For MGET a value of another kind counts as absent; for GET
+// it is an error.
+func readValue(w *resp.Writer, args [][]byte, e *store.Entry, _ int64) {
+	switch {
+	case e == nil:
+		w.Null()
+	case e.Kind == command.KindString:
+		w.Bulk(e.Value)
+	case len(args) == 1: // MGET
+		w.Null()
+	default:
+		w.Error(command.ErrWrongType)
+	}
+}
+
+func readLength(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
+	switch {
+	case e == nil:
+		w.Int(0)
+	case e.Kind == command.KindString:
+		w.Int(int64(len(e.Value)))
+	default:
+		w.Error(command.ErrWrongType)
+	}
+}
+
+// readRange executes GETRANGE.
+func readRange(w *resp.Writer, args [][]byte, e *store.Entry, _ int64) {
+	part, err := substring(args, e)
+	if err != nil {
+		w.Error(err)
+		return
+	}
+	w.Bulk(part)
+}
+
+func doGetRange(c *command.Call) {
+	part, err := substring(c.Args, c.Entry(c.Args[1]))
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	c.ReplyValue(part)
+}
+
+// substring returns the part of a string that GETRANGE asks for. e is nil if the key is absent.
+func substring(args [][]byte, e *store.Entry) ([]byte, *resp.Error) {
+	from, ok1 := resp.ParseInt(args[2])
+	to, ok2 := resp.ParseInt(args[3])
+	switch {
+	case !ok1 || !ok2:
+		return nil, command.ErrNotInteger
+	case e == nil:
+		return nil, nil
+	case e.Kind != command.KindString:
+		return nil, command.ErrWrongType
+	case from < 0 && to < 0 && from > to:
+		return nil, nil
+	}
+	n := int64(len(e.Value))
+	if from < 0 {
+		from = max(from+n, 0)
+	}
+	if to < 0 {
+		to = max(to+n, 0)
+	}
+	to = min(to, n-1)
+	if from > to {
+		return nil, nil
+	}
+	return e.Value[from : to+1], nil
+}
+
+func doGet(c *command.Call) {
+	switch e := c.Entry(c.Args[1]); {
+	case e == nil:
+		c.W.Null()
+	case e.Kind == command.KindString:
+		c.ReplyValue(e.Value)
+	default:
+		c.W.Error(command.ErrWrongType)
+	}
+}
+
+// doMGet executes MGET, for which a value of another type counts as absent.
+func doMGet(c *command.Call) {
+	c.W.Array(len(c.Args) - 1)
+	for _, key := range c.Args[1:] {
+		if e := c.Entry(key); e != nil && e.Kind == command.KindString {
+			c.W.Bulk(e.Value)
+		} else {
+			c.W.Null()
+		}
+	}
+}
+
+func doStrLen(c *command.Call) {
+	if value, _, ok := c.String(c.Args[1]); ok {
+		c.W.Int(int64(len(value)))
+	}
+}

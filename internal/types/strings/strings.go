@@ -1,0 +1,241 @@
+package strings
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func moreStringCommands() []*command.Spec {
+	const every = "O(N), N being the number of keys"
+	return []*command.Spec{
+		{
+			Name: "setrange", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
+			Since: "2.2.0", Complexity: "O(N), N being the number of bytes written", Syntax: "key offset:integer value",
+			Summary: "Overwrites a part of a string, which grows with zero bytes if needed.",
+			Do:      doSetRange,
+			Growth:  setRangeGrowth,
+		},
+		{
+			Name: "substr", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "1.0.0", Complexity: "O(N), N being the number of bytes returned", Syntax: "key start:integer end:integer",
+			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
+			Kind:    command.KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
+		},
+		{
+			Name: "incrbyfloat", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW access update",
+			Since: "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
+			Summary: "Adds a floating-point number to the number at a key.",
+			Do:      doIncrByFloat,
+		},
+		{
+			Name: "msetnx", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW insert",
+			FirstKey: 1, LastKey: -1, KeyStep: 2,
+			Since: "1.0.1", Complexity: every, Syntax: "data:(key value)...",
+			Summary: "Sets the values of several keys if none of them exists.",
+			Do:      doMSetNX,
+			Events:  [2]string{"set", "set"},
+		},
+		{
+			Name: "msetex", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FindKeys: msetexKeys,
+			Since: "8.4.0", Complexity: every,
+			Syntax:  "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" + parse.ExpirySyntax + " | KEEPTTL]",
+			Summary: "Sets the values of several keys, optionally with a condition and an expiry for all.",
+			Do:      doMSetEX,
+			Events:  [2]string{"set", "set"},
+		},
+		{
+			Name: "delifeq", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Since: "9.0.0", Complexity: "O(1)", Syntax: "key value",
+			Summary: "Removes a key if it has this value, as in Valkey.",
+			Do:      doDelIfEqual,
+		},
+		{
+			Name: "lcs", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
+			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
+			Summary: "Finds the longest common subsequence of two strings.",
+			Do:      doLCS,
+		},
+	}
+}
+
+func doSetRange(c *command.Call) {
+	offset, ok := resp.ParseInt(c.Args[2])
+	if !ok {
+		c.W.Error(command.ErrNotInteger)
+		return
+	}
+	if offset < 0 {
+		c.W.Errorf("ERR", "offset is out of range")
+		return
+	}
+	old, _, ok := c.String(c.Args[1])
+	part := c.Args[3]
+	switch {
+	case !ok:
+	case len(part) == 0:
+		c.W.Int(int64(len(old)))
+	case offset > c.MaxValue-int64(len(part)):
+		c.W.Error(command.ErrStringTooLarge)
+	case c.MayExtend(old, offset+int64(len(part))):
+		length := max(int64(len(old)), offset+int64(len(part)))
+		c.WriteAt(c.Args[1], int(offset), part)
+		c.W.Int(length)
+	}
+}
+
+func doIncrByFloat(c *command.Call) {
+	key := c.Args[1]
+	old, exists, ok := c.String(key)
+	if !ok {
+		return
+	}
+	if !exists {
+		old = []byte("0")
+	}
+	sum, err := parse.AddFloats(old, c.Args[2])
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	if !c.MayReply(len(sum)) { // it can have thousands of digits
+		return
+	}
+	c.W.Bulk(sum)
+	c.Put(key, sum, c.ExpiryOf(key))
+}
+
+func doMSetNX(c *command.Call) {
+	if len(c.Args)%2 == 0 {
+		parse.RefuseArity(c)
+		return
+	}
+	for i := 1; i < len(c.Args); i += 2 {
+		if c.Entry(c.Args[i]) != nil {
+			c.W.Int(0)
+			return
+		}
+	}
+	for i := 1; i < len(c.Args); i += 2 {
+		c.Put(c.Args[i], c.Args[i+1], 0)
+	}
+	c.W.Int(1)
+}
+
+// msetexKeys finds the keys of MSETEX: every second argument after their number. If the number is wrong, it returns those that it can mean.
+func msetexKeys(args [][]byte) (places []int) {
+	n, _ := resp.ParseInt(args[1])
+	for i := range max(1, min(n, int64(len(args)-2)/2)) {
+		places = append(places, 2+2*int(i))
+	}
+	return places
+}
+
+func doMSetEX(c *command.Call) {
+	n, ok := resp.ParseInt(c.Args[1])
+	if !ok || n <= 0 || n > 1<<31-1 {
+		c.W.Errorf("ERR", "invalid numkeys value")
+		return
+	}
+	places := msetexKeys(c.Args)
+	if int64(len(places)) < n {
+		c.W.Errorf("ERR", "wrong number of key-value pairs")
+		return
+	}
+	o, err := parseStringOptions(c.Args[2+2*len(places):], allowedMSetEX)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	expireAt, fault := o.expireAt(c.Now, "msetex")
+	if fault != nil {
+		c.W.Error(fault)
+		return
+	}
+	for _, i := range places {
+		if present := c.Entry(c.Args[i]) != nil; present && o.flags&command.IfAbsent != 0 || !present && o.flags&command.IfPresent != 0 {
+			c.W.Int(0)
+			return
+		}
+	}
+	for _, i := range places {
+		at := expireAt
+		if o.flags&command.KeepTTL != 0 {
+			at = c.ExpiryOf(c.Args[i])
+		}
+		c.Put(c.Args[i], c.Args[i+1], at)
+	}
+	c.W.Int(1)
+}
+
+func doDelIfEqual(c *command.Call) {
+	value, exists, ok := c.String(c.Args[1])
+	switch {
+	case !ok:
+	case exists && bytes.Equal(value, c.Args[2]):
+		c.Delete(c.Args[1])
+		c.W.Int(1)
+	default:
+		c.W.Int(0)
+	}
+}
+
+// setIfEqual is SET with the option IFEQ. The op of the other forms of SET cannot compare values.
+var setIfEqual = &command.Spec{Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update", Do: doSetIfEqual}
+
+func hasIfEqual(args [][]byte) bool {
+	for _, word := range args[3:] {
+		if resp.EqualFold(word, "ifeq") {
+			return true
+		}
+	}
+	return false
+}
+
+func doSetIfEqual(c *command.Call) {
+	key := c.Args[1]
+	o, err := parseStringOptions(c.Args[3:], allowedSet)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	expireAt, fault := o.expireAt(c.Now, "set")
+	if fault != nil {
+		c.W.Error(fault)
+		return
+	}
+	old, exists, ok := c.String(key)
+	if !ok {
+		return
+	}
+	if o.flags&command.ReturnOld != 0 && !c.MayReply(len(old)) {
+		return
+	}
+	equal := exists && bytes.Equal(old, o.ifEqual)
+	switch {
+	case exists && o.flags&command.ReturnOld != 0:
+		c.W.Bulk(old)
+	case !equal || o.flags&command.ReturnOld != 0:
+		c.W.Null()
+	default:
+		c.W.OK()
+	}
+	if o.flags&command.KeepTTL != 0 {
+		expireAt = c.ExpiryOf(key)
+	}
+	if equal {
+		c.Put(key, c.Args[2], expireAt)
+	}
+}
+
+func setRangeGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+	at, ok := resp.ParseInt(args[2])
+	if !ok || at < 0 || at > s.MaxValue {
+		return 0, 0
+	}
+	grown := s.Extend(args[1], at+int64(len(args[3])))
+	return grown, grown
+}

@@ -1,0 +1,225 @@
+package zset
+
+import (
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func sortedCommands() []*command.Spec {
+	specs := append(sortedAdditions(), sortedMembers()...)
+	specs = append(specs, sortedRanges()...)
+	specs = append(specs, sortedPops()...)
+	specs = append(specs, sortedCombinations()...)
+	return command.InGroup("sorted-set", specs)
+}
+
+func sortedMembers() []*command.Spec {
+	const logarithmic = "O(log N), N being the size of the sorted set"
+	return []*command.Spec{
+		{
+			Name: "zrem", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
+			Since: "1.2.0", Complexity: "O(M log N), M being the number of members given and N the size of the sorted set", Syntax: "key member...",
+			Summary: "Removes members from a sorted set and returns how many it had.",
+			Do:      func(c *command.Call) { collection.RemoveNamed(c, c.Open(c.Args[1], store.KindSorted)) },
+			Element: 2,
+		},
+		{
+			Name: "zcard", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
+			Since: "1.2.0", Complexity: "O(1)", Syntax: "key",
+			Summary: "Returns the number of members in a sorted set.",
+			Do:      doZCard,
+		},
+		{
+			Name: "zscore", Arity: 3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "1.2.0", Complexity: "O(1)", Syntax: "key member",
+			Summary: "Returns the score of a member.",
+			Do:      doZScore,
+			Element: 2,
+		},
+		{
+			Name: "zmscore", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
+			Summary: "Returns the scores of several members.",
+			Do:      doZMScore,
+		},
+		{
+			Name: "zrank", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
+			Summary: "Returns the rank of a member: 0 for the lowest score.",
+			Do:      func(c *command.Call) { rankMember(c, false) },
+			Element: 2,
+		},
+		{
+			Name: "zrevrank", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
+			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
+			Summary: "Returns the rank of a member in the reverse order: 0 for the highest score.",
+			Do:      func(c *command.Call) { rankMember(c, true) },
+			Element: 2,
+		},
+		{
+			Name: "zrandmember", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "6.2.0", Complexity: "O(N), N being the number of members returned", Syntax: "key options:[count [WITHSCORES]]",
+			Summary: "Returns random members of a sorted set; with a negative count, a member may be returned several times.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      doZRandMember,
+		},
+		{
+			Name: "zscan", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
+			Summary: "Lists the members of a sorted set and their scores page by page.",
+			Tips:    []string{"nondeterministic_output"},
+			Do:      func(c *command.Call) { collection.Scan(c, store.KindSorted) },
+		},
+	}
+}
+
+// scoreForm is the form in which replies have the scores of members.
+type scoreForm uint8
+
+const (
+	noScores    scoreForm = iota
+	flatScores            // after each member
+	pairedScore           // an array with each member and its score
+)
+
+// scoresFor returns the form of WITHSCORES, which depends on the protocol.
+func scoresFor(w *resp.Writer, wanted bool) scoreForm {
+	switch {
+	case !wanted:
+		return noScores
+	case w.Proto < 3:
+		return flatScores
+	}
+	return pairedScore
+}
+
+// width returns how many values the array of a reply has for each member.
+func (f scoreForm) width() int {
+	if f == flatScores {
+		return 2
+	}
+	return 1
+}
+
+func (f scoreForm) write(w *resp.Writer, e store.Element) {
+	if f == pairedScore {
+		w.Array(2)
+	}
+	w.Bulk(e.Key)
+	if f != noScores {
+		w.Double(e.Score)
+	}
+}
+
+// writeRange writes an array with the members at the places from … to-1, the last one first if backwards is set.
+func (f scoreForm) writeRange(w *resp.Writer, z *store.Collection, from, to int, backwards bool) {
+	w.Array((to - from) * f.width())
+	for e := range collection.Range(z, from, to, backwards) {
+		f.write(w, e)
+	}
+}
+
+func doZCard(c *command.Call) {
+	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
+		c.W.Int(int64(z.Len()))
+	}
+}
+
+func doZScore(c *command.Call) {
+	if z := c.Open(c.Args[1], store.KindSorted); z != nil {
+		writeScore(c.W, z, c.Args[2])
+	}
+}
+
+func doZMScore(c *command.Call) {
+	z := c.Open(c.Args[1], store.KindSorted)
+	if z == nil {
+		return
+	}
+	c.W.Array(len(c.Args) - 2)
+	for _, member := range c.Args[2:] {
+		writeScore(c.W, z, member)
+	}
+}
+
+func writeScore(w *resp.Writer, z *store.Collection, member []byte) {
+	if e, ok := z.Get(member); ok {
+		w.Double(e.Score)
+		return
+	}
+	w.Null()
+}
+
+// rankMember executes ZRANK and ZREVRANK.
+func rankMember(c *command.Call, reverse bool) {
+	withScore := len(c.Args) > 3
+	switch {
+	case len(c.Args) > 4:
+		parse.RefuseArity(c)
+		return
+	case withScore && !resp.EqualFold(c.Args[3], "withscore"):
+		c.W.Error(command.ErrSyntax)
+		return
+	}
+	z := c.Open(c.Args[1], store.KindSorted)
+	if z == nil {
+		return
+	}
+	rank, found := z.Rank(c.Args[2])
+	switch {
+	case found && reverse:
+		rank = z.Len() - 1 - rank
+	case !found && withScore:
+		c.W.NullArray()
+		return
+	case !found:
+		c.W.Null()
+		return
+	}
+	if withScore {
+		c.W.Array(2)
+	}
+	c.W.Int(int64(rank))
+	if withScore {
+		writeScore(c.W, z, c.Args[2])
+	}
+}
+
+func doZRandMember(c *command.Call) {
+	count, ok, one := int64(1), true, len(c.Args) == 2
+	if !one {
+		if count, ok = parse.NegatableInt(c, c.Args[2]); !ok {
+			return
+		}
+	}
+	withScores := len(c.Args) > 3
+	switch {
+	case len(c.Args) > 4, withScores && !resp.EqualFold(c.Args[3], "withscores"):
+		c.W.Error(command.ErrSyntax)
+		return
+	case withScores && max(count, -count) > math.MaxInt64/2:
+		c.W.Error(parse.ErrOutOfRange)
+		return
+	}
+	z := c.Open(c.Args[1], store.KindSorted)
+	switch {
+	case z == nil:
+		return
+	case !one:
+		collection.ReplyRandom(c, z, count, withScores, func(e store.Element) {
+			c.W.Bulk(e.Key)
+			if withScores {
+				c.W.Double(e.Score)
+			}
+		})
+	case z.Len() == 0:
+		c.W.Null()
+	default:
+		c.W.Bulk(z.At(c.Random(z.Len())).Key)
+	}
+}

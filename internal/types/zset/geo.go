@@ -1,0 +1,164 @@
+package zset
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
+)
+
+func geoCommands() []*command.Spec {
+	specs := []*command.Spec{
+		{
+			Name: "geoadd", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
+			Since: "3.2.0", Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
+			Syntax:  "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
+			Summary: "Adds members with places on the earth to a sorted set, or changes their places.",
+			Do:      doGeoAdd,
+			Events:  [2]string{"zadd"},
+		},
+		{
+			Name: "geodist", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "3.2.0", Complexity: "O(1)", Syntax: "key member1 member2 unit:[M | KM | FT | MI]",
+			Summary: "Returns the distance between two members.",
+			Do:      doGeoDist,
+		},
+		{
+			Name: "geohash", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "3.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key [member...]",
+			Summary: "Returns the geohashes of members: texts that other programs understand.",
+			Do:      doGeoHash,
+		},
+		{
+			Name: "geopos", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Since: "3.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key [member...]",
+			Summary: "Returns the longitudes and latitudes of members.",
+			Do:      doGeoPos,
+		},
+	}
+	specs = append(specs, geoSearches()...)
+	return command.InGroup("geo", specs)
+}
+
+var errUnit = &resp.Error{Code: "ERR", Text: "unsupported unit provided. please use M, KM, FT, MI"}
+
+// parseUnit returns the length of a unit in metres.
+func parseUnit(word []byte) (metres float64, err *resp.Error) {
+	for _, unit := range []struct {
+		name   string
+		metres float64
+	}{{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}} {
+		if resp.EqualFold(word, unit.name) {
+			return unit.metres, nil
+		}
+	}
+	return 0, errUnit
+}
+
+// parsePlace reads a longitude and a latitude.
+func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
+	lon, ok1 := resp.ParseDouble(args[0])
+	lat, ok2 := resp.ParseDouble(args[1])
+	switch {
+	case !ok1 || !ok2:
+		return 0, 0, parse.ErrNotFloat
+	case math.Abs(lon) > geohash.MaxLon || math.Abs(lat) > geohash.MaxLat:
+		text := strings.ToLower(fmt.Sprintf("invalid longitude,latitude pair %f,%f", lon, lat))
+		return 0, 0, &resp.Error{Code: "ERR", Text: strings.ReplaceAll(text, "+", "")} // C has no sign for infinity
+	}
+	return lon, lat, nil
+}
+
+func doGeoAdd(c *command.Call) {
+	var a addition
+	places := c.Args[2:]
+	for len(places) > 0 && !resp.EqualFold(places[0], "gt") && !resp.EqualFold(places[0], "lt") && !resp.EqualFold(places[0], "incr") && a.option(places[0]) {
+		places = places[1:]
+	}
+	if len(places) == 0 || len(places)%3 != 0 || a.absent && a.present {
+		c.W.Error(command.ErrSyntax)
+		return
+	}
+	scores := make([]float64, 0, len(places)/3)
+	for i := 0; i < len(places); i += 3 {
+		lon, lat, err := parsePlace(places[i:])
+		if err != nil {
+			c.W.Error(err)
+			return
+		}
+		scores = append(scores, float64(geohash.Encode(lon, lat)))
+	}
+	a.add(c, scores, places)
+}
+
+func doGeoDist(c *command.Call) {
+	unit := 1.
+	if len(c.Args) > 4 {
+		var err *resp.Error
+		if unit, err = parseUnit(c.Args[4]); len(c.Args) > 5 {
+			err = command.ErrSyntax
+		}
+		if err != nil {
+			c.W.Error(err)
+			return
+		}
+	}
+	z := c.Open(c.Args[1], store.KindSorted)
+	if z == nil {
+		return
+	}
+	a, ok1 := z.Get(c.Args[2])
+	b, ok2 := z.Get(c.Args[3])
+	if !ok1 || !ok2 {
+		c.W.Null()
+		return
+	}
+	lon1, lat1 := geohash.Decode(a.Score)
+	lon2, lat2 := geohash.Decode(b.Score)
+	writeDistance(c.W, geohash.Distance(lon1, lat1, lon2, lat2)/unit)
+}
+
+// writeDistance writes a distance with four decimals: a string, also in RESP3.
+func writeDistance(w *resp.Writer, d float64) {
+	const decimals = 4
+	if scaled := d * 1e4; scaled < 1<<53 { // Redis rounds the product
+		d = math.RoundToEven(scaled) / 1e4
+	}
+	w.Bulk(strconv.AppendFloat(nil, d, 'f', decimals, 64))
+}
+
+func doGeoHash(c *command.Call) {
+	eachPlace(c, c.W.Null, func(lon, lat float64) { c.W.BulkString(geohash.Text(lon, lat)) })
+}
+
+func doGeoPos(c *command.Call) {
+	eachPlace(c, c.W.NullArray, func(lon, lat float64) { writePlace(c.W, lon, lat) })
+}
+
+// eachPlace writes an array with what write or, for absent members, missing writes.
+func eachPlace(c *command.Call, missing func(), write func(lon, lat float64)) {
+	z := c.Open(c.Args[1], store.KindSorted)
+	if z == nil {
+		return
+	}
+	c.W.Array(len(c.Args) - 2)
+	for _, member := range c.Args[2:] {
+		if e, ok := z.Get(member); ok {
+			write(geohash.Decode(e.Score))
+		} else {
+			missing()
+		}
+	}
+}
+
+func writePlace(w *resp.Writer, lon, lat float64) {
+	w.Array(2)
+	w.Decimal(lon)
+	w.Decimal(lat)
+}

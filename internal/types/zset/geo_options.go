@@ -1,0 +1,169 @@
+package zset
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+var (
+	errGeoMember = &resp.Error{Code: "ERR", Text: "could not decode requested zset member"}
+	errGeoCount  = &resp.Error{Code: "ERR", Text: "COUNT must be > 0"}
+	errGeoAny    = &resp.Error{Code: "ERR", Text: "the ANY argument requires COUNT argument"}
+	errGeoSize   = &resp.Error{Code: "ERR", Text: "height or width cannot be negative"}
+	errGeoRadius = &resp.Error{Code: "ERR", Text: "radius cannot be negative"}
+)
+
+// readCircle reads the circle of GEORADIUS and GEORADIUSBYMEMBER, which comes before the options.
+func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) *resp.Error {
+	switch {
+	case g.modern, g.member && z.Len() == 0:
+		return nil
+	case g.member:
+		if err := g.centreOn(z, args[2]); err != nil {
+			return err
+		}
+	default:
+		if err := g.centreAt(args[2:]); err != nil {
+			return err
+		}
+	}
+	return g.readRadius(args[g.options-2:])
+}
+
+func (g *geoSearch) centreOn(z *store.Collection, member []byte) *resp.Error {
+	g.centre = centreMember
+	if z.Len() == 0 {
+		return nil // nothing will be found
+	}
+	e, ok := z.Get(member)
+	if !ok {
+		return errGeoMember
+	}
+	g.area.Lon, g.area.Lat = geohash.Decode(e.Score)
+	return nil
+}
+
+func (g *geoSearch) centreAt(args [][]byte) (err *resp.Error) {
+	g.centre = centrePlace
+	g.area.Lon, g.area.Lat, err = parsePlace(args)
+	return err
+}
+
+// readRadius reads a radius and its unit.
+func (g *geoSearch) readRadius(args [][]byte) (err *resp.Error) {
+	radius, ok := resp.ParseDouble(args[0])
+	switch {
+	case !ok:
+		return &resp.Error{Code: "ERR", Text: "need numeric radius"}
+	case radius < 0:
+		return errGeoRadius
+	}
+	g.unit, err = parseUnit(args[1])
+	g.shaped, g.area.Radius = true, radius*g.unit
+	return err
+}
+
+// readBox reads a width, a height and their unit.
+func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
+	width, ok1 := resp.ParseDouble(args[0])
+	height, ok2 := resp.ParseDouble(args[1])
+	switch {
+	case !ok1:
+		return &resp.Error{Code: "ERR", Text: "need numeric width"}
+	case !ok2:
+		return &resp.Error{Code: "ERR", Text: "need numeric height"}
+	case width < 0 || height < 0:
+		return errGeoSize
+	}
+	g.unit, err = parseUnit(args[2])
+	g.shaped, g.area.Box, g.area.Width, g.area.Height = true, true, width*g.unit, height*g.unit
+	return err
+}
+
+func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error {
+	for len(args) > 0 {
+		n, err := g.option(args)
+		if n == 0 && err == nil && g.modern {
+			n, err = g.areaOption(args, z)
+		}
+		if n == 0 && err == nil {
+			err = command.ErrSyntax
+		}
+		if err != nil {
+			return err
+		}
+		args = args[n:]
+	}
+	return nil
+}
+
+// option reads an option that all commands have, or one for storing. It returns how many arguments it has, 0 if it is another one.
+func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
+	switch word := args[0]; {
+	case resp.EqualFold(word, "withdist"):
+		g.withDist = true
+	case resp.EqualFold(word, "withhash"):
+		g.withHash = true
+	case resp.EqualFold(word, "withcoord"):
+		g.withCoord = true
+	case resp.EqualFold(word, "any"):
+		g.any = true
+	case resp.EqualFold(word, "asc"):
+		g.order = 1
+	case resp.EqualFold(word, "desc"):
+		g.order = -1
+	case resp.EqualFold(word, "count") && len(args) > 1:
+		var ok bool
+		if g.count, ok = resp.ParseInt(args[1]); !ok {
+			return 0, command.ErrNotInteger
+		}
+		if g.count <= 0 {
+			return 0, errGeoCount
+		}
+		return 2, nil
+	case g.stores && g.modern && resp.EqualFold(word, "storedist"):
+		g.storeDist = true
+	case g.stores && !g.modern && len(args) > 1 && (resp.EqualFold(word, "store") || resp.EqualFold(word, "storedist")):
+		g.store, g.storeDist = args[1], len(word) > len("store")
+		return 2, nil
+	default:
+		return 0, nil
+	}
+	return 1, nil
+}
+
+// areaOption reads the centre or the size of GEOSEARCH.
+func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
+	switch word := args[0]; {
+	case resp.EqualFold(word, "frommember") && len(args) > 1 && g.centre != centrePlace:
+		return 2, g.centreOn(z, args[1])
+	case resp.EqualFold(word, "fromlonlat") && len(args) > 2 && g.centre != centreMember:
+		return 3, g.centreAt(args[1:])
+	case resp.EqualFold(word, "byradius") && len(args) > 2 && !g.area.Box:
+		return 3, g.readRadius(args[1:])
+	case resp.EqualFold(word, "bybox") && len(args) > 3 && (g.area.Box || !g.shaped):
+		return 4, g.readBox(args[1:])
+	}
+	return 0, nil
+}
+
+// check refuses options that do not go together, or are missing.
+func (g *geoSearch) check(name []byte) *resp.Error {
+	switch {
+	case g.store != nil && (g.withDist || g.withHash || g.withCoord):
+		what := "STORE option in GEORADIUS"
+		if g.modern {
+			what = "GEOSEARCHSTORE"
+		}
+		return resp.Errorf("ERR", "%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options", what)
+	case g.modern && g.centre == 0:
+		return resp.Errorf("ERR", "exactly one of FROMMEMBER or FROMLONLAT can be specified for %s", command.CString(name, command.QuoteLimit))
+	case g.modern && !g.shaped:
+		return resp.Errorf("ERR", "exactly one of BYRADIUS and BYBOX can be specified for %s", command.CString(name, command.QuoteLimit))
+	case g.any && g.count == 0:
+		return errGeoAny
+	}
+	return nil
+}

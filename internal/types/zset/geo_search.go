@@ -1,0 +1,217 @@
+package zset
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+// geoForm is one of the commands that search an area. They differ in where their arguments are.
+type geoForm struct {
+	source  int  // the place of the sorted set's key
+	options int  // the place of the first option
+	modern  bool // GEOSEARCH and GEOSEARCHSTORE: the area is in options
+	member  bool // GEORADIUSBYMEMBER: the centre is a member
+	stores  bool // the result can be stored
+}
+
+func geoSearches() []*command.Spec {
+	const (
+		complexity = "O(N + M log M), N being the number of members in the squares around the area and M the number of members in it"
+		centre     = " from:(FROMMEMBER member | FROMLONLAT longitude:double latitude:double)"
+		unit       = " unit:(M | KM | FT | MI)"
+		shape      = " by:(BYRADIUS radius:double" + unit + " | BYBOX width:double height:double" + unit + ")"
+		order      = " order:[ASC | DESC]"
+		count      = " count-block:[COUNT count [ANY]]"
+		with       = " [WITHCOORD] [WITHDIST] [WITHHASH]"
+		stored     = " store:[STORE storekey:key | STOREDIST storedistkey:key]"
+		point      = "key longitude:double latitude:double radius:double" + unit + with + count + order
+		member     = "key member radius:double" + unit + with + count + order
+	)
+	write := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
+		return &command.Spec{
+			Name: name, Arity: arity, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update",
+			Since: since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: form.do,
+			Growth: command.GrowthOfResult,
+		}
+	}
+	read := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
+		s := write(name, since, syntax, summary, arity, form)
+		s.Flags, s.KeyFlags = command.FlagReadOnly, "RO access"
+		s.Growth = nil
+		return s
+	}
+	specs := []*command.Spec{
+		read("geosearch", "6.2.0", "key"+centre+shape+order+count+with, "Returns the members in a circle or box.", -7, geoForm{source: 1, options: 2, modern: true}),
+		write("geosearchstore", "6.2.0", "destination:key source:key"+centre+shape+order+count+" [STOREDIST]", "Stores the members in a circle or box and returns their number.", -8,
+			geoForm{source: 2, options: 3, modern: true, stores: true}),
+		write("georadius", "3.2.0", point+stored, "Returns or stores the members in a circle around a place.", -6, geoForm{source: 1, options: 6, stores: true}),
+		read("georadius_ro", "3.2.10", point, "Returns the members in a circle around a place.", -6, geoForm{source: 1, options: 6}),
+		write("georadiusbymember", "3.2.0", member+stored, "Returns or stores the members in a circle around a member.", -5, geoForm{source: 1, options: 5, member: true, stores: true}),
+		read("georadiusbymember_ro", "3.2.10", member, "Returns the members in a circle around a member.", -5, geoForm{source: 1, options: 5, member: true}),
+	}
+	specs[1].FirstKey, specs[1].LastKey, specs[1].KeyStep = 1, 2, 1
+	for _, i := range []int{2, 4} { // GEORADIUS and GEORADIUSBYMEMBER only read if they have no STORE
+		s, reader := specs[i], specs[i+1]
+		s.Events[1] = "georadiusstore"
+		s.FindKeys = findStoreKey(-s.Arity)
+		s.Variant = &command.Spec{Flags: reader.Flags, KeyFlags: reader.KeyFlags, Do: s.Do}
+		s.UseVariant = func(args [][]byte) bool { return len(s.FindKeys(args)) == 1 }
+	}
+	return specs
+}
+
+// findStoreKey is Spec.FindKeys for a command that has a key, and another one after the option STORE or STOREDIST. Options begin at args[from].
+func findStoreKey(from int) func(args [][]byte) []int {
+	return func(args [][]byte) []int {
+		found := []int{1}
+		for i := from; i < len(args)-1; i++ {
+			if resp.EqualFold(args[i], "store") || resp.EqualFold(args[i], "storedist") {
+				i++
+				found = append(found[:1], i) // the last one counts
+			}
+		}
+		return found
+	}
+}
+
+// geoSearch is a request to search an area.
+type geoSearch struct {
+	geoForm
+	area      geohash.Area
+	unit      float64 // in metres
+	centre    uint8   // what it is, when it is known
+	shaped    bool    // the size of the area is known
+	withCoord bool
+	withDist  bool
+	withHash  bool
+	order     int // 1: the nearest first; -1: the farthest first
+	count     int64
+	any       bool // the search ends after count members
+	store     []byte
+	storeDist bool // with distances as scores
+}
+
+// Kinds of centres.
+const (
+	centreMember uint8 = iota + 1
+	centrePlace
+)
+
+// geoPoint is a member that was found.
+type geoPoint struct {
+	store.Element
+	lon, lat float64
+	distance float64 // in metres
+}
+
+func (f geoForm) do(c *command.Call) {
+	z := c.Open(c.Args[f.source], store.KindSorted)
+	if z == nil {
+		return
+	}
+	g := geoSearch{geoForm: f}
+	if f.stores && f.modern {
+		g.store = c.Args[1]
+	}
+	err := g.readCircle(c.Args, z)
+	if err == nil {
+		err = g.readOptions(c.Args[f.options:], z)
+	}
+	if err == nil {
+		err = g.check(c.Args[0])
+	}
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	var found []geoPoint
+	if z.Len() > 0 {
+		found = g.search(c, z)
+	}
+	if g.store != nil {
+		g.storeAll(c, found)
+	} else {
+		g.writeAll(c.W, found)
+	}
+}
+
+// search returns the members in the area.
+func (g *geoSearch) search(c *command.Call, z *store.Collection) (found []geoPoint) {
+	ranges := g.area.Ranges()
+	places, near := make([][2]int, len(ranges)), 0
+	for i, r := range ranges {
+		places[i] = [2]int{z.BelowScore(float64(r.First), false), z.BelowScore(float64(r.After), false)}
+		near += places[i][1] - places[i][0]
+	}
+	c.Unlock(near)
+	for _, p := range places {
+		for e := range collection.Range(z, p[0], p[1], false) {
+			if g.any && int64(len(found)) == g.count {
+				return g.sorted(found)
+			}
+			lon, lat := geohash.Decode(e.Score)
+			distance, ok := g.area.Contains(lon, lat)
+			if !ok {
+				continue
+			}
+			if !c.MayBorrow(2 * command.MergedBytes) {
+				return nil
+			}
+			found = append(found, geoPoint{e, lon, lat, distance})
+		}
+	}
+	return g.sorted(found)
+}
+
+// sorted returns as many of the members as wanted, in the order wanted.
+func (g *geoSearch) sorted(found []geoPoint) []geoPoint {
+	if g.count > 0 && !g.any && g.order == 0 {
+		g.order = 1
+	}
+	if g.order != 0 {
+		slices.SortStableFunc(found, func(a, b geoPoint) int { return g.order * cmp.Compare(a.distance, b.distance) })
+	}
+	if g.count > 0 {
+		found = found[:min(g.count, int64(len(found)))]
+	}
+	return found
+}
+
+func (g *geoSearch) storeAll(c *command.Call, found []geoPoint) {
+	result := c.Replace(g.store, store.KindSorted)
+	for _, p := range found {
+		if g.storeDist {
+			p.Score = p.distance / g.unit
+		}
+		if !storeMember(c, result, p.Key, p.Score) {
+			return
+		}
+	}
+	c.W.Int(int64(len(found)))
+}
+
+func (g *geoSearch) writeAll(w *resp.Writer, found []geoPoint) {
+	width := 1 + collection.OneIf(g.withDist) + collection.OneIf(g.withHash) + collection.OneIf(g.withCoord)
+	w.Array(len(found))
+	for _, p := range found {
+		if width > 1 {
+			w.Array(int(width))
+		}
+		w.Bulk(p.Key)
+		if g.withDist {
+			writeDistance(w, p.distance/g.unit)
+		}
+		if g.withHash {
+			w.Int(int64(p.Score))
+		}
+		if g.withCoord {
+			writePlace(w, p.lon, p.lat)
+		}
+	}
+}

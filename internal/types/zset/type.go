@@ -1,0 +1,50 @@
+package zset
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+// Type returns the type of sorted sets, which also hold places on the earth.
+func Type() *command.Type {
+	return &command.Type{
+		Kind:       store.KindSorted,
+		Name:       "zset",
+		EventClass: 'z',
+		StoreEvent: "zadd",
+		Family: command.Family{
+			Groups: []command.Group{
+				{Name: "sorted-set", Title: "Sorted sets", Category: "sortedset"},
+				{Name: "geo", Title: "Places on the earth", Category: "geo"},
+			},
+			Commands: slices.Concat(sortedCommands(), waitingSortedCommands(), geoCommands()),
+		},
+		Encoding:          encoding,
+		Format:            rdb.Sorted,
+		Dump:              collection.Dump(rdb.Sorted),
+		RestoreCollection: collection.Restore,
+		ElementBytes:      elementBytes,
+		Preview: command.Preview{
+			Size: "ZCARD", Unit: "element", Units: "elements",
+			Read:  []string{"ZRANGE", "0", strconv.Itoa(command.PreviewElements - 1), "WITHSCORES"},
+			Width: 2, Columns: []string{"member", "#score"},
+		},
+	}
+}
+
+func encoding(e *store.Entry) string {
+	return collection.Encoding(e, collection.ListpackElements, "skiplist")
+}
+
+func elementBytes(e *store.Element, large bool) int {
+	const score = 8
+	if large { // the member is in two trees
+		return 2 * (len(e.Key) + score + 4)
+	}
+	return len(e.Key) + score + 2
+}
