@@ -19,7 +19,8 @@ func Build() string { return version.Build() }
 // docs/configuration.md describes them.
 type Config struct {
 	config.Server
-	// Import is a snapshot file of Redis or Valkey with which a new node begins. Its data directory must be new.
+	// Import is a snapshot file of Redis or Valkey with which a new node begins. Its data directory
+	// must be new.
 	Import string
 	// Logger receives the node's log. Default: no log.
 	Logger *slog.Logger
@@ -31,7 +32,8 @@ type Config struct {
 	OnShutdown func()
 	// OnSettings is called after a client has changed settings (CONFIG SET).
 	OnSettings func(old, now *config.Server) error
-	// OnRewrite writes the present settings into the configuration file (CONFIG REWRITE). Default: there is no file.
+	// OnRewrite writes the present settings into the configuration file (CONFIG REWRITE). Default:
+	// there is no file.
 	OnRewrite func(now *config.Server) error
 	// Machine replaces the disk, the clock and the network. It is for simulations in this module, which
 	// may also use settings outside their limits. nil: the real ones.

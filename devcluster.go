@@ -32,8 +32,9 @@ type DevConfig struct {
 	// Dir contains the nodes' data directories, node1, node2, …, and is kept. If it is "", the cluster
 	// uses a temporary directory, which Close removes.
 	Dir string
-	// Port is the data port of the first node. Each further node uses a port ten higher. The HTTP port is
-	// the data port plus 1, the peer port the data port plus 2, the proxy port the data port plus 3. If Port is 0, the nodes use any free ports.
+	// Port is the data port of the first node. Each further node uses a port ten higher. The HTTP
+	// port is the data port plus 1, the peer port the data port plus 2, the proxy port the data
+	// port plus 3. If Port is 0, the nodes use any free ports.
 	Port int
 }
 
@@ -84,13 +85,17 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg := c.cfg.Node
 	cfg.InMemory = false
 	cfg.DataDir = filepath.Join(c.dir, fmt.Sprintf("node%d", i+1))
-	cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = "127.0.0.1:0"
+	cfg.PeerAddr = "127.0.0.1:0"
 	if cfg.ProxyAddr != config.ProxyNone {
 		cfg.ProxyAddr = config.ProxyAuto
 	}
 	if c.cfg.Port != 0 {
 		port := c.cfg.Port + i*devPortStep
-		cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = loopbackAddr(port), loopbackAddr(port+1), loopbackAddr(port+app.PeerPortOffset)
+		cfg.Addr = loopbackAddr(port)
+		cfg.AdminAddr = loopbackAddr(port + 1)
+		cfg.PeerAddr = loopbackAddr(port + app.PeerPortOffset)
 	}
 	if c.cfg.Node.AdminAddr == "" {
 		cfg.AdminAddr = ""

@@ -21,7 +21,11 @@ type Batch struct {
 func (b *Batch) Len() int { return len(b.items) }
 
 // Reset removes all writes.
-func (b *Batch) Reset() { b.buf, b.items, b.err = b.buf[:0], b.items[:0], nil }
+func (b *Batch) Reset() {
+	b.buf = b.buf[:0]
+	b.items = b.items[:0]
+	b.err = nil
+}
 
 // Put adds a Put. It accepts the options of Client.Put, except WithPrevious and the options for a whole
 // batch (WithDurability, WithAcks, WithReceipt): pass those to Client.Batch.
@@ -30,8 +34,8 @@ func (b *Batch) Put(key string, value []byte, opts ...Option) {
 	b.add(wire.OpPut, &cl, opts, putOptions&^(writeOptions|optPrevious))
 }
 
-// Restore adds a write that replaces key by a value of any type. payload is what the command DUMP has returned, of VegaDB, Redis or Valkey.
-// Options: WithTTL, WithExpireAt, IfAbsent.
+// Restore adds a write that replaces key by a value of any type. payload is what the command DUMP
+// has returned, of VegaDB, Redis or Valkey. Options: WithTTL, WithExpireAt, IfAbsent.
 func (b *Batch) Restore(key string, payload []byte, opts ...Option) {
 	cl := call{key: key, value: payload}
 	cl.req.OpFlags = wire.WriteDumped
@@ -108,15 +112,17 @@ func (r *Result) Err() error {
 	return &Error{Op: "batch item", Status: r.Status, Version: r.Version}
 }
 
-// BatchBuffer is memory that GetBatchInto reuses. The zero value is ready to use. It keeps up to the size of the largest reply for each request of a batch,
-// and must not be used by two calls at the same time.
+// BatchBuffer is memory that GetBatchInto reuses. The zero value is ready to use. It keeps up to
+// the size of the largest reply for each request of a batch, and must not be used by two calls at
+// the same time.
 type BatchBuffer struct {
 	results []Result
 	// A batch has one reply from each node that it asks. The results point into the used replies.
 	used, unused [][]byte
 }
 
-// begin ends the last use of the buffer and returns n empty results. Like the other methods, it works on a nil buffer.
+// begin ends the last use of the buffer and returns n empty results. Like the other methods, it
+// works on a nil buffer.
 func (b *BatchBuffer) begin(n int) []Result {
 	if b == nil {
 		return make([]Result, n)

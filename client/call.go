@@ -88,15 +88,32 @@ const largeFrame = 16 << 10
 func (cl *call) reset() {
 	cl.req.Flags = 0
 	cl.req.OpFlags = 0
-	cl.key, cl.name, cl.tag, cl.value, cl.dst, cl.frame = "", "", nil, nil, nil, nil
-	cl.receipt, cl.previous, cl.cause, cl.text = nil, nil, nil, ""
+	cl.key = ""
+	cl.name = ""
+	cl.tag = nil
+	cl.value = nil
+	cl.dst = nil
+	cl.frame = nil
+	cl.receipt = nil
+	cl.previous = nil
+	cl.cause = nil
+	cl.text = ""
 	cl.state = callIdle
 	cl.extra, cl.raw = false, false
-	cl.slots, cl.placed, cl.renews = nil, false, 0
+	cl.slots = nil
+	cl.placed = false
+	cl.renews = 0
 	cl.try = retry.State{}
-	cl.node, cl.via, cl.leader = "", nil, ""
-	cl.target, cl.pin, cl.fixed = nil, nil, false
-	cl.hint, cl.session, cl.plain, cl.copies = nil, nil, false, nil
+	cl.node = ""
+	cl.via = nil
+	cl.leader = ""
+	cl.target = nil
+	cl.pin = nil
+	cl.fixed = false
+	cl.hint = nil
+	cl.session = nil
+	cl.plain = false
+	cl.copies = nil
 }
 
 // ifSent chooses the outcome of an open call that ends without a reply. Needs the connection's mu.
@@ -160,7 +177,10 @@ func (cl *call) appendBody(dst []byte) []byte {
 
 // setFrameID writes the request id into an encoded frame.
 func setFrameID(frame []byte, id uint32) {
-	frame[8], frame[9], frame[10], frame[11] = byte(id), byte(id>>8), byte(id>>16), byte(id>>24)
+	frame[8] = byte(id)
+	frame[9] = byte(id >> 8)
+	frame[10] = byte(id >> 16)
+	frame[11] = byte(id >> 24)
 }
 
 // apply adds options to the request. It refuses options that are not in allowed.

@@ -15,8 +15,8 @@ type Entry struct {
 	Value     []byte
 	Version   uint64    // changes with every write of the entry
 	ExpiresAt time.Time // zero if it never expires
-	// Typed says that the value is a hash, a list or of another type, and that Value is what the command DUMP returns for it. Only Scan with WithAllTypes
-	// sets it.
+	// Typed says that the value is a hash, a list or of another type, and that Value is what the
+	// command DUMP returns for it. Only Scan with WithAllTypes sets it.
 	Typed bool
 }
 
@@ -107,7 +107,8 @@ func (c *Client) doWrite(ctx context.Context, cl *call) (version uint64, err err
 	return cl.version, nil
 }
 
-const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL | optIfAbsent | optIfPresent | optIfVersion | optPrevious
+const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL |
+	optIfAbsent | optIfPresent | optIfVersion | optPrevious
 
 // CompareAndPut stores value only if the entry still has the given version; version 0 means "only if there
 // is no entry". It returns the new version, or ErrVersionMismatch with the present version in
@@ -116,7 +117,9 @@ const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL | optIfAbsen
 //	e, err := c.GetEntry(ctx, "profile")
 //	…
 //	_, err = c.CompareAndPut(ctx, "profile", e.Version, change(e.Value))   // on ErrVersionMismatch, start over
-func (c *Client) CompareAndPut(ctx context.Context, key string, version uint64, value []byte, opts ...Option) (newVersion uint64, err error) {
+func (c *Client) CompareAndPut(
+	ctx context.Context, key string, version uint64, value []byte, opts ...Option,
+) (newVersion uint64, err error) {
 	cl := c.begin(wire.OpPut, key)
 	defer c.release(cl)
 	if err := cl.apply(opts, writeOptions|optTTL|optExpireAt|optKeepTTL|optPrevious); err != nil {

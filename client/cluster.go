@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Count returns the number of entries on all nodes, of all databases or that of WithDatabase. It may include expired entries that are not deleted
-// yet. During a split, it may count the moving entries twice. The nodes count at slightly different times.
+// Count returns the number of entries on all nodes, of all databases or that of WithDatabase. It
+// may include expired entries that are not deleted yet. During a split, it may count the moving
+// entries twice. The nodes count at slightly different times.
 func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err error) {
 	err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, func(calls []*call) error {
 		total = 0
@@ -104,7 +105,8 @@ func (c *Client) applyAt(cl *call, opts []Option, allowed optionKind) error {
 		if opts[i].kind != optNode {
 			continue
 		}
-		if cl.target = c.nodeNamed(opts[i].text); cl.target == nil {
+		cl.target = c.nodeNamed(opts[i].text)
+		if cl.target == nil {
 			return cl.refuse("the topology does not contain node " + opts[i].text)
 		}
 	}
@@ -155,7 +157,8 @@ func (c *Client) together(ctx context.Context, calls []*call) []error {
 			end := c.observe(ctx, cl)
 			defer func() { end(errs[i]) }()
 		}
-		if deadlines[i], bound[i] = c.bound(ctx, cl); bound[i] {
+		deadlines[i], bound[i] = c.bound(ctx, cl)
+		if bound[i] {
 			conns[i] = c.launch(ctx, cl)
 		} else {
 			errs[i] = c.failure(cl, nil)
@@ -186,7 +189,9 @@ func (c *Client) together(ctx context.Context, calls []*call) []error {
 // onLeaders executes op on every node that leads a partition, and passes the calls to done when all have
 // succeeded. If a leader changes in between, a partition may be missing or counted twice. Then onLeaders
 // asks all leaders again.
-func (c *Client) onLeaders(ctx context.Context, op wire.Op, opts []Option, allowed optionKind, done func([]*call) error) error {
+func (c *Client) onLeaders(
+	ctx context.Context, op wire.Op, opts []Option, allowed optionKind, done func([]*call) error,
+) error {
 	if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 && c.routes.Load() != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout)
@@ -211,11 +216,22 @@ func (c *Client) onLeaders(ctx context.Context, op wire.Op, opts []Option, allow
 
 // onLeadersOnce is one attempt of onLeaders. If again is set, try again; err is the error to return if
 // there is no time left. It sets partly if any node has executed op.
-func (c *Client) onLeadersOnce(ctx context.Context, op wire.Op, opts []Option, allowed optionKind, partly *bool, done func([]*call) error) (again bool, err error) {
+func (c *Client) onLeadersOnce(
+	ctx context.Context,
+	op wire.Op,
+	opts []Option,
+	allowed optionKind,
+	partly *bool,
+	done func([]*call) error,
+) (again bool, err error) {
 	r := c.routes.Load()
 	leaders, complete := r.leaders()
 	if !complete {
-		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Message: "the leader of a partition is not known"}
+		return true, &Error{
+			Op:      op.Name(),
+			Status:  Status(wire.Unavailable),
+			Message: "the leader of a partition is not known",
+		}
 	}
 	var calls []*call
 	defer func() {
@@ -239,7 +255,9 @@ func (c *Client) onLeadersOnce(ctx context.Context, op wire.Op, opts []Option, a
 			cl.receipt = &receipts[i]
 		}
 		if n != nil {
-			cl.target, cl.fixed, cl.partition = n, true, slices.Index(leaders, n)
+			cl.target = n
+			cl.fixed = true
+			cl.partition = slices.Index(leaders, n)
 		}
 		cl.dst = cl.scratch[:0]
 	}
@@ -250,15 +268,22 @@ func (c *Client) onLeadersOnce(ctx context.Context, op wire.Op, opts []Option, a
 			continue
 		}
 		cl := calls[i]
-		retry := cl.fixed && !cl.uncertain() && (cl.try.Outcome == retry.Untried || c.worthRetrying(cl)) && ctx.Err() == nil
+		retry := cl.fixed && !cl.uncertain() &&
+			(cl.try.Outcome == retry.Untried || c.worthRetrying(cl)) && ctx.Err() == nil
 		return retry, err
 	}
-	// A node counts only the partitions that it leads, so a new one could be missing: see learnPartitions. In a flush, the nodes look for it themselves.
-	if op == wire.OpCount && r != nil && slices.ContainsFunc(calls, func(cl *call) bool { return !c.askOn(ctx, cl.via) }) {
+	// A node counts only the partitions that it leads, so a new one could be missing: see
+	// learnPartitions. In a flush, the nodes look for it themselves.
+	if op == wire.OpCount && r != nil &&
+		slices.ContainsFunc(calls, func(cl *call) bool { return !c.askOn(ctx, cl.via) }) {
 		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Cause: errNoTopology}
 	}
 	if after, _ := c.routes.Load().leaders(); !slices.Equal(leaders, after) {
-		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Message: "a leader changed during the call"}
+		return true, &Error{
+			Op:      op.Name(),
+			Status:  Status(wire.Unavailable),
+			Message: "a leader changed during the call",
+		}
 	}
 	if receipt != nil {
 		*receipt = receipts[0]
@@ -274,7 +299,8 @@ func (r *routes) leaders() (all []*node, complete bool) {
 	}
 	all = make([]*node, len(r.parts))
 	for p := range r.parts {
-		if all[p] = r.parts[p].Leader(); all[p] == nil {
+		all[p] = r.parts[p].Leader()
+		if all[p] == nil {
 			return nil, false
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// collection is what Hash, List, Set, SortedSet and Stream have in common. A method of theirs is the arguments of a Redis command and
-// the form of its reply: read and write do the rest, with the sessions, retries and routes of all calls.
+// collection is what Hash, List, Set, SortedSet and Stream have in common. A method of theirs is
+// the arguments of a Redis command and the form of its reply: read and write do the rest, with the
+// sessions, retries and routes of all calls.
 type collection struct {
 	c    *Client
 	txn  *Txn // notes the versions of all that is read; nil: not in a transaction
@@ -28,7 +29,9 @@ func write[T any](ctx context.Context, v *collection, as func(*reply) T, args ..
 	return ask(ctx, v, 0, as, args)
 }
 
-func ask[T any](ctx context.Context, v *collection, opFlags uint8, as func(*reply) T, args []string) (value T, err error) {
+func ask[T any](
+	ctx context.Context, v *collection, opFlags uint8, as func(*reply) T, args []string,
+) (value T, err error) {
 	if args == nil {
 		return value, nil
 	}
@@ -83,18 +86,32 @@ func (cl *call) applyFitting(opts []Option) error {
 	return nil
 }
 
-// awaitTime is how long one request waits at a server. Then the client sends another one, in case the server has gone without a trace.
+// awaitTime is how long one request waits at a server. Then the client sends another one, in case
+// the server has gone without a trace.
 const awaitTime = 30 * time.Second
 
-// take executes a command that removes or reads elements. With the option WithWait it waits until there are some: blocking is the
-// command that waits in Redis, such as BLPOP for LPOP. VegaDB does not execute it, but answers when it would find something. So an
-// element is never on its way to a client that has given up.
-func take[T any](ctx context.Context, v *collection, opts []Option, opFlags uint8, as func(*reply) T, args, blocking []string) (T, error) {
+// take executes a command that removes or reads elements. With the option WithWait it waits until
+// there are some: blocking is the command that waits in Redis, such as BLPOP for LPOP. VegaDB does
+// not execute it, but answers when it would find something. So an element is never on its way to a
+// client that has given up.
+func take[T any](
+	ctx context.Context,
+	v *collection,
+	opts []Option,
+	opFlags uint8,
+	as func(*reply) T,
+	args, blocking []string,
+) (T, error) {
 	wait := false
 	for _, o := range opts {
 		if wait = o.kind == optWait; !wait {
 			var none T
-			return none, &Error{Op: args[0], Key: v.key, Status: Status(wire.InvalidArgument), Message: "option " + o.kind.String() + " does not apply here"}
+			return none, &Error{
+				Op:      args[0],
+				Key:     v.key,
+				Status:  Status(wire.InvalidArgument),
+				Message: "option " + o.kind.String() + " does not apply here",
+			}
 		}
 	}
 	for {
@@ -111,8 +128,8 @@ func take[T any](ctx context.Context, v *collection, opts []Option, opFlags uint
 	}
 }
 
-// with returns a command's arguments with those of a list behind them. It returns nil for an empty list: there is nothing to do, and ask sends
-// nothing.
+// with returns a command's arguments with those of a list behind them. It returns nil for an empty
+// list: there is nothing to do, and ask sends nothing.
 func with(list []string, args ...string) []string {
 	if len(list) == 0 {
 		return nil

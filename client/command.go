@@ -16,13 +16,17 @@ import (
 //
 // readOnly means that the command only reads, so the client may repeat it at any time. The server refuses
 // the call if the command can write. Options: those of reads or of writes.
-func (c *Client) Do(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...Option) ([]byte, error) {
+func (c *Client) Do(
+	ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...Option,
+) ([]byte, error) {
 	return c.DoKey(ctx, routingKey(args), args, readOnly, respVersion, opts...)
 }
 
 // DoKey is like Do, for commands whose first argument is not a key. The command is sent to the partition of
 // key. For a script without declared keys, key is nil: the nodes redirect it to the keys that it uses.
-func (c *Client) DoKey(ctx context.Context, key []byte, args [][]byte, readOnly bool, respVersion int, opts ...Option) ([]byte, error) {
+func (c *Client) DoKey(
+	ctx context.Context, key []byte, args [][]byte, readOnly bool, respVersion int, opts ...Option,
+) ([]byte, error) {
 	cl := c.begin(wire.OpCommand, "")
 	defer c.release(cl)
 	allowed := writeOptions

@@ -198,7 +198,9 @@ func (cn *conn) freeSlot(at uint32) {
 	s := &cn.slots[at]
 	cn.unsettled--
 	cn.bytes -= s.size
-	s.call, s.left, s.taken = nil, nil, false
+	s.call = nil
+	s.left = nil
+	s.taken = false
 	cn.free = append(cn.free, at)
 }
 
@@ -246,8 +248,8 @@ func (cn *conn) leave(cl *call) {
 	}
 }
 
-// withdraw ends the open calls for which judge returns an outcome other than Untried. Needs mu. The caller must wake the
-// calls after it has released mu.
+// withdraw ends the open calls for which judge returns an outcome other than Untried. Needs mu. The
+// caller must wake the calls after it has released mu.
 func (cn *conn) withdraw(judge func(*call) retry.Outcome) (ended []*call) {
 	end := func(cl *call, remove func(*call)) {
 		if outcome := judge(cl); outcome != retry.Untried {
@@ -361,20 +363,30 @@ func (cn *conn) cause() error {
 
 // check refuses a request that is too large for the server. The outcome is the same as from the server.
 func (cn *conn) check(cl *call) bool {
-	size, limit, what := uint64(len(cl.key)), cn.limits.MaxKey, "key"
+	size := uint64(len(cl.key))
+	limit := cn.limits.MaxKey
+	what := "key"
 	if size <= uint64(limit) && cl.req.Op == wire.OpPut && !cl.raw {
-		size, limit, what = uint64(len(cl.value)), cn.limits.MaxValue, "value"
+		size = uint64(len(cl.value))
+		limit = cn.limits.MaxValue
+		what = "value"
 	}
 	if size <= uint64(limit) {
-		size, limit, what = uint64(cl.bodySize())+maxHeader, cn.limits.MaxFrame, "request"
+		size = uint64(cl.bodySize()) + maxHeader
+		limit = cn.limits.MaxFrame
+		what = "request"
 	}
 	if size <= uint64(limit) && !cl.raw && (cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch) {
-		size, limit, what = uint64(cl.limit), cn.limits.MaxBatch, "batch"
+		size = uint64(cl.limit)
+		limit = cn.limits.MaxBatch
+		what = "batch"
 	}
 	if size <= uint64(limit) {
 		return true
 	}
-	cl.try.Outcome, cl.try.Status, cl.extra = retry.Replied, wire.TooLarge, false
+	cl.try.Outcome = retry.Replied
+	cl.try.Status = wire.TooLarge
+	cl.extra = false
 	cl.text = fmt.Sprintf("size of the %s is %d, the server's limit is %d", what, size, limit)
 	return false
 }

@@ -30,7 +30,8 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 	if cl.session != nil {
 		cl.conclude()
 	}
-	if op := cl.req.Op; (op == wire.OpScan || op == wire.OpBackup || op == wire.OpWatch) && err == nil && cl.coversPartition() {
+	op := cl.req.Op
+	if (op == wire.OpScan || op == wire.OpBackup || op == wire.OpWatch) && err == nil && cl.coversPartition() {
 		return c.learnPartitions(ctx, cl, deadline)
 	}
 	return err
@@ -86,7 +87,9 @@ func (c *Client) launch(ctx context.Context, cl *call) *conn {
 
 // send submits the call. If that is not possible, it returns false, and the call holds the outcome.
 func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
-	cl.node, cl.via, cl.hint = cn.link.node.address, cn, nil
+	cl.node = cn.link.node.address
+	cl.via = cn
+	cl.hint = nil
 	if !cn.check(cl) {
 		return false
 	}
@@ -159,7 +162,8 @@ func (cl *call) witness(seen *tokens) {
 	if told && cl.renews != 0 {
 		seen.renewed(cl)
 	}
-	if cl.try.Status == wire.OK && cl.partition >= 0 && (cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch) {
+	if cl.try.Status == wire.OK && cl.partition >= 0 &&
+		(cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch) {
 		cl.try.Status = sharedRefusal(cl.dst)
 	}
 }
@@ -179,8 +183,9 @@ func (cl *call) fillReceipt() {
 		cl.receipt.Index = r.Index
 	}
 	if r.Flags&wire.ReplyTiming != 0 {
-		cl.receipt.Queue, cl.receipt.Apply, cl.receipt.Sync =
-			time.Duration(r.QueueNs), time.Duration(r.ApplyNs), time.Duration(r.SyncNs)
+		cl.receipt.Queue = time.Duration(r.QueueNs)
+		cl.receipt.Apply = time.Duration(r.ApplyNs)
+		cl.receipt.Sync = time.Duration(r.SyncNs)
 	}
 }
 
@@ -191,7 +196,9 @@ func (c *Client) failure(cl *call, cause error) error {
 	case retry.Untried:
 		e.Status = Status(wire.Unavailable)
 	case retry.Replied:
-		e.Status, e.Message, e.RetryAfter = Status(cl.try.Status), cl.text, cl.retryAfter()
+		e.Status = Status(cl.try.Status)
+		e.Message = cl.text
+		e.RetryAfter = cl.retryAfter()
 		if cl.try.Status < wire.InvalidArgument {
 			e.Version = cl.version
 		}
@@ -216,7 +223,9 @@ func (c *Client) failure(cl *call, cause error) error {
 // it also sets the status to unknown outcome.
 func (c *Client) located(cl *call, e *Error) error {
 	located := *e
-	located.Op, located.Key, located.Node = cl.opName(), cl.errorKey(), cl.node
+	located.Op = cl.opName()
+	located.Key = cl.errorKey()
+	located.Node = cl.node
 	if cl.uncertain() || located.Status.class() == Status(wire.UnknownOutcome) {
 		located.makeUnknown()
 	}

@@ -6,15 +6,16 @@
 //	version, err := c.Put(ctx, "greeting", []byte("hello"), client.WithTTL(time.Hour))
 //	value, err := c.Get(ctx, "greeting")
 //
-// Use one Client for the whole program. All goroutines share its few connections, and the client sends
-// their requests together automatically. For high throughput, use many goroutines, Gather or a Batch; there is no
-// explicit pipeline.
+// Use one Client for the whole program. All goroutines share its few connections, and the client
+// sends their requests together automatically. For high throughput, use many goroutines, Gather or
+// a Batch; there is no explicit pipeline.
 //
 // docs/go-client.md introduces the client with examples, and compares it with others.
 //
 // # Data types and transactions
 //
-// Put and Get are for plain values. Hash, List, Set, SortedSet and Stream return a handle with the methods of that type:
+// Put and Get are for plain values. Hash, List, Set, SortedSet and Stream return a handle with the
+// methods of that type:
 //
 //	name, err := c.Hash("user:1").Get(ctx, "name")
 //

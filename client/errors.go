@@ -141,7 +141,9 @@ func (e *Error) makeUnknown() {
 	if e.Status != Status(wire.UnknownOutcome) {
 		e.Message = ""
 	}
-	e.Status, e.Message, e.RetryAfter = Status(wire.UnknownOutcome), wire.UnknownText(e.Message), 0
+	e.Status = Status(wire.UnknownOutcome)
+	e.Message = wire.UnknownText(e.Message)
+	e.RetryAfter = 0
 	if _, refusal := errors.AsType[*Error](e.Cause); refusal {
 		e.Cause = nil
 	}

@@ -35,9 +35,12 @@ func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Dura
 	return time.Duration(min(meta.RemainingMs, longest)) * time.Millisecond, nil
 }
 
-// Expire sets the time to live of key to ttl and returns the entry's new version. It returns ErrNotFound if there is no entry. Options:
-// IfNoExpiry, IfExpiry, IfLater, IfEarlier (ErrConditionFailed if the condition is not met), and the options of every write.
-func (c *Client) Expire(ctx context.Context, key string, ttl time.Duration, opts ...Option) (version uint64, err error) {
+// Expire sets the time to live of key to ttl and returns the entry's new version. It returns
+// ErrNotFound if there is no entry. Options: IfNoExpiry, IfExpiry, IfLater, IfEarlier
+// (ErrConditionFailed if the condition is not met), and the options of every write.
+func (c *Client) Expire(
+	ctx context.Context, key string, ttl time.Duration, opts ...Option,
+) (version uint64, err error) {
 	return c.expire(ctx, key, WithTTL(ttl), opts)
 }
 
@@ -63,9 +66,12 @@ func (c *Client) expire(ctx context.Context, key string, when Option, opts []Opt
 	return cl.version, nil
 }
 
-// GetAndExpire returns the value of key and sets its time to live to ttl, in one step. Use it for sessions that live as long as they are used. version is
-// the new one, so that CompareAndPut can save a change of the value. It returns ErrNotFound if there is no entry. Options: those of every write.
-func (c *Client) GetAndExpire(ctx context.Context, key string, ttl time.Duration, opts ...Option) (value []byte, version uint64, err error) {
+// GetAndExpire returns the value of key and sets its time to live to ttl, in one step. Use it for
+// sessions that live as long as they are used. version is the new one, so that CompareAndPut can
+// save a change of the value. It returns ErrNotFound if there is no entry. Options: those of every write.
+func (c *Client) GetAndExpire(
+	ctx context.Context, key string, ttl time.Duration, opts ...Option,
+) (value []byte, version uint64, err error) {
 	cl := c.begin(wire.OpCommand, key)
 	defer c.release(cl)
 	if err := cl.apply(opts, writeOptions); err != nil {
@@ -82,7 +88,8 @@ func (c *Client) GetAndExpire(ctx context.Context, key string, ttl time.Duration
 	return value, cl.version, nil
 }
 
-// Persist removes the expiry of key, so that it never expires, and returns the entry's version. It returns ErrNotFound if there is no entry.
+// Persist removes the expiry of key, so that it never expires, and returns the entry's version. It
+// returns ErrNotFound if there is no entry.
 func (c *Client) Persist(ctx context.Context, key string, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPersist, key)
 	defer c.release(cl)

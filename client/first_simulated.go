@@ -2,7 +2,8 @@
 
 package client
 
-// first lets a scenario of internal/verify/world choose the node for the first attempt of a call, as an outdated topology would.
+// first lets a scenario of internal/verify/world choose the node for the first attempt of a call,
+// as an outdated topology would.
 func (c *Client) first(routed *node) *node {
 	if o, ok := c.opts.Observer.(interface{ FirstAddress() string }); ok {
 		for _, n := range *c.all.Load() {

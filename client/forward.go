@@ -27,14 +27,17 @@ const AnyPartition = -1
 // the request. Ignore the id in reply. If no node answered, Forward returns an *Error. ErrUnknownOutcome
 // means that req may have been executed.
 func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
-	if req.Op == wire.OpScan && c.lookFor(ctx, partition) && ctx.Err() == nil { // the cursor is behind the last partition
+	if req.Op == wire.OpScan && c.lookFor(ctx, partition) && ctx.Err() == nil {
+		// the cursor is behind the last partition
 		*reply = wire.Response{Status: wire.OK, Body: wire.BeginScanPage(nil)}
 		wire.FinishScanPage(reply.Body, 0, 0, 0)
 		return nil
 	}
 	cl := c.begin(req.Op, "")
 	defer c.release(cl)
-	cl.raw, cl.value, cl.partition = true, req.Body, partition
+	cl.raw = true
+	cl.value = req.Body
+	cl.partition = partition
 	cl.req = *req
 	cl.req.Body = nil
 	cl.req.Flags &^= wire.FlagDeadline | wire.FlagEpoch
@@ -51,14 +54,16 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 	reply.Flags &^= wire.ReplyLeader | wire.ReplyEpoch // meant for this client, not for the proxy's clients
 	reply.Leader, reply.Epoch = nil, 0
 	reply.Status, reply.Version = cl.try.Status, cl.version
-	if reply.Body = cl.dst; cl.try.Status >= wire.InvalidArgument {
+	reply.Body = cl.dst
+	if cl.try.Status >= wire.InvalidArgument {
 		reply.Body = []byte(cl.text)
 	}
 	return nil
 }
 
-// ForwardToAll sends the operation and the body of req to every node that is not known to be down. It returns the body of each successful reply that
-// arrives within a second, or an error if there is none. Like Forward, it is for proxies of this module.
+// ForwardToAll sends the operation and the body of req to every node that is not known to be down.
+// It returns the body of each successful reply that arrives within a second, or an error if there
+// is none. Like Forward, it is for proxies of this module.
 func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, publishPatience)
 	defer cancel()

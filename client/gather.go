@@ -8,14 +8,16 @@ import (
 // gatherers is the maximum number of calls that Gather makes at the same time.
 const gatherers = 128
 
-// Gather calls fn for each item, many at the same time, and returns the results in the order of the items. The client sends the requests of all
-// goroutines together, so this is its pipeline, for calls of every kind:
+// Gather calls fn for each item, many at the same time, and returns the results in the order of the
+// items. The client sends the requests of all goroutines together, so this is its pipeline, for
+// calls of every kind:
 //
 //	users, err := client.Gather(ctx, ids, func(ctx context.Context, id string) (map[string]string, error) {
 //		return c.Hash("user:" + id).All(ctx)
 //	})
 //
-// It returns when all calls have ended. If some have failed, it returns the first error in the order of the items, and the results of the others.
+// It returns when all calls have ended. If some have failed, it returns the first error in the
+// order of the items, and the results of the others.
 func Gather[I, R any](ctx context.Context, items []I, fn func(ctx context.Context, item I) (R, error)) ([]R, error) {
 	results, errs := make([]R, len(items)), make([]error, len(items))
 	next := make(chan int)

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Hash is a map of fields and their values under one key. It is a value without state: create one where you need it.
+// Hash is a map of fields and their values under one key. It is a value without state: create one
+// where you need it.
 //
 //	err := c.Hash("user:1").Set(ctx, "name", "Ann")
 //	name, err := c.Hash("user:1").Get(ctx, "name")
@@ -16,8 +17,8 @@ type Hash struct{ HashReader }
 // HashReader has the methods of a Hash that change nothing.
 type HashReader struct{ v collection }
 
-// Hash returns the hash with this key, which need not exist yet. opts apply to each call on it: WithConsistency, WithMaxStaleness to reads, and
-// WithDurability, WithAcks to writes.
+// Hash returns the hash with this key, which need not exist yet. opts apply to each call on it:
+// WithConsistency, WithMaxStaleness to reads, and WithDurability, WithAcks to writes.
 func (c *Client) Hash(key string, opts ...Option) Hash {
 	return Hash{HashReader{collection{c: c, key: key, opts: opts}}}
 }
@@ -76,12 +77,14 @@ func (h Hash) SetIfAbsent(ctx context.Context, field, value string) (bool, error
 	return write(ctx, &h.v, asBool, "HSETNX", h.v.key, field, value)
 }
 
-// Delete removes fields and returns how many of them existed. Without its last field, the key does not exist any more.
+// Delete removes fields and returns how many of them existed. Without its last field, the key does
+// not exist any more.
 func (h Hash) Delete(ctx context.Context, fields ...string) (int64, error) {
 	return write(ctx, &h.v, asInt, with(fields, "HDEL", h.v.key)...)
 }
 
-// Increment adds delta to the decimal integer in a field, and returns the sum. If the field does not exist, it starts at 0.
+// Increment adds delta to the decimal integer in a field, and returns the sum. If the field does
+// not exist, it starts at 0.
 func (h Hash) Increment(ctx context.Context, field string, delta int64) (int64, error) {
 	return write(ctx, &h.v, asInt, "HINCRBY", h.v.key, field, text(delta))
 }

@@ -2,7 +2,8 @@ package client
 
 import "context"
 
-// List is a list of strings under one key. Its left end is its beginning. Places count from 0; -1 is the last one.
+// List is a list of strings under one key. Its left end is its beginning. Places count from 0; -1
+// is the last one.
 //
 //	_, err := c.List("jobs").PushRight(ctx, "a", "b")
 //	job, err := c.List("jobs").PopLeft(ctx, client.WithWait())
@@ -41,8 +42,9 @@ func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) 
 	return write(ctx, &l.v, asInt, with(elements, "RPUSH", l.v.key)...)
 }
 
-// PopLeft removes the first element and returns it, or ErrNotFound if there is none. With the option WithWait it waits for one until ctx
-// ends. No element is lost if the wait is cancelled. After ErrUnknownOutcome, one may have been removed.
+// PopLeft removes the first element and returns it, or ErrNotFound if there is none. With the
+// option WithWait it waits for one until ctx ends. No element is lost if the wait is cancelled.
+// After ErrUnknownOutcome, one may have been removed.
 func (l List) PopLeft(ctx context.Context, opts ...Option) (string, error) {
 	return take(ctx, &l.v, opts, 0, asText, []string{"LPOP", l.v.key}, []string{"BLPOP", l.v.key, "0"})
 }
@@ -52,10 +54,12 @@ func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
 	return take(ctx, &l.v, opts, 0, asText, []string{"RPOP", l.v.key}, []string{"BRPOP", l.v.key, "0"})
 }
 
-// PopLeftTo removes the first element, adds it at the right end of another list, and returns it. So a job stays in a list while somebody works
-// on it, and is not lost if that process dies. In a cluster, both keys must be in one partition, which a common {tag} ensures. Option: WithWait.
+// PopLeftTo removes the first element, adds it at the right end of another list, and returns it. So
+// a job stays in a list while somebody works on it, and is not lost if that process dies. In a
+// cluster, both keys must be in one partition, which a common {tag} ensures. Option: WithWait.
 func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (string, error) {
-	return take(ctx, &l.v, opts, 0, asText, []string{"LMOVE", l.v.key, other, "LEFT", "RIGHT"}, []string{"BLMOVE", l.v.key, other, "LEFT", "RIGHT", "0"})
+	return take(ctx, &l.v, opts, 0, asText, []string{"LMOVE", l.v.key, other, "LEFT", "RIGHT"},
+		[]string{"BLMOVE", l.v.key, other, "LEFT", "RIGHT", "0"})
 }
 
 // SetAt replaces the element at a place.

@@ -10,10 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Counts, scans, backups and watches of a prefix visit all partitions. If one of them was just split, it no longer shows the keys of the new partition, which only its own
-// replicas know of yet. So the client asks the node that has answered for its topology, before it relies on the number of partitions.
+// Counts, scans, backups and watches of a prefix visit all partitions. If one of them was just
+// split, it no longer shows the keys of the new partition, which only its own replicas know of yet.
+// So the client asks the node that has answered for its topology, before it relies on the number of
+// partitions.
 
-// coversPartition reports whether the successful call is the last page of a partition, or the beginning of its backup or of a watch of a prefix.
+// coversPartition reports whether the successful call is the last page of a partition, or the
+// beginning of its backup or of a watch of a prefix.
 func (cl *call) coversPartition() bool {
 	switch cl.req.Op {
 	case wire.OpScan:
@@ -30,10 +33,12 @@ func (cl *call) coversPartition() bool {
 
 var errNoTopology = errors.New("the node has not sent its topology")
 
-// learnPartitions follows a call that covers a partition. Without the node's topology the reply counts as lost, and the call is repeated once.
+// learnPartitions follows a call that covers a partition. Without the node's topology the reply
+// counts as lost, and the call is repeated once.
 func (c *Client) learnPartitions(ctx context.Context, cl *call, deadline time.Time) error {
 	for repeated := false; c.routes.Load() != nil && !c.askOn(ctx, cl.via); repeated = true {
-		if cl.try.Outcome, cl.cause = retry.LostSent, errNoTopology; repeated {
+		cl.try.Outcome, cl.cause = retry.LostSent, errNoTopology
+		if repeated {
 			return c.failure(cl, nil)
 		}
 		if err := c.goOn(ctx, cl, deadline); err != nil {
@@ -41,20 +46,23 @@ func (c *Client) learnPartitions(ctx context.Context, cl *call, deadline time.Ti
 		}
 	}
 	var page wire.ScanPage
-	if cl.req.Op != wire.OpScan || cl.partition < 0 || page.Decode(cl.req.OpFlags, cl.dst) != nil || page.NextCursor != 0 {
+	if cl.req.Op != wire.OpScan || cl.partition < 0 ||
+		page.Decode(cl.req.OpFlags, cl.dst) != nil || page.NextCursor != 0 {
 		return nil
 	}
 	if cl.raw {
 		c.lookFor(ctx, cl.partition+1)
 	}
-	if r := c.routes.Load(); r != nil && cl.partition+1 < len(r.parts) { // this node does not know the next partition yet
+	if r := c.routes.Load(); r != nil && cl.partition+1 < len(r.parts) {
+		// this node does not know the next partition yet
 		wire.FinishScanPage(cl.dst, 0, uint64(cl.partition+1)<<cursorBits, page.Len())
 	}
 	return nil
 }
 
-// lookFor asks all reachable nodes for their topology if the client does not know a partition, and reports whether the partition is still missing. A proxy
-// needs that before it ends a scan: the earlier pages may have come through another proxy, which alone has heard of a split.
+// lookFor asks all reachable nodes for their topology if the client does not know a partition, and
+// reports whether the partition is still missing. A proxy needs that before it ends a scan: the
+// earlier pages may have come through another proxy, which alone has heard of a split.
 func (c *Client) lookFor(ctx context.Context, partition int) (missing bool) {
 	unknown := func() bool {
 		r := c.routes.Load()

@@ -243,7 +243,12 @@ func (l *link) run() {
 		} else {
 			l.publish(cn, nil)
 			l.serve(cn)
-			l.publish(nil, &Error{Op: "CONNECTION", Node: l.node.address, Status: Status(wire.Unavailable), Cause: cn.cause()})
+			l.publish(nil, &Error{
+				Op:     "CONNECTION",
+				Node:   l.node.address,
+				Status: Status(wire.Unavailable),
+				Cause:  cn.cause(),
+			})
 			if cn.reads.Load() > 0 {
 				pause.Reset() // the connection was useful
 			}
@@ -317,7 +322,9 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 		ours.Features &^= wire.FeatureSessions
 	}
 	if opts.Username != "" || opts.Password != "" {
-		ours.Auth, ours.Username, ours.Password = wire.AuthPassword, opts.Username, opts.Password
+		ours.Auth = wire.AuthPassword
+		ours.Username = opts.Username
+		ours.Password = opts.Password
 	}
 	if _, err := nc.Write(ours.Append(nil)); err != nil {
 		return hello, nil, l.dialError(wire.Unavailable, fmt.Errorf("sending the handshake: %w", err))
@@ -355,10 +362,12 @@ func (l *link) judge(h *wire.ServerHello) error {
 			RetryAfter: time.Duration(h.RetryAfterMs) * time.Millisecond}
 	}
 	if h.Version != wire.Version1 {
-		return l.dialError(wire.UnsupportedVersion, fmt.Errorf("the server chose version %d, which was not offered", h.Version))
+		return l.dialError(wire.UnsupportedVersion,
+			fmt.Errorf("the server chose version %d, which was not offered", h.Version))
 	}
 	if h.Limits.MaxFrame < minMaxFrame {
-		return l.dialError(wire.ProtocolError, fmt.Errorf("the server's frame limit of %d bytes is too small", h.Limits.MaxFrame))
+		return l.dialError(wire.ProtocolError,
+			fmt.Errorf("the server's frame limit of %d bytes is too small", h.Limits.MaxFrame))
 	}
 	if err := l.node.client.joinCluster(l.node, h.ClusterID); err != nil {
 		return l.dialError(wire.InvalidArgument, err)

@@ -74,7 +74,8 @@ func (o Options) withDefaults() (Options, error) {
 		o.Connections = 1
 	}
 	if o.Connections < 0 || o.Connections > maxConnections {
-		return o, fmt.Errorf("vegadb: Options.Connections is %d: it must lie between 1 and %d", o.Connections, maxConnections)
+		return o, fmt.Errorf("vegadb: Options.Connections is %d: it must lie between 1 and %d",
+			o.Connections, maxConnections)
 	}
 	if o.Timeout == 0 {
 		o.Timeout = defaultTimeout
@@ -124,8 +125,9 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	return c, nil
 }
 
-// nextSeedAfter is how long an address may be silent before Open also tries the next one. A machine that is switched off refuses
-// nothing, and would use up the caller's time. The method is that of RFC 8305, section 5.
+// nextSeedAfter is how long an address may be silent before Open also tries the next one. A machine
+// that is switched off refuses nothing, and would use up the caller's time. The method is that of
+// RFC 8305, section 5.
 const nextSeedAfter = time.Second
 
 // connectSeeds starts the seeds one after another, and returns the index of the first that has a connection.

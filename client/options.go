@@ -133,7 +133,8 @@ const (
 func (k optionKind) String() string {
 	names := [...]string{"WithTTL", "WithExpireAt", "KeepTTL", "IfAbsent", "IfPresent", "IfVersion",
 		"WithConsistency", "WithMaxStaleness", "WithDurability", "WithAcks", "WithReceipt", "WithPrefix",
-		"WithKeysOnly", "WithAllTypes", "WithoutLargeValues", "WithPageSize", "WithWait", "IfNoExpiry", "IfExpiry", "IfLater", "IfEarlier", "WithPrevious", "WithNode", "WithDatabase", "After"}
+		"WithKeysOnly", "WithAllTypes", "WithoutLargeValues", "WithPageSize", "WithWait", "IfNoExpiry",
+		"IfExpiry", "IfLater", "IfEarlier", "WithPrevious", "WithNode", "WithDatabase", "After"}
 	for i, name := range names {
 		if k == 1<<i {
 			return name
@@ -206,11 +207,13 @@ func WithPrefix(prefix string) Option { return Option{kind: optPrefix, text: pre
 // WithKeysOnly lets Scan return keys without values, versions and expiries.
 func WithKeysOnly() Option { return Option{kind: optKeysOnly} }
 
-// WithAllTypes lets Scan return hashes, lists and values of other types too: Entry.Typed is then set. Without it, Scan ends with ErrWrongType at such a value.
+// WithAllTypes lets Scan return hashes, lists and values of other types too: Entry.Typed is then
+// set. Without it, Scan ends with ErrWrongType at such a value.
 func WithAllTypes() Option { return Option{kind: optAllTypes} }
 
-// WithoutLargeValues lets a Scan with WithAllTypes return an empty Value for a collection above 64 MiB or about a million elements. Read it in pieces, for
-// example with HSCAN. Without this option, Scan ends with ErrTooLarge at a value that does not fit into a frame.
+// WithoutLargeValues lets a Scan with WithAllTypes return an empty Value for a collection above
+// 64 MiB or about a million elements. Read it in pieces, for example with HSCAN. Without this
+// option, Scan ends with ErrTooLarge at a value that does not fit into a frame.
 func WithoutLargeValues() Option { return Option{kind: optNoLarge} }
 
 // WithPageSize sets how many entries Scan fetches per request. Default 1,000.
@@ -218,15 +221,16 @@ func WithPageSize(entries int) Option {
 	return Option{kind: optPageSize, n: uint64(max(entries, 0))}
 }
 
-// WithWait lets Snapshot return only when the snapshot is complete. It lets methods such as List.PopLeft and Group.Read wait until there is an element.
+// WithWait lets Snapshot return only when the snapshot is complete. It lets methods such as
+// List.PopLeft and Group.Read wait until there is an element.
 func WithWait() Option { return Option{kind: optWait} }
 
 // WithNode sends the request to one node of the cluster, given by its id or by its address in the topology.
 // It applies to Stats, Ping, Snapshot and Admin.
 func WithNode(node string) Option { return Option{kind: optNode, text: node} }
 
-// WithDatabase limits Count and Flush to one of the 16 databases that Redis clients choose with SELECT. The other calls
-// use database 0; docs/protocol.md says how the keys of the others are stored.
+// WithDatabase limits Count and Flush to one of the 16 databases that Redis clients choose with
+// SELECT. The other calls use database 0; docs/protocol.md says how the keys of the others are stored.
 func WithDatabase(n int) Option { return Option{kind: optDatabase, n: uint64(n)} }
 
 // Receipt holds details about how a call was executed. If several nodes took part, it describes one of

@@ -15,11 +15,12 @@ import (
 // publishPatience is how long Publish waits for a node that does not answer.
 const publishPatience = time.Second
 
-// Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and PSUBSCRIBE in the Redis protocol), whichever
-// node they are connected to. It returns how many clients that were.
+// Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
+// PSUBSCRIBE in the Redis protocol), whichever node they are connected to. It returns how many
+// clients that were.
 //
-// Each client gets the message at most once. Clients of a node that does not answer do not get it; if no node answers, Publish
-// returns an error.
+// Each client gets the message at most once. Clients of a node that does not answer do not get it;
+// if no node answers, Publish returns an error.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
 	return c.publish(ctx, 0, channel, message)
 }
@@ -29,12 +30,15 @@ func (c *Client) PublishSharded(ctx context.Context, channel string, message []b
 	return c.publish(ctx, wire.PublishShard, channel, message)
 }
 
-func (c *Client) publish(ctx context.Context, flags uint8, channel string, message []byte) (receivers int64, err error) {
+func (c *Client) publish(
+	ctx context.Context, flags uint8, channel string, message []byte,
+) (receivers int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, publishPatience)
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
 	errs := c.together(ctx, calls)
-	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) && timeutil.Sleep(ctx, 50*time.Millisecond) {
+	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) &&
+		timeutil.Sleep(ctx, 50*time.Millisecond) {
 		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
 	}
 	answered := false
@@ -61,15 +65,19 @@ func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body [
 	awaitConnections(ctx, nodes)
 	for _, n := range nodes {
 		cl := c.begin(op, "")
-		cl.req.OpFlags, cl.value, cl.raw, cl.target, cl.fixed = flags, body, true, n, n != nil
+		cl.req.OpFlags = flags
+		cl.value = body
+		cl.raw = true
+		cl.target = n
+		cl.fixed = n != nil
 		cl.dst = cl.scratch[:0]
 		calls = append(calls, cl)
 	}
 	return calls
 }
 
-// awaitConnections waits a moment for the nodes to which the client is connecting for the first time. A call to all nodes is not repeated, so it would
-// leave them out.
+// awaitConnections waits a moment for the nodes to which the client is connecting for the first
+// time. A call to all nodes is not repeated, so it would leave them out.
 func awaitConnections(ctx context.Context, nodes []*node) {
 	missing := func(n *node) bool { return n != nil && !n.reachable() }
 	if !slices.ContainsFunc(nodes, missing) {

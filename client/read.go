@@ -112,7 +112,8 @@ func (r *reader) settle(count int) error {
 	cn.mu.Lock()
 	for i, frame := range r.frames[:count] {
 		var err error
-		if r.calls[i], err = r.claim(frame); err != nil {
+		r.calls[i], err = r.claim(frame)
+		if err != nil {
 			failed, count = err, i
 			break
 		}
@@ -180,7 +181,8 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		return nil, nil
 	}
 	cl.state = callSettled
-	if s := cl.session; s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
+	s := cl.session
+	if s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
 		s.Settle(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {

@@ -6,7 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// innerStatus looks into the body of a reply with the status OK, for refusals that the retry policy has to know of. It returns OK if there is none.
+// innerStatus looks into the body of a reply with the status OK, for refusals that the retry policy
+// has to know of. It returns OK if there is none.
 func (cl *call) innerStatus() wire.Status {
 	switch {
 	case cl.req.Op == wire.OpWriteBatch:
@@ -21,7 +22,8 @@ func (cl *call) innerStatus() wire.Status {
 	return wire.OK
 }
 
-// refusedForNow reports whether a RESP reply is an error that depends on the state of the server, and not on the data.
+// refusedForNow reports whether a RESP reply is an error that depends on the state of the server,
+// and not on the data.
 func refusedForNow(reply []byte) bool {
 	code, _, _ := bytes.Cut(reply, []byte(" "))
 	return string(code) == "-BUSY" || string(code) == "-TRYAGAIN" || string(code) == "-OOM"
@@ -36,7 +38,9 @@ func (cl *call) batchStatus() wire.Status {
 		return wire.OK
 	}
 	var item wire.ItemResult
-	all, expired, busy := items.Len(), 0, 0
+	all := items.Len()
+	expired := 0
+	busy := 0
 	for range all {
 		if _, err := items.Next(&item); err != nil {
 			return wire.OK // the caller reports it
@@ -63,7 +67,9 @@ func (cl *call) batchStatus() wire.Status {
 	return wire.OK
 }
 
-// refusesConnections reports whether a server has answered the handshake with a RESP error that will pass. It sends these before it knows the protocol.
+// refusesConnections reports whether a server has answered the handshake with a RESP error that
+// will pass. It sends these before it knows the protocol.
 func refusesConnections(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) || bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
+	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
+		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
 }

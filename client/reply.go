@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// reply reads the reply of a Redis command, in RESP version 2. After the first error it returns only zero values, so that a
-// function can read a whole reply and check err at the end.
+// reply reads the reply of a Redis command, in RESP version 2. After the first error it returns
+// only zero values, so that a function can read a whole reply and check err at the end.
 type reply struct {
 	rest []byte
 	err  *Error // the command's own error, or that of a malformed reply
@@ -32,7 +32,10 @@ func (r *reply) next() resp.Reply {
 
 func (r *reply) malformed() {
 	if r.err == nil {
-		r.err = &Error{Status: Status(wire.ProtocolError), Message: "the reply has another form than that of this command"}
+		r.err = &Error{
+			Status:  Status(wire.ProtocolError),
+			Message: "the reply has another form than that of this command",
+		}
 	}
 }
 

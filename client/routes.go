@@ -43,7 +43,9 @@ func (c *Client) route(cl *call) *node {
 		return c.pick()
 	}
 	if cl.partition == unplaced || cl.placed && cl.slots != r.slots {
-		cl.partition, cl.slots, cl.placed = r.place(cl), r.slots, true
+		cl.partition = r.place(cl)
+		cl.slots = r.slots
+		cl.placed = true
 	}
 	if cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads && !cl.raw {
 		if seen := c.seen.Load(); seen != nil {
@@ -105,7 +107,8 @@ func (c *Client) learn(encoded []byte, from *conn) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || len(t.Nodes) == 0 || len(t.Partitions) == 0 || t.ClusterID != c.clusterID || c.hasNewer(t, from) || c.knows(encoded) {
+	if c.closed || len(t.Nodes) == 0 || len(t.Partitions) == 0 ||
+		t.ClusterID != c.clusterID || c.hasNewer(t, from) || c.knows(encoded) {
 		return true
 	}
 	slots, err := ring.FromFirsts(len(t.Partitions), t.Firsts)
@@ -120,8 +123,8 @@ func (c *Client) learn(encoded []byte, from *conn) bool {
 	return true
 }
 
-// hasNewer reports whether the client's topology is newer than t. The replicas of a partition know of its split before the epoch changes, so the number of
-// partitions counts first. Needs mu.
+// hasNewer reports whether the client's topology is newer than t. The replicas of a partition know
+// of its split before the epoch changes, so the number of partitions counts first. Needs mu.
 func (c *Client) hasNewer(t *wire.Topology, from *conn) bool {
 	switch {
 	case c.topology == nil:
@@ -143,7 +146,8 @@ func (c *Client) adopt(t *wire.Topology, slots *ring.Table, from *conn) {
 	if isLone(t, from) {
 		if old != nil { // it has been a cluster before
 			for _, n := range *c.all.Load() {
-				if n.named = false; !n.seed {
+				n.named = false
+				if !n.seed {
 					n.retire()
 				}
 			}
@@ -203,11 +207,16 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old 
 	for _, n := range *c.all.Load() {
 		n.named = false
 	}
-	r := &routes{nodes: make([]*node, len(t.Nodes)), parts: make([]retry.Partition[node], len(t.Partitions)), slots: slots}
+	r := &routes{
+		nodes: make([]*node, len(t.Nodes)),
+		parts: make([]retry.Partition[node], len(t.Partitions)),
+		slots: slots,
+	}
 	inZone := make([]bool, len(t.Nodes))
 	for i := range t.Nodes {
 		inZone[i] = c.opts.Zone != "" && t.Nodes[i].Zone == c.opts.Zone
-		if r.nodes[i] = c.nodeOf(&t.Nodes[i], from); r.nodes[i] != nil {
+		r.nodes[i] = c.nodeOf(&t.Nodes[i], from)
+		if r.nodes[i] != nil {
 			r.nodes[i].named = true
 			r.nodes[i].startLocked()
 		}

@@ -46,7 +46,13 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 				if !ok {
 					break
 				}
-				entry := Entry{Key: string(e.Key), Value: e.Value, Version: e.Version, ExpiresAt: expiryTime(e.ExpireAt), Typed: e.Typed}
+				entry := Entry{
+					Key:       string(e.Key),
+					Value:     e.Value,
+					Version:   e.Version,
+					ExpiresAt: expiryTime(e.ExpireAt),
+					Typed:     e.Typed,
+				}
 				if !yield(entry, nil) {
 					return
 				}
@@ -91,7 +97,9 @@ func (c *Client) scanPage(ctx context.Context, at *scanPosition, opts []Option) 
 	}
 }
 
-func (c *Client) scanPageOnce(ctx context.Context, at *scanPosition, opts []Option) (page wire.ScanPage, lost bool, err error) {
+func (c *Client) scanPageOnce(
+	ctx context.Context, at *scanPosition, opts []Option,
+) (page wire.ScanPage, lost bool, err error) {
 	cl := c.begin(wire.OpScan, "")
 	defer c.release(cl)
 	cl.cursor, cl.limit = at.cursor, defaultPageSize

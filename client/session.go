@@ -114,7 +114,8 @@ func (cn *conn) owe(cp copyOf, d *debt) {
 // enlists reports whether the call is a write that may use a session.
 func (cl *call) enlists() bool {
 	op := cl.req.Op
-	return cl.req.Flags&wire.FlagSession == 0 && !cl.early() && (op >= 32 && op < 64 || op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0)
+	return cl.req.Flags&wire.FlagSession == 0 && !cl.early() &&
+		(op >= 32 && op < 64 || op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0)
 }
 
 // early reports whether the call is a Put that only the leader must acknowledge. Such a write may be lost

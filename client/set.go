@@ -11,7 +11,8 @@ type Set struct{ SetReader }
 // SetReader has the methods of a Set that change nothing.
 type SetReader struct{ v collection }
 
-// Set returns the set with this key, which need not exist yet. Options: see Hash. To store a plain value, use Put.
+// Set returns the set with this key, which need not exist yet. Options: see Hash. To store a plain
+// value, use Put.
 func (c *Client) Set(key string, opts ...Option) Set {
 	return Set{SetReader{collection{c: c, key: key, opts: opts}}}
 }
@@ -36,8 +37,8 @@ func (s SetReader) Random(ctx context.Context, n int64) ([]string, error) {
 	return read(ctx, &s.v, asTexts, "SRANDMEMBER", s.v.key, text(max(n, 0)))
 }
 
-// Union returns the members of this set and of the sets at other keys. In a cluster, all keys must be in one partition, which a common {tag}
-// ensures. The same is true for Intersection and Difference.
+// Union returns the members of this set and of the sets at other keys. In a cluster, all keys must
+// be in one partition, which a common {tag} ensures. The same is true for Intersection and Difference.
 func (s SetReader) Union(ctx context.Context, others ...string) ([]string, error) {
 	return read(ctx, &s.v, asTexts, append([]string{"SUNION", s.v.key}, others...)...)
 }

@@ -6,11 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// sharedContext watches a context that many calls on a connection have in common, such as that of a pool of workers.
+// sharedContext watches a context that many calls on a connection have in common, such as that of a
+// pool of workers.
 //
-// A call usually waits in a select, for its reply and for the end of its context. Each select locks the context's channel
-// twice, and with a thousand callers that takes a seventh of the client's time. A call with the shared context waits only for
-// its reply. If the context ends, the connection settles all of these calls.
+// A call usually waits in a select, for its reply and for the end of its context. Each select locks
+// the context's channel twice, and with a thousand callers that takes a seventh of the client's
+// time. A call with the shared context waits only for its reply. If the context ends, the
+// connection settles all of these calls.
 //
 // The fields are guarded by the connection's mu. Contexts are compared by their Done channel.
 type sharedContext struct {
@@ -19,10 +21,12 @@ type sharedContext struct {
 	stop   func() bool     // ends the watch; nil: no context is watched
 }
 
-// sharedAfter is the number of calls in a row after which their context counts as shared. To watch it costs as much as a few selects.
+// sharedAfter is the number of calls in a row after which their context counts as shared. To watch
+// it costs as much as a few selects.
 const sharedAfter = 32
 
-// covers reports whether the connection settles a call with this context when the context ends. ended is ctx.Done(). Needs mu.
+// covers reports whether the connection settles a call with this context when the context ends.
+// ended is ctx.Done(). Needs mu.
 func (cn *conn) covers(ctx context.Context, ended <-chan struct{}) bool {
 	s := &cn.shared
 	switch {
@@ -33,7 +37,8 @@ func (cn *conn) covers(ctx context.Context, ended <-chan struct{}) bool {
 	case ended != s.ended:
 		s.ended, s.streak = ended, 0
 	}
-	if s.streak++; s.streak < sharedAfter {
+	s.streak++
+	if s.streak < sharedAfter {
 		return false
 	}
 	s.stop = context.AfterFunc(ctx, func() { cn.cancelShared(ended, ctx.Err()) })

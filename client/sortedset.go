@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// SortedSet is a set of strings under one key that are sorted by a score. Members with the same score are sorted by their bytes. Ranks
-// count from 0, which is the lowest score; -1 is the highest.
+// SortedSet is a set of strings under one key that are sorted by a score. Members with the same
+// score are sorted by their bytes. Ranks count from 0, which is the lowest score; -1 is the highest.
 //
 //	err := c.SortedSet("scores").Add(ctx, "ann", 120)
 //	top, err := c.SortedSet("scores").Highest(ctx, 10)
@@ -64,10 +64,11 @@ func (s SortedSetReader) Highest(ctx context.Context, n int64) ([]Scored, error)
 	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, "0", text(n-1), "REV", "WITHSCORES")
 }
 
-// Between returns up to limit members with scores from low to high, both included, with the lowest score first. math.Inf is "no limit" for
-// a score, and a negative limit for the number.
+// Between returns up to limit members with scores from low to high, both included, with the lowest
+// score first. math.Inf is "no limit" for a score, and a negative limit for the number.
 func (s SortedSetReader) Between(ctx context.Context, low, high float64, limit int64) ([]Scored, error) {
-	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, number(low), number(high), "BYSCORE", "LIMIT", "0", text(limit), "WITHSCORES")
+	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, number(low),
+		number(high), "BYSCORE", "LIMIT", "0", text(limit), "WITHSCORES")
 }
 
 // Add stores a member with its score. If it exists, it gets this score.
@@ -80,7 +81,8 @@ func (s SortedSet) AddMany(ctx context.Context, members ...Scored) error {
 	return noResult(write(ctx, &s.v, asNothing, with(scores(members), "ZADD", s.v.key)...))
 }
 
-// Increment adds delta to the score of a member, and returns the sum. If the member does not exist, it starts at 0.
+// Increment adds delta to the score of a member, and returns the sum. If the member does not exist,
+// it starts at 0.
 func (s SortedSet) Increment(ctx context.Context, member string, delta float64) (float64, error) {
 	return write(ctx, &s.v, asFloat, "ZINCRBY", s.v.key, number(delta), member)
 }
@@ -90,12 +92,14 @@ func (s SortedSet) Remove(ctx context.Context, members ...string) (int64, error)
 	return write(ctx, &s.v, asInt, with(members, "ZREM", s.v.key)...)
 }
 
-// RemoveBetween removes all members with scores from low to high, both included, and returns how many there were.
+// RemoveBetween removes all members with scores from low to high, both included, and returns how
+// many there were.
 func (s SortedSet) RemoveBetween(ctx context.Context, low, high float64) (int64, error) {
 	return write(ctx, &s.v, asInt, "ZREMRANGEBYSCORE", s.v.key, number(low), number(high))
 }
 
-// PopLowest removes the member with the lowest score and returns it, or ErrNotFound if there is none. Option: WithWait, see List.PopLeft.
+// PopLowest removes the member with the lowest score and returns it, or ErrNotFound if there is
+// none. Option: WithWait, see List.PopLeft.
 func (s SortedSet) PopLowest(ctx context.Context, opts ...Option) (Scored, error) {
 	return take(ctx, &s.v, opts, 0, asOneScored, []string{"ZPOPMIN", s.v.key}, []string{"BZPOPMIN", s.v.key, "0"})
 }

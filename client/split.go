@@ -28,10 +28,15 @@ func (c *Client) Batch(ctx context.Context, b *Batch, opts ...Option) ([]Result,
 	}
 	wire.FinishBatch(b.buf, 0, len(b.items))
 	run := batchRun{
-		c: c, op: wire.OpWriteBatch, opts: opts, allowed: writeOptions, results: make([]Result, len(b.items)), whole: b.buf,
-		item:  func(dst []byte, i int) []byte { return append(dst, b.item(i)...) },
-		key:   func(i int) []byte { return wire.KeyOfItem(b.item(i)) },
-		isInt: func(i int) bool { return wire.Op(b.item(i)[0]) == wire.OpIncrement },
+		c:       c,
+		op:      wire.OpWriteBatch,
+		opts:    opts,
+		allowed: writeOptions,
+		results: make([]Result, len(b.items)),
+		whole:   b.buf,
+		item:    func(dst []byte, i int) []byte { return append(dst, b.item(i)...) },
+		key:     func(i int) []byte { return wire.KeyOfItem(b.item(i)) },
+		isInt:   func(i int) bool { return wire.Op(b.item(i)[0]) == wire.OpIncrement },
 	}
 	return run.do(ctx)
 }
@@ -51,8 +56,9 @@ func (c *Client) GetBatch(ctx context.Context, keys []string, opts ...Option) ([
 	return c.GetBatchInto(ctx, keys, nil, opts...)
 }
 
-// GetBatchInto is like GetBatch, but stores the results and their values in buf. They are valid until buf is used again. A loop that
-// reuses one buffer creates almost no garbage, which saves about a third of the client's CPU time. If buf is nil, the results get new memory.
+// GetBatchInto is like GetBatch, but stores the results and their values in buf. They are valid
+// until buf is used again. A loop that reuses one buffer creates almost no garbage, which saves
+// about a third of the client's CPU time. If buf is nil, the results get new memory.
 func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuffer, opts ...Option) ([]Result, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -67,8 +73,8 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	return run.do(ctx)
 }
 
-// fetchKeys loads the keys into the processor's cache. In so short a loop the waits for memory overlap, which they do not
-// while the keys are encoded.
+// fetchKeys loads the keys into the processor's cache. In so short a loop the waits for memory
+// overlap, which they do not while the keys are encoded.
 func fetchKeys(keys []string) {
 	var sum byte
 	for _, key := range keys {
@@ -151,7 +157,9 @@ func (b *batchRun) all() []int {
 // wantsToken reports whether the batch uses SessionReads. Each partition then needs its own request,
 // because the request holds the index that the read must include.
 func (b *batchRun) wantsToken() bool {
-	return slices.ContainsFunc(b.opts, func(o Option) bool { return o.kind == optConsistency && o.n == uint64(SessionReads) })
+	return slices.ContainsFunc(b.opts, func(o Option) bool {
+		return o.kind == optConsistency && o.n == uint64(SessionReads)
+	})
 }
 
 // split groups the items by partition, or with byNode by the nodes that serve them now. Requests by node
@@ -178,7 +186,8 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 		}
 		group := int(order[first] >> 32)
 		cl := b.c.begin(b.op, "")
-		if cl.partition, cl.slots = group, r.slots; group >= len(r.parts) {
+		cl.partition, cl.slots = group, r.slots
+		if group >= len(r.parts) {
 			cl.target, cl.fixed = r.nodes[group-len(r.parts)], true
 			cl.partition = r.slots.Of(b.key(int(uint32(order[first]))))
 		}
@@ -302,7 +311,8 @@ func (b *batchRun) take(p *batchPart, err error, moved []int) []int {
 
 // fail stores the error of an item.
 func (b *batchRun) fail(i int, err error) {
-	if b.failed++; b.err == nil {
+	b.failed++
+	if b.err == nil {
 		b.err = err
 	}
 	if e, ok := err.(*Error); ok {
@@ -330,7 +340,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		r := &b.results[i]
 		r.Status, r.Version = Status(item.Status), item.Version
 		switch {
-		case item.Status == wire.NotLeader || item.Status == wire.WrongEpoch || item.Status == wire.Unavailable && cl.fixed:
+		case item.Status == wire.NotLeader || item.Status == wire.WrongEpoch ||
+			item.Status == wire.Unavailable && cl.fixed:
 			if cl.partition < 0 || cl.fixed {
 				moved = append(moved, i)
 			}
@@ -362,7 +373,12 @@ func (b *batchRun) verdict() ([]Result, error) {
 		return b.results, b.err
 	}
 	text := fmt.Sprintf("%d of %d writes failed or have an unknown outcome: see the results", b.failed, len(b.results))
-	return b.results, &Error{Op: b.op.Name(), Status: Status(wire.UnknownOutcome), Cause: b.err, Message: wire.UnknownText(text)}
+	return b.results, &Error{
+		Op:      b.op.Name(),
+		Status:  Status(wire.UnknownOutcome),
+		Cause:   b.err,
+		Message: wire.UnknownText(text),
+	}
 }
 
 // awaitRoutes waits until the routes are known. It returns nil if ctx ends first.

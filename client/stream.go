@@ -34,7 +34,8 @@ func (s StreamReader) Len(ctx context.Context) (int64, error) {
 	return read(ctx, &s.v, asInt, "XLEN", s.v.key)
 }
 
-// Range returns up to limit messages whose IDs are from first to last, both included. "-" is the first message of the stream and "+" its last.
+// Range returns up to limit messages whose IDs are from first to last, both included. "-" is the
+// first message of the stream and "+" its last.
 func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]Message, error) {
 	return read(ctx, &s.v, asMessages, "XRANGE", s.v.key, first, last, "COUNT", text(limit))
 }
@@ -44,10 +45,11 @@ func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
 	return read(ctx, &s.v, asMessages, "XREVRANGE", s.v.key, "+", "-", "COUNT", text(n))
 }
 
-// After returns up to limit messages that follow the one with an ID; "0" is the beginning. If there are none, it returns ErrNotFound. With the
-// option WithWait, it waits for one until ctx ends.
+// After returns up to limit messages that follow the one with an ID; "0" is the beginning. If there
+// are none, it returns ErrNotFound. With the option WithWait, it waits for one until ctx ends.
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]Message, error) {
-	return take(ctx, &s.v, opts, wire.CommandReads, asRead, []string{"XREAD", "COUNT", text(limit), "STREAMS", s.v.key, id},
+	return take(ctx, &s.v, opts, wire.CommandReads, asRead,
+		[]string{"XREAD", "COUNT", text(limit), "STREAMS", s.v.key, id},
 		[]string{"XREAD", "BLOCK", "0", "STREAMS", s.v.key, id})
 }
 
@@ -66,7 +68,8 @@ func (s Stream) Delete(ctx context.Context, ids ...string) (int64, error) {
 	return write(ctx, &s.v, asInt, with(ids, "XDEL", s.v.key)...)
 }
 
-// Group is a group of consumers of a stream. Each message goes to one of them, who acknowledges it after the work.
+// Group is a group of consumers of a stream. Each message goes to one of them, who acknowledges it
+// after the work.
 //
 //	mailers := c.Stream("events").Group("mailers")
 //	err := mailers.Create(ctx, "0")
@@ -81,25 +84,30 @@ type Group struct {
 // Group returns the group with this name.
 func (s Stream) Group(name string) Group { return Group{v: s.v, name: name} }
 
-// Create creates the group, and the stream if it does not exist. Its first message is the one after the given ID: "0" is the beginning of
-// the stream, and "$" its end. If the group exists, Create returns ErrAlreadyExists.
+// Create creates the group, and the stream if it does not exist. Its first message is the one after
+// the given ID: "0" is the beginning of the stream, and "$" its end. If the group exists, Create
+// returns ErrAlreadyExists.
 func (g Group) Create(ctx context.Context, after string) error {
 	return noResult(write(ctx, &g.v, asNothing, "XGROUP", "CREATE", g.v.key, g.name, after, "MKSTREAM"))
 }
 
-// Read returns up to limit messages that no consumer has got yet, and assigns them to this one, whose name is of your choice. If there are none, it
-// returns ErrNotFound. With the option WithWait, it waits for one until ctx ends.
+// Read returns up to limit messages that no consumer has got yet, and assigns them to this one,
+// whose name is of your choice. If there are none, it returns ErrNotFound. With the option
+// WithWait, it waits for one until ctx ends.
 func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]Message, error) {
-	return take(ctx, &g.v, opts, 0, asRead, []string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", text(limit), "STREAMS", g.v.key, ">"},
+	return take(ctx, &g.v, opts, 0, asRead,
+		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", text(limit), "STREAMS", g.v.key, ">"},
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "BLOCK", "0", "STREAMS", g.v.key, ">"})
 }
 
-// Ack tells the group that the work on messages is done. It returns how many of them were not acknowledged before.
+// Ack tells the group that the work on messages is done. It returns how many of them were not
+// acknowledged before.
 func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
 	return write(ctx, &g.v, asInt, with(ids, "XACK", g.v.key, g.name)...)
 }
 
-// Claim assigns up to limit messages to a consumer that others got at least idle ago and have not acknowledged, for example because they have died.
+// Claim assigns up to limit messages to a consumer that others got at least idle ago and have not
+// acknowledged, for example because they have died.
 func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, limit int64) ([]Message, error) {
 	return write(ctx, &g.v, func(r *reply) []Message {
 		if n, _ := r.array(); n < 2 {

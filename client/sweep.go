@@ -133,7 +133,9 @@ func (c *Client) busy() bool {
 // expire settles the calls whose time is up, and closes a connection that was silent for too long. It
 // reports whether the connection has open calls.
 func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
-	client, silent, covered := cn.link.node.client, cn.silent.Load(), false
+	client := cn.link.node.client
+	silent := cn.silent.Load()
+	covered := false
 	cn.mu.Lock()
 	busy = cn.unsettled > 0
 	late := cn.withdraw(func(cl *call) retry.Outcome {

@@ -7,14 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// tokens holds, for each partition, the highest log index that the client has seen in a reply. Reads with SessionReads must not return older data.
+// tokens holds, for each partition, the highest log index that the client has seen in a reply.
+// Reads with SessionReads must not return older data.
 //
-// An index means something only in its partition. So when the slots change, because a partition was split, all tokens become invalid. The next
-// SessionReads read of each partition is made linearizable, and its reply brings a new token.
+// An index means something only in its partition. So when the slots change, because a partition was
+// split, all tokens become invalid. The next SessionReads read of each partition is made
+// linearizable, and its reply brings a new token.
 type tokens struct {
 	slots *ring.Table // by which calls were placed in the partitions
-	// invalid counts how often the tokens have become invalid: at the beginning, if the slots were others before, and with each reply to a call that was
-	// placed by them.
+	// invalid counts how often the tokens have become invalid: at the beginning, if the slots were
+	// others before, and with each reply to a call that was placed by them.
 	invalid atomic.Uint64
 	parts   []token
 }

@@ -29,14 +29,17 @@ type TopologyNode struct {
 type TopologyPartition struct {
 	Leader   int // -1: unknown
 	Replicas []int
-	// FirstSlot and LastSlot are the ends of its range of slots, 0 to 16383. A partition without slots has FirstSlot > LastSlot.
+	// FirstSlot and LastSlot are the ends of its range of slots, 0 to 16383. A partition without
+	// slots has FirstSlot > LastSlot.
 	FirstSlot, LastSlot int
 }
 
 // partitionOf returns the partition of a key.
 func (t *Topology) partitionOf(key []byte) int {
 	slot := int(ring.Slot(key))
-	return slices.IndexFunc(t.Partitions, func(p TopologyPartition) bool { return p.FirstSlot <= slot && slot <= p.LastSlot })
+	return slices.IndexFunc(t.Partitions, func(p TopologyPartition) bool {
+		return p.FirstSlot <= slot && slot <= p.LastSlot
+	})
 }
 
 // Topology returns the topology that the client knows, with the leaders that it has learned since. If the
@@ -130,7 +133,12 @@ func publicTopology(w *wire.Topology, slots *ring.Table) Topology {
 			replicas[j] = int(r)
 		}
 		first, last := slots.Range(i)
-		t.Partitions[i] = TopologyPartition{Leader: leader, Replicas: replicas, FirstSlot: int(first), LastSlot: int(last)}
+		t.Partitions[i] = TopologyPartition{
+			Leader:    leader,
+			Replicas:  replicas,
+			FirstSlot: int(first),
+			LastSlot:  int(last),
+		}
 	}
 	return t
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Txn is a transaction in progress: see Client.Transact. It is for one goroutine, and only until the function returns.
+// Txn is a transaction in progress: see Client.Transact. It is for one goroutine, and only until
+// the function returns.
 type Txn struct {
 	c        *Client
 	keys     []txnKey
@@ -31,7 +32,8 @@ type txnKey struct {
 	written  bool
 }
 
-// Transact executes a transaction. fn reads what it needs and decides; then all its writes happen at once, or none of them:
+// Transact executes a transaction. fn reads what it needs and decides; then all its writes happen
+// at once, or none of them:
 //
 //	err := c.Transact(ctx, func(tx *client.Txn) error {
 //		stock, err := tx.Hash("{shop}stock").Get(ctx, "tea")
@@ -46,15 +48,18 @@ type txnKey struct {
 //		return nil
 //	})
 //
-// Reads need a context and return the present data. Writes are only collected; a *Later has the result after the commit. If another
-// client has changed one of the keys that fn has read, nothing is written, and Transact calls fn again. So fn must not have effects of its own. If
-// it returns an error, Transact returns it, and nothing is written.
+// Reads need a context and return the present data. Writes are only collected; a *Later has the
+// result after the commit. If another client has changed one of the keys that fn has read, nothing
+// is written, and Transact calls fn again. So fn must not have effects of its own. If it returns an
+// error, Transact returns it, and nothing is written.
 //
-// If one of the writes fails, for example with ErrWrongType, none happens. After ErrTimeout other clients have changed the keys all the time, and nothing was
-// written. Only after ErrUnknownOutcome may the transaction have been committed. As for other writes, a lost reply does not cause it: the client
-// asks again, and the transaction takes effect once.
+// If one of the writes fails, for example with ErrWrongType, none happens. After ErrTimeout other
+// clients have changed the keys all the time, and nothing was written. Only after ErrUnknownOutcome
+// may the transaction have been committed. As for other writes, a lost reply does not cause it: the
+// client asks again, and the transaction takes effect once.
 //
-// In a cluster, all keys must be in one partition, which a common {tag} ensures. A single node accepts any keys.
+// In a cluster, all keys must be in one partition, which a common {tag} ensures. A single node
+// accepts any keys.
 func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 	if _, bounded := ctx.Deadline(); !bounded && c.opts.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -69,7 +74,11 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 			return err
 		}
 		if !timeutil.Sleep(ctx, pause.Take(txnPauses(), rand.Uint64())) {
-			return tx.failed(&Error{Status: Status(wire.Timeout), Cause: ctx.Err(), Message: "other clients keep changing the keys"})
+			return tx.failed(&Error{
+				Status:  Status(wire.Timeout),
+				Cause:   ctx.Err(),
+				Message: "other clients keep changing the keys",
+			})
 		}
 	}
 }
@@ -79,7 +88,8 @@ func txnPauses() retry.Bounds {
 	return retry.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
 }
 
-// end commits what fn has collected, if fn has returned no error. again is true if another client has changed a key.
+// end commits what fn has collected, if fn has returned no error. again is true if another client
+// has changed a key.
 func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	switch {
 	case tx.moved:
@@ -87,7 +97,9 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 		return err == nil, err
 	case result != nil:
 		if len(tx.keys) > 1 { // what fn has read may not fit together, and have caused the error
-			tx.commands, tx.args, tx.results = nil, 0, nil
+			tx.commands = nil
+			tx.args = 0
+			tx.results = nil
 			committed, err := tx.commit(ctx)
 			again = err == nil && !committed
 		}
@@ -192,12 +204,18 @@ func (tx *Txn) saw(key string, version uint64) {
 	k.read, k.version = true, version
 }
 
-// mayRead returns an error if the transaction has already written the key, because the read would not show that.
+// mayRead returns an error if the transaction has already written the key, because the read would
+// not show that.
 func (tx *Txn) mayRead(key string) error {
 	if tx == nil || !tx.at(key).written {
 		return nil
 	}
-	return &Error{Op: txnName, Key: key, Status: Status(wire.InvalidArgument), Message: "the transaction has already written this key: read first, then write"}
+	return &Error{
+		Op:      txnName,
+		Key:     key,
+		Status:  Status(wire.InvalidArgument),
+		Message: "the transaction has already written this key: read first, then write",
+	}
 }
 
 // Later is the result of a write in a transaction.
@@ -206,8 +224,9 @@ type Later[T any] struct {
 	err   error
 }
 
-// Result returns the result of the write. Before the commit, and if there was none, it returns an error. Its error is ErrNotFound if the write has found
-// nothing, such as the first element of an empty list.
+// Result returns the result of the write. Before the commit, and if there was none, it returns an
+// error. Its error is ErrNotFound if the write has found nothing, such as the first element of an
+// empty list.
 func (l *Later[T]) Result() (T, error) { return l.value, l.err }
 
 var errNotCommitted = errors.New("vegadb: the transaction was not committed")

@@ -8,13 +8,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Require lets the transaction take effect only if the entry of key still has this version; 0 means "no entry". Otherwise Transact returns
-// ErrVersionMismatch, with the present version in Error.Version, and does not call the function again. It is a condition on all writes at once.
+// Require lets the transaction take effect only if the entry of key still has this version; 0 means
+// "no entry". Otherwise Transact returns ErrVersionMismatch, with the present version in
+// Error.Version, and does not call the function again. It is a condition on all writes at once.
 // Example: the version of a lock proves that nobody else has taken it since.
 func (tx *Txn) Require(key string, version uint64) {
 	k := tx.at(key)
 	tx.moved = tx.moved || k.read && k.version != version
-	k.read, k.required, k.version = true, true, version
+	k.read = true
+	k.required = true
+	k.version = version
 }
 
 // Get returns the value of key, or ErrNotFound.

@@ -20,8 +20,8 @@ const defaultPort = "8342"
 //
 //	vega://USER:PASSWORD@HOST:PORT,HOST:PORT?timeout=2s&tls=true
 //
-// All parts but one host are optional, and the port is 8342 by default. Characters such as / or @ in the user name or the password are written as in
-// every URL (%2F, %40). These are the parameters:
+// All parts but one host are optional, and the port is 8342 by default. Characters such as / or @
+// in the user name or the password are written as in every URL (%2F, %40). These are the parameters:
 //
 //	client_name          Options.Name
 //	connections          Options.Connections
@@ -49,7 +49,8 @@ func ParseURL(text string) (Options, error) {
 		authority, path = rest[:end], rest[end:]
 	}
 	if strings.Contains(path, "@") { // so authority ends within the password
-		return o, errURL("write the characters / ? # in the user name and the password as %%2F %%3F %%23, and @ in parameters as %%40")
+		return o, errURL("write the characters / ? # in the user name and " +
+			"the password as %%2F %%3F %%23, and @ in parameters as %%40")
 	}
 	if at := strings.LastIndexByte(authority, '@'); at >= 0 {
 		if err := o.setUser(authority[:at]); err != nil {
@@ -62,7 +63,8 @@ func ParseURL(text string) (Options, error) {
 	}
 	path, parameters, _ := strings.Cut(path, "?")
 	if path != "" && path != "/" {
-		return o, errURL("there is something behind the host: parameters begin with ?, and there is no number of a database")
+		return o, errURL(
+			"there is something behind the host: parameters begin with ?, and there is no number of a database")
 	}
 	values, err := url.ParseQuery(parameters)
 	if err != nil {
@@ -93,7 +95,8 @@ func (o *Options) setAddresses(list string) error {
 		}
 		host, port, err := net.SplitHostPort(address)
 		if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" {
-			return errURL("address %d is not HOST or HOST:PORT", i+1) // it could be the password of a URL without a host
+			// It could be the password of a URL without a host.
+			return errURL("address %d is not HOST or HOST:PORT", i+1)
 		}
 		o.Addresses = append(o.Addresses, address)
 	}

@@ -23,7 +23,10 @@ const (
 	Modified                       // also when only its expiry changes
 	Deleted
 	Expired
-	Cleared // all keys were deleted together, by Flush or FLUSHALL. Change.Key is empty. Each partition reports it: read the keys again
+
+	// All keys were deleted together, by Flush or FLUSHALL. Change.Key is empty. Each partition
+	// reports it: read the keys again.
+	Cleared
 )
 
 // String returns the name in lower case.
@@ -34,7 +37,8 @@ func (t ChangeType) String() string {
 	return "change " + strconv.Itoa(int(t))
 }
 
-// Change is one change of a watched key. A batch, transaction or script changes a key at most once: what counts is the result.
+// Change is one change of a watched key. A batch, transaction or script changes a key at most once:
+// what counts is the result.
 type Change struct {
 	Type    ChangeType
 	Key     string
@@ -50,7 +54,8 @@ type Change struct {
 	PreviousVersion uint64
 }
 
-// Watcher follows the changes of a key or of a prefix. Use its Changes in one goroutine; Position is safe for concurrent use.
+// Watcher follows the changes of a key or of a prefix. Use its Changes in one goroutine; Position
+// is safe for concurrent use.
 type Watcher struct {
 	c      *Client
 	key    string
@@ -83,19 +88,22 @@ const (
 //		fmt.Println(change.Type, string(change.Value))
 //	}
 //
-// When Watch returns, the watch is in place: Changes returns every change from then on, once and in order, also if nodes fail or restart
-// meanwhile. To begin with the present value, read the key after Watch, and skip the changes up to its version.
+// When Watch returns, the watch is in place: Changes returns every change from then on, once and in
+// order, also if nodes fail or restart meanwhile. To begin with the present value, read the key
+// after Watch, and skip the changes up to its version.
 //
 // After continues an earlier watch, from a Watcher's Position or from the version of an entry.
 //
-// The cluster remembers the changes of watched keys for 10 minutes, and at most 8 MiB in each partition. A watcher that reads too slowly or
-// returns too late gets ErrCompacted. It has then missed changes, and has to begin anew: Watch, and read the keys.
+// The cluster remembers the changes of watched keys for 10 minutes, and at most 8 MiB in each
+// partition. A watcher that reads too slowly or returns too late gets ErrCompacted. It has then
+// missed changes, and has to begin anew: Watch, and read the keys.
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: key}, opts)
 }
 
-// WatchPrefix is Watch for all keys that begin with a prefix. The keys of one partition are in the order of their changes; there is no order
-// between partitions. Keys with a common {tag} are in one partition.
+// WatchPrefix is Watch for all keys that begin with a prefix. The keys of one partition are in the
+// order of their changes; there is no order between partitions. Keys with a common {tag} are in one
+// partition.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: prefix, prefix: true}, opts)
 }
@@ -143,13 +151,20 @@ func (w *Watcher) refuse(message string) error {
 }
 
 // ask sends a request to the leader of a partition.
-func (w *Watcher) ask(ctx context.Context, p watchedPartition, flags uint8, wait time.Duration, reply *wire.Response) error {
+func (w *Watcher) ask(
+	ctx context.Context, p watchedPartition, flags uint8, wait time.Duration, reply *wire.Response,
+) error {
 	if w.prefix {
 		flags |= wire.WatchPrefix
 	} else if r := w.c.routes.Load(); r != nil {
 		p.number = r.slots.Of([]byte(w.key)) // it may have been split since
 	}
-	body := wire.WatchBody{Partition: uint32(p.number), WaitMs: uint32(wait.Milliseconds()), From: p.at, Key: []byte(w.key)}
+	body := wire.WatchBody{
+		Partition: uint32(p.number),
+		WaitMs:    uint32(wait.Milliseconds()),
+		From:      p.at,
+		Key:       []byte(w.key),
+	}
 	patience := w.c.opts.Timeout
 	if patience <= 0 {
 		patience = watchPatience
@@ -171,8 +186,8 @@ type watchPage struct {
 	err     error
 }
 
-// Changes returns the changes as they happen. The loop ends when ctx ends, or with an error. After a break, another call continues
-// with the next change. While no server answers, Changes keeps trying.
+// Changes returns the changes as they happen. The loop ends when ctx ends, or with an error. After
+// a break, another call continues with the next change. While no server answers, Changes keeps trying.
 func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -197,8 +212,8 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	}
 }
 
-// fetch passes on the pages of one partition, until ctx ends or there is an error that does not pass. It fetches a page when the loop has taken
-// the one before. So a slow loop needs little memory.
+// fetch passes on the pages of one partition, until ctx ends or there is an error that does not
+// pass. It fetches a page when the loop has taken the one before. So a slow loop needs little memory.
 func (w *Watcher) fetch(ctx context.Context, part int, pages chan<- watchPage) {
 	p := w.parts[part]
 	for {
@@ -228,14 +243,16 @@ func (w *Watcher) fetch(ctx context.Context, part int, pages chan<- watchPage) {
 
 // passes reports whether the cluster may recover from an error.
 func passes(err error) bool {
-	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace)
+	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTimeout) ||
+		errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace)
 }
 
 // pass gives the changes of a page to the loop. It returns false if the loop ends.
 func (w *Watcher) pass(page *watchPage, yield func(Change, error) bool) bool {
 	for rest := page.changes; page.err == nil && len(rest) > 0; {
 		var c wire.Change
-		if rest, page.err = c.Decode(rest); page.err != nil {
+		rest, page.err = c.Decode(rest)
+		if page.err != nil {
 			break
 		}
 		at := wire.Place{Index: c.At.Index, Seen: c.At.Seen + 1}
@@ -257,8 +274,14 @@ func (w *Watcher) pass(page *watchPage, yield func(Change, error) bool) bool {
 
 func changeOf(c *wire.Change) Change {
 	change := Change{
-		Type: Modified, Key: string(c.Key), Version: c.At.Index, LeftOut: c.ValueCut, Typed: c.Kind != 0, ExpiresAt: expiryTime(c.ExpireAt),
-		Previous: Previous{Found: c.Previous != 0, Value: c.Old}, PreviousVersion: c.Previous,
+		Type:            Modified,
+		Key:             string(c.Key),
+		Version:         c.At.Index,
+		LeftOut:         c.ValueCut,
+		Typed:           c.Kind != 0,
+		ExpiresAt:       expiryTime(c.ExpireAt),
+		Previous:        Previous{Found: c.Previous != 0, Value: c.Old},
+		PreviousVersion: c.Previous,
 	}
 	if c.Type == wire.ChangePut && !c.ValueCut && !change.Typed {
 		change.Value = c.Value
@@ -282,10 +305,12 @@ func (w *Watcher) reached(part int, at wire.Place) {
 	w.mu.Unlock()
 }
 
-// Position returns the position behind the last change that Changes has returned, for After. It also moves on when the key does not change.
-// Store it with what you derive from the changes, so that a restarted program neither misses a change nor sees one twice.
+// Position returns the position behind the last change that Changes has returned, for After. It
+// also moves on when the key does not change. Store it with what you derive from the changes, so
+// that a restarted program neither misses a change nor sees one twice.
 //
-// The position of a key is the version up to which all changes are known, such as 17. That of a prefix has one for each partition.
+// The position of a key is the version up to which all changes are known, such as 17. That of a
+// prefix has one for each partition.
 func (w *Watcher) Position() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -305,7 +330,12 @@ func (w *Watcher) setPosition(text string) error {
 		texts = strings.Split(text, ",")
 	}
 	if w.prefix && strings.Contains(text, ":") && len(texts) < len(w.parts) {
-		return &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: Status(wire.Compacted), Message: "partitions were split since: read the keys again, and begin a new watch"}
+		return &Error{
+			Op:      wire.OpWatch.Name(),
+			Key:     w.key,
+			Status:  Status(wire.Compacted),
+			Message: "partitions were split since: read the keys again, and begin a new watch",
+		}
 	}
 	if len(texts) != len(w.parts) {
 		return w.refuse(fmt.Sprintf("the position %q is not one of this prefix in this cluster", text))
@@ -321,7 +351,8 @@ func (w *Watcher) setPosition(text string) error {
 	return nil
 }
 
-// placeText returns a place as text: 17 is behind all changes up to version 17, and 17+2 also behind two of the next entry.
+// placeText returns a place as text: 17 is behind all changes up to version 17, and 17+2 also
+// behind two of the next entry.
 func placeText(p wire.Place) string {
 	text := strconv.FormatUint(p.Index-1, 10)
 	if p.Seen > 0 {
@@ -332,7 +363,8 @@ func placeText(p wire.Place) string {
 
 func placeOf(text string) (p wire.Place, err error) {
 	index, seen, more := strings.Cut(text, "+")
-	if p.Index, err = strconv.ParseUint(index, 10, 63); err != nil {
+	p.Index, err = strconv.ParseUint(index, 10, 63)
+	if err != nil {
 		return p, err
 	}
 	p.Index++
@@ -344,5 +376,6 @@ func placeOf(text string) (p wire.Place, err error) {
 	return p, err
 }
 
-// After lets Watch and WatchPrefix continue behind a position: see Watcher.Position. For a key, it can also be the version of an entry.
+// After lets Watch and WatchPrefix continue behind a position: see Watcher.Position. For a key, it
+// can also be the version of an entry.
 func After(position string) Option { return Option{kind: optAfter, text: position} }

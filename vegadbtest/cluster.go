@@ -11,25 +11,27 @@ import (
 // startWithin is the time limit for starting a cluster. It usually takes a few tenths of a second.
 const startWithin = time.Minute
 
-// clusterPartitions are enough to show a program that its keys are in different partitions. More need more time to
-// start.
+// clusterPartitions are enough to show a program that its keys are in different partitions. More
+// need more time to start.
 const clusterPartitions = 4
 
-// StartCluster runs a cluster of n nodes in this process on free loopback ports, and stops it when the test ends.
-// Every partition has a replica on up to three nodes, and a leader. The nodes are real: with Stop and Restart a test
-// finds out how a program behaves when a node fails.
+// StartCluster runs a cluster of n nodes in this process on free loopback ports, and stops it when
+// the test ends. Every partition has a replica on up to three nodes, and a leader. The nodes are
+// real: with Stop and Restart a test finds out how a program behaves when a node fails.
 //
 //	cluster := vegadbtest.StartCluster(t, 3)
 //	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
 //	…
 //	cluster.Stop(t.Context(), 0) // the program must not notice
 //
-// The data is in a temporary directory, and the nodes do not wait for the disk (fsync never). options may change the
-// configuration of all nodes.
+// The data is in a temporary directory, and the nodes do not wait for the disk (fsync never).
+// options may change the configuration of all nodes.
 func StartCluster(t testing.TB, n int, options ...func(*vegadb.Config)) *vegadb.DevCluster {
 	t.Helper()
 	defaults := func(cfg *vegadb.Config) {
-		cfg.InMemory, cfg.Fsync, cfg.Partitions = false, "never", clusterPartitions
+		cfg.InMemory = false
+		cfg.Fsync = "never"
+		cfg.Partitions = clusterPartitions
 	}
 	cfg := configuration(t, append([]func(*vegadb.Config){defaults}, options...))
 	ctx, cancel := context.WithTimeout(t.Context(), startWithin)

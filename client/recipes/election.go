@@ -8,11 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Lead waits until this program is the leader at key, and then calls work. Its context ends when the leadership does, and work must then return. term is the
-// fencing token: it grows with each leader.
+// Lead waits until this program is the leader at key, and then calls work. Its context ends when
+// the leadership does, and work must then return. term is the fencing token: it grows with each leader.
 //
-// If the leadership is lost, Lead campaigns again after work has returned. It returns the error of work, or nil, if work ends as the leader, and the error of ctx when that ends.
-func Lead(ctx context.Context, db *client.Client, key string, o Options, work func(ctx context.Context, term uint64) error) error {
+// If the leadership is lost, Lead campaigns again after work has returned. It returns the error of
+// work, or nil, if work ends as the leader, and the error of ctx when that ends.
+func Lead(
+	ctx context.Context,
+	db *client.Client,
+	key string,
+	o Options,
+	work func(ctx context.Context, term uint64) error,
+) error {
 	for {
 		l, err := Acquire(ctx, db, key, o)
 		if err != nil {
@@ -27,8 +34,8 @@ func Lead(ctx context.Context, db *client.Client, key string, o Options, work fu
 	}
 }
 
-// Leader returns the Options.Owner of the present leader, or of the holder of a lock. ok is false if there is none. It may have changed when Leader returns;
-// client.Watch follows the changes.
+// Leader returns the Options.Owner of the present leader, or of the holder of a lock. ok is false
+// if there is none. It may have changed when Leader returns; client.Watch follows the changes.
 func Leader(ctx context.Context, db *client.Client, key string) (owner string, ok bool, err error) {
 	value, err := db.Get(ctx, key)
 	if errors.Is(err, client.ErrNotFound) {

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Limiter limits how often something happens, in all programs together. For each key it allows Rate permits in Per, evenly spread, and Burst at once after a
-// pause. It needs one request and one entry for each key, which disappears by itself.
+// Limiter limits how often something happens, in all programs together. For each key it allows Rate
+// permits in Per, evenly spread, and Burst at once after a pause. It needs one request and one
+// entry for each key, which disappears by itself.
 //
 //	limiter := recipes.Limiter{DB: db, Rate: 100, Per: time.Minute, Burst: 10}
 //	wait, err := limiter.Allow(ctx, "login:"+user, 1)
@@ -23,7 +24,8 @@ type Limiter struct {
 	Burst int // default: Rate
 }
 
-// limit is the generic cell rate algorithm (ITU-T I.371): the entry is the time at which all permits are used up, in microseconds. The server's clock counts.
+// limit is the generic cell rate algorithm (ITU-T I.371): the entry is the time at which all
+// permits are used up, in microseconds. The server's clock counts.
 const limit = `local t = redis.call('TIME')
 local now = t[1] * 1000000 + t[2]
 local used = math.max(tonumber(redis.call('GET', KEYS[1]) or 0), now) + ARGV[1] * ARGV[3]
@@ -32,17 +34,23 @@ if wait > 0 then return math.ceil(wait) end
 redis.call('SET', KEYS[1], string.format('%.0f', used), 'PX', math.ceil((used - now) / 1000) + 1)
 return 0`
 
-// Allow takes n permits of a key and returns 0, or takes none and returns how long to wait before the next attempt. n must not exceed Burst.
+// Allow takes n permits of a key and returns 0, or takes none and returns how long to wait before
+// the next attempt. n must not exceed Burst.
 func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Duration, err error) {
 	burst := l.Burst
 	if burst == 0 {
 		burst = l.Rate
 	}
 	if l.Rate <= 0 || l.Per <= 0 || n <= 0 || n > burst {
-		return 0, fmt.Errorf("recipes: %d permits of %d, %d in %v: all must be above zero, and no more can be taken than fit", n, burst, l.Rate, l.Per)
+		return 0, fmt.Errorf(
+			"recipes: %d permits of %d, %d in %v: all must be above zero, and no more can be taken than fit",
+			n, burst, l.Rate, l.Per)
 	}
 	interval := strconv.FormatFloat(float64(l.Per.Microseconds())/float64(l.Rate), 'f', -1, 64)
-	args := [][]byte{[]byte("EVAL"), []byte(limit), []byte("1"), []byte(key), []byte(interval), []byte(strconv.Itoa(burst)), []byte(strconv.Itoa(n))}
+	args := [][]byte{
+		[]byte("EVAL"), []byte(limit), []byte("1"), []byte(key), []byte(interval),
+		[]byte(strconv.Itoa(burst)), []byte(strconv.Itoa(n)),
+	}
 	reply, err := l.DB.DoKey(ctx, []byte(key), args, false, 2)
 	if err != nil {
 		return 0, err

@@ -12,8 +12,9 @@ import (
 
 // Options configure a lock.
 type Options struct {
-	// TTL is how long a lock lasts without its holder. Default 10 s. A shorter time lets others continue sooner after a crash. A longer one survives
-	// longer failovers and pauses: it should be at least 3 s.
+	// TTL is how long a lock lasts without its holder. Default 10 s. A shorter time lets others
+	// continue sooner after a crash. A longer one survives longer failovers and pauses: it should
+	// be at least 3 s.
 	TTL time.Duration
 	// Owner says who holds the lock, for people and for Leader.
 	Owner string
@@ -26,7 +27,8 @@ func (o Options) ttl() time.Duration {
 	return o.TTL
 }
 
-// ErrLost is the cause of the end of Lock.Context if the lock was not released: it could not be renewed in time, or somebody has deleted it.
+// ErrLost is the cause of the end of Lock.Context if the lock was not released: it could not be
+// renewed in time, or somebody has deleted it.
 var ErrLost = errors.New("the lock is lost")
 
 // Lock is a lock that this program holds, or has held.
@@ -43,8 +45,8 @@ type Lock struct {
 	version uint64
 }
 
-// Acquire waits until it gets the lock at key, or until ctx ends. The lock then renews itself until Release, or until ctx ends. Waiting programs do not get the
-// lock in their order.
+// Acquire waits until it gets the lock at key, or until ctx ends. The lock then renews itself until
+// Release, or until ctx ends. Waiting programs do not get the lock in their order.
 func Acquire(ctx context.Context, db *client.Client, key string, o Options) (*Lock, error) {
 	return acquire(ctx, db, []string{key}, key, o)
 }
@@ -64,7 +66,9 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 	case err != nil:
 		return nil, err
 	}
-	l.token, l.version, l.ended = version, version, make(chan struct{})
+	l.token = version
+	l.version = version
+	l.ended = make(chan struct{})
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	go l.renew(began.Add(l.ttl))
 	return l, nil
@@ -92,7 +96,8 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 	}
 }
 
-// awaitRelease waits until one of the keys may be free, and at most for a while, because a watcher may come too late.
+// awaitRelease waits until one of the keys may be free, and at most for a while, because a watcher
+// may come too late.
 func awaitRelease(ctx context.Context, changes *client.Watcher, keys []string, most time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -113,17 +118,19 @@ func (l *Lock) Token() uint64 { return l.token }
 // Key returns the key of the lock.
 func (l *Lock) Key() string { return l.key }
 
-// Context ends when the lock does. Use it for the work that the lock protects. context.Cause tells why it has ended.
+// Context ends when the lock does. Use it for the work that the lock protects. context.Cause tells
+// why it has ended.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Release ends the lock, so that others get it at once. If no server answers, Release returns after the TTL at the latest. More calls have no effect.
+// Release ends the lock, so that others get it at once. If no server answers, Release returns after
+// the TTL at the latest. More calls have no effect.
 func (l *Lock) Release() {
 	l.cancel(context.Canceled)
 	<-l.ended
 }
 
-// renew extends the lock until its context ends. The lock is lost at the time until at the latest, by this program's clock: that is earlier than
-// by the server's, which began to count later.
+// renew extends the lock until its context ends. The lock is lost at the time until at the latest,
+// by this program's clock: that is earlier than by the server's, which began to count later.
 func (l *Lock) renew(until time.Time) {
 	defer close(l.ended)
 	defer l.release()

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// AcquireOneOf waits for one of n places at key: a semaphore. At most n programs have a place at the same time, with the same exception as for a lock: see the
-// package comment. A place is a lock, and its token is that of the place: Key tells which one it is.
+// AcquireOneOf waits for one of n places at key: a semaphore. At most n programs have a place at
+// the same time, with the same exception as for a lock: see the package comment. A place is a lock,
+// and its token is that of the place: Key tells which one it is.
 func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o Options) (*Lock, error) {
 	prefix := "{" + key + "}:" // so that all places are in one partition
 	keys := make([]string, n)

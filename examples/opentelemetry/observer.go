@@ -1,5 +1,6 @@
-// Package opentelemetry shows how a program reports the requests of VegaDB's Go client to OpenTelemetry: a span and a duration for each. Copy
-// observer.go; it is small, so that the client needs no library.
+// Package opentelemetry shows how a program reports the requests of VegaDB's Go client to
+// OpenTelemetry: a span and a duration for each. Copy observer.go; it is small, so that the client
+// needs no library.
 //
 //	observer, err := opentelemetry.New(otel.GetTracerProvider(), otel.GetMeterProvider())
 //	…
@@ -19,7 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// Observer implements client.Observer. The names are those of OpenTelemetry's semantic conventions for databases.
+// Observer implements client.Observer. The names are those of OpenTelemetry's semantic conventions
+// for databases.
 type Observer struct {
 	tracer   trace.Tracer
 	duration metric.Float64Histogram
@@ -35,7 +37,9 @@ func New(traces trace.TracerProvider, metrics metric.MeterProvider) (*Observer, 
 
 // Begin implements client.Observer. It does not report keys, because they can contain personal data.
 func (o *Observer) Begin(ctx context.Context, operation, _ string) func(client.Outcome) {
-	what := []attribute.KeyValue{attribute.String("db.system.name", "vegadb"), attribute.String("db.operation.name", operation)}
+	what := []attribute.KeyValue{
+		attribute.String("db.system.name", "vegadb"), attribute.String("db.operation.name", operation),
+	}
 	began := time.Now()
 	ctx, span := o.tracer.Start(ctx, operation, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(what...))
 	return func(outcome client.Outcome) {
@@ -54,7 +58,9 @@ func (o *Observer) Begin(ctx context.Context, operation, _ string) func(client.O
 
 // expected reports whether an error is an ordinary answer.
 func expected(err error) bool {
-	for _, answer := range []error{client.ErrNotFound, client.ErrAlreadyExists, client.ErrConditionFailed, client.ErrVersionMismatch} {
+	for _, answer := range []error{
+		client.ErrNotFound, client.ErrAlreadyExists, client.ErrConditionFailed, client.ErrVersionMismatch,
+	} {
 		if errors.Is(err, answer) {
 			return true
 		}

@@ -88,12 +88,19 @@ func Launch(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("import: %w", err)
 	}
 	if cfg.Import != "" && cfg.Join != "" {
-		return nil, errors.New("import and join: a node that joins a cluster gets the cluster's data; import into the cluster's first node")
+		return nil, errors.New("import and join: a node that joins a cluster " +
+			"gets the cluster's data; import into the cluster's first node")
 	}
 	if cfg.Machine == nil {
 		cfg.Machine = &node.Machine{Network: network.OS()}
 	}
-	n := &Node{cfg: cfg, network: cfg.Machine.Network, ready: make(chan struct{}), loaded: make(chan struct{}), closed: make(chan struct{})}
+	n := &Node{
+		cfg:     cfg,
+		network: cfg.Machine.Network,
+		ready:   make(chan struct{}),
+		loaded:  make(chan struct{}),
+		closed:  make(chan struct{}),
+	}
 	if err := n.loadSecurity(); err != nil {
 		return nil, err
 	}
@@ -119,7 +126,8 @@ func Launch(cfg Config) (*Node, error) {
 // loadSecurity reads the users file and the certificates.
 func (n *Node) loadSecurity() (err error) {
 	if n.cfg.UsersFile != "" {
-		if n.users, err = auth.Load(vfs.OS(), n.cfg.UsersFile); err != nil {
+		n.users, err = auth.Load(vfs.OS(), n.cfg.UsersFile)
+		if err != nil {
 			return err
 		}
 	}
@@ -163,18 +171,29 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 			n.stopTraces(context.Background())
 		}
 	}()
-	if n.node, err = node.Open(o); err != nil {
+	n.node, err = node.Open(o)
+	if err != nil {
 		return err
 	}
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
 	so := server.Options{
-		Commands: types.Table(),
-		Local:    local.New(n.node),
-		Network:  n.network, Node: n.node, Cluster: n.proxy, Live: n.live, Users: n.users, Logger: n.cfg.Logger, Version: version.Build(),
-		Shutdown: n.cfg.OnShutdown, SettingsChanged: n.cfg.OnSettings, RewriteSettings: n.cfg.OnRewrite, Facts: func() any { return n.Facts() },
-		Traces: n.traces, TraceEvery: n.cfg.TraceEvery,
+		Commands:        types.Table(),
+		Local:           local.New(n.node),
+		Network:         n.network,
+		Node:            n.node,
+		Cluster:         n.proxy,
+		Live:            n.live,
+		Users:           n.users,
+		Logger:          n.cfg.Logger,
+		Version:         version.Build(),
+		Shutdown:        n.cfg.OnShutdown,
+		SettingsChanged: n.cfg.OnSettings,
+		RewriteSettings: n.cfg.OnRewrite,
+		Facts:           func() any { return n.Facts() },
+		Traces:          n.traces,
+		TraceEvery:      n.cfg.TraceEvery,
 	}
 	if n.certs != nil {
 		so.TLS = n.certs.Config()
@@ -190,7 +209,13 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 	if adminLn != nil {
 		n.console = n.newConsole()
 		n.admin = admin.Serve(adminLn, admin.Options{
-			Source: n, Console: n.console, Hosts: n.cfg.AdminNames(), Users: n.users, Limiter: n.server.LoginLimiter(), DebugEndpoints: n.cfg.DebugEndpoints, Logger: n.cfg.Logger,
+			Source:         n,
+			Console:        n.console,
+			Hosts:          n.cfg.AdminNames(),
+			Users:          n.users,
+			Limiter:        n.server.LoginLimiter(),
+			DebugEndpoints: n.cfg.DebugEndpoints,
+			Logger:         n.cfg.Logger,
 		})
 	}
 	return nil
@@ -199,11 +224,22 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 func (n *Node) nodeOptions() (node.Options, error) {
 	c := &n.cfg
 	o := node.Options{
-		Commands: types.Table(), Machine: *c.Machine,
-		Partitions: c.Partitions, Durability: durability(c.Fsync), MemoryLimit: c.MemoryLimit,
-		MaxRecordBytes: maxRecordBytes(&c.Server), LogSegmentBytes: c.LogSegmentBytes, LogQueueBytes: c.LogQueueBytes,
-		SnapshotLogBytes: c.SnapshotLogBytes, SnapshotKeep: c.SnapshotKeep, SnapshotRate: c.SnapshotRate,
-		SweepBudget: c.SweepBudget, Import: c.Import, MaxValueBytes: c.MaxValueBytes, Logger: c.Logger, OnFatal: c.OnFatal,
+		Commands:         types.Table(),
+		Machine:          *c.Machine,
+		Partitions:       c.Partitions,
+		Durability:       durability(c.Fsync),
+		MemoryLimit:      c.MemoryLimit,
+		MaxRecordBytes:   maxRecordBytes(&c.Server),
+		LogSegmentBytes:  c.LogSegmentBytes,
+		LogQueueBytes:    c.LogQueueBytes,
+		SnapshotLogBytes: c.SnapshotLogBytes,
+		SnapshotKeep:     c.SnapshotKeep,
+		SnapshotRate:     c.SnapshotRate,
+		SweepBudget:      c.SweepBudget,
+		Import:           c.Import,
+		MaxValueBytes:    c.MaxValueBytes,
+		Logger:           c.Logger,
+		OnFatal:          c.OnFatal,
 	}
 	if o.OnFatal == nil {
 		o.OnFatal = func(err error) { panic(err) }
@@ -212,7 +248,8 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		o.Dir = c.DataDir
 	}
 	var err error
-	if o.Cluster, err = n.clusterOptions(); err != nil {
+	o.Cluster, err = n.clusterOptions()
+	if err != nil {
 		return o, err
 	}
 	return o, n.enterWorld(&o)
@@ -222,12 +259,14 @@ func (n *Node) load(ctx context.Context) {
 	defer close(n.loaded)
 	began := time.Now()
 	n.node.Advertise(n.advertised(), n.adminAddr)
-	if n.loadErr = n.node.Load(ctx); n.loadErr != nil {
+	n.loadErr = n.node.Load(ctx)
+	if n.loadErr != nil {
 		return
 	}
 	if libraries := n.node.ImportedLibraries(); len(libraries) > 0 {
 		if err := n.server.RestoreFunctions(ctx, libraries); err != nil {
-			n.cfg.Logger.Warn("the functions in the imported file are left out: mend them and use FUNCTION LOAD", "libraries", len(libraries), "err", err)
+			n.cfg.Logger.Warn("the functions in the imported file are left out: mend them and use FUNCTION LOAD",
+				"libraries", len(libraries), "err", err)
 		}
 	}
 	n.cfg.Logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
@@ -271,7 +310,8 @@ func (n *Node) Reload() error {
 	return errors.Join(errs...)
 }
 
-// certificates returns those of the data port and of the peer port, by the port's name. Ports without TLS are missing.
+// certificates returns those of the data port and of the peer port, by the port's name. Ports
+// without TLS are missing.
 func (n *Node) certificates() map[string]*certs.Certificates {
 	all := map[string]*certs.Certificates{"data": n.certs, "peer": n.peerCerts}
 	maps.DeleteFunc(all, func(_ string, c *certs.Certificates) bool { return c == nil })

@@ -41,7 +41,12 @@ func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
 
 // backup writes a backup of the cluster as a tar archive.
 func (n *Node) backup(ctx context.Context, w io.Writer) error {
-	db, err := client.Open(ctx, client.Options{Addresses: []string{n.advertised()}, Name: "console", Connections: 1, Dial: n.dialNode})
+	db, err := client.Open(ctx, client.Options{
+		Addresses:   []string{n.advertised()},
+		Name:        "console",
+		Connections: 1,
+		Dial:        n.dialNode,
+	})
 	if err != nil {
 		return err
 	}

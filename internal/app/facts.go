@@ -13,10 +13,17 @@ import (
 func (n *Node) State() admin.State {
 	p := n.node.Progress()
 	s := admin.State{
-		Ready: n.node.Ready(), Joining: n.node.Joining(), Stopping: n.server.Draining(), What: p.What, Done: p.Done, Total: p.Total,
+		Ready:    n.node.Ready(),
+		Joining:  n.node.Joining(),
+		Stopping: n.server.Draining(),
+		What:     p.What,
+		Done:     p.Done,
+		Total:    p.Total,
 	}
 	if s.Ready {
-		s.What, s.Done, s.Total = "", 0, 0
+		s.What = ""
+		s.Done = 0
+		s.Total = 0
 		s.Reason = n.node.Detached()
 		s.Ready = s.Reason == ""
 	}
@@ -29,16 +36,33 @@ func (n *Node) Facts() admin.Facts {
 	f := admin.Facts{
 		State: n.State(),
 		Node: admin.Node{
-			Version: version.Build(), NodeID: st.NodeID, ClusterID: st.ClusterID, Addr: srv.Addr, StartedAt: st.StartedAt,
-			Durability: st.Durability, Partitions: st.Partitions, Keys: st.Keys, Types: st.Types, Expiring: st.Expiring, Expired: st.Expired, ClockJumps: st.ClockJumps, Evicted: st.Evicted,
-			Watched: st.Watched, WatchBytes: st.WatchBytes,
+			Version:    version.Build(),
+			NodeID:     st.NodeID,
+			ClusterID:  st.ClusterID,
+			Addr:       srv.Addr,
+			StartedAt:  st.StartedAt,
+			Durability: st.Durability,
+			Partitions: st.Partitions,
+			Keys:       st.Keys,
+			Types:      st.Types,
+			Expiring:   st.Expiring,
+			Expired:    st.Expired,
+			ClockJumps: st.ClockJumps,
+			Evicted:    st.Evicted,
+			Watched:    st.Watched,
+			WatchBytes: st.WatchBytes,
 		},
 		Memory: admin.Memory{UsedBytes: st.UsedBytes, LimitBytes: st.LimitBytes, RefusedWrites: st.Refused},
 		Log:    logFacts(&st.Log),
 		Snapshot: admin.Snapshot{
-			Running: st.Snapshot.Running, Progress: st.Snapshot.Progress, LastOK: st.Snapshot.LastOK,
-			LastDurationSeconds: st.Snapshot.LastDuration.Seconds(), LastBytes: st.Snapshot.LastBytes, LastError: st.Snapshot.LastErr,
-			Written: st.Snapshot.Written, Failed: st.Snapshot.Failed,
+			Running:             st.Snapshot.Running,
+			Progress:            st.Snapshot.Progress,
+			LastOK:              st.Snapshot.LastOK,
+			LastDurationSeconds: st.Snapshot.LastDuration.Seconds(),
+			LastBytes:           st.Snapshot.LastBytes,
+			LastError:           st.Snapshot.LastErr,
+			Written:             st.Snapshot.Written,
+			Failed:              st.Snapshot.Failed,
 		},
 		Server:   admin.ServerOf(&srv),
 		Commands: admin.CommandsOf(&srv),

@@ -41,18 +41,25 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		if c.PeerAddr != config.PeerAuto {
 			return nil, fmt.Errorf("cannot serve peers on --peer-addr %s: %w", o.PeerAddr, err)
 		}
-		n.cfg.Logger.Info("the usual port for peers is taken: another one is used; see --peer-addr", "taken", o.PeerAddr)
+		n.cfg.Logger.Info("the usual port for peers is taken: another one is used; see --peer-addr",
+			"taken", o.PeerAddr)
 		o.PeerAddr = "127.0.0.1:0"
 	}
 	if c.ClusterSecretFile != "" {
 		return o, n.loadSecret(o)
 	}
 	if c.PeerTLSCert != "" {
-		peerCerts, err := certs.Load(certs.Files{Cert: c.PeerTLSCert, Key: c.PeerTLSKey, ClientCA: c.PeerTLSCA, MinVersion: "1.3"})
+		peerCerts, err := certs.Load(certs.Files{
+			Cert:       c.PeerTLSCert,
+			Key:        c.PeerTLSKey,
+			ClientCA:   c.PeerTLSCA,
+			MinVersion: "1.3",
+		})
 		if err != nil {
 			return nil, err
 		}
-		if o.TLS, err = peerCerts.Mutual(); err != nil {
+		o.TLS, err = peerCerts.Mutual()
+		if err != nil {
 			return nil, err
 		}
 		n.peerCerts = peerCerts
@@ -78,7 +85,8 @@ func (n *Node) loadSecret(o *node.ClusterOptions) error {
 	return err
 }
 
-// autoAddr returns the default address of another port for a data address: on loopback, offset above the data port.
+// autoAddr returns the default address of another port for a data address: on loopback, offset
+// above the data port.
 func autoAddr(addr string, offset int) string {
 	_, port, err := net.SplitHostPort(addr)
 	p, perr := strconv.Atoi(port)

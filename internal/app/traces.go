@@ -14,7 +14,13 @@ func (n *Node) startTraces() (err error) {
 	if n.cfg.OTLPEndpoint == "" {
 		return nil
 	}
-	n.traces, err = otlp.New(otlp.Options{Endpoint: n.cfg.OTLPEndpoint, Service: "vegadb", Version: version.Build(), Instance: cmp.Or(n.cfg.AdvertiseAddr, n.cfg.Addr), Logger: n.cfg.Logger})
+	n.traces, err = otlp.New(otlp.Options{
+		Endpoint: n.cfg.OTLPEndpoint,
+		Service:  "vegadb",
+		Version:  version.Build(),
+		Instance: cmp.Or(n.cfg.AdvertiseAddr, n.cfg.Addr),
+		Logger:   n.cfg.Logger,
+	})
 	if err != nil {
 		return fmt.Errorf("otlp-endpoint: %w", err)
 	}

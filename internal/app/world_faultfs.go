@@ -14,7 +14,8 @@ import (
 // contain it.
 func (n *Node) enterWorld(o *node.Options) error {
 	socket := os.Getenv(faultfs.Variable)
-	n.cfg.Logger.Warn("THIS IS A BUILD FOR TESTS (tag faultfs): its disk and its clock fail on command. Keep no data with it",
+	n.cfg.Logger.Warn(
+		"THIS IS A BUILD FOR TESTS (tag faultfs): its disk and its clock fail on command. Keep no data with it",
 		"version", version.Release, "commanded_by", socket)
 	if socket == "" || o.Dir == "" {
 		return nil
@@ -23,6 +24,8 @@ func (n *Node) enterWorld(o *node.Options) error {
 	if err != nil {
 		return err
 	}
-	o.FS, o.Clock, o.Elapsed = world.FS, world.Clock, world.Elapsed
+	o.FS = world.FS
+	o.Clock = world.Clock
+	o.Elapsed = world.Elapsed
 	return nil
 }

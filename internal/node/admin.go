@@ -116,7 +116,12 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		reply.Epoch, reply.Changed = view.Epoch, settingOf(view, r.Key) != before
 	}
 	for _, s := range clusterSettings() {
-		reply.Settings = append(reply.Settings, wire.AdminSetting{Key: s.key, Value: settingOf(view, s.key), Default: s.value, Describe: s.about})
+		reply.Settings = append(reply.Settings, wire.AdminSetting{
+			Key:      s.key,
+			Value:    settingOf(view, s.key),
+			Default:  s.value,
+			Describe: s.about,
+		})
 	}
 	return json.Marshal(reply)
 }
@@ -157,7 +162,10 @@ func checkDuration(value string) error {
 }
 
 // errNoAdmin refuses a list of users without an administrator, because nobody could change it again.
-var errNoAdmin = &wire.Error{Status: wire.InvalidArgument, Text: "users: at least one user must have the role admin, otherwise nobody could change the users again"}
+var errNoAdmin = &wire.Error{
+	Status: wire.InvalidArgument,
+	Text:   "users: at least one user must have the role admin, otherwise nobody could change the users again",
+}
 
 func (a *admin) users(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	hooks := a.o.Users
@@ -203,8 +211,11 @@ func (a *admin) users(ctx context.Context, r *wire.AdminRequest) ([]byte, error)
 func (a *admin) token() ([]byte, error) {
 	secret := a.o.Secret
 	if secret == nil {
-		return nil, &wire.Error{Status: wire.Unsupported, Text: "this node has no cluster secret: start it with --cluster-secret-file, " +
-			"or, if peers use certificates, give the new node a certificate"}
+		return nil, &wire.Error{
+			Status: wire.Unsupported,
+			Text: "this node has no cluster secret: start it with --cluster-secret-file, " +
+				"or, if peers use certificates, give the new node a certificate",
+		}
 	}
 	return json.Marshal(wire.AdminTokenReply{Token: hex.EncodeToString(secret)})
 }
@@ -217,7 +228,10 @@ type transferRequest struct {
 
 func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) ([]byte, error) {
 	if partition >= len(a.present()) {
-		return nil, &wire.Error{Status: wire.InvalidArgument, Text: fmt.Sprintf("there are partitions 0 to %d", len(a.present())-1)}
+		return nil, &wire.Error{
+			Status: wire.InvalidArgument,
+			Text:   fmt.Sprintf("there are partitions 0 to %d", len(a.present())-1),
+		}
 	}
 	if leader, _ := a.leaders.get(groupID(partition)); leader == node {
 		return json.Marshal(wire.AdminReply{Epoch: a.meta.view.Load().Epoch})
@@ -233,7 +247,10 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 		_, err = a.transport.CallNode(ctx, node, callHold, body)
 	}
 	if err != nil {
-		return nil, &wire.Error{Status: wire.Unavailable, Text: fmt.Sprintf("the node %v does not answer: %v", node, err)}
+		return nil, &wire.Error{
+			Status: wire.Unavailable,
+			Text:   fmt.Sprintf("the node %v does not answer: %v", node, err),
+		}
 	}
 	var to *NotLeaderError
 	switch err := a.leaderOf(a.partitions[partition]); {
@@ -259,7 +276,10 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return nil, &wire.Error{Status: wire.Unavailable, Text: "the leadership was not transferred in time: does the node have a replica that is up to date?"}
+			return nil, &wire.Error{
+				Status: wire.Unavailable,
+				Text:   "the leadership was not transferred in time: does the node have a replica that is up to date?",
+			}
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
 
-// Versions of the peer protocol that brought messages which older nodes cannot read. They are sent once [metaReplica.agreedVersion] is as
-// high.
+// Versions of the peer protocol that brought messages which older nodes cannot read. They are sent
+// once [metaReplica.agreedVersion] is as high.
 const (
 	versionLimits  = 10 // package command, AppendLimits
 	versionReplies = 10 // package command, KeepReplies
@@ -61,9 +61,10 @@ func (c *cluster) raiseVersion(view *meta.State) meta.Op {
 	return &meta.SetSetting{Key: settingAgreed, Value: strconv.Itoa(int(all))}
 }
 
-// recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It runs before another node is admitted.
-// The controller alone would be too late for a node that has just started: until it has heard from the new member, the cluster
-// would refuse commands that the single node has executed a moment ago.
+// recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It
+// runs before another node is admitted. The controller alone would be too late for a node that has
+// just started: until it has heard from the new member, the cluster would refuse commands that the
+// single node has executed a moment ago.
 func (c *cluster) recordOwnVersion(ctx context.Context, view *meta.State) error {
 	if len(view.Members) > 1 {
 		return nil

@@ -23,7 +23,10 @@ const backupMemory = 128 << 20
 
 // Errors of backups.
 var (
-	ErrBackupMemory = &wire.Error{Status: wire.Unsupported, Text: "this in-memory node cannot copy such a large partition: use vega-client dump"}
+	ErrBackupMemory = &wire.Error{
+		Status: wire.Unsupported,
+		Text:   "this in-memory node cannot copy such a large partition: use vega-client dump",
+	}
 )
 
 // backups gives clients the files of backups. They read them in parts, and close them at the end.
@@ -196,7 +199,8 @@ func (b *backups) read(ctx context.Context, token uint64, off int64, buf []byte)
 		err = nil // also at the end of the file
 	}
 	if err != nil {
-		return nodeapi.BackupInfo{}, 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", img.Partition, off, err)
+		return nodeapi.BackupInfo{}, 0, fmt.Errorf("read the backup of partition %d at offset %d: %w",
+			img.Partition, off, err)
 	}
 	return img.BackupInfo, read, nil
 }

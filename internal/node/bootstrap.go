@@ -32,9 +32,10 @@ const (
 	seedsLogEvery = time.Minute // minimum time between two log lines about addresses that do not answer
 )
 
-// A new cluster of up to enoughFor nodes gets at most as many partitions as a machine with enoughCPUs. On a single node, more CPUs need more
-// partitions, because each write locks its partition. In a cluster, one goroutine of each node applies all writes, and more
-// partitions only give it more to do. See docs/decisions/0028-number-of-partitions.md.
+// A new cluster of up to enoughFor nodes gets at most as many partitions as a machine with
+// enoughCPUs. On a single node, more CPUs need more partitions, because each write locks its
+// partition. In a cluster, one goroutine of each node applies all writes, and more partitions only
+// give it more to do. See docs/decisions/0028-number-of-partitions.md.
 const enoughFor, enoughCPUs = 12, 16
 
 // clusterInfo is the answer to callInfo.
@@ -82,7 +83,8 @@ func findCluster(opts *Options, want *datadir.Want) error {
 		return nil
 	}
 	if want.Partitions != 0 && want.Partitions != info.Partitions {
-		return fmt.Errorf("the cluster %v has %d partitions, not %d: leave --partitions out", info.Cluster, info.Partitions, want.Partitions)
+		return fmt.Errorf("the cluster %v has %d partitions, not %d: leave --partitions out",
+			info.Cluster, info.Partitions, want.Partitions)
 	}
 	want.Cluster, want.Partitions = datadir.ID(info.Cluster), info.Partitions
 	return nil
@@ -102,7 +104,12 @@ type search struct {
 // newSearch listens at the peer address, unless the node already has a data directory.
 func newSearch(opts *Options, exists bool) (*search, error) {
 	o := opts.Cluster
-	s := &search{logger: opts.Logger, seeds: o.Join, own: slices.Index(o.Join, o.peerAddr()), failed: make([]error, len(o.Join))}
+	s := &search{
+		logger: opts.Logger,
+		seeds:  o.Join,
+		own:    slices.Index(o.Join, o.peerAddr()),
+		failed: make([]error, len(o.Join)),
+	}
 	if _, err := io.ReadFull(opts.Rand, s.id[:]); err != nil {
 		return nil, err
 	}
@@ -153,7 +160,8 @@ func (s *search) run() (*clusterInfo, error) {
 		}
 		waiting := errors.Join(s.failed...)
 		if waiting == nil && s.own == 0 {
-			s.logger.Info("all seeds are new nodes, and this one is the first of them: it begins the cluster", "join", s.seeds)
+			s.logger.Info("all seeds are new nodes, and this one is the first of them: it begins the cluster",
+				"join", s.seeds)
 			return nil, nil
 		}
 		if time.Since(told) >= seedsLogEvery {
@@ -166,8 +174,11 @@ func (s *search) run() (*clusterInfo, error) {
 			if waiting == nil {
 				waiting = fmt.Errorf("all nodes of --join are new, and %s has not begun a cluster yet", s.seeds[0])
 			}
-			return nil, fmt.Errorf("cannot join a cluster: %s; are the addresses of --join peer addresses (port 8344 by default) of running members? "+
-				"A node that is to begin a cluster with others has its own peer address in the list", oneLine(waiting))
+			return nil, fmt.Errorf(
+				"cannot join a cluster: %s; are the addresses of --join peer "+
+					"addresses (port 8344 by default) of running members? "+
+					"A node that is to begin a cluster with others has its own peer address in the list",
+				oneLine(waiting))
 		}
 	}
 }
@@ -180,7 +191,8 @@ func (s *search) tellWaiting() {
 		}
 	}
 	if errors.Join(s.failed...) == nil {
-		s.logger.Info("all seeds are new nodes; waiting for the first of them to begin the cluster", "first", s.seeds[0])
+		s.logger.Info("all seeds are new nodes; waiting for the first of them to begin the cluster",
+			"first", s.seeds[0])
 	}
 }
 
@@ -206,7 +218,9 @@ func (s *search) ask(ctx context.Context) (*clusterInfo, error) {
 			return nil, fmt.Errorf("cannot join a cluster: %w", err)
 		}
 	}
-	if !slices.ContainsFunc(s.failed, func(err error) bool { return err == nil || !errors.As(err, new(*transport.StrangerError)) }) {
+	if !slices.ContainsFunc(s.failed, func(err error) bool {
+		return err == nil || !errors.As(err, new(*transport.StrangerError))
+	}) {
 		return nil, fmt.Errorf("cannot join a cluster: %s", oneLine(errors.Join(s.failed...)))
 	}
 	return nil, nil
@@ -229,7 +243,8 @@ func (s *search) askOne(ctx context.Context, addr string) (*clusterInfo, error) 
 // says nothing about each of them.
 func (s *search) sameSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
 	if s.own >= 0 && !slices.Equal(info.Join, s.seeds) {
-		return fmt.Errorf("%s is a new node with another list of seeds (%s): --join must be the same on all nodes that begin a cluster together",
+		return fmt.Errorf("%s is a new node with another list of seeds (%s): "+
+			"--join must be the same on all nodes that begin a cluster together",
 			addr, strings.Join(info.Join, ","))
 	}
 	if before, twice := answered[info.Node]; twice {

@@ -27,7 +27,8 @@ const (
 
 // ErrAddressClaimed refuses writes while members of another cluster expect one of their nodes at this
 // address.
-var ErrAddressClaimed = errors.New("members of another cluster expect one of their nodes at this node's peer address, so it takes no writes: see its log or /readyz")
+var ErrAddressClaimed = errors.New("members of another cluster expect one of their " +
+	"nodes at this node's peer address, so it takes no writes: see its log or /readyz")
 
 // addressClaim is the last time that another cluster expected its node here.
 type addressClaim struct {
@@ -57,15 +58,18 @@ func (c *cluster) claimed() string {
 	if !c.claim.active.Load() || last == nil {
 		return ""
 	}
-	return fmt.Sprintf("members of cluster %.8s expect their node %.8s at this peer address, and this is the new cluster %.8s. "+
-		"If this node has lost its disk, start it with an empty data directory and --join; "+
-		"if it is to stay apart, give it another peer address or cluster secret, or remove the node %.8s from its cluster",
+	return fmt.Sprintf(
+		"members of cluster %.8s expect their node %.8s at this peer address, and this is the new cluster %.8s. "+
+			"If this node has lost its disk, start it with an empty data directory and --join; "+
+			"if it is to stay apart, give it another peer address or cluster secret, "+
+			"or remove the node %.8s from its cluster",
 		last.cluster, last.node, c.dir.Cluster, last.node)
 }
 
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (c *cluster) expireClaim() {
-	if c.claim.active.Load() && (c.clustered.Load() || c.peers.steadyMs()-c.claim.last.Load().at > claimLasts.Milliseconds()) {
+	if c.claim.active.Load() &&
+		(c.clustered.Load() || c.peers.steadyMs()-c.claim.last.Load().at > claimLasts.Milliseconds()) {
 		c.claim.active.Store(false)
 		c.logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}
@@ -75,7 +79,8 @@ func (c *cluster) expireClaim() {
 // returns at once if the port or the secret is new too, because then nobody can connect.
 func (n *Node) awaitClaims(ctx context.Context) error {
 	c := n.cluster
-	if c == nil || !n.dir.Created || c.o.SecretCreated || len(c.o.Join) > 0 || c.o.PeerAddr == "" || strings.HasSuffix(c.o.PeerAddr, ":0") {
+	if c == nil || !n.dir.Created || c.o.SecretCreated || len(c.o.Join) > 0 ||
+		c.o.PeerAddr == "" || strings.HasSuffix(c.o.PeerAddr, ":0") {
 		return nil
 	}
 	n.progress.begin("looking for members of another cluster that expect a node here")

@@ -34,13 +34,17 @@ type ClusterOptions struct {
 	Replicas      int      // wanted replicas of each partition, if this node creates the cluster
 	Version       string   // version of the program
 	Secret        []byte   // secret of the cluster, see transport.Options; nil: none
-	NewestVersion uint8    // highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it lower
-	KeepBytes     int64    // log of each group in memory, for slow followers; 0: 256 KiB
-	Crowd         int      // see raftloop.Options
-	SecretCreated bool     // Secret was created at this start, so no other node can have it
+
+	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it lower
+	NewestVersion uint8
+
+	KeepBytes     int64 // log of each group in memory, for slow followers; 0: 256 KiB
+	Crowd         int   // see raftloop.Options
+	SecretCreated bool  // Secret was created at this start, so no other node can have it
 	TLS           *tls.Config
 	Settings      func() map[string]string // that should be the same on all nodes, for the status; nil: none
-	// Requests serves a connection on which another node forwards requests of its clients; see transport.Options.
+	// Requests serves a connection on which another node forwards requests of its clients; see
+	// transport.Options.
 	Requests func(conn net.Conn)
 	Users    *UserHooks // nil: users are no business of the cluster's
 }
@@ -94,8 +98,8 @@ type cluster struct {
 	mover   *reconfig.Mover // only used by the worker
 }
 
-// ownState is the state of this node that matters to its peers, because it should not lead or cannot take more data.
-// Only the worker writes it, except for stopping.
+// ownState is the state of this node that matters to its peers, because it should not lead or
+// cannot take more data. Only the worker writes it, except for stopping.
 type ownState struct {
 	stopping    atomic.Bool
 	impeded     atomic.Bool  // groups that were led here could not commit: see replica.Host.Impeded
@@ -106,8 +110,8 @@ type ownState struct {
 	memoryState byte         // see memoryFlags; used by the worker
 }
 
-// rests reports whether the node wants no leadership: it is about to stop, its disk does not answer or is full, or
-// what it sends does not arrive.
+// rests reports whether the node wants no leadership: it is about to stop, its disk does not answer
+// or is full, or what it sends does not arrive.
 func (s *ownState) rests() bool {
 	return s.stopping.Load() || s.stalled.Load() || s.full.Load() || s.impeded.Load()
 }
@@ -123,7 +127,8 @@ func (s *ownState) flags() (flags byte) {
 	return flags | s.memoryState
 }
 
-// clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers are possible.
+// clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
+// are possible.
 type clusterParts struct {
 	cluster  *cluster          // what the other parts have in common
 	worker   *worker           // runs the Raft groups
@@ -172,10 +177,22 @@ func (n *Node) openCluster() error {
 	n.clusterParts = newClusterParts(n, binary.LittleEndian.Uint64(boot[:])|1)
 	c := n.cluster
 	t, err := transport.New(transport.Options{
-		Cluster: ring.NodeID(n.dir.Cluster), Node: c.self, Boot: c.boot, Listen: o.PeerAddr, Network: n.opts.Network, Secret: o.Secret, TLS: o.TLS,
-		AgreedVersion: n.meta.agreedVersion, NewestVersion: c.newestVersion(), Requests: o.Requests,
-		Resolve: func(node ring.NodeID) (string, bool) { return c.peers.resolve(n.meta.view.Load(), node) },
-		Handler: (*peerHandler)(n), Admit: c.admitPeer, Refused: c.refusedByPeer, Misled: c.peerOfAnotherCluster, Lost: c.framesLost,
+		Cluster:       ring.NodeID(n.dir.Cluster),
+		Node:          c.self,
+		Boot:          c.boot,
+		Listen:        o.PeerAddr,
+		Network:       n.opts.Network,
+		Secret:        o.Secret,
+		TLS:           o.TLS,
+		AgreedVersion: n.meta.agreedVersion,
+		NewestVersion: c.newestVersion(),
+		Requests:      o.Requests,
+		Resolve:       func(node ring.NodeID) (string, bool) { return c.peers.resolve(n.meta.view.Load(), node) },
+		Handler:       (*peerHandler)(n),
+		Admit:         c.admitPeer,
+		Refused:       c.refusedByPeer,
+		Misled:        c.peerOfAnotherCluster,
+		Lost:          c.framesLost,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
 		Limits: transport.Limits{
 			FrameBytes: wal.FormatRecordBytes + raftloop.SendBytes, QueueBytes: n.opts.messageBytes(),
@@ -191,7 +208,8 @@ func (n *Node) openCluster() error {
 		host, _, err := net.SplitHostPort(t.Addr())
 		if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
 			t.Close()
-			return fmt.Errorf("peer address %s is every address of this machine: say with --advertise-peer-addr which one others reach it by", t.Addr())
+			return fmt.Errorf("peer address %s is every address of this machine: "+
+				"say with --advertise-peer-addr which one others reach it by", t.Addr())
 		}
 		c.o.AdvertisePeer = t.Addr()
 	}
@@ -201,9 +219,22 @@ func (n *Node) openCluster() error {
 // newClusterParts makes all parts except for the transport. boot identifies this run of the process.
 func newClusterParts(n *Node, boot uint64) clusterParts {
 	c := &cluster{
-		disk: &n.disk, logger: n.logger, partitions: n.partitions, slots: &n.slots, meta: n.meta, topology: &n.topology, limit: &n.limit, evictor: &n.evictor,
-		clustered: &n.clustered, wg: &n.wg, fatal: n.fatal,
-		o: *n.opts.Cluster, boot: boot, self: ring.NodeID(n.dir.Node), control: make(chan struct{}, 1), mover: reconfig.New(n.dir.Partitions),
+		disk:       &n.disk,
+		logger:     n.logger,
+		partitions: n.partitions,
+		slots:      &n.slots,
+		meta:       n.meta,
+		topology:   &n.topology,
+		limit:      &n.limit,
+		evictor:    &n.evictor,
+		clustered:  &n.clustered,
+		wg:         &n.wg,
+		fatal:      n.fatal,
+		o:          *n.opts.Cluster,
+		boot:       boot,
+		self:       ring.NodeID(n.dir.Node),
+		control:    make(chan struct{}, 1),
+		mover:      reconfig.New(n.dir.Partitions),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.peers.init()
@@ -218,7 +249,13 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		remover:  &remover{cluster: c, files: n.files},
 		sender:   &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
 	}
-	parts.receiver = &snapshotReceiver{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter, arrived: make(map[uint32]arrival)}
+	parts.receiver = &snapshotReceiver{
+		cluster:  c,
+		files:    n.files,
+		now:      &n.now,
+		splitter: parts.splitter,
+		arrived:  make(map[uint32]arrival),
+	}
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
 	parts.splitter.groups, parts.splitter.requests = parts.groups, parts.requests
 	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps}}
@@ -255,8 +292,8 @@ func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) 
 	return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
 }
 
-// describe is what the node says about itself. A member must have a peer address: in place of one that is closed stands that
-// for clients.
+// describe is what the node says about itself. A member must have a peer address: in place of one
+// that is closed stands that for clients.
 func (c *cluster) describe() meta.Describe {
 	return meta.Describe{
 		ID: c.self, Addr: c.addr, PeerAddr: cmp.Or(c.o.AdvertisePeer, c.addr), AdminAddr: c.adminAddr, Zone: c.o.Zone,
@@ -336,7 +373,8 @@ func (c *cluster) admission() string {
 // admitPeer refuses removed members.
 func (c *cluster) admitPeer(node ring.NodeID, _ uint64) error {
 	if view := c.meta.view.Load(); view != nil && view.Tombstoned(node) {
-		return fmt.Errorf("the node %v was removed from the cluster: it can come back with a new data directory and --join", node)
+		return fmt.Errorf(
+			"the node %v was removed from the cluster: it can come back with a new data directory and --join", node)
 	}
 	return nil
 }

@@ -71,7 +71,9 @@ type ReadStats struct {
 
 // readCounters are the ReadStats of one partition.
 type readCounters struct {
-	_                          [64]byte // separate cache lines for data that is written often and data that is read often
+	// separate cache lines for data that is written often and data that is read often
+	_ [64]byte
+
 	byLevel                    [wire.Local + 1]atomic.Uint64
 	leaseHits, waited, revoked atomic.Uint64
 }
@@ -136,14 +138,22 @@ func (p *Partition) sessions() int {
 // addView adds the data of the meta state.
 func (c *statusCollector) addView(s *ClusterStats, view *meta.State, t *wire.Topology) {
 	s.Member = view.Member(c.self) != nil && !c.contact.removed.Load()
-	s.Epoch, s.Replicas, s.Paused = view.Epoch, view.Replicas, view.Paused
+	s.Epoch = view.Epoch
+	s.Replicas = view.Replicas
+	s.Paused = view.Paused
 	at := make(map[ring.NodeID]int, len(view.Members))
 	s.Members = make([]MemberStats, len(view.Members))
 	for i := range view.Members {
 		m := &view.Members[i]
 		at[m.ID] = i
 		s.Members[i] = MemberStats{
-			ID: m.ID, Addr: m.Addr, PeerAddr: m.PeerAddr, AdminAddr: m.AdminAddr, Zone: m.Zone, Version: m.Version, LastHeard: c.peers.lastHeardUnix(m.ID),
+			ID:        m.ID,
+			Addr:      m.Addr,
+			PeerAddr:  m.PeerAddr,
+			AdminAddr: m.AdminAddr,
+			Zone:      m.Zone,
+			Version:   m.Version,
+			LastHeard: c.peers.lastHeardUnix(m.ID),
 		}
 	}
 	for _, r := range view.Meta.Actual {

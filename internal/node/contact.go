@@ -83,7 +83,8 @@ func (c *cluster) detached() string {
 	}
 	at := c.feel()
 	if at == 0 {
-		return "waiting to hear from the leader of the meta group; are a majority of the cluster's nodes running, and is the network between their peer addresses open?"
+		return "waiting to hear from the leader of the meta group; are a majority of the " +
+			"cluster's nodes running, and is the network between their peer addresses open?"
 	}
 	if silent := time.Duration(c.peers.steadyMs()-at) * time.Millisecond; silent > contactPatience {
 		why := "this node is cut off, or a majority of the cluster's nodes is down"

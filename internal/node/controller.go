@@ -62,8 +62,8 @@ const (
 	firstImpressions = 5 * time.Second
 )
 
-// controller executes the changes that meta.Plan proposes for the present state of the cluster. It runs on every
-// node, but only the leader of the meta group acts.
+// controller executes the changes that meta.Plan proposes for the present state of the cluster. It
+// runs on every node, but only the leader of the meta group acts.
 type controller struct{ *cluster }
 
 // run is the controller's goroutine. It ends when stop is closed.
@@ -82,7 +82,13 @@ func (c *controller) run(stop <-chan struct{}) {
 			}
 		}
 		view := c.meta.view.Load()
-		v := meta.View{NowMs: c.meta.now(), Alive: map[ring.NodeID]bool{}, SilentMs: map[ring.NodeID]int64{}, Leaderless: map[int]bool{}, MetaCaughtUp: map[uint64]bool{}}
+		v := meta.View{
+			NowMs:        c.meta.now(),
+			Alive:        map[ring.NodeID]bool{},
+			SilentMs:     map[ring.NodeID]int64{},
+			Leaderless:   map[int]bool{},
+			MetaCaughtUp: map[uint64]bool{},
+		}
 		leads := false
 		if !c.worker.ask(func() { leads = c.fillView(&v) }) {
 			return

@@ -34,9 +34,9 @@
 //	absent      this node has no replica, or only a damaged one (heal.go)
 //	forming     this node is making its replica from another partition, which was split (fork.go)
 //
-// Every node starts with solo partitions. When the first other node joins, the partitions become Raft groups
-// one by one, and never change back. From then on, Clustered returns true, writes get their results later, and a
-// write may be refused with the address of the leader.
+// Every node starts with solo partitions. When the first other node joins, the partitions become
+// Raft groups one by one, and never change back. From then on, Clustered returns true, writes get
+// their results later, and a write may be refused with the address of the leader.
 //
 // # Writes on a single node
 //
@@ -118,11 +118,12 @@
 //	              this node leads
 //	controller    on the leader of the meta group: executes what meta.Plan proposes
 //
-// The last three exist only with Options.Cluster. There are also short-lived goroutines: one for each
-// split, for each snapshot that is sent (two at a time) or installed, for each replica that is removed, and for each report
-// to the meta group. The transport has its own goroutines, which call peerHandler. They put frames into the
-// worker's inbox. If a peer has filled the inbox, the node stops reading from it (backpressure). A received
-// snapshot is written and checked by the goroutine of its connection.
+// The last three exist only with Options.Cluster. There are also short-lived goroutines: one for
+// each split, for each snapshot that is sent (two at a time) or installed, for each replica that is
+// removed, and for each report to the meta group. The transport has its own goroutines, which call
+// peerHandler. They put frames into the worker's inbox. If a peer has filled the inbox, the node
+// stops reading from it (backpressure). A received snapshot is written and checked by the goroutine
+// of its connection.
 //
 // The worker waits only for the log: while the log's queue is full, and for writes or fsyncs that must be
 // complete before it continues. During this time the node sends no heartbeats, so other nodes may take over
@@ -184,8 +185,8 @@
 //   - The invariants of truncation.go for snapshots and the log.
 //   - A snapshot is put in place only when the log is durable up to its index. So an older snapshot and the
 //     log always fit together.
-//   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries (recover_check.go).
-//     Otherwise it could serve old data.
+//   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries
+//     (recover_check.go). Otherwise it could serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the replica is not loaded.
 //     Its files do not change until its group has removed it (heal.go).
 //   - The files of a removed replica are deleted only after the log durably records the removal. A node never

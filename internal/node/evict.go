@@ -52,10 +52,13 @@ const (
 )
 
 func (e *evictor) init(n *Node) {
-	e.n, e.wake, e.targets = n, make(chan struct{}, 1), map[ring.NodeID]peerTarget{}
+	e.n = n
+	e.wake = make(chan struct{}, 1)
+	e.targets = map[ring.NodeID]peerTarget{}
 }
 
-// SetEviction sets which entries may be deleted when the memory limit is reached, by the name that Redis has for the policy, such as allkeys-lru.
+// SetEviction sets which entries may be deleted when the memory limit is reached, by the name that
+// Redis has for the policy, such as allkeys-lru.
 func (n *Node) SetEviction(name string) {
 	var policy *evictionPolicy // noeviction
 	keys, order, ok := strings.Cut(name, "-")
@@ -279,7 +282,9 @@ func (e *evictor) delete(victims []candidate) (applied bool) {
 	var outcomes []*evictOutcome
 	var until uint64
 	for len(victims) > 0 {
-		p, entry, count := victims[0].p, command.Begin(nil), 0
+		p := victims[0].p
+		entry := command.Begin(nil)
+		count := 0
 		for ; count < len(victims) && victims[count].p == p && len(entry) < most; count++ {
 			v := &victims[count]
 			entry = command.AppendDelete(entry, v.key, command.DeleteOp{Flags: flags, IfVersion: v.version})

@@ -11,22 +11,29 @@ import (
 
 // Splits make new partitions from the upper slots of others.
 //
-// A split is an entry in the log of the old partition, the parent (replica.Group, Fork). Every replica that applies it does this:
+// A split is an entry in the log of the old partition, the parent (replica.Group, Fork). Every
+// replica that applies it does this:
 //
-//  1. It takes an image of the parent's table, and from now on refuses the keys of these slots. Requests for them go to the new partition.
-//  2. It copies the entries from the image to the table of the new partition (fork.fill), and writes them to a snapshot.
-//  3. The replica of the new partition begins. It has the id of the parent's replica, and its first index is that of the split.
-//  4. When it has applied a later entry, a majority has the snapshot. Only now is the split complete here: the parent deletes the entries
-//     (dropKeys).
+//  1. It takes an image of the parent's table, and from now on refuses the keys of these slots.
+//     Requests for them go to the new partition.
+//  2. It copies the entries from the image to the table of the new partition (fork.fill), and
+//     writes them to a snapshot.
+//  3. The replica of the new partition begins. It has the id of the parent's replica, and its first
+//     index is that of the split.
+//  4. When it has applied a later entry, a majority has the snapshot. Only now is the split
+//     complete here: the parent deletes the entries (dropKeys).
 //
 // Invariants:
 //
-//   - A replica of the new partition votes and acknowledges entries only after its first snapshot is durable. So it never forgets what it has begun
-//     with.
-//   - The parent writes and sends no snapshot between the split and its completion. So after a restart its log still has the split, and recovery
-//     repeats it. And a replica of the parent that skips the split, because it gets a snapshot, can get the new partition's entries from a majority.
-//   - The parent's entries of these slots do not change after the split. So a read that has found the parent before the split may return them, but
-//     not after the new partition has them: see package server, reads.go.
+//   - A replica of the new partition votes and acknowledges entries only after its first snapshot
+//     is durable. So it never forgets what it has begun with.
+//   - The parent writes and sends no snapshot between the split and its completion. So after a
+//     restart its log still has the split, and recovery repeats it. And a replica of the parent
+//     that skips the split, because it gets a snapshot, can get the new partition's entries from a
+//     majority.
+//   - The parent's entries of these slots do not change after the split. So a read that has found
+//     the parent before the split may return them, but not after the new partition has them: see
+//     package server, reads.go.
 
 // fork is a new partition until its replica begins. Close its Image.
 type fork struct {
@@ -37,7 +44,9 @@ type fork struct {
 }
 
 // applyAndFork is replica.Group.Apply. f is the partition that begins with the entry; nil: none.
-func applyAndFork(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
+func applyAndFork(
+	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
+) (f *fork, err error) {
 	err = g.Apply(t, index, term, entry, sink)
 	if group := g.Fork(); group != nil {
 		split, _ := command.SplitOf(entry)
@@ -46,13 +55,17 @@ func applyAndFork(g *replica.Group, t *store.Table, index, term uint64, entry []
 	return f, err
 }
 
-// fill copies the entries of the new partition to its table, which is empty. It calls pause regularly, and ends with its error.
+// fill copies the entries of the new partition to its table, which is empty. It calls pause
+// regularly, and ends with its error.
 func (f *fork) fill(t *store.Table, pause func() error) error {
 	t.SetTime(f.First.Stamp)
 	moved := f.Group.Moved()
 	var some []store.Entry
 	for some = f.Image.Next(some); len(some) > 0; some = f.Image.Next(some) {
-		if err := t.LoadAll(slices.DeleteFunc(some, func(e store.Entry) bool { return ring.Slot(e.Key) < f.At || moved(e.Key) })); err != nil {
+		err := t.LoadAll(slices.DeleteFunc(some, func(e store.Entry) bool {
+			return ring.Slot(e.Key) < f.At || moved(e.Key)
+		}))
+		if err != nil {
 			return err
 		}
 		if err := pause(); err != nil {
@@ -62,8 +75,9 @@ func (f *fork) fill(t *store.Table, pause func() error) error {
 	return nil
 }
 
-// complete reports whether the split is complete here. applied is the index that the new partition's replica has applied: an entry after its first
-// index is committed only if a majority has begun.
+// complete reports whether the split is complete here. applied is the index that the new
+// partition's replica has applied: an entry after its first index is committed only if a majority
+// has begun.
 func (f *fork) complete(applied uint64) bool {
 	return applied > f.First.Index
 }
@@ -71,8 +85,8 @@ func (f *fork) complete(applied uint64) bool {
 // dropAtOnce is the number of entries that dropKeys looks at before it calls pause.
 const dropAtOnce = 256
 
-// dropKeys deletes the entries that a partition has given away. moved is from replica.Group.Moved. Nothing else uses them any more. dropKeys calls pause
-// regularly, and ends with its error.
+// dropKeys deletes the entries that a partition has given away. moved is from replica.Group.Moved.
+// Nothing else uses them any more. dropKeys calls pause regularly, and ends with its error.
 func dropKeys(t *store.Table, moved func(key []byte) bool, pause func() error) error {
 	var keys [][]byte
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {

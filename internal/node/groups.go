@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 )
 
-// groups creates this node's replicas of Raft groups: after recovery, when a cluster begins, and when a group first
-// contacts this node.
+// groups creates this node's replicas of Raft groups: after recovery, when a cluster begins, and
+// when a group first contacts this node.
 type groups struct {
 	*cluster
 	files    *snapshotFiles
@@ -28,7 +28,10 @@ type groups struct {
 // restore creates the replicas that the node had before it stopped. The worker is not running yet.
 func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) error {
 	what := &recoveredNode{
-		ID: ring.NodeID(g.dir.Node), Joined: !g.dir.Joined.IsZero(), Clustered: g.dir.Clustered(), View: g.meta.view.Load(),
+		ID:            ring.NodeID(g.dir.Node),
+		Joined:        !g.dir.Joined.IsZero(),
+		Clustered:     g.dir.Clustered(),
+		View:          g.meta.view.Load(),
 		Founding:      g.dir.Partitions,
 		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
 		Configuration: func(group uint32) *replica.Configuration { return g.partitions[group-1].group.Configuration() },
@@ -47,7 +50,8 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 
 // refusePeers returns an error if a node without a peer address has groups with replicas on other nodes.
 func refusePeers(dir *datadir.Dir, groups []*recoveringGroup) error {
-	const why = "the data directory belongs to a cluster of several nodes: start it with --peer-addr, and the --cluster-secret-file or certificates of its cluster"
+	const why = "the data directory belongs to a cluster of several nodes: " +
+		"start it with --peer-addr, and the --cluster-secret-file or certificates of its cluster"
 	if dir.Clustered() {
 		return errors.New(why)
 	}
@@ -83,19 +87,30 @@ func (g *groups) setUpPartition(r *recoveringGroup, f fate) error {
 	return nil
 }
 
-// addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself. leads says that this node should lead the
-// group, if it has no leader yet.
+// addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
+// leads says that this node should lead the group, if it has no leader yet.
 func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.Entry, apart, leads bool) error {
 	p.mu.Lock()
-	st, conf, stamp := p.group.State(), p.group.Configuration(), p.group.Stamp()
+	st := p.group.State()
+	conf := p.group.Configuration()
+	stamp := p.group.Stamp()
 	p.mu.Unlock()
 	p.view.Begun(st.Index, conf, replica.LogTime(stamp))
 	p.mode.Store(modeRaft)
 	g.clustered.Store(true)
 	return g.worker.host.Add(replica.RaftConfig{
-		Group: p.group.ID(), Hard: hard, Conf: conf, Machine: &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p},
-		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Apart: apart, Stamp: stamp, StampAt: entryStampAt, Batches: true,
-		Campaign: leads || slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
+		Group:       p.group.ID(),
+		Hard:        hard,
+		Conf:        conf,
+		Machine:     &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p},
+		Applied:     st.Index,
+		AppliedTerm: st.Term,
+		Entries:     tail,
+		Apart:       apart,
+		Stamp:       stamp,
+		StampAt:     entryStampAt,
+		Batches:     true,
+		Campaign:    leads || slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }
 
@@ -126,7 +141,8 @@ func (g *groups) beginCluster(ctx context.Context) error {
 		ID: d.ID, Addr: d.Addr, PeerAddr: d.PeerAddr, AdminAddr: d.AdminAddr, Zone: d.Zone, Capacity: d.Capacity,
 		Version: d.Version, Boot: d.Boot, JoinedMs: g.meta.now(),
 	}
-	g.meta.bootstrap(meta.Bootstrap(ring.NodeID(g.dir.Cluster), self, g.dir.Partitions, g.o.Replicas), replica.Alone(g.self), g.meta.now())
+	g.meta.bootstrap(meta.Bootstrap(ring.NodeID(g.dir.Cluster), self, g.dir.Partitions, g.o.Replicas),
+		replica.Alone(g.self), g.meta.now())
 	if err := g.files.writeMeta(ctx); err != nil {
 		return fmt.Errorf("begin the cluster's state: %w", err)
 	}
@@ -138,13 +154,15 @@ func (g *groups) beginCluster(ctx context.Context) error {
 func (g *groups) welcome(m *replica.Message) {
 	view := g.meta.view.Load()
 	to := m.Raft.GetTo()
-	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil || m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote {
+	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil ||
+		m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote {
 		return
 	}
 	p := g.partitions[m.Group-1]
 	pl := view.Group(uint64(m.Group))
 	gone := g.lost.goneUpTo(m.Group)
-	if pl == nil || p.mode.Load() != modeAbsent || g.lost.damagedIn(m.Group) != nil || !reconfig.ShouldCreate(pl, g.self, to, gone) {
+	if pl == nil || p.mode.Load() != modeAbsent || g.lost.damagedIn(m.Group) != nil ||
+		!reconfig.ShouldCreate(pl, g.self, to, gone) {
 		return
 	}
 	if err := g.addRaft(p, replica.HardState{Replica: to}, nil, false, false); err != nil {

@@ -40,8 +40,8 @@ type apartReplica struct {
 	givingUp bool     // used by the worker
 }
 
-// remover deletes replicas that this node must not or cannot run any more: damaged ones, and those that their groups
-// have removed.
+// remover deletes replicas that this node must not or cannot run any more: damaged ones, and those
+// that their groups have removed.
 type remover struct {
 	*cluster
 	files    *snapshotFiles
@@ -88,7 +88,8 @@ func (r *remover) setApart(g *recoveringGroup, why error, problems []snapshot.Pr
 // knows. Otherwise it returns the reason.
 func (r *remover) othersSuffice(group uint32) string {
 	view := r.meta.view.Load()
-	if view == nil || view.Group(uint64(group)) == nil { // the meta group's log here may end before the split that made the partition
+	if view == nil || view.Group(uint64(group)) == nil {
+		// the meta group's log here may end before the split that made the partition
 		return "this node does not know where the group's other replicas are"
 	}
 	voters, others := 0, 0
@@ -101,7 +102,8 @@ func (r *remover) othersSuffice(group uint32) string {
 		}
 	}
 	if 2*others <= voters {
-		return fmt.Sprintf("the other nodes cannot replace this replica: without it, only %d of the group's %d voters are left, which is no majority", others, voters)
+		return fmt.Sprintf("the other nodes cannot replace this replica: without it, "+
+			"only %d of the group's %d voters are left, which is no majority", others, voters)
 	}
 	return ""
 }
@@ -164,7 +166,9 @@ func (w *worker) leaveDamaged(group uint32, pl *meta.Placement) {
 
 // giveUp deletes a damaged replica after its group has removed it.
 func (r *remover) giveUp(p *Partition, apart *apartReplica) {
-	for _, step := range []func(context.Context, *Partition, *apartReplica) error{r.markBad, r.recordGone, r.dropDamaged} {
+	for _, step := range []func(context.Context, *Partition, *apartReplica) error{
+		r.markBad, r.recordGone, r.dropDamaged,
+	} {
 		for {
 			err := step(r.ctx, p, apart)
 			if err == nil {
@@ -183,7 +187,8 @@ func (r *remover) giveUp(p *Partition, apart *apartReplica) {
 	}
 	r.lost.setDamaged(groupID(p.Number), nil)
 	r.lost.replaced.Add(1)
-	r.logger.Warn("removed a damaged replica; its damaged files are in "+r.dir.DamagedDir()+"; other nodes send the data for a new replica",
+	r.logger.Warn("removed a damaged replica; its damaged files are in "+
+		r.dir.DamagedDir()+"; other nodes send the data for a new replica",
 		"partition", p.Number, "replica", apart.hard.Replica)
 	r.worker.poke()
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Hold keeps other writes away from some partitions: Submit refuses them with wal.ErrBusy, so that their clients wait. Reads, eviction and Raft's
-// own messages go on. A transaction that lists keys needs a Hold, because no version of a key shows that another key was created (a phantom).
+// Hold keeps other writes away from some partitions: Submit refuses them with wal.ErrBusy, so that
+// their clients wait. Reads, eviction and Raft's own messages go on. A transaction that lists keys
+// needs a Hold, because no version of a key shows that another key was created (a phantom).
 //
 // The owner writes with Part.Hold. The methods are safe for concurrent use.
 type Hold struct {
@@ -23,10 +24,16 @@ type Hold struct {
 	refused    atomic.Bool
 }
 
-// HoldWrites returns when the tables of the partitions have all earlier writes. partitions are in ascending order; in a cluster, there is only
-// one. A new Hold of a partition makes an earlier one invalid.
+// HoldWrites returns when the tables of the partitions have all earlier writes. partitions are in
+// ascending order; in a cluster, there is only one. A new Hold of a partition makes an earlier one invalid.
 func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, error) {
-	h := &Hold{n: n, partitions: partitions, slots: n.slots.Load(), clustered: n.Clustered(), term: partitions[0].view.Term()}
+	h := &Hold{
+		n:          n,
+		partitions: partitions,
+		slots:      n.slots.Load(),
+		clustered:  n.Clustered(),
+		term:       partitions[0].view.Term(),
+	}
 	h.eachLocked(func(p *Partition) { p.hold = h })
 	if !h.clustered {
 		return h, nil
@@ -84,7 +91,8 @@ func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 // Wanted reports whether another write has had to wait.
 func (h *Hold) Wanted() bool { return h.refused.Load() }
 
-// Valid reports whether nobody else can have written since HoldWrites. That ends with Release, an election or a split.
+// Valid reports whether nobody else can have written since HoldWrites. That ends with Release, an
+// election or a split.
 func (h *Hold) Valid() bool {
 	valid := true
 	h.eachLocked(func(p *Partition) { valid = valid && h.protects(p) })
@@ -93,7 +101,8 @@ func (h *Hold) Valid() bool {
 
 // protects is Valid for one partition, which is locked.
 func (h *Hold) protects(p *Partition) bool {
-	return p.hold == h && h.n.slots.Load() == h.slots && h.n.Clustered() == h.clustered && (!h.clustered || p.view.Term() == h.term)
+	return p.hold == h && h.n.slots.Load() == h.slots &&
+		h.n.Clustered() == h.clustered && (!h.clustered || p.view.Term() == h.term)
 }
 
 // Release lets the others write again, and reports whether any has tried it.
@@ -120,7 +129,8 @@ func (h *Hold) refuse() error {
 	return wal.ErrBusy
 }
 
-// checkHolds returns an error if a part has to wait for a Hold, or if its own has ended. The partitions are locked.
+// checkHolds returns an error if a part has to wait for a Hold, or if its own has ended. The
+// partitions are locked.
 func checkHolds(parts []Part) error {
 	for i := range parts {
 		switch part := &parts[i]; {

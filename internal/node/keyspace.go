@@ -19,10 +19,10 @@ import (
 // flushPatience is how long Flush waits for partitions without a leader.
 const flushPatience = 10 * time.Second
 
-// Flush deletes the entries of one database, or of all (database.All), in a cluster those of all nodes. On a single
-// node, this is one write to the log, so it happens completely or not at all. In a cluster, the leader of each
-// partition flushes it; after an error, some partitions may have been flushed. Flush waits until the deletion is as
-// durable as the fsync policy requires.
+// Flush deletes the entries of one database, or of all (database.All), in a cluster those of all
+// nodes. On a single node, this is one write to the log, so it happens completely or not at all. In
+// a cluster, the leader of each partition flushes it; after an error, some partitions may have been
+// flushed. Flush waits until the deletion is as durable as the fsync policy requires.
 func (n *Node) Flush(ctx context.Context, db int) error {
 	var left []int
 	known := 0
@@ -31,7 +31,8 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 			left = append(left, known)
 		}
 	}
-	if look(); !n.clustered.Load() {
+	look()
+	if !n.clustered.Load() {
 		_, err := n.flushLed(ctx, db, left, known)
 		return err
 	}
@@ -46,7 +47,8 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 			left = slices.DeleteFunc(left, func(p int) bool { return slices.Contains(done, p) })
 			last = cmp.Or(err, last)
 		}
-		if look(); len(left) == 0 {
+		look()
+		if len(left) == 0 {
 			return nil
 		}
 		select {
@@ -60,12 +62,18 @@ func (n *Node) Flush(ctx context.Context, db int) error {
 	}
 }
 
-// flushAt lets a member flush those of the given partitions that it leads, and returns them. known is the number of partitions that this node knows.
-func (n *Node) flushAt(ctx context.Context, member ring.NodeID, db int, partitions []int, known int) (done []int, err error) {
+// flushAt lets a member flush those of the given partitions that it leads, and returns them. known
+// is the number of partitions that this node knows.
+func (n *Node) flushAt(
+	ctx context.Context, member ring.NodeID, db int, partitions []int, known int,
+) (done []int, err error) {
 	if member == n.cluster.self {
 		return n.flushLed(ctx, db, partitions, known)
 	}
-	if !slices.ContainsFunc(partitions, func(p int) bool { leader, _ := n.cluster.leaders.get(groupID(p)); return leader == member }) {
+	if !slices.ContainsFunc(partitions, func(p int) bool {
+		leader, _ := n.cluster.leaders.get(groupID(p))
+		return leader == member
+	}) {
 		return nil, nil
 	}
 	kind, request := uint8(callFlush), append([]int{-known}, partitions...)
@@ -107,14 +115,16 @@ func (n *Node) answerFlush(ctx context.Context, body []byte, one bool) ([]byte, 
 	return json.Marshal(done)
 }
 
-// flushLed flushes those of the given partitions that this node leads, and returns them. A partition has to wait while it is being split, or if the node
-// that asks does not know one that was split off from it: that one has a copy of the entries, and nobody would flush it.
+// flushLed flushes those of the given partitions that this node leads, and returns them. A
+// partition has to wait while it is being split, or if the node that asks does not know one that
+// was split off from it: that one has a copy of the entries, and nobody would flush it.
 func (n *Node) flushLed(ctx context.Context, db int, partitions []int, known int) (led []int, err error) {
 	waits := func(i int) bool {
 		p := n.partitions[i]
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.splitting.Load() > 0 || slices.ContainsFunc(p.group.Splits(), func(s command.Split) bool { return s.Into >= known })
+		return p.splitting.Load() > 0 ||
+			slices.ContainsFunc(p.group.Splits(), func(s command.Split) bool { return s.Into >= known })
 	}
 	for i, p := range n.partitions {
 		if n.Leads(p) && slices.Contains(partitions, i) && !waits(i) {
@@ -127,8 +137,8 @@ func (n *Node) flushLed(ctx context.Context, db int, partitions []int, known int
 	return slices.DeleteFunc(led, waits), nil // a split may have come before the entry
 }
 
-// SwapDatabases exchanges the keys of two databases of a single node. This is one write to the log, and no reader sees it in part. SwapDatabases waits until
-// it is as durable as the fsync policy requires.
+// SwapDatabases exchanges the keys of two databases of a single node. This is one write to the log,
+// and no reader sees it in part. SwapDatabases waits until it is as durable as the fsync policy requires.
 // If by is not nil, the first partition remembers the write, and a retry has no effect.
 func (n *Node) SwapDatabases(ctx context.Context, a, b int, by *command.Session) error {
 	all := n.present()
@@ -160,8 +170,8 @@ func (n *Node) submitTo(ctx context.Context, partitions []int, encode func(entry
 	return n.submitAndWait(ctx, parts, done)
 }
 
-// submitAndWait submits the node's own entries and waits until they are applied and safe in the log. If the log's
-// queue is full, it tries again.
+// submitAndWait submits the node's own entries and waits until they are applied and safe in the
+// log. If the log's queue is full, it tries again.
 func (n *Node) submitAndWait(ctx context.Context, parts []Part, done ownWait) error {
 	retry := time.NewTicker(time.Millisecond)
 	defer retry.Stop()

@@ -17,23 +17,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// LastCopy describes what one node has of its cluster's data, for a cluster that has lost its majority for good.
+// LastCopy describes what one node has of its cluster's data, for a cluster that has lost its
+// majority for good.
 type LastCopy struct {
 	Node, Cluster string
 	Partitions    int
 	Keys          int64
-	Missing       []int  // partitions without a copy on this node: their data is lost
-	Behind        []int  // partitions whose other nodes could acknowledge writes without this one: the latest may be lost
-	Unconfirmed   int    // writes of which this node does not know whether they were committed; they are kept
-	NewNode       string // "": nothing was written
-	NewCluster    string
+	Missing       []int // partitions without a copy on this node: their data is lost
+
+	// partitions whose other nodes could acknowledge writes without this one: the latest may be lost
+	Behind []int
+
+	Unconfirmed int    // writes of which this node does not know whether they were committed; they are kept
+	NewNode     string // "": nothing was written
+	NewCluster  string
 
 	later []*meta.SplitFrom // partitions that did not exist from the beginning
 }
 
-// RecoverLastCopy reads the data directory o.Dir of a stopped node, which it does not change. With to, it writes what the
-// node has into the new data directory to, as a node that is alone in a cluster of its own: entries with their versions,
-// clients' sessions, the cluster's settings and users.
+// RecoverLastCopy reads the data directory o.Dir of a stopped node, which it does not change. With
+// to, it writes what the node has into the new data directory to, as a node that is alone in a
+// cluster of its own: entries with their versions, clients' sessions, the cluster's settings and users.
 func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, error) {
 	o = withDefaults(o)
 	dir, files, err := datadir.OpenCopy(o.FS, o.Dir)
@@ -79,7 +83,8 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	}
 	groups := r.recovering(loaded)
 	replayer := newReplayer(groups, r.partitions, sideloaded, runtime.GOMAXPROCS(0))
-	_, err = wal.Open(wal.Options{FS: r.fs, Dir: r.dir.LogDir()}, func(rec wal.Record) error { return replayer.add(&rec) })
+	_, err = wal.Open(wal.Options{FS: r.fs, Dir: r.dir.LogDir()},
+		func(rec wal.Record) error { return replayer.add(&rec) })
 	if replayErr := replayer.finish(); replayErr != nil {
 		return nil, replayErr
 	}
@@ -106,13 +111,17 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	}
 	report.Partitions, report.later = r.dir.Partitions+len(later), later
 	what := &recoveredNode{
-		ID: ring.NodeID(r.dir.Node), Joined: !r.dir.Joined.IsZero(), Clustered: r.dir.Clustered(), Founding: r.dir.Partitions,
+		ID:            ring.NodeID(r.dir.Node),
+		Joined:        !r.dir.Joined.IsZero(),
+		Clustered:     r.dir.Clustered(),
+		Founding:      r.dir.Partitions,
 		Configuration: func(group uint32) *replica.Configuration { return r.partitions[group-1].group.Configuration() },
 	}
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.group.Configuration().Voters)
 		switch {
-		case what.FateOf(groups[i+1]) == fateAbsent && !slices.Contains(made, i) || voters == 0 && p.group.State().Index == 0 && r.dir.Clustered():
+		case what.FateOf(groups[i+1]) == fateAbsent && !slices.Contains(made, i) ||
+			voters == 0 && p.group.State().Index == 0 && r.dir.Clustered():
 			report.Missing = append(report.Missing, i)
 			p.void()
 		case voters > 2:
@@ -123,8 +132,8 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	return report, nil
 }
 
-// divideLastCopy completes the splits that recovery has found. It returns the partitions that did not exist from the beginning, by number, and those
-// whose splits were not complete.
+// divideLastCopy completes the splits that recovery has found. It returns the partitions that did
+// not exist from the beginning, by number, and those whose splits were not complete.
 func (r *restorer) divideLastCopy() (later []*meta.SplitFrom, made []int, err error) {
 	learn := func(into int, from meta.SplitFrom) {
 		for r.dir.Partitions+len(later) <= into {
@@ -157,7 +166,8 @@ func (r *restorer) divideLastCopy() (later []*meta.SplitFrom, made []int, err er
 		err = errors.Join(err, dropKeys(p.Table, p.group.Moved(), ready))
 	}
 	if i := slices.Index(later, nil); i >= 0 {
-		err = errors.Join(err, fmt.Errorf("this node does not know yet which slots partition %d has", r.dir.Partitions+i))
+		err = errors.Join(err,
+			fmt.Errorf("this node does not know yet which slots partition %d has", r.dir.Partitions+i))
 	}
 	return later, made, err
 }
@@ -165,7 +175,12 @@ func (r *restorer) divideLastCopy() (later []*meta.SplitFrom, made []int, err er
 // writeLastCopy writes what was read into a new data directory.
 func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *LastCopy) (err error) {
 	old, fs := f.dir, f.opts.FS
-	dir, err := datadir.Open(fs, to, datadir.Want{Partitions: old.Partitions, Former: old.Cluster, Rand: f.opts.Rand, Now: f.opts.Clock})
+	dir, err := datadir.Open(fs, to, datadir.Want{
+		Partitions: old.Partitions,
+		Former:     old.Cluster,
+		Rand:       f.opts.Rand,
+		Now:        f.opts.Clock,
+	})
 	if err != nil {
 		return err
 	}
@@ -200,8 +215,11 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 	return nil
 }
 
-// beginAnew writes the state of the new cluster: this node is its only member, and settings and users are the old ones.
-func (f *snapshotFiles) beginAnew(ctx context.Context, was datadir.ID, self *replica.Configuration, later []*meta.SplitFrom) error {
+// beginAnew writes the state of the new cluster: this node is its only member, and settings and
+// users are the old ones.
+func (f *snapshotFiles) beginAnew(
+	ctx context.Context, was datadir.ID, self *replica.Configuration, later []*meta.SplitFrom,
+) error {
 	old := f.meta.state
 	if old == nil {
 		return nil // the first start begins it

@@ -28,8 +28,8 @@ var ErrLibrariesChanged = errors.New("the function libraries have changed meanwh
 // libraryPatience is how long SetLibraries waits for each other node.
 const libraryPatience = time.Second
 
-// Libraries returns the present function libraries; nil: there were never any. A new pointer means that they have changed. After its start, a node waits
-// until it knows the last change.
+// Libraries returns the present function libraries; nil: there were never any. A new pointer means
+// that they have changed. After its start, a node waits until it knows the last change.
 func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 	if n.cluster == nil {
 		return n.libraries.load(), nil
@@ -59,8 +59,10 @@ func (c *cluster) awaitCurrent(ctx context.Context) error {
 	return nil
 }
 
-// SetLibraries replaces the function libraries, if seen is still the result of Libraries. It returns when all nodes that answer have the new ones. They
-// are as durable as the members of the cluster. by is the write of a session, which takes effect only once; nil: the client will not repeat it.
+// SetLibraries replaces the function libraries, if seen is still the result of Libraries. It
+// returns when all nodes that answer have the new ones. They are as durable as the members of the
+// cluster. by is the write of a session, which takes effect only once; nil: the client will not
+// repeat it.
 func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libraries, all []Library) error {
 	op := &meta.SetLibraries{Libraries: all}
 	if seen != nil {
@@ -88,7 +90,8 @@ func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libr
 	return err
 }
 
-// LibrariesSetBy reports whether this node has applied a SetLibraries of this write. Then it waits for the other nodes, as SetLibraries does.
+// LibrariesSetBy reports whether this node has applied a SetLibraries of this write. Then it waits
+// for the other nodes, as SetLibraries does.
 func (n *Node) LibrariesSetBy(ctx context.Context, by *command.Session) (done bool) {
 	if n.cluster == nil {
 		n.libraries.mu.Lock()
@@ -103,8 +106,9 @@ func (n *Node) LibrariesSetBy(ctx context.Context, by *command.Session) (done bo
 	return done
 }
 
-// attemptOf returns the id of the command that has executed a session's write, or else the id for its next attempt. Each attempt needs its own id,
-// because the meta group remembers refusals, too. All nodes calculate the same ids.
+// attemptOf returns the id of the command that has executed a session's write, or else the id for
+// its next attempt. Each attempt needs its own id, because the meta group remembers refusals, too.
+// All nodes calculate the same ids.
 func attemptOf(s *meta.State, by *command.Session) (id meta.RequestID, done bool) {
 	for try := 0; ; try++ {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d", by.ID, by.Seq, try))
@@ -125,8 +129,8 @@ func libraryError(r meta.Result) error {
 	return &wire.Error{Status: wire.InvalidArgument, Text: r.Text}
 }
 
-// awaitLibraries waits until the other nodes have the libraries, so that a function can be called at each of them. A node that does not answer cannot
-// lead a partition for long either.
+// awaitLibraries waits until the other nodes have the libraries, so that a function can be called
+// at each of them. A node that does not answer cannot lead a partition for long either.
 func (c *cluster) awaitLibraries(ctx context.Context, l *Libraries) {
 	ctx, cancel := context.WithTimeout(ctx, libraryPatience)
 	defer cancel()

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lostReplicas are the replicas of this node that it does not run: damaged ones, until their groups have replaced
-// them (heal.go), and removed ones, whose ids must never come back.
+// lostReplicas are the replicas of this node that it does not run: damaged ones, until their groups
+// have replaced them (heal.go), and removed ones, whose ids must never come back.
 type lostReplicas struct {
 	mu      sync.Mutex
 	damaged map[uint32]*apartReplica // by group; guarded by mu

@@ -26,7 +26,10 @@ type verdict struct {
 
 func verdictOf(r meta.Result) verdict {
 	return verdict{
-		OK: r.Code == meta.OK, Gone: r.Code == meta.RemovedNode || r.Code == meta.UnknownNode, Conflict: r.Code == meta.Conflict, Text: r.Text,
+		OK:       r.Code == meta.OK,
+		Gone:     r.Code == meta.RemovedNode || r.Code == meta.UnknownNode,
+		Conflict: r.Code == meta.Conflict,
+		Text:     r.Text,
 	}
 }
 
@@ -38,7 +41,8 @@ type joinReply struct {
 	Peers   []peerInfo `json:"peers"`
 }
 
-// asIfNew is a part of the text that refuses a node which has a vote already. The joining node looks for it, so it belongs to the peer protocol.
+// asIfNew is a part of the text that refuses a node which has a vote already. The joining node
+// looks for it, so it belongs to the peer protocol.
 const asIfNew = "comes as if it had never been here"
 
 type peerInfo struct {
@@ -79,7 +83,11 @@ type membership struct {
 
 // join makes this node a member, and waits until it has the cluster's state. The worker is already running.
 func (s *membership) join(ctx context.Context) error {
-	body, err := json.Marshal(meta.Join{Cluster: ring.NodeID(s.dir.Cluster), Partitions: s.dir.Partitions, Node: s.describe()})
+	body, err := json.Marshal(meta.Join{
+		Cluster:    ring.NodeID(s.dir.Cluster),
+		Partitions: s.dir.Partitions,
+		Node:       s.describe(),
+	})
 	if err != nil {
 		return err
 	}
@@ -110,8 +118,9 @@ func (s *membership) join(ctx context.Context) error {
 	}
 }
 
-// joinedMeanwhile reports whether an earlier request to join has succeeded after all. Its replica of the meta group can catch up and get a vote while
-// a later request is on its way, and that request is then refused. A node that has lost its data has no such replica.
+// joinedMeanwhile reports whether an earlier request to join has succeeded after all. Its replica
+// of the meta group can catch up and get a vote while a later request is on its way, and that
+// request is then refused. A node that has lost its data has no such replica.
 func (s *membership) joinedMeanwhile(ctx context.Context) bool {
 	here := false
 	return s.worker.ask(func() { _, here = s.worker.host.Has(0) }) && here && s.awaitState(ctx)
@@ -134,8 +143,9 @@ func (s *membership) awaitState(ctx context.Context) bool {
 	return true
 }
 
-// mostConflicts is how often a joining node asks again, 5 s apart, while an old node at the same address counts as up. This can be its own previous
-// run. The limit is no time, because a cluster without a majority cannot mark a node as down.
+// mostConflicts is how often a joining node asks again, 5 s apart, while an old node at the same
+// address counts as up. This can be its own previous run. The limit is no time, because a cluster
+// without a majority cannot mark a node as down.
 const mostConflicts = 4
 
 // askToJoin asks each --join address once. If it returns nil without an error, try again.
@@ -147,8 +157,10 @@ func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, er
 		b, err := call(ctx, s.transport, addr, callJoin, body)
 		if err != nil {
 			s.logger.Warn("cannot join yet", "seed", addr, "err", err)
-			// A seed that is new itself has no cluster yet. Seeds of another cluster were noticed by findCluster.
-			if refused := (*transport.RefusedError)(nil); errors.As(err, &refused) && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
+			// A seed that is new itself has no cluster yet. Seeds of another cluster were noticed
+			// by findCluster.
+			refused := (*transport.RefusedError)(nil)
+			if errors.As(err, &refused) && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
 				return nil, err
 			}
 			continue
@@ -197,12 +209,14 @@ func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error
 	if m := s.meta.view.Load().Member(op.Node.ID); m != nil && m.Boot != op.Node.Boot && s.peers.hears(m.ID, m.Boot) {
 		// At the same address, the node was restarted while it joined.
 		return json.Marshal(joinReply{verdict: verdict{Conflict: m.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
-			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one", m.ID, m.PeerAddr)}})
+			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one",
+			m.ID, m.PeerAddr)}})
 	}
 	if group, voter := votes(s.meta.view.Load(), op.Node.ID); voter {
 		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
 			"the node %v votes in group %d already, and "+asIfNew+": its data directory has lost what was in it; "+
-				"remove that node from the cluster, and start it with a new, empty data directory", op.Node.ID, group)}})
+				"remove that node from the cluster, and start it with a new, empty data directory",
+			op.Node.ID, group)}})
 	}
 	// From now on, other nodes rely on this node's votes, so its log must not be lost.
 	if err := s.markClustered(ctx); err != nil {
@@ -214,7 +228,8 @@ func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error
 	}
 	reply := joinReply{verdict: verdictOf(result)}
 	if reply.OK {
-		s.logger.Info("admitted a node to the cluster", "node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", s.admission())
+		s.logger.Info("admitted a node to the cluster",
+			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", s.admission())
 	}
 	view := s.meta.view.Load()
 	for _, r := range view.Meta.Target {
@@ -319,7 +334,8 @@ func (s *membership) announce(d meta.Describe, round int) (removed bool) {
 		s.logger.Debug("cannot announce this node yet", "err", err)
 	case v.Gone:
 		s.contact.removed.Store(true)
-		s.logger.Error("this node is not a member of its cluster any more: stop it; it can come back with a new data directory and --join", "said", v.Text)
+		s.logger.Error("this node is not a member of its cluster any more: stop it; "+
+			"it can come back with a new data directory and --join", "said", v.Text)
 	case !v.OK:
 		s.logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
 	}

@@ -23,7 +23,8 @@ import (
 // write of a script. A cluster stops such scripts when a follower has 4/3 of its limit.
 
 // ErrMemoryLimit refuses a write that would add data to a node at its memory limit. Nothing was executed.
-var ErrMemoryLimit = errors.New("a node with a copy of this partition has reached its memory limit; delete something or raise memory-limit there")
+var ErrMemoryLimit = errors.New(
+	"a node with a copy of this partition has reached its memory limit; delete something or raise memory-limit there")
 
 // memoryLimit decides whether this node has memory for more data.
 type memoryLimit struct {
@@ -36,7 +37,8 @@ type memoryLimit struct {
 	proposed, computed, scripts atomic.Int64
 }
 
-// leastMemory is the smallest memory limit that allows any data. Programs set less, such as maxmemory 1, to refuse all writes.
+// leastMemory is the smallest memory limit that allows any data. Programs set less, such as
+// maxmemory 1, to refuse all writes.
 const leastMemory = 1 << 20
 
 // slack returns by how much the data may exceed a limit before writes wait for the evictor.
@@ -122,7 +124,8 @@ func (l *memoryLimit) admitSolo(parts ...Part) error {
 	}
 	// Sessions evict by themselves (makesRoom), but only for a bounded time.
 	strained := l.memory.Strained() || l.memory.Data() > ceiling(limit) && l.evictor.working()
-	if len(parts) == 1 && !strained && int64(len(parts[0].Entry)) <= slack(limit) && parts[0].Partition.commands.Plain(parts[0].Entry) {
+	if len(parts) == 1 && !strained && int64(len(parts[0].Entry)) <= slack(limit) &&
+		parts[0].Partition.commands.Plain(parts[0].Entry) {
 		return nil
 	}
 	var all command.Growth

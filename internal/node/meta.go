@@ -47,7 +47,9 @@ const metaStampBytes = 8
 
 func newMetaReplica() *metaReplica {
 	return &metaReplica{
-		group: replica.NewGroup(nil, 0, replica.State{}), waiting: make(map[meta.RequestID]chan meta.Result), changed: func() {},
+		group:   replica.NewGroup(nil, 0, replica.State{}),
+		waiting: make(map[meta.RequestID]chan meta.Result),
+		changed: func() {},
 	}
 }
 
@@ -85,7 +87,9 @@ func (m *metaReplica) restore(at replica.State, b []byte) error {
 		return err
 	}
 	m.mu.Lock()
-	m.group, m.state, m.stamp = group, state, at.Stamp
+	m.group = group
+	m.state = state
+	m.stamp = at.Stamp
 	m.view.Store(state.Clone())
 	m.mu.Unlock()
 	m.snapshotIndex.Store(at.Index)
@@ -115,9 +119,12 @@ func (m *metaReplica) void() {
 
 // replay applies a log entry during recovery.
 func (m *metaReplica) replay(e replica.Entry) error {
-	err := replayEntry(m.group.Configuration(), e, func() error { return m.Apply(e.Index, e.Term, e.Payload, nil) }, m.group.Advance)
+	err := replayEntry(m.group.Configuration(), e, func() error {
+		return m.Apply(e.Index, e.Term, e.Payload, nil)
+	}, m.group.Advance)
 	if err != nil {
-		return fmt.Errorf("meta group, index %d of its log: written by a newer version? Start that version: %w", e.Index, err)
+		return fmt.Errorf("meta group, index %d of its log: written by a newer version? Start that version: %w",
+			e.Index, err)
 	}
 	return nil
 }
@@ -182,7 +189,8 @@ func (m *metaReplica) propose(ctx context.Context, op meta.Op) (meta.Result, err
 	return m.proposeAs(ctx, id, op)
 }
 
-// proposeAs is propose with an idempotency key: if the group has executed a command with this id, it returns that result.
+// proposeAs is propose with an idempotency key: if the group has executed a command with this id,
+// it returns that result.
 func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.Op) (meta.Result, error) {
 	b, err := meta.EncodeCommand(id, op)
 	if err != nil {
@@ -211,7 +219,8 @@ func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.
 		case result := <-told:
 			return result, nil
 		case <-ctx.Done():
-			return meta.Result{}, fmt.Errorf("the meta group has not agreed to %s in time: has it a leader and a majority? %w", op.Type(), ctx.Err())
+			return meta.Result{}, fmt.Errorf(
+				"the meta group has not agreed to %s in time: has it a leader and a majority? %w", op.Type(), ctx.Err())
 		case <-m.worker.done: // the node is stopping or has failed
 			return meta.Result{}, ErrClosed
 		}

@@ -62,7 +62,8 @@ func (w *worker) mind() {
 			if r := w.drive(&st, pl, others, now); r != nil {
 				reports = append(reports, *r)
 			}
-		case group > 0 && w.n.cluster.current.Load() && len(pl.Actual) > 0: // else the cluster has not heard of the new partition yet
+		case group > 0 && w.n.cluster.current.Load() && len(pl.Actual) > 0:
+			// else the cluster has not heard of the new partition yet
 			w.leave(&st, pl)
 		}
 	}
@@ -92,10 +93,12 @@ func (c *cluster) isResting(node ring.NodeID) bool { return c.peers.is(node, lea
 func (w *worker) drive(st *replica.Status, pl *meta.Placement, others *reconfig.View, now time.Time) *meta.GroupReport {
 	a := w.n.cluster.mover.Drive(st, pl, others, now)
 	if a.Lost != 0 {
-		w.n.logger.Warn("a replica that is to be filled does not answer, though its node does: it gets a new id", "group", st.Group, "replica", a.Lost)
+		w.n.logger.Warn("a replica that is to be filled does not answer, though its node does: it gets a new id",
+			"group", st.Group, "replica", a.Lost)
 	}
 	if a.Damaged != 0 {
-		w.n.logger.Warn("a replica is damaged on its node: it is removed from its group, and a new one is made", "group", st.Group, "replica", a.Damaged)
+		w.n.logger.Warn("a replica is damaged on its node: it is removed from its group, and a new one is made",
+			"group", st.Group, "replica", a.Damaged)
 	}
 	if a.Change != nil {
 		if err := w.host.Reconfigure(st.Group, *a.Change); err != nil {
@@ -123,7 +126,8 @@ func (w *worker) lookForImpediment() {
 		return
 	}
 	if impeded {
-		w.n.logger.Error("entries from this node do not reach enough other nodes, although heartbeats do: other nodes are to lead; does the network drop large packets (MTU)?")
+		w.n.logger.Error("entries from this node do not reach enough other nodes, " +
+			"although heartbeats do: other nodes are to lead; does the network drop large packets (MTU)?")
 	} else {
 		w.n.logger.Info("this node may lead again")
 	}
@@ -176,7 +180,9 @@ func (c *cluster) toHandOver() (count int) {
 		}
 		able := map[uint64]bool{}
 		c.worker.host.Progress(group, func(p replica.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
-		if slices.ContainsFunc(st.Conf.Replicas(), func(r replica.Replica) bool { return able[r.ID] && !c.isResting(r.Node) }) {
+		if slices.ContainsFunc(st.Conf.Replicas(), func(r replica.Replica) bool {
+			return able[r.ID] && !c.isResting(r.Node)
+		}) {
 			count++
 		}
 	})
@@ -199,8 +205,9 @@ func (c *cluster) report(groups []meta.GroupReport) {
 	})
 }
 
-// convert changes a partition of a single node to a Raft group, before it gets more replicas. New writes wait until
-// all earlier ones are safe in the log: a peer must not get an entry that this node can still lose.
+// convert changes a partition of a single node to a Raft group, before it gets more replicas. New
+// writes wait until all earlier ones are safe in the log: a peer must not get an entry that this
+// node can still lose.
 func (w *worker) convert(p *Partition, pl *meta.Placement) {
 	n := w.n
 	if len(pl.Target) == 1 && pl.Target[0].Node == n.cluster.self && pl.Target[0].ID == replica.FirstReplica {

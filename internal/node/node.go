@@ -53,10 +53,14 @@ type Options struct {
 	Commands *command.Table
 
 	Machine
-	Dir        string // data directory; "": store nothing on disk
-	Import     string // a snapshot file of Redis or Valkey, whose data a new node begins with
-	Partitions int    // fixed when the directory is created; 0: the existing number, that of the cluster, or datadir.DefaultPartitions
-	CPUs       int    // decides how many that are; default: those that the process may use
+	Dir    string // data directory; "": store nothing on disk
+	Import string // a snapshot file of Redis or Valkey, whose data a new node begins with
+
+	// fixed when the directory is created; 0: the existing number, that of the cluster, or
+	// datadir.DefaultPartitions
+	Partitions int
+
+	CPUs       int // decides how many that are; default: those that the process may use
 	Durability wal.SyncPolicy
 
 	MemoryLimit      int64 // bytes of data; 0: no limit
@@ -68,7 +72,8 @@ type Options struct {
 	SnapshotKeep     int   // number of snapshots to keep per partition, ≥ 1
 	SnapshotRate     int64 // bytes per second; 0: no limit
 
-	// Cluster allows the node to have peers; nil: it stays a single node, and forgets its function libraries. It requires Dir.
+	// Cluster allows the node to have peers; nil: it stays a single node, and forgets its function
+	// libraries. It requires Dir.
 	Cluster *ClusterOptions
 
 	SweepBudget time.Duration // time limit for each round of the sweeper; default 1 ms
@@ -160,10 +165,13 @@ func newNode(o Options) *Node {
 	}
 }
 
-// makeParts makes empty partitions and the parts that work on them. A node with a disk makes as many partitions as splits can ever make, so
-// that the list never changes. The table of slots says how many there are now: see present.
+// makeParts makes empty partitions and the parts that work on them. A node with a disk makes as
+// many partitions as splits can ever make, so that the list never changes. The table of slots says
+// how many there are now: see present.
 func (n *Node) makeParts() {
-	n.now.Wall, n.now.Elapsed, n.now.Start = n.opts.Clock, n.opts.Elapsed, n.startedAt
+	n.now.Wall = n.opts.Clock
+	n.now.Elapsed = n.opts.Elapsed
+	n.now.Start = n.startedAt
 	n.slots.Store(ring.Even(n.opts.Partitions))
 	room := n.opts.Partitions
 	if n.opts.Dir != "" {
@@ -171,7 +179,11 @@ func (n *Node) makeParts() {
 	}
 	n.partitions = make([]*Partition, room)
 	for i := range n.partitions {
-		p := &Partition{Number: i, group: replica.NewGroup(n.opts.Commands, groupID(i), replica.State{}), allKept: &n.kept}
+		p := &Partition{
+			Number:  i,
+			group:   replica.NewGroup(n.opts.Commands, groupID(i), replica.State{}),
+			allKept: &n.kept,
+		}
 		p.commands = n.opts.Commands
 		p.estimator = command.NewEstimator(p.commands)
 		if i < n.opts.Partitions {
@@ -180,7 +192,9 @@ func (n *Node) makeParts() {
 			p.Table = n.tableWith(stripesFor(room), 0)
 			p.mode.Store(modeAbsent)
 		}
-		p.view.Init(func() int64 { return n.worker.nowMs() }, func() bool { return n.cluster.leaders.unknown(groupID(i)) })
+		p.view.Init(func() int64 { return n.worker.nowMs() }, func() bool {
+			return n.cluster.leaders.unknown(groupID(i))
+		})
 		n.partitions[i] = p
 	}
 	n.meta = newMetaReplica()
@@ -191,10 +205,19 @@ func (n *Node) makeParts() {
 	n.sweeper.n = n
 	n.evictor.init(n)
 	n.restorer = restorer{
-		disk: &n.disk, logger: n.logger, partitions: n.partitions, meta: n.meta, newTable: n.newTable, progress: &n.progress,
+		disk:       &n.disk,
+		logger:     n.logger,
+		partitions: n.partitions,
+		meta:       n.meta,
+		newTable:   n.newTable,
+		progress:   &n.progress,
 	}
 	n.files = &snapshotFiles{
-		disk: &n.disk, opts: &n.opts, partitions: n.partitions, meta: n.meta, pacer: snapshot.NewPacer(n.opts.SnapshotRate, n.opts.Clock),
+		disk:       &n.disk,
+		opts:       &n.opts,
+		partitions: n.partitions,
+		meta:       n.meta,
+		pacer:      snapshot.NewPacer(n.opts.SnapshotRate, n.opts.Clock),
 		sideloaded: sideload.New(),
 	}
 	n.snapshots.init(n)
@@ -245,7 +268,13 @@ func (n *Node) claim() error {
 		n.nodeID, n.clusterID = ids[0].String(), ids[1].String()
 		return nil
 	}
-	want := datadir.Want{Partitions: n.opts.Partitions, CPUs: n.opts.CPUs, Import: n.opts.Import != "", Rand: n.opts.Rand, Now: n.opts.Clock}
+	want := datadir.Want{
+		Partitions: n.opts.Partitions,
+		CPUs:       n.opts.CPUs,
+		Import:     n.opts.Import != "",
+		Rand:       n.opts.Rand,
+		Now:        n.opts.Clock,
+	}
 	if err := findCluster(&n.opts, &want); err != nil {
 		return err
 	}
@@ -270,8 +299,9 @@ func (n *Node) tableWith(stripes, sizeHint int) *store.Table {
 	return store.New(store.Options{Stripes: stripes, Memory: n.memory, SizeHint: sizeHint, Observation: &n.observation})
 }
 
-// Observation tells of the changes of keys on this node: on the leader of a partition and on every other replica. Set its observer before Load.
-// On a single node, changes are told before they are safe in the log: see Partition.Found.
+// Observation tells of the changes of keys on this node: on the leader of a partition and on every
+// other replica. Set its observer before Load. On a single node, changes are told before they are
+// safe in the log: see Partition.Found.
 func (n *Node) Observation() *store.Observation { return &n.observation }
 
 // stripesFor returns the number of stripes per partition. There are about 256 in total, which is enough for
@@ -296,8 +326,9 @@ func (n *Node) fatal(doing string, err error) {
 	})
 }
 
-// Close stops the node's goroutines, makes all accepted writes durable, and unlocks the data directory. It does not write a snapshot. It interrupts a running Load. If it is called several times,
-// each call returns when the node is closed.
+// Close stops the node's goroutines, makes all accepted writes durable, and unlocks the data
+// directory. It does not write a snapshot. It interrupts a running Load. If it is called several
+// times, each call returns when the node is closed.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() { n.closeErr = n.close() })
 	return n.closeErr
@@ -356,12 +387,12 @@ func (n *Node) Ready() bool { return n.ready.Load() }
 // present returns the partitions that exist now, as far as this node knows.
 func (n *Node) present() []*Partition { return n.partitions[:n.slots.Load().Len()] }
 
-// Partitions returns the partitions in ascending order, with those that only later splits will make: as many as Slots has exist now. The slice never
-// changes.
+// Partitions returns the partitions in ascending order, with those that only later splits will
+// make: as many as Slots has exist now. The slice never changes.
 func (n *Node) Partitions() []*Partition { return n.partitions }
 
-// Slots returns the place of the table from slots to partitions, for reading only. The table can be replaced at any time, so load it once for everything
-// that belongs together.
+// Slots returns the place of the table from slots to partitions, for reading only. The table can be
+// replaced at any time, so load it once for everything that belongs together.
 func (n *Node) Slots() *atomic.Pointer[ring.Table] { return &n.slots }
 
 // Memory returns the accounting of the memory for data.

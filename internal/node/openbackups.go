@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 )
 
-// Open backups. To back up a partition, a client reads one of its snapshot files, an image, in pieces. Meanwhile the node keeps the file open, so that
-// its content stays available even if the file is deleted. Invariants:
+// Open backups. To back up a partition, a client reads one of its snapshot files, an image, in
+// pieces. Meanwhile the node keeps the file open, so that its content stays available even if the
+// file is deleted. Invariants:
 //
 //   - At most as many images as the limit given to Reserve are open or being opened.
 //   - A file is closed exactly once, and never during a read.
@@ -18,8 +19,8 @@ import (
 //   - An image contains everything that the partition had applied when its backup began.
 
 const (
-	// mostBackups is the maximum number of open images on a node; mostBackupsInMemory is the maximum on a node without a
-	// disk.
+	// mostBackups is the maximum number of open images on a node; mostBackupsInMemory is the
+	// maximum on a node without a disk.
 	mostBackups         = 8
 	mostBackupsInMemory = 2
 	// backupPatience is how long an image stays open without a read.
@@ -173,7 +174,8 @@ func (d *openBackups) end(which func(*backupImage) bool, forGood bool) {
 			continue
 		}
 		delete(d.open, token)
-		if b.ended = true; b.busy == 0 {
+		b.ended = true
+		if b.busy == 0 {
 			idle = append(idle, b)
 		}
 	}

@@ -56,7 +56,8 @@ type Partition struct {
 
 	// splitting is the number of splits that are not complete here: see splitter.
 	splitting atomic.Int32
-	// led is when the replica last had a leader or offered a snapshot; used by the worker. offers counts those on their way. See splitoffer.go.
+	// led is when the replica last had a leader or offered a snapshot; used by the worker. offers
+	// counts those on their way. See splitoffer.go.
 	led     time.Time
 	offers  atomic.Int32
 	forks   []*fork   // splits that recovery has replayed; used by Load

@@ -62,14 +62,19 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 	if !n.ready.Load() || view == nil {
 		return nil, errors.New("this node is still starting")
 	}
-	if kind == callInfo || kind == callJoin { // callInfo comes first, so a node that is too old is refused before it can ask to join
+	if kind == callInfo || kind == callJoin {
+		// callInfo comes first, so a node that is too old is refused before it can ask to join
 		if err := n.cluster.recordOwnVersion(ctx, view); err != nil {
 			return nil, err
 		}
 	}
 	switch kind {
 	case callInfo:
-		return json.Marshal(clusterInfo{Cluster: ring.NodeID(n.dir.Cluster), Partitions: n.dir.Partitions, Node: n.cluster.self})
+		return json.Marshal(clusterInfo{
+			Cluster:    ring.NodeID(n.dir.Cluster),
+			Partitions: n.dir.Partitions,
+			Node:       n.cluster.self,
+		})
 	case callJoin:
 		return n.members.answerJoin(ctx, body)
 	case callAnnounce:

@@ -126,7 +126,8 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 			return m.PeerAddr, true
 		}
 	}
-	// A node may have joined while this one was away. If it leads the meta group, this node learns of it only by answering it.
+	// A node may have joined while this one was away. If it leads the meta group, this node learns
+	// of it only by answering it.
 	if at := s.sign(node); at != nil && !s.silent(node) && (view == nil || !view.Tombstoned(node)) {
 		if addr := at.addr.Load(); addr != nil {
 			return *addr, true

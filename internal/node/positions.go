@@ -7,17 +7,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// recentPositions is how many entries of a partition have their own position in positions. It is a power of two.
+// recentPositions is how many entries of a partition have their own position in positions. It is a
+// power of two.
 const recentPositions = 16
 
-// positions remembers where the newest entries of a partition are in the node's log. The entries are applied
-// before the log is safe (fsync always: durable; otherwise: passed to the operating system). So a reply that shows
-// an entry, or that a key is gone, must wait until the log is safe up to the entry's position. See Partition.Found.
+// positions remembers where the newest entries of a partition are in the node's log. The entries
+// are applied before the log is safe (fsync always: durable; otherwise: passed to the operating
+// system). So a reply that shows an entry, or that a key is gone, must wait until the log is safe
+// up to the entry's position. See Partition.Found.
 //
-// Example: entry 7 has position 120 and sets key a. The log is durable up to position 118. A GET of a finds version
-// 7, and its reply waits for position 120. A GET of b finds version 5, with position 110, and is answered at once.
+// Example: entry 7 has position 120 and sets key a. The log is durable up to position 118. A GET of
+// a finds version 7, and its reply waits for position 120. A GET of b finds version 5, with
+// position 110, and is answered at once.
 //
-// Entries of Raft groups are applied when they are committed, so they are not in here, and nothing waits for them.
+// Entries of Raft groups are applied when they are committed, so they are not in here, and nothing
+// waits for them.
 //
 // All fields are written with the partition's lock held, and read without it.
 type positions struct {
@@ -26,8 +30,8 @@ type positions struct {
 	removed atomic.Uint64                  // log position of the last entry that may have removed a key
 }
 
-// note stores the position of an entry. Call it before the entry is applied, so that no reader can find the entry
-// without its position.
+// note stores the position of an entry. Call it before the entry is applied, so that no reader can
+// find the entry without its position.
 func (s *positions) note(index, pos uint64, entry []byte) {
 	s.recent[index%recentPositions].Store(pos)
 	s.newest.Store(index)
@@ -63,6 +67,6 @@ func (p *Partition) Missing() uint64 {
 	return p.positions.removed.Load()
 }
 
-// Latest is like Found, for a reply that depends on any entry of the partition: a scan, a count, or a log index.
-// Call it after the last look at the partition.
+// Latest is like Found, for a reply that depends on any entry of the partition: a scan, a count, or
+// a log index. Call it after the last look at the partition.
 func (p *Partition) Latest() uint64 { return p.positions.of(p.positions.newest.Load()) }

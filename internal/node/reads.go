@@ -30,8 +30,9 @@ type ReadGrant struct {
 	Recheck bool
 	// Level is the actual consistency of the read, at least the requested one. It is for receipts.
 	Level wire.Consistency
-	// With Wait, mark is the index that must be applied; 0 means that a ReadIndex round is needed. Otherwise it is for EndRead: the
-	// term for a lease, and the number of replacements of the data for other levels.
+	// With Wait, mark is the index that must be applied; 0 means that a ReadIndex round is needed.
+	// Otherwise it is for EndRead: the term for a lease, and the number of replacements of the data
+	// for other levels.
 	mark  uint64
 	lease bool // with Wait: the round should also begin a lease
 }

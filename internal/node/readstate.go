@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Reads of a replica with peers. This file decides whether the replica may answer a read: by a ReadIndex round, a leader lease, or the
-// age of its data. The sessions' goroutines call readState.Begin and End, while the worker reports changes of the replica.
+// Reads of a replica with peers. This file decides whether the replica may answer a read: by a
+// ReadIndex round, a leader lease, or the age of its data. The sessions' goroutines call
+// readState.Begin and End, while the worker reports changes of the replica.
 //
 // What the levels need:
 //
@@ -98,8 +99,8 @@ func (r *readState) Begin(level wire.Consistency, arg uint64) (readAnswer, ReadG
 	return readNow, ReadGrant{Recheck: true, Level: level, mark: mark}
 }
 
-// End decides whether the value may be returned, for a ReadGrant with Recheck. If the result is not readNow, the
-// value must be discarded.
+// End decides whether the value may be returned, for a ReadGrant with Recheck. If the result is not
+// readNow, the value must be discarded.
 func (r *readState) End(g ReadGrant) readAnswer {
 	switch {
 	case !g.Recheck:

@@ -113,7 +113,8 @@ func (n *Node) load(ctx context.Context) error {
 		if n.dir.Clustered() {
 			return err // the node must not vote before a lost log would be detected
 		}
-		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice", "err", err)
+		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice",
+			"err", err)
 	}
 	if n.opts.Import != "" {
 		if err := n.dir.EndImport(); err != nil {
@@ -136,10 +137,17 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	r := newReplayer(groups, n.partitions, n.files.sideloaded, runtime.GOMAXPROCS(0))
 	var applied int64
 	log, err := wal.Open(wal.Options{
-		FS: n.fs, Dir: n.dir.LogDir(),
-		SegmentBytes: n.opts.LogSegmentBytes, MaxRecordBytes: n.opts.MaxRecordBytes, QueueBytes: n.opts.LogQueueBytes,
-		ReserveBytes: raftloop.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions), SpareBytes: n.snapshots.spareBytes, OnNoSpace: n.snapshots.cramped,
-		Policy: n.opts.Durability, Clock: n.opts.Clock, Logger: n.logger,
+		FS:             n.fs,
+		Dir:            n.dir.LogDir(),
+		SegmentBytes:   n.opts.LogSegmentBytes,
+		MaxRecordBytes: n.opts.MaxRecordBytes,
+		QueueBytes:     n.opts.LogQueueBytes,
+		ReserveBytes:   raftloop.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
+		SpareBytes:     n.snapshots.spareBytes,
+		OnNoSpace:      n.snapshots.cramped,
+		Policy:         n.opts.Durability,
+		Clock:          n.opts.Clock,
+		Logger:         n.logger,
 		OnDurable: func(pos uint64) {
 			if n.worker != nil {
 				n.worker.durable(pos)

@@ -11,18 +11,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Only the log contains the votes and acknowledged writes of a replica. A node that has lost a part of its log must not start, for example after
-// an operator has deleted one of its files. Otherwise a group without any records would look like the group of a single node, and this node would
-// serve it alone, while its real peers serve it too (split brain). Two checks prevent this. The recovery of each group finds gaps
-// (replica.Recovery.Finish). CheckWhole compares the groups with each other, with the cluster's placement, and with the markers at the end of this file.
+// Only the log contains the votes and acknowledged writes of a replica. A node that has lost a part
+// of its log must not start, for example after an operator has deleted one of its files. Otherwise
+// a group without any records would look like the group of a single node, and this node would serve
+// it alone, while its real peers serve it too (split brain). Two checks prevent this. The recovery
+// of each group finds gaps (replica.Recovery.Finish). CheckWhole compares the groups with each
+// other, with the cluster's placement, and with the markers at the end of this file.
 
 // recoveredNode contains the information about the whole node after the recovery of its groups.
 type recoveredNode struct {
 	ID        ring.NodeID
-	Joined    bool        // the node joined an existing cluster; otherwise it created one
-	Clustered bool        // other nodes are recorded to rely on it
-	Founding  int         // number of partitions with which the cluster began; 0: all. The others were split off
-	View      *meta.State // replicated state of the cluster, as known to this node's replica of the meta group; may be nil
+	Joined    bool // the node joined an existing cluster; otherwise it created one
+	Clustered bool // other nodes are recorded to rely on it
+	Founding  int  // number of partitions with which the cluster began; 0: all. The others were split off
+
+	// replicated state of the cluster, as known to this node's replica of the meta group; may be nil
+	View *meta.State
+
 	// Damaged reports whether a partition's replica was set apart because it is damaged. nil: none was.
 	Damaged func(group uint32) bool
 	// Configuration returns the present configuration of a partition's replica.
@@ -47,7 +52,8 @@ func (n *recoveredNode) CheckWhole(groups []*recoveringGroup) error {
 	}
 	// The meta group is the first Raft group of a node, and is never removed.
 	if _, raft := groups[0].Raft(); !raft && company {
-		errs = append(errs, replica.StateLost(0, "the node belongs to a cluster, but the log has no record of its replica of the meta group"))
+		errs = append(errs, replica.StateLost(0,
+			"the node belongs to a cluster, but the log has no record of its replica of the meta group"))
 	}
 	return errors.Join(errs...)
 }
@@ -58,7 +64,10 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 	// A snapshot of a later replica than the one whose removal is in the log.
 	for _, r := range n.Configuration(g.Group()).Replicas() {
 		if g.Gone() > 0 && r.Node == n.ID && r.ID > g.Gone() {
-			return replica.StateLost(g.Group(), fmt.Sprintf("its snapshot contains replica %d of this node, but the log only records the removal of replica %d", r.ID, g.Gone()))
+			return replica.StateLost(g.Group(),
+				fmt.Sprintf(
+					"its snapshot contains replica %d of this node, but the log only records the removal of replica %d",
+					r.ID, g.Gone()))
 		}
 	}
 	if n.FateOf(g) == fateAbsent {
@@ -69,7 +78,10 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 	}
 	// The group had peers when its leader reported this configuration.
 	if pl := n.View.Group(uint64(g.Group())); pl != nil && pl.ActualIndex > 0 {
-		return replica.StateLost(g.Group(), fmt.Sprintf("the cluster has recorded its configuration at index %d, but the log has no replica except this node's own", pl.ActualIndex))
+		return replica.StateLost(g.Group(),
+			fmt.Sprintf("the cluster has recorded its configuration at index %d, "+
+				"but the log has no replica except this node's own",
+				pl.ActualIndex))
 	}
 	return nil
 }
@@ -93,7 +105,8 @@ func (n *recoveredNode) FateOf(g *recoveringGroup) fate {
 	if _, raft := g.Raft(); raft {
 		return fatePeers
 	}
-	if n.Joined || g.Gone() > 0 || n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID) {
+	if n.Joined || g.Gone() > 0 ||
+		n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID) {
 		return fateAbsent
 	}
 	return fateAlone

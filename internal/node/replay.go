@@ -9,11 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// At a start, the node replays the log of each group on top of its snapshot, and checks that both together are complete. Several goroutines do
-// that, each for some of the groups (replayer.go). Afterwards it compares the groups with each other (recover_check.go).
+// At a start, the node replays the log of each group on top of its snapshot, and checks that both
+// together are complete. Several goroutines do that, each for some of the groups (replayer.go).
+// Afterwards it compares the groups with each other (recover_check.go).
 //
-// The data of a removed replica is never mixed with that of a later replica of the same group: Void is called before the first record of the
-// later replica.
+// The data of a removed replica is never mixed with that of a later replica of the same group: Void
+// is called before the first record of the later replica.
 
 // recoveringGroup is a group during its recovery.
 type recoveringGroup struct {
@@ -26,8 +27,8 @@ type recoveringGroup struct {
 	Void func()
 }
 
-// newRecoveringGroup starts the recovery of a group from its loaded snapshot. The log may have been truncated up to floor.
-// alone means that no other node has ever relied on this replica.
+// newRecoveringGroup starts the recovery of a group from its loaded snapshot. The log may have been
+// truncated up to floor. alone means that no other node has ever relied on this replica.
 func newRecoveringGroup(l *snapshot.Loaded, floor uint64, alone bool) *recoveringGroup {
 	reach := max(l.MustReach, floor, l.Meta.Index)
 	g := &recoveringGroup{Recovery: replica.NewRecovery(l.Group, replica.Base{
@@ -42,8 +43,8 @@ func newRecoveringGroup(l *snapshot.Loaded, floor uint64, alone bool) *recoverin
 // Add adds the next record of the group, and applies the entries that are now known to be committed.
 func (g *recoveringGroup) Add(rec *wal.Record) error { return g.AddWith(rec, nil) }
 
-// AddWith is Add for an entry of a single node that needs data from outside the log. It calls fetch if it is about to apply the entry. An error of
-// fetch is a gap in the group's history.
+// AddWith is Add for an entry of a single node that needs data from outside the log. It calls fetch
+// if it is about to apply the entry. An error of fetch is a gap in the group's history.
 func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Damage != nil {
 		g.Damage.Add(rec)
@@ -74,7 +75,12 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 
 // replayEntry applies an entry of any type to a group with configuration conf. It calls apply for entries with
 // data, and advance for others.
-func replayEntry(conf *replica.Configuration, e replica.Entry, apply func() error, advance func(index, term uint64, conf *replica.Configuration)) error {
+func replayEntry(
+	conf *replica.Configuration,
+	e replica.Entry,
+	apply func() error,
+	advance func(index, term uint64, conf *replica.Configuration),
+) error {
 	switch e.Type {
 	case replica.RecordEntry:
 		return apply()
@@ -90,14 +96,16 @@ func replayEntry(conf *replica.Configuration, e replica.Entry, apply func() erro
 	return nil
 }
 
-// finishRecovery returns an error that names all groups whose history is incomplete. If the meta group is complete,
-// finishRecovery calls setApart for each incomplete partition. setApart reports whether the partition has peers
-// that can replace this node's replica; if not, refusal may contain the reason. A replica that was set
-// apart is not part of the error. With a nil setApart, none is set apart.
+// finishRecovery returns an error that names all groups whose history is incomplete. If the meta
+// group is complete, finishRecovery calls setApart for each incomplete partition. setApart reports
+// whether the partition has peers that can replace this node's replica; if not, refusal may contain
+// the reason. A replica that was set apart is not part of the error. With a nil setApart, none is
+// set apart.
 func finishRecovery(groups []*recoveringGroup, setApart func(i int, err error) (apart bool, refusal string)) error {
 	errs := make([]error, len(groups))
 	for i, g := range groups {
-		if errs[i] = g.Finish(); errs[i] == nil || i == 0 || errs[0] != nil || setApart == nil {
+		errs[i] = g.Finish()
+		if errs[i] == nil || i == 0 || errs[0] != nil || setApart == nil {
 			continue
 		}
 		switch apart, refusal := setApart(i, errs[i]); {

@@ -41,7 +41,9 @@ const (
 	replayBatches    = 4 // per worker
 )
 
-func newReplayer(groups []*recoveringGroup, partitions []*Partition, sideloaded *sideload.Files, workers int) *replayer {
+func newReplayer(
+	groups []*recoveringGroup, partitions []*Partition, sideloaded *sideload.Files, workers int,
+) *replayer {
 	r := &replayer{groups: groups, partitions: partitions, sideloads: sideloaded.Replay()}
 	for range min(workers, len(groups)) {
 		w := &replayWorker{in: make(chan *replayBatch, replayBatches), free: make(chan *replayBatch, replayBatches)}
@@ -64,7 +66,8 @@ func (r *replayer) add(rec *wal.Record) error {
 		return *failed
 	}
 	if int(rec.Group) >= len(r.groups) {
-		return fmt.Errorf("log record of group %d, but this data directory has %d partitions", rec.Group, len(r.groups)-1)
+		return fmt.Errorf("log record of group %d, but this data directory has %d partitions",
+			rec.Group, len(r.groups)-1)
 	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
 	ops := replica.Sideloads(rec)
@@ -92,7 +95,8 @@ func (r *replayer) add(rec *wal.Record) error {
 	return nil
 }
 
-// addSideloads adds an entry that lends or takes values. It depends on entries of other groups, so no worker applies it.
+// addSideloads adds an entry that lends or takes values. It depends on entries of other groups, so
+// no worker applies it.
 func (r *replayer) addSideloads(rec *wal.Record, ops []command.Sideload) error {
 	t := r.partitions[rec.Group-1].Table
 	defer r.sideloads.After(rec.Group, rec.Index, t, ops)

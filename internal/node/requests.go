@@ -18,7 +18,8 @@ type raftRequests struct {
 	opts *Options
 }
 
-// propose passes a write to the partition's Raft group, which keeps entry if copied is set. The caller has called lockWrites.
+// propose passes a write to the partition's Raft group, which keeps entry if copied is set. The
+// caller has called lockWrites.
 func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied bool, sink Waiter) error {
 	switch {
 	case p.mode.Load() == modeConverting && r.full.Load():
@@ -31,7 +32,8 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	case r.worker.waiting.Load() >= r.opts.LogQueueBytes/2 && p.Stalled(): // keep the room for other partitions
 		r.busy.Add(1)
 		return wal.ErrBusy
-	case r.worker.waiting.Load() >= 2*r.opts.LogQueueBytes, r.worker.held.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
+	case r.worker.waiting.Load() >= 2*r.opts.LogQueueBytes,
+		r.worker.held.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
 		r.busy.Add(1)
 		return wal.ErrBusy
 	case r.tooLarge(entry):
@@ -62,7 +64,8 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 		waiter = sink
 	}
 	early, ok := sink.(LeaderWaiter)
-	if !r.worker.propose(groupID(p.Number), entry, copied, waiter, ok && early.LeaderAcks() && command.Unconditional(entry)) {
+	if !r.worker.propose(groupID(p.Number), entry, copied, waiter,
+		ok && early.LeaderAcks() && command.Unconditional(entry)) {
 		return wal.ErrClosed
 	}
 	return nil
@@ -84,7 +87,10 @@ func (r *raftRequests) spaceFor(p *Partition) error {
 		return nil
 	}
 	disks := raftloop.Disks{
-		Self: r.self, Full: r.full.Load(), FullMs: r.worker.nowMs() - r.fullSince.Load(), HandMs: 2 * reconfig.HandPatience.Milliseconds(),
+		Self:     r.self,
+		Full:     r.full.Load(),
+		FullMs:   r.worker.nowMs() - r.fullSince.Load(),
+		HandMs:   2 * reconfig.HandPatience.Milliseconds(),
 		PeerFull: func(node ring.NodeID) bool { return r.peers.is(node, leadersFull) },
 	}
 	err := disks.Refusal(p.view.Configuration())

@@ -38,7 +38,8 @@ func (s *snapshotter) spareBytes(appended int64) int64 {
 	// A snapshot is at most as large as the data in memory. It is also at most as large as the last
 	// snapshot and everything that was written since.
 	image := min(s.memory.Data(), s.files.sizes.newest.Load()+max(0, s.keeper.Grown(appended)))
-	return max(0, int64(s.files.opts.SnapshotKeep)*image-s.files.sizes.all.Load()) + image/8 + least + s.files.sideloaded.Reserved()
+	return max(0, int64(s.files.opts.SnapshotKeep)*image-s.files.sizes.all.Load()) +
+		image/8 + least + s.files.sideloaded.Reserved()
 }
 
 // cramped is called when the log cannot grow because the disk is full. A snapshot may then allow

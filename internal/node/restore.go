@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// restorer restores the data of the partitions and of the meta group when a node starts: first from snapshots, then
-// from the records of the log.
+// restorer restores the data of the partitions and of the meta group when a node starts: first from
+// snapshots, then from the records of the log.
 type restorer struct {
 	*disk
 	logger     *slog.Logger
@@ -56,7 +56,8 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			continue
 		}
 		p := r.partitions[l.Group-1]
-		if p.group, err = replica.RestoreGroup(p.commands, l.Group, state, l.Meta.State); err != nil {
+		p.group, err = replica.RestoreGroup(p.commands, l.Group, state, l.Meta.State)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
 		}
 		if r.dir.Joined.IsZero() && len(p.group.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
@@ -75,7 +76,8 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 		return func([]store.Entry) error { return nil }, nil
 	}
 	if p >= len(r.partitions) {
-		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions", m.Group, len(r.partitions))
+		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions",
+			m.Group, len(r.partitions))
 	}
 	r.partitions[p].Table.Close()
 	t := r.newTable(int(m.Entries))
@@ -134,7 +136,8 @@ func (p *Partition) replay(e replica.Entry) error {
 		return err
 	}, p.group.Advance)
 	if err != nil {
-		return fmt.Errorf("partition %d, index %d of its log: written by a newer version? Start that version: %w", p.Number, e.Index, err)
+		return fmt.Errorf("partition %d, index %d of its log: written by a newer version? Start that version: %w",
+			p.Number, e.Index, err)
 	}
 	return nil
 }

@@ -13,26 +13,36 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Sideload is a large collection that a write gives to a key without putting it into the log: see package sideload.
+// Sideload is a large collection that a write gives to a key without putting it into the log: see
+// package sideload.
 type Sideload struct {
 	sideload.Value
 	to, from *Partition
 	source   []byte
 }
 
-// NewSideload returns the value of e for a key of partition to. The write needs command.AppendTake with its Number. The caller must Close it.
+// NewSideload returns the value of e for a key of partition to. The write needs command.AppendTake
+// with its Number. The caller must Close it.
 func (n *Node) NewSideload(to *Partition, e *store.Entry) *Sideload {
-	return &Sideload{to: to, Value: sideload.Value{Number: n.files.sideloaded.Next(), Group: groupID(to.Number), Held: to.Table.HoldFor(e)}}
+	return &Sideload{
+		to:    to,
+		Value: sideload.Value{Number: n.files.sideloaded.Next(), Group: groupID(to.Number), Held: to.Table.HoldFor(e)},
+	}
 }
 
-// CopyOf declares that the value is that of a key in partition from. The write must check the key's version. It then need not wait for a file.
-func (s *Sideload) CopyOf(from *Partition, key []byte) { s.Lent, s.from, s.source = true, from, key }
+// CopyOf declares that the value is that of a key in partition from. The write must check the key's
+// version. It then need not wait for a file.
+func (s *Sideload) CopyOf(from *Partition, key []byte) {
+	s.Lent = true
+	s.from = from
+	s.source = key
+}
 
 // ErrClustered refuses a write that only a single node can execute.
 var ErrClustered = errors.New("the node has joined a cluster")
 
-// SubmitAlone is SubmitAll for a write that must be atomic, and that may take sideloaded values. With those, it can wait for the disk. If the node is
-// Clustered, the error is ErrClustered.
+// SubmitAlone is SubmitAll for a write that must be atomic, and that may take sideloaded values.
+// With those, it can wait for the disk. If the node is Clustered, the error is ErrClustered.
 func (n *Node) SubmitAlone(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {
@@ -63,7 +73,8 @@ func (n *Node) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err err
 		}
 		entry := command.AppendLend(command.Begin(nil), s.source, s.Number)
 		command.SetSideload(entry)
-		if _, err := n.submitAll(n.Now(), []Part{{Partition: s.from, Entry: entry, Hold: parts[0].Hold}}, true); err != nil {
+		if _, err := n.submitAll(n.Now(),
+			[]Part{{Partition: s.from, Entry: entry, Hold: parts[0].Hold}}, true); err != nil {
 			return 0, err
 		}
 	}
@@ -119,7 +130,9 @@ func (s *snapshotter) writeSideloaded() {
 		case <-retry:
 		}
 		if err := s.files.sideloaded.Flush(s.ctx); err != nil && s.ctx.Err() == nil {
-			s.logger.Error("a renamed or copied collection is not in its file yet; no data is lost, because the log is kept", "err", err)
+			s.logger.Error(
+				"a renamed or copied collection is not in its file yet; no data is lost, because the log is kept",
+				"err", err)
 			retry = time.After(crampedRetryAfter)
 		}
 	}

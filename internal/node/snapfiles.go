@@ -77,9 +77,9 @@ func (f *snapshotFiles) prune(group uint32) error {
 
 const noSnapshot = math.MaxUint64
 
-// imageOf returns a consistent image of p and its metadata. It returns no image while p is being replaced or split,
-// or if p is still at index known, for which a snapshot exists. Pass noSnapshot to always get an image.
-// p.snapshotting is held until the image is closed.
+// imageOf returns a consistent image of p and its metadata. It returns no image while p is being
+// replaced or split, or if p is still at index known, for which a snapshot exists. Pass noSnapshot
+// to always get an image. p.snapshotting is held until the image is closed.
 func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *store.Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,8 +88,14 @@ func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *sto
 		return snapshot.Meta{}, nil
 	}
 	return snapshot.Meta{
-		Group: groupID(p.Number), Term: state.Term, Index: state.Index, Stamp: state.Stamp,
-		Partitions: uint32(f.opts.Partitions), Cluster: f.dir.Cluster, State: p.group.AppendState(nil), Raft: p.mode.Load() == modeRaft,
+		Group:       groupID(p.Number),
+		Term:        state.Term,
+		Index:       state.Index,
+		Stamp:       state.Stamp,
+		Partitions:  uint32(f.opts.Partitions),
+		Cluster:     f.dir.Cluster,
+		State:       p.group.AppendState(nil),
+		Raft:        p.mode.Load() == modeRaft,
 		KeepExpired: p.group.Watched() != nil,
 	}, p.Table.Image()
 }
@@ -131,7 +137,9 @@ func (nothing) Next([]store.Entry) []store.Entry { return nil }
 
 // since opens a snapshot of the group from which the log can continue: it includes at least the entry before
 // first.
-func (f *snapshotFiles) since(ctx context.Context, group uint32, first uint64) (file io.ReadCloser, size int64, index uint64, err error) {
+func (f *snapshotFiles) since(
+	ctx context.Context, group uint32, first uint64,
+) (file io.ReadCloser, size int64, index uint64, err error) {
 	infos, err := snapshot.ListGroup(f.fs, f.dir.SnapshotDir(), group)
 	if err != nil {
 		return nil, 0, 0, err
@@ -156,7 +164,9 @@ func (f *snapshotFiles) open(path string) (file io.ReadCloser, size int64, index
 }
 
 // writeForSend writes a temporary snapshot of a partition for one transfer.
-func (f *snapshotFiles) writeForSend(ctx context.Context, p *Partition) (file io.ReadCloser, size int64, index uint64, err error) {
+func (f *snapshotFiles) writeForSend(
+	ctx context.Context, p *Partition,
+) (file io.ReadCloser, size int64, index uint64, err error) {
 	p.snapshotting.Lock()
 	defer p.snapshotting.Unlock()
 	m, img := f.imageOf(p, noSnapshot)

@@ -40,12 +40,16 @@ type arrival struct {
 // receive receives a snapshot from a leader. The file is put in place only if the replica needs it. The
 // worker decides this. A replica cannot be removed between the decision and the moment when the file is in
 // place, so no file remains of a removed replica.
-func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
+func (t *snapshotReceiver) receive(
+	ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader,
+) error {
 	if len(header) != snapHeaderBytes {
 		return fmt.Errorf("a snapshot with a header of %d bytes", len(header))
 	}
 	group := binary.LittleEndian.Uint32(header)
-	to, sender, term := binary.LittleEndian.Uint64(header[4:]), binary.LittleEndian.Uint64(header[12:]), binary.LittleEndian.Uint64(header[20:])
+	to := binary.LittleEndian.Uint64(header[4:])
+	sender := binary.LittleEndian.Uint64(header[12:])
+	term := binary.LittleEndian.Uint64(header[20:])
 	if term == offerTerm {
 		return t.adopt(ctx, group, to, size, body)
 	}
@@ -72,7 +76,9 @@ func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header
 		return t.log.Sync(ctx)
 	})
 	if errors.Is(err, errHasIt) {
-		return nil // report success, so that the leader continues after the snapshot; after an error, it would send the same one again
+		// report success, so that the leader continues after the snapshot; after an error, it would
+		// send the same one again
+		return nil
 	}
 	if err != nil {
 		t.failed.Add(1)
@@ -93,17 +99,25 @@ func (t *snapshotReceiver) receive(ctx context.Context, from ring.NodeID, header
 	return nil
 }
 
-// store writes a snapshot of a group to disk and checks it. It puts the file in place unless beforePublish returns an error.
-func (t *snapshotReceiver) store(ctx context.Context, group uint32, size int64, body io.Reader, beforePublish func(context.Context, snapshot.Info) error) (snapshot.Info, error) {
+// store writes a snapshot of a group to disk and checks it. It puts the file in place unless
+// beforePublish returns an error.
+func (t *snapshotReceiver) store(
+	ctx context.Context,
+	group uint32,
+	size int64,
+	body io.Reader,
+	beforePublish func(context.Context, snapshot.Info) error,
+) (snapshot.Info, error) {
 	if free, err := t.fs.Free(t.dir.SnapshotDir()); err == nil && free < uint64(max(size, 0)) {
 		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
 	}
-	return snapshot.Receive(ctx, vfs.Patient(t.ctx, t.fs), t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
-		if m.Group != group || m.Cluster != t.dir.Cluster || int(m.Partitions) != t.dir.Partitions {
-			return errors.New("it is another group's or another cluster's")
-		}
-		return nil
-	}, snapshot.ReceiveOptions{Duty: snapshot.NewDuty(time.Now), BeforePublish: beforePublish})
+	return snapshot.Receive(ctx, vfs.Patient(t.ctx, t.fs),
+		t.dir.SnapshotDir(), body, size, func(m snapshot.Meta) error {
+			if m.Group != group || m.Cluster != t.dir.Cluster || int(m.Partitions) != t.dir.Partitions {
+				return errors.New("it is another group's or another cluster's")
+			}
+			return nil
+		}, snapshot.ReceiveOptions{Duty: snapshot.NewDuty(time.Now), BeforePublish: beforePublish})
 }
 
 // errHasIt is the error if the replica already has everything in the snapshot. The leader just did not know
@@ -114,7 +128,9 @@ var errHasIt = errors.New("the replica has all of it already")
 // yet. It cannot be used while records wait for disk space, because they may contain state that must be on
 // disk first.
 func (t *snapshotReceiver) wants(group uint32, to, term, index uint64) error {
-	wanted, hasIt, waits := false, false, false
+	wanted := false
+	hasIt := false
+	waits := false
 	t.worker.ask(func() {
 		waits = t.worker.driver.Waits()
 		st, ok := t.worker.host.Status(group)
@@ -133,7 +149,8 @@ func (t *snapshotReceiver) wants(group uint32, to, term, index uint64) error {
 }
 
 func (t *snapshotReceiver) noUse(group uint32, to uint64) error {
-	return fmt.Errorf("replica %d of group %d on node %s has no use for it: it has a newer state, or is gone", to, group, t.self)
+	return fmt.Errorf("replica %d of group %d on node %s has no use for it: it has a newer state, or is gone",
+		to, group, t.self)
 }
 
 // configurationOf returns the group's configuration in a snapshot.
@@ -157,7 +174,8 @@ func (t *snapshotReceiver) install(in replica.Install) {
 	a := t.arrived[in.Group]
 	delete(t.arrived, in.Group)
 	if a.meta.Index != in.Index {
-		t.fatal("install a snapshot", fmt.Errorf("group %d: wanted index %d, received %d", in.Group, in.Index, a.meta.Index))
+		t.fatal("install a snapshot",
+			fmt.Errorf("group %d: wanted index %d, received %d", in.Group, in.Index, a.meta.Index))
 		return
 	}
 	if in.Group > 0 {
@@ -190,10 +208,12 @@ func (t *snapshotReceiver) load(a arrival) error {
 	p.Table.Clear()
 	p.Table.SetTime(m.Stamp)
 	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.LoadAll) // not to be left half done
-	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path, func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
+	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path,
+		func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
 	}
-	g, err := replica.RestoreGroup(p.commands, m.Group, replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
+	g, err := replica.RestoreGroup(p.commands, m.Group,
+		replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
 	if err != nil {
 		return err
 	}
@@ -219,6 +239,8 @@ func (t *snapshotReceiver) load(a arrival) error {
 
 // addStats adds the snapshots that were received.
 func (t *snapshotReceiver) addStats(s *TransferStats) {
-	s.Received, s.ReceiveFailed, s.ReceivedBytes = t.received.Load(), t.failed.Load(), t.receivedBytes.Load()
+	s.Received = t.received.Load()
+	s.ReceiveFailed = t.failed.Load()
+	s.ReceivedBytes = t.receivedBytes.Load()
 	s.Installed = t.installed.Load()
 }

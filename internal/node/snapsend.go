@@ -115,7 +115,11 @@ func (t *snapshotSender) reports() (list []sendReport) {
 		s := v.(*sent)
 		if group.(uint32) > 0 && !s.over.Load() {
 			list = append(list, sendReport{
-				Partition: int(group.(uint32)) - 1, To: s.to, Sent: s.bytes.Load(), Total: s.total, TookMs: time.Since(s.began).Milliseconds(),
+				Partition: int(group.(uint32)) - 1,
+				To:        s.to,
+				Sent:      s.bytes.Load(),
+				Total:     s.total,
+				TookMs:    time.Since(s.began).Milliseconds(),
 			})
 		}
 		return true
@@ -125,7 +129,9 @@ func (t *snapshotSender) reports() (list []sendReport) {
 
 // addStats adds the snapshots that were sent and that are being sent.
 func (t *snapshotSender) addStats(s *TransferStats) {
-	s.Sent, s.SendFailed, s.SentBytes = t.sent.Load(), t.failed.Load(), t.sentBytes.Load()
+	s.Sent = t.sent.Load()
+	s.SendFailed = t.failed.Load()
+	s.SentBytes = t.sentBytes.Load()
 	t.progress.Range(func(_, v any) bool {
 		if at := v.(*sent); !at.over.Load() {
 			s.Sending++

@@ -23,8 +23,8 @@ const crampedRetryAfter = 5 * time.Second
 // ErrSnapshotRunning is returned by StartSnapshot if a snapshot is already being written.
 var ErrSnapshotRunning = errors.New("a snapshot is already being written")
 
-// snapshotter writes snapshots of all groups and truncates the log, when the log has grown, when the disk is full,
-// or on request.
+// snapshotter writes snapshots of all groups and truncates the log, when the log has grown, when
+// the disk is full, or on request.
 type snapshotter struct {
 	files   *snapshotFiles
 	memory  *store.Memory
@@ -47,7 +47,9 @@ func (s *snapshotter) init(n *Node) {
 		Keep: o.SnapshotKeep, LogBytes: o.SnapshotLogBytes,
 		RetryMs: snapshotRetryAfter.Milliseconds(), CrampedMs: crampedRetryAfter.Milliseconds(),
 	})
-	s.files, s.memory, s.logger = n.files, n.memory, n.logger
+	s.files = n.files
+	s.memory = n.memory
+	s.logger = n.logger
 	s.request = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 }
@@ -177,7 +179,9 @@ func (s *snapshotter) round() (err error) {
 		switch {
 		case err == nil:
 			now := s.files.opts.Clock()
-			st.Written, st.LastErr, st.LastBytes = st.Written+1, "", bytes
+			st.Written = st.Written + 1
+			st.LastErr = ""
+			st.LastBytes = bytes
 			st.LastOK, st.LastDuration = now, max(now.Sub(began), 0)
 		case !errors.Is(err, ErrClosed):
 			st.Failed, st.LastErr = st.Failed+1, err.Error()

@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// soloWriter executes writes to partitions without other replicas. It appends them to the log and applies them at
-// once. The replies wait until the log is safe.
+// soloWriter executes writes to partitions without other replicas. It appends them to the log and
+// applies them at once. The replies wait until the log is safe.
 type soloWriter struct {
 	*disk
 	policy    wal.SyncPolicy
@@ -56,8 +56,13 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 	}
 	for i, part := range parts {
 		p := part.Partition
-		if p.group.LogTime().Ahead(now) { // setting log time back locks the whole table, so it needs an entry of its own
-			if _, err := w.write(&Part{Partition: p, Entry: command.AppendClock(command.Begin(nil)), own: part.own}, now, due); err != nil {
+		if p.group.LogTime().Ahead(now) {
+			// setting log time back locks the whole table, so it needs an entry of its own
+			if _, err := w.write(&Part{
+				Partition: p,
+				Entry:     command.AppendClock(command.Begin(nil)),
+				own:       part.own,
+			}, now, due); err != nil {
 				return 0, err
 			}
 		}
@@ -145,9 +150,11 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	}
 }
 
-// accept applies an entry that the log has accepted. told reports whether Done of the sink will be called through
-// due. p.mu is held.
-func (w *soloWriter) accept(p *Partition, index, pos uint64, entry []byte, sink Waiter, due *tellings) (told bool, err error) {
+// accept applies an entry that the log has accepted. told reports whether Done of the sink will be
+// called through due. p.mu is held.
+func (w *soloWriter) accept(
+	p *Partition, index, pos uint64, entry []byte, sink Waiter, due *tellings,
+) (told bool, err error) {
 	p.group.Accept(entry)
 	if err := w.apply(p, index, entry, sink); err != nil {
 		return false, err
@@ -206,8 +213,9 @@ func (w *soloWriter) safe(pos uint64) bool {
 	return w.log.WrittenPos() >= pos
 }
 
-// tellings collects the outcomes of writes to partitions without peers in a cluster, while partitions are locked.
-// The waiters are called after the locks are released, because they may need a lock.
+// tellings collects the outcomes of writes to partitions without peers in a cluster, while
+// partitions are locked. The waiters are called after the locks are released, because they may need
+// a lock.
 type tellings []telling
 
 type telling struct {

@@ -23,7 +23,8 @@ type splitter struct {
 	now      *monoclock.Clock
 }
 
-// apply applies an entry to p. f is the partition that begins with it; nil: none. p.mu is held, or nobody else uses p.
+// apply applies an entry to p. f is the partition that begins with it; nil: none. p.mu is held, or
+// nobody else uses p.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
 	if f, err = applyAndFork(p.group, p.Table, index, term, entry, sink); f != nil {
 		p.splitting.Add(1)
@@ -31,7 +32,8 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	return f, err
 }
 
-// resume repeats the splits that recovery has found in the log, after the replicas of all partitions are set up.
+// resume repeats the splits that recovery has found in the log, after the replicas of all
+// partitions are set up.
 func (s *splitter) resume() {
 	if view := s.meta.view.Load(); view != nil {
 		s.learnFrom(view)
@@ -58,7 +60,8 @@ func learnSplit(slots *atomic.Pointer[ring.Table], split command.Split) (isNew b
 	}
 }
 
-// learnSplits adds the partitions that recovery has found. Those that a single node has got from the last copy of a cluster begin like all others.
+// learnSplits adds the partitions that recovery has found. Those that a single node has got from
+// the last copy of a cluster begin like all others.
 func (n *Node) learnSplits() error {
 	self := ring.NodeID(n.dir.Node)
 	for _, p := range n.partitions {
@@ -94,7 +97,8 @@ func (c *cluster) learnFrom(view *meta.State) {
 	}
 }
 
-// order proposes the split for which the meta group has reserved a placement, if this node leads the partition. On the worker.
+// order proposes the split for which the meta group has reserved a placement, if this node leads
+// the partition. On the worker.
 func (s *splitter) order(into int, from *meta.SplitFrom) {
 	p, split := s.partitions[from.Partition], command.Split{At: from.At, Into: into}
 	if !p.view.Leads() || time.Since(p.ordered) < splitAgainAfter {
@@ -111,7 +115,8 @@ func (s *splitter) order(into int, from *meta.SplitFrom) {
 	}
 	defer p.lockWrites().Unlock()
 	p.ordered = time.Now()
-	if err := s.requests.propose(p, s.now.Now(), command.AppendSplit(command.Begin(nil), split), false, nil); err != nil {
+	err := s.requests.propose(p, s.now.Now(), command.AppendSplit(command.Begin(nil), split), false, nil)
+	if err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)
 	}
 }
@@ -140,7 +145,8 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 	})
 }
 
-// mayForm reports whether this node has never had the replica of a new partition with this id. On the worker, or before it runs.
+// mayForm reports whether this node has never had the replica of a new partition with this id. On
+// the worker, or before it runs.
 func (c *cluster) mayForm(q *Partition, id uint64) bool {
 	group := groupID(q.Number)
 	return q.mode.Load() == modeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
@@ -163,7 +169,8 @@ func (s *splitter) form(parent, q *Partition, f *fork, id uint64, twice *duplica
 	q.mu.Lock()
 	q.group = f.Group
 	q.mu.Unlock()
-	return s.writeFirst(q) && s.run(q, replica.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}, parent.leads())
+	return s.writeFirst(q) &&
+		s.run(q, replica.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}, parent.leads())
 }
 
 // writeFirst writes the first snapshot of a new partition. It returns false if the node closes.
@@ -176,14 +183,16 @@ func (s *splitter) writeFirst(q *Partition) bool {
 		if s.ctx.Err() != nil {
 			return false
 		}
-		s.logger.Error("cannot write the first snapshot of a new partition; it is tried again", "partition", q.Number, "err", err)
+		s.logger.Error("cannot write the first snapshot of a new partition; it is tried again",
+			"partition", q.Number, "err", err)
 		if !timeutil.Sleep(s.ctx, splitAgainAfter) {
 			return false
 		}
 	}
 }
 
-// run starts the replica of a new partition, whose first snapshot is durable. It returns false if the node closes.
+// run starts the replica of a new partition, whose first snapshot is durable. It returns false if
+// the node closes.
 func (s *splitter) run(q *Partition, hard replica.HardState, leads bool) bool {
 	return s.worker.do(func() {
 		if err := s.groups.addRaft(q, hard, nil, false, leads); err != nil {
@@ -195,8 +204,9 @@ func (s *splitter) run(q *Partition, hard replica.HardState, leads bool) bool {
 // splitAgainAfter is the pause after a failure: the disk may be full, or the leader may have changed.
 const splitAgainAfter = time.Second
 
-// awaitMajority waits until the split is complete, or until the new partition's replica here was removed. A replica can only be removed by an entry
-// after the first one. It returns false if the node closes.
+// awaitMajority waits until the split is complete, or until the new partition's replica here was
+// removed. A replica can only be removed by an entry after the first one. It returns false if the
+// node closes.
 func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
 	for !f.complete(q.view.Applied()) && q.mode.Load() != modeAbsent {
 		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {

@@ -9,15 +9,22 @@ import (
 )
 
 // errOnlyPartition protects applications that need one partition.
-var errOnlyPartition = &wire.Error{Status: wire.InvalidArgument, Text: "the cluster has one partition, so transactions and scripts can use all keys together. After a split they cannot, for ever. " +
-	"If no application needs that, use --force"}
+var errOnlyPartition = &wire.Error{
+	Status: wire.InvalidArgument,
+	Text: "the cluster has one partition, so transactions and scripts can use all keys together. " +
+		"After a split they cannot, for ever. " +
+		"If no application needs that, use --force",
+}
 
 // split asks for the split of a partition in the middle of its slots.
 func (a *admin) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.meta.view.Load()
 	slots := view.Slots()
 	if partition >= slots.Len() {
-		return nil, &wire.Error{Status: wire.InvalidArgument, Text: fmt.Sprintf("there are partitions 0 to %d", slots.Len()-1)}
+		return nil, &wire.Error{
+			Status: wire.InvalidArgument,
+			Text:   fmt.Sprintf("there are partitions 0 to %d", slots.Len()-1),
+		}
 	}
 	if slots.Len() == 1 && !force {
 		return nil, errOnlyPartition

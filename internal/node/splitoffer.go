@@ -14,19 +14,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no replica of it. Usually the new partition's leader
-// sends it a snapshot. But if another of three nodes is lost first, no leader can be elected. So a replica without a leader offers its newest
-// snapshot to the other voters, and a node that never had its replica begins with that. A snapshot has only committed entries, so the result is the
-// same as if the node had applied the split and these entries itself.
+// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no
+// replica of it. Usually the new partition's leader sends it a snapshot. But if another of three
+// nodes is lost first, no leader can be elected. So a replica without a leader offers its newest
+// snapshot to the other voters, and a node that never had its replica begins with that. A snapshot
+// has only committed entries, so the result is the same as if the node had applied the split and
+// these entries itself.
 
 const (
-	// offerTerm in the header of a snapshot marks it as offered. No leader has this term, so older versions refuse the snapshot.
+	// offerTerm in the header of a snapshot marks it as offered. No leader has this term, so older
+	// versions refuse the snapshot.
 	offerTerm = 0
 	// offerAfter is the time without a leader before each offer: more than an election takes.
 	offerAfter = 2 * time.Second
 )
 
-// offer offers a snapshot of a partition that was split off, if it has had no leader for offerAfter. On the worker.
+// offer offers a snapshot of a partition that was split off, if it has had no leader for
+// offerAfter. On the worker.
 func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
 	p := t.partitions[st.Group-1]
 	if st.Leader != 0 || p.led.IsZero() || p.offers.Load() > 0 || p.snapshotIndex.Load() == 0 {
@@ -51,7 +55,8 @@ func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
 	}
 }
 
-// lacks reports whether this node should have a replica of a partition that was split off, and has never begun it. On the worker.
+// lacks reports whether this node should have a replica of a partition that was split off, and has
+// never begun it. On the worker.
 func (t *snapshotReceiver) lacks(group uint32, id uint64) bool {
 	view := t.meta.view.Load()
 	if view == nil || group == 0 || uint64(group) > uint64(len(t.partitions)) {
@@ -59,7 +64,8 @@ func (t *snapshotReceiver) lacks(group uint32, id uint64) bool {
 	}
 	pl := view.Group(uint64(group))
 	mine := func(r meta.Replica) bool { return r.Node == t.self && r.ID == id }
-	return pl != nil && pl.From != nil && t.mayForm(t.partitions[group-1], id) && (pl.Splitting() || slices.ContainsFunc(pl.Actual, mine))
+	return pl != nil && pl.From != nil && t.mayForm(t.partitions[group-1], id) &&
+		(pl.Splitting() || slices.ContainsFunc(pl.Actual, mine))
 }
 
 // errLoaded prevents the publication of an offered snapshot that is in the table.
@@ -67,8 +73,9 @@ var errLoaded = errors.New("the snapshot is loaded")
 
 // adopt begins a replica with an offered snapshot, if this node lacks it.
 //
-// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before the replica's first hard state, recovery would take such a
-// file for proof of lost votes, and refuse to start. So the node writes its own first snapshot, as after a split.
+// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before
+// the replica's first hard state, recovery would take such a file for proof of lost votes, and
+// refuse to start. So the node writes its own first snapshot, as after a split.
 func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
 	lacks, reserved := false, false
 	if !t.worker.ask(func() { lacks = t.lacks(group, id) }) || !lacks {
@@ -94,14 +101,17 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 	}
 	q := t.partitions[group-1]
 	q.snapshotIndex.Store(0) // load has counted the offered file
-	if !t.splitter.writeFirst(q) || !t.splitter.run(q, replica.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
+	if !t.splitter.writeFirst(q) ||
+		!t.splitter.run(q, replica.HardState{Replica: id, Term: first.Term, Commit: first.Index}, false) {
 		return ErrClosed
 	}
-	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split", "partition", group-1, "index", first.Index)
+	t.logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
+		"partition", group-1, "index", first.Index)
 	return nil
 }
 
-// reserve ensures that neither the split nor a leader makes the replica too. It returns false if one of them was first.
+// reserve ensures that neither the split nor a leader makes the replica too. It returns false if
+// one of them was first.
 func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	lacks := false
 	return t.worker.ask(func() {

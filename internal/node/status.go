@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// statusCollector makes the status of the whole cluster from the reports of all nodes, and the statistics of this node.
+// statusCollector makes the status of the whole cluster from the reports of all nodes, and the
+// statistics of this node.
 type statusCollector struct {
 	*cluster
 	sender     *snapshotSender
@@ -66,7 +67,9 @@ func (c *statusCollector) local() nodeReport {
 			part := wire.PartitionStatus{Number: i, Keys: keys, Bytes: bytes, Leader: c.self.String()}
 			if mode != modeRaft {
 				r.Node.Leads++
-				part.Replicas = []wire.ReplicaStatus{{Node: c.self.String(), ID: replica.FirstReplica, Role: wire.ReplicaVoter, Match: p.State().Index}}
+				part.Replicas = []wire.ReplicaStatus{
+					{Node: c.self.String(), ID: replica.FirstReplica, Role: wire.ReplicaVoter, Match: p.State().Index},
+				}
 				part.Commit = p.State().Index
 				r.Partitions = append(r.Partitions, part)
 				continue
@@ -88,11 +91,18 @@ func (c *statusCollector) local() nodeReport {
 
 // fillPartition adds what the leader of a partition knows. On the worker.
 func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *replica.Status) {
-	part.Term, part.Commit, part.Epoch = st.Term, st.Commit, st.Conf.Index
+	part.Term = st.Term
+	part.Commit = st.Commit
+	part.Epoch = st.Conf.Index
 	progress := map[uint64]replica.Progress{}
 	c.worker.host.Progress(st.Group, func(p replica.Progress) { progress[p.ID] = p })
 	for _, rep := range st.Conf.Replicas() {
-		s := wire.ReplicaStatus{Node: rep.Node.String(), ID: rep.ID, Role: wire.ReplicaVoter, Match: progress[rep.ID].Match}
+		s := wire.ReplicaStatus{
+			Node:  rep.Node.String(),
+			ID:    rep.ID,
+			Role:  wire.ReplicaVoter,
+			Match: progress[rep.ID].Match,
+		}
 		if rep.Role == replica.Learner {
 			s.Role = wire.ReplicaLearner
 		}
@@ -115,9 +125,16 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	view := c.meta.view.Load()
 	reports := c.gather(ctx, view)
 	s := &wire.ClusterStatus{
-		TimeMs: time.Now().UnixMilli(), ClusterID: c.dir.Cluster.String(), Node: c.self.String(), Epoch: view.Epoch, Paused: view.Paused, Replicas: view.Replicas,
+		TimeMs:       time.Now().UnixMilli(),
+		ClusterID:    c.dir.Cluster.String(),
+		Node:         c.self.String(),
+		Epoch:        view.Epoch,
+		Paused:       view.Paused,
+		Replicas:     view.Replicas,
 		PeerProtocol: int(agreedVersion(view)),
-		Partitions:   make([]wire.PartitionStatus, view.Slots().Len()), Moves: []wire.MoveStatus{}, Nodes: []wire.NodeStatus{},
+		Partitions:   make([]wire.PartitionStatus, view.Slots().Len()),
+		Moves:        []wire.MoveStatus{},
+		Nodes:        []wire.NodeStatus{},
 	}
 	if leader, term := c.leaders.get(0); !leader.IsZero() {
 		s.Meta.Leader, s.Meta.Term = leader.String(), term
@@ -191,7 +208,11 @@ func (c *statusCollector) describeUnled(part *wire.PartitionStatus, pl *meta.Pla
 		part.Leader, part.Term = leader.String(), term
 	}
 	for _, r := range pl.Actual {
-		part.Replicas = append(part.Replicas, wire.ReplicaStatus{Node: r.Node.String(), ID: uint64(r.ID), Role: r.Role.String()})
+		part.Replicas = append(part.Replicas, wire.ReplicaStatus{
+			Node: r.Node.String(),
+			ID:   uint64(r.ID),
+			Role: r.Role.String(),
+		})
 	}
 }
 
@@ -254,8 +275,14 @@ func share(whole, part, of int64) int64 {
 // even before the cluster has marked it as down. Otherwise a user who waits for a whole cluster would see
 // "whole" too early.
 func (c *statusCollector) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
-	s.ID, s.Addr, s.PeerAddr, s.AdminAddr = m.ID.String(), m.Addr, m.PeerAddr, m.AdminAddr
-	s.Zone, s.Capacity, s.Version, s.Since = m.Zone, int(m.Capacity), m.Version, max(m.JoinedMs, m.StateMs)
+	s.ID = m.ID.String()
+	s.Addr = m.Addr
+	s.PeerAddr = m.PeerAddr
+	s.AdminAddr = m.AdminAddr
+	s.Zone = m.Zone
+	s.Capacity = int(m.Capacity)
+	s.Version = m.Version
+	s.Since = max(m.JoinedMs, m.StateMs)
 	s.Joined = m.JoinedMs
 	s.Draining, s.Leaving = m.State == meta.Draining || m.State == meta.Leaving, m.State == meta.Leaving
 	switch {
@@ -265,8 +292,10 @@ func (c *statusCollector) describeMember(s *wire.NodeStatus, m *meta.Member, ans
 	default:
 		s.LastSeenMsAgo = max(1, c.peers.steadyMs()-c.peers.lastHeard(m.ID))
 	}
-	if s.State = memberState(m, s.Replicas, answers); s.State == wire.NodeDown {
-		if s.Since = max(m.DownSinceMs-silentMs, 1); m.Up() { // it was silent for some time before the cluster marked it as down
+	s.State = memberState(m, s.Replicas, answers)
+	if s.State == wire.NodeDown {
+		s.Since = max(m.DownSinceMs-silentMs, 1)
+		if m.Up() { // it was silent for some time before the cluster marked it as down
 			s.Since = c.peers.lastHeardUnix(m.ID)
 		}
 	}

@@ -22,13 +22,14 @@ const largeEntry = 1 << 20
 // Submit gives an entry (encoded by package command) its place in the order of partition p and writes it to
 // the log. now is the node's time, see Now.
 //
-// On a single node, the entry is applied at once, and sink gets its results before Submit returns. The caller calls
-// Settle when its batch is complete, and sends no reply that depends on the write before it is Safe(pos). If the node
-// is Clustered, Submit copies entry. sink gets the results and Done, or Failed, later; pos is 0.
+// On a single node, the entry is applied at once, and sink gets its results before Submit returns.
+// The caller calls Settle when its batch is complete, and sends no reply that depends on the write
+// before it is Safe(pos). If the node is Clustered, Submit copies entry. sink gets the results and
+// Done, or Failed, later; pos is 0.
 //
-// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed, ErrMemoryLimit) the write
-// was not executed and will not be. If the log or the node has failed, Submit returns that error: the process is about to
-// end.
+// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed, ErrMemoryLimit) the
+// write was not executed and will not be. If the log or the node has failed, Submit returns that
+// error: the process is about to end.
 func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	var due tellings
 	defer due.tell(&n.solo) // after the lock is released
@@ -66,11 +67,13 @@ type Part struct {
 // ErrCheckFailed says that a write to several partitions was not executed, because a check in it did not hold.
 var ErrCheckFailed = errors.New("a key has changed")
 
-// SubmitAll is like Submit for a write to several partitions. parts must have one part per partition, in ascending order.
+// SubmitAll is like Submit for a write to several partitions. parts must have one part per
+// partition, in ascending order.
 //
-// On a single node, the write is atomic: either all parts are on disk or none, and readers that lock what they need of all partitions see all
-// parts or none. If a check (command.AppendCheck) in any part does not hold, nothing is executed, and the error is ErrCheckFailed. If
-// the node is Clustered, each part is a write of its own.
+// On a single node, the write is atomic: either all parts are on disk or none, and readers that
+// lock what they need of all partitions see all parts or none. If a check (command.AppendCheck) in
+// any part does not hold, nothing is executed, and the error is ErrCheckFailed. If the node is
+// Clustered, each part is a write of its own.
 func (n *Node) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 	return n.submitAll(now, parts, false)
 }
@@ -78,7 +81,8 @@ func (n *Node) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 // submitAll is SubmitAll. With alone, it refuses the write if the node is Clustered.
 func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err error) {
 	for i := range parts {
-		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number, "parts are in the order of their partitions")
+		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
+			"parts are in the order of their partitions")
 		parts[i].lock = parts[i].Partition.lockWrites()
 	}
 	var due tellings
@@ -118,20 +122,21 @@ func (n *Node) admit() error {
 	return nil
 }
 
-// Settle starts to make the log safe up to pos, which Submit or a read (Partition.Found) has returned. Sessions call
-// it once for a batch of requests, before they reply. With fsync always, it wakes the log and returns: Safe reports
-// the result, and NotifyDurable waits for it. With the other policies, Settle itself passes the log's buffer to the
-// operating system, so that a killed process loses no acknowledged write.
+// Settle starts to make the log safe up to pos, which Submit or a read (Partition.Found) has
+// returned. Sessions call it once for a batch of requests, before they reply. With fsync always, it
+// wakes the log and returns: Safe reports the result, and NotifyDurable waits for it. With the
+// other policies, Settle itself passes the log's buffer to the operating system, so that a killed
+// process loses no acknowledged write.
 //
 // After an error, which was reported as fatal, no reply may be sent.
 func (n *Node) Settle(pos uint64) error { return n.solo.settle(pos) }
 
-// Safe reports whether the log is as safe up to pos as the fsync policy promises, so that replies may depend on it:
-// durable with always, and passed to the operating system with the other policies.
+// Safe reports whether the log is as safe up to pos as the fsync policy promises, so that replies
+// may depend on it: durable with always, and passed to the operating system with the other policies.
 func (n *Node) Safe(pos uint64) bool { return n.solo.safe(pos) }
 
-// SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than Settle. It returns
-// false at once if the log's own goroutine is at work. It is for fsync always.
+// SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than
+// Settle. It returns false at once if the log's own goroutine is at work. It is for fsync always.
 func (n *Node) SyncHere() bool { return n.log.SyncHere() }
 
 // SyncTime returns how long a sync of the log usually takes.
@@ -144,8 +149,8 @@ func (n *Node) NotifyDurable(pos uint64, f func()) { n.log.NotifyDurable(pos, f)
 // Persistent reports whether the node stores its data on disk.
 func (n *Node) Persistent() bool { return n.dir != nil }
 
-// Outcome returns the result of a session's write with command.AppendOnce if p has executed it, or SessionExpired if p can no longer tell. isNew is
-// true if the write may be executed.
+// Outcome returns the result of a session's write with command.AppendOnce if p has executed it, or
+// SessionExpired if p can no longer tell. isNew is true if the write may be executed.
 func (n *Node) Outcome(p *Partition, id command.Session) (r command.Result, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -37,7 +37,8 @@ func (s *sweeper) run() {
 		began := n.opts.Clock()
 		if by := n.now.Jumped(); by != 0 {
 			s.clockJumps.Add(1)
-			n.logger.Warn("the system clock has jumped: keys expire by the new time", "by", time.Duration(by)*time.Millisecond)
+			n.logger.Warn("the system clock has jumped: keys expire by the new time",
+				"by", time.Duration(by)*time.Millisecond)
 		}
 		n.backups.open.Expire(began)
 		if n.evictor.due() { // no write may follow the one that has exceeded the limit
@@ -54,7 +55,8 @@ func (s *sweeper) run() {
 				s.sweep(p, &clockEntryAt[next], began)
 				full = full || p.Table.Full()
 			}
-			if next++; next == len(all) {
+			next++
+			if next == len(all) {
 				n.limit.full.Store(full)
 				next, full = 0, false
 			}
@@ -102,8 +104,8 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	n.Settle(pos) // after an error, the process ends
 }
 
-// removeWatched removes expired keys that clients watch. The partition's leader does it with a write, so that all replicas remember it at the
-// same place.
+// removeWatched removes expired keys that clients watch. The partition's leader does it with a
+// write, so that all replicas remember it at the same place.
 func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 	n := s.n
 	if len(keys) == 0 || !n.Leads(p) {
@@ -126,8 +128,9 @@ func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 // fieldWrites is the maximum number of writes in one step that remove expired fields of a hash.
 const fieldWrites = 16
 
-// sweepFields removes expired fields of hashes, so that their memory is free even if no client writes to the hash any more. The
-// partition's leader does it with writes, because the fields of a hash must be the same on all replicas.
+// sweepFields removes expired fields of hashes, so that their memory is free even if no client
+// writes to the hash any more. The partition's leader does it with writes, because the fields of a
+// hash must be the same on all replicas.
 func (s *sweeper) sweepFields(p *Partition, now int64) {
 	n := s.n
 	if !n.Leads(p) {
@@ -146,20 +149,21 @@ func (s *sweeper) sweepFields(p *Partition, now int64) {
 	n.Settle(until) // after an error, the process ends
 }
 
-// sweepable says which entries of a partition the sweeper may remove: those that are safe in the log. So a read that
-// does not find such an entry depends on nothing that a power cut could undo.
+// sweepable says which entries of a partition the sweeper may remove: those that are safe in the
+// log. So a read that does not find such an entry depends on nothing that a power cut could undo.
 type sweepable struct {
 	safe  store.SweepLimit
 	later store.SweepLimit // for a later round: safe when the log is safe up to pos
 	pos   uint64
 }
 
-// limit returns the limit for a round of the sweeper. While the newest entries are not safe, these are the entries
-// before an earlier round. p.mu is held.
+// limit returns the limit for a round of the sweeper. While the newest entries are not safe, these
+// are the entries before an earlier round. p.mu is held.
 func (s *sweepable) limit(n *Node, p *Partition) store.SweepLimit {
 	limit := s.safeLimit(n, p)
 	limit.Keep = p.group.Watched()
-	limit.Time = min(limit.Time, p.group.State().Stamp) // a watch that begins during the sweep must not miss a key that expires later
+	// A watch that begins during the sweep must not miss a key that expires later.
+	limit.Time = min(limit.Time, p.group.State().Stamp)
 	return limit
 }
 

@@ -82,7 +82,12 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 	for i := range view.Members {
 		m := &view.Members[i]
 		at[m.ID] = uint16(len(t.Nodes))
-		t.Nodes = append(t.Nodes, wire.TopologyNode{ID: m.ID.String(), Address: m.Addr, Zone: m.Zone, State: nodeState(m)})
+		t.Nodes = append(t.Nodes, wire.TopologyNode{
+			ID:      m.ID.String(),
+			Address: m.Addr,
+			Zone:    m.Zone,
+			State:   nodeState(m),
+		})
 	}
 	for p := range t.Partitions {
 		group := uint32(p + 1)
@@ -142,7 +147,8 @@ func (n *Node) Settled() bool {
 	t, _ := n.Topology()
 	for i := range view.Placements {
 		pl := &view.Placements[i]
-		if !pl.Settled() || len(pl.Actual) != min(view.Replicas, max(active, 1)) || i >= len(t.Partitions) || t.Partitions[i].Leader == wire.NoLeader {
+		if !pl.Settled() || len(pl.Actual) != min(view.Replicas, max(active, 1)) ||
+			i >= len(t.Partitions) || t.Partitions[i].Leader == wire.NoLeader {
 			return false
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log truncation, also called log compaction. This file decides how much of the log the node can delete, and truncation_schedule.go when it
-// writes the snapshots for that. A round waits for the disk and for the worker, so it has a goroutine of its own (snapshotter.go).
+// Log truncation, also called log compaction. This file decides how much of the log the node can
+// delete, and truncation_schedule.go when it writes the snapshots for that. A round waits for the
+// disk and for the worker, so it has a goroutine of its own (snapshotter.go).
 //
 // A round:
 //
@@ -24,10 +25,11 @@ import (
 // Invariants:
 //
 //   - The log starts at the oldest kept snapshot or earlier, so that the node can start even if all
-//     snapshots but one are damaged. While a group has fewer snapshots than truncationOptions.Keep, its log is not
-//     truncated. An idle Raft replica is an exception, because it can get a snapshot from its peers.
-//   - The new floor is durable (truncatedNode.SetFloors) before any record is deleted. So a start can distinguish
-//     truncated records from missing ones.
+//     snapshots but one are damaged. While a group has fewer snapshots than truncationOptions.Keep,
+//     its log is not truncated. An idle Raft replica is an exception, because it can get a snapshot
+//     from its peers.
+//   - The new floor is durable (truncatedNode.SetFloors) before any record is deleted. So a start
+//     can distinguish truncated records from missing ones.
 //   - The Raft hard states and the list of removed replicas must survive the truncation. They are appended
 //     again and synced before the log is truncated, and nothing after that position is deleted
 //     (truncatedNode.RecordStates).
@@ -81,7 +83,8 @@ type truncationOptions struct {
 	RetryMs, CrampedMs int64
 }
 
-// truncator writes the snapshots of a node and truncates its log. Only Grown and Sideloaded are safe for concurrent use.
+// truncator writes the snapshots of a node and truncates its log. Only Grown and Sideloaded are
+// safe for concurrent use.
 type truncator struct {
 	node truncatedNode
 	log  truncatedLog

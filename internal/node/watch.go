@@ -8,15 +8,17 @@ import (
 // Changes are changes of a watched key or prefix.
 type Changes = replica.Changes
 
-// Changes returns the changes of a watched key or prefix behind a place in p, up to about most bytes. It returns false if this replica does not
-// know all changes since. They may not be safe in the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
+// Changes returns the changes of a watched key or prefix behind a place in p, up to about most
+// bytes. It returns false if this replica does not know all changes since. They may not be safe in
+// the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
 func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.group.Changes(key, prefix, from, most)
 }
 
-// watchStats returns the number of watched keys and prefixes in all partitions, and the memory for their changes in bytes.
+// watchStats returns the number of watched keys and prefixes in all partitions, and the memory for
+// their changes in bytes.
 func (n *Node) watchStats() (watches, bytes int) {
 	for _, p := range n.present() {
 		p.mu.Lock()

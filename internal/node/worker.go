@@ -78,14 +78,19 @@ func newWorker(n *Node, seed uint64) *worker {
 	w.applies = watchdog.New(applyPatience, w.takeOver)
 	w.applied = make(chan *replica.Batch)
 	w.host = replica.NewHost(replica.Options{
-		TickMs: tickMs, ElectionTicks: electionTicks, HeartbeatTicks: heartbeatTicks,
-		KeepBytes: cmp.Or(n.opts.Cluster.KeepBytes, keepBytes), TotalKeepBytes: n.opts.keepTotal(), Seed: seed, Logger: raftLogger{n.logger},
+		TickMs:         tickMs,
+		ElectionTicks:  electionTicks,
+		HeartbeatTicks: heartbeatTicks,
+		KeepBytes:      cmp.Or(n.opts.Cluster.KeepBytes, keepBytes),
+		TotalKeepBytes: n.opts.keepTotal(),
+		Seed:           seed,
+		Logger:         raftLogger{n.logger},
 	}, 0)
 	return w
 }
 
-// keepTotal returns how much of their logs all groups together keep in memory. The largest record must fit, or each one would cost a
-// snapshot for the slowest replica.
+// keepTotal returns how much of their logs all groups together keep in memory. The largest record
+// must fit, or each one would cost a snapshot for the slowest replica.
 func (o *Options) keepTotal() int64 { return max(keepBytesTotal, 2*o.MaxRecordBytes) }
 
 // messageBytes limits the frames that wait for one peer, and the received frames that wait for the
@@ -104,8 +109,8 @@ func (w *worker) poke() {
 	}
 }
 
-// propose queues an entry for the group. It copies the entry, unless copied is set. It returns false if the worker has ended;
-// then the waiter is not called. The same is true for read, do and ask.
+// propose queues an entry for the group. It copies the entry, unless copied is set. It returns
+// false if the worker has ended; then the waiter is not called. The same is true for read, do and ask.
 func (w *worker) propose(group uint32, entry []byte, copied bool, waiter replica.Waiter, early bool) bool {
 	w.mu.Lock()
 	if w.closed {
@@ -177,8 +182,9 @@ func (w *worker) rest() {
 	}
 }
 
-// frame queues a frame from a peer. It blocks while the inbox is full. Heartbeats wait for the next tick: a node at rest wakes less
-// often, and its answers share a frame with its own heartbeats. Elections are as fast as before, because they count ticks.
+// frame queues a frame from a peer. It blocks while the inbox is full. Heartbeats wait for the next
+// tick: a node at rest wakes less often, and its answers share a frame with its own heartbeats.
+// Elections are as fast as before, because they count ticks.
 func (w *worker) frame(from ring.NodeID, data []byte) {
 	w.mu.Lock()
 	for w.in.bytes > w.n.opts.messageBytes() && !w.closed {
@@ -303,7 +309,9 @@ func (w *worker) end() {
 // and do not wake the worker.
 func (w *worker) take(hold bool) {
 	w.mu.Lock()
-	w.taken.bytes, w.taken.proposed, w.taken.poked = 0, 0, false
+	w.taken.bytes = 0
+	w.taken.proposed = 0
+	w.taken.poked = false
 	w.in, w.taken = w.taken, w.in
 	if hold {
 		w.in.Proposals, w.taken.Proposals = w.taken.Proposals, w.in.Proposals

@@ -19,12 +19,16 @@ type shell worker
 func (w *worker) begin() {
 	n := w.n
 	w.driver = raftloop.New(w.host, workerLog{n.log, w}, (*shell)(w), raftloop.Options{
-		TickMs: tickMs, Crowd: w.n.opts.Cluster.Crowd, SegmentBytes: n.opts.LogSegmentBytes, Partitions: n.opts.Partitions, Policy: n.opts.Durability,
+		TickMs:       tickMs,
+		Crowd:        w.n.opts.Cluster.Crowd,
+		SegmentBytes: n.opts.LogSegmentBytes,
+		Partitions:   n.opts.Partitions,
+		Policy:       n.opts.Durability,
 	})
 }
 
-// workerLog is the node's log for the worker. It records the worker's last append, so that the log need not wake the
-// worker when it has made only other writes durable.
+// workerLog is the node's log for the worker. It records the worker's last append, so that the log
+// need not wake the worker when it has made only other writes durable.
 type workerLog struct {
 	*wal.Log
 	w *worker

@@ -29,7 +29,8 @@ type Partition[N any] struct {
 func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 	p.leader.Store(leader)
 	p.term, p.moved = term, false
-	if p.replicas, p.near = replicas, near; len(near) == 0 {
+	p.replicas, p.near = replicas, near
+	if len(near) == 0 {
 		p.near = replicas
 	}
 }

@@ -117,5 +117,6 @@ func (c Clock) Read(now time.Time) uint64 {
 // received only recently: otherwise a clock that a new hello cannot correct would cause reconnections
 // without end.
 func (c Clock) Doubted(s *Session, a Ages, now time.Time) bool {
-	return s.Joins(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn // by the wall clock, which continues while a machine is suspended
+	// By the wall clock, which continues while a machine is suspended.
+	return s.Joins(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn
 }

@@ -101,7 +101,8 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	switch s.Status {
 	case wire.NotLeader:
 		s.AtLeader, l.Refresh = true, true
-		if s.redirects = min(redirects+1, 2); s.redirects == 1 && elsewhere {
+		s.redirects = min(redirects+1, 2)
+		if s.redirects == 1 && elsewhere {
 			return l
 		}
 	case wire.UnknownOutcome:
@@ -110,7 +111,8 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		l.Again = s.doubts <= MaxDoubts
 	case wire.SessionExpired:
 		s.renewals++
-		if l.Renew = Fresh; s.renewals > MaxRenewals {
+		l.Renew = Fresh
+		if s.renewals > MaxRenewals {
 			l.Renew = Plain
 		}
 		s.redirects = redirects
@@ -128,9 +130,11 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 type Permission uint8
 
 const (
-	Refused  Permission = iota // no: the request could take effect twice
-	Allowed                    // yes, unchanged
-	Renumber                   // yes, but without its session, which this server does not accept; nothing was executed before
+	Refused Permission = iota // no: the request could take effect twice
+	Allowed                   // yes, unchanged
+
+	// yes, but without its session, which this server does not accept; nothing was executed before
+	Renumber
 )
 
 // Resend decides whether the request may be sent over a connection. If it may have been executed already,

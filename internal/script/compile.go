@@ -116,7 +116,9 @@ func (c *chunk) index(p *lua.FunctionProto) {
 	}
 	// The compiler leaves room for a thousand instructions in each function.
 	p.Code, p.DbgSourcePositions = slices.Clone(p.Code), slices.Clone(p.DbgSourcePositions)
-	p.Constants, p.DbgLocals, p.DbgCalls = slices.Clone(p.Constants), slices.Clone(p.DbgLocals), slices.Clone(p.DbgCalls)
+	p.Constants = slices.Clone(p.Constants)
+	p.DbgLocals = slices.Clone(p.DbgLocals)
+	p.DbgCalls = slices.Clone(p.DbgCalls)
 	for _, f := range p.FunctionPrototypes {
 		c.index(f)
 	}

@@ -23,7 +23,8 @@ var (
 	ErrFunctionKilled error = redisError("Script killed by user with FUNCTION KILL...")
 	// ErrUnkillable is returned by Kill when the script has written.
 	ErrUnkillable error = redisError("Sorry the script already executed write commands against the dataset." +
-		" You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.")
+		" You can either wait the script termination or kill the " +
+		"server in a hard way using the SHUTDOWN NOSAVE command.")
 )
 
 // redisError has a text of Redis, which clients compare.

@@ -1,37 +1,38 @@
-// Package script compiles and runs Lua scripts as Redis does: for EVAL, EVALSHA and SCRIPT LOAD, and the functions of FUNCTION and FCALL. It knows neither
-// the server nor the store. A script's commands are a function that the caller passes:
+// Package script compiles and runs Lua scripts as Redis does: for EVAL, EVALSHA and SCRIPT LOAD,
+// and the functions of FUNCTION and FCALL. It knows neither the server nor the store. A script's
+// commands are a function that the caller passes:
 //
 //	e := script.New(script.Options{Version: "7.2.0"})
 //	s, err := e.Load("return redis.call('GET', KEYS[1])") // err is a whole error reply: "ERR Error compiling …"
 //	e.Run(w, s, script.Input{Keys: keys, Args: args, Call: call})
 //	l, err := e.LoadLibrary("#!lua name=…") // l.Functions are scripts, too
 //
-// Run writes the reply to a resp.Writer. call receives the arguments of a command and appends the command's reply as
-// the protocol has it. So a command has one implementation, and Redis's documented conversions are all that
-// lies between it and Lua.
+// Run writes the reply to a resp.Writer. call receives the arguments of a command and appends the
+// command's reply as the protocol has it. So a command has one implementation, and Redis's
+// documented conversions are all that lies between it and Lua.
 //
 // # How a script is executed
 //
 //	source ──parse──▶ syntax tree ──rewriteChunk──▶ syntax tree ──▶ byte code ──▶ gopher-lua's VM
 //
-// github.com/yuin/gopher-lua is Lua 5.1 with small differences, which would give wrong results without an error: 1e15 as
-// text, "010" + 1, string.format("%5.1f"). Therefore:
+// github.com/yuin/gopher-lua is Lua 5.1 with small differences, which would give wrong results
+// without an error: 1e15 as text, "010" + 1, string.format("%5.1f"). Therefore:
 //
 //   - rewrite.go replaces operators whose results differ by calls (operators.go);
-//   - all library functions are this package's own (lib_*.go), written from the Lua 5.1 reference manual and the
-//     documentation of the libraries, and compared with a real Redis;
+//   - all library functions are this package's own (lib_*.go), written from the Lua 5.1 reference
+//     manual and the documentation of the libraries, and compared with a real Redis;
 //   - errors.go words the VM's errors as Lua does, with the names of variables (names.go).
 //
 // # Invariants
 //
-//   - A run depends on its Input and on the functions in it alone: on no clock, random number, address or map order.
-//     A run that is repeated makes the same calls and has the same result.
-//   - Nothing of a run is visible to the next one. Globals and libraries are read-only (machine.seal); settings of cjson
-//     and the seed of math.random are reset.
+//   - A run depends on its Input and on the functions in it alone: on no clock, random number,
+//     address or map order. A run that is repeated makes the same calls and has the same result.
+//   - Nothing of a run is visible to the next one. Globals and libraries are read-only
+//     (machine.seal); settings of cjson and the seed of math.random are reset.
 //   - Control.Kill stops a script only before its first write. It ends any script, also one that catches
 //     errors or is inside a long pattern match (meter.go).
-//   - A call stack, a nesting of calls between Go and Lua, and the source's nesting are bounded as in Redis, or by
-//     the stack of a goroutine.
+//   - A call stack, a nesting of calls between Go and Lua, and the source's nesting are bounded as
+//     in Redis, or by the stack of a goroutine.
 //
 // # Memory
 //
@@ -46,6 +47,6 @@
 //
 // # Left out
 //
-// Which keys a script may use, access rights, atomicity and the log belong to the caller. docs/redis-compatibility.md
-// lists what differs from Redis.
+// Which keys a script may use, access rights, atomicity and the log belong to the caller.
+// docs/redis-compatibility.md lists what differs from Redis.
 package script

@@ -127,8 +127,8 @@ func (e *Engine) Cached() (scripts, bytes int) {
 	return len(e.cache.scripts), e.cache.bytes
 }
 
-// Input is what one run of a script depends on. Equal inputs, with equal replies of Call, give equal results and
-// equal calls: there is no other source of time or random numbers.
+// Input is what one run of a script depends on. Equal inputs, with equal replies of Call, give
+// equal results and equal calls: there is no other source of time or random numbers.
 type Input struct {
 	Keys, Args [][]byte
 	// Seed begins the numbers of math.random.
@@ -283,11 +283,15 @@ const maxErrorBytes = 64 << 10
 func shortError(text string) string { return text[:min(len(text), maxErrorBytes)] }
 
 func (vm *machine) begin(s *Script, in *Input) {
-	vm.input, vm.resp, vm.json = in, 2, defaultJSON
+	vm.input = in
+	vm.resp = 2
+	vm.json = defaultJSON
 	vm.chunks = append(vm.chunks[:0], s.chunk)
 	vm.names, vm.threads = map[lua.LValue]int{}, map[*lua.LState]*lua.LFunction{}
 	vm.random.seed(in.Seed)
-	vm.nesting, vm.compiled, vm.position = 0, 0, "=[C]:-1"
+	vm.nesting = 0
+	vm.compiled = 0
+	vm.position = "=[C]:-1"
 	vm.meter.start(in)
 	vm.meter.elsewhere = in.elsewhere()
 }
@@ -313,7 +317,9 @@ func (vm *machine) end() {
 	// Large registers and lists would stay with the machine. A new one is cheap beside such a run.
 	vm.broken = vm.broken || vm.meter.grew
 	vm.meter.end()
-	vm.input, vm.names, vm.threads = nil, nil, nil
+	vm.input = nil
+	vm.names = nil
+	vm.threads = nil
 	vm.globals.RawSetString("KEYS", lua.LNil)
 	vm.globals.RawSetString("ARGV", lua.LNil)
 	vm.state.SetTop(0)

@@ -74,7 +74,8 @@ func stringFormat(vm *machine, L *lua.LState) int {
 		}
 		d, n := vm.parseDirective(L, format[i+1:])
 		i += n
-		if arg++; arg > L.GetTop() {
+		arg++
+		if arg > L.GetTop() {
 			vm.badArgument(L, arg, "no value")
 		}
 		switch { // other directives add a few hundred bytes at most

@@ -116,7 +116,14 @@ func (r *jsonReader) array() lua.LValue {
 	}
 }
 
-var jsonMarks = map[byte]string{'{': "T_OBJ_BEGIN", '}': "T_OBJ_END", '[': "T_ARR_BEGIN", ']': "T_ARR_END", ',': "T_COMMA", ':': "T_COLON"}
+var jsonMarks = map[byte]string{
+	'{': "T_OBJ_BEGIN",
+	'}': "T_OBJ_END",
+	'[': "T_ARR_BEGIN",
+	']': "T_ARR_END",
+	',': "T_COMMA",
+	':': "T_COLON",
+}
 
 func (r *jsonReader) next() {
 	for r.at < len(r.data) && strings.IndexByte(" \t\n\r", r.data[r.at]) >= 0 {

@@ -45,8 +45,12 @@ func (vm *machine) openMath() {
 	functions := map[string]function{
 		"random":     mathRandom,
 		"randomseed": func(vm *machine, L *lua.LState) int { vm.random.seed(int32(vm.int32(L, 1))); return 0 },
-		"max":        func(vm *machine, L *lua.LState) int { return extreme(vm, L, func(a, b float64) bool { return a > b }) },
-		"min":        func(vm *machine, L *lua.LState) int { return extreme(vm, L, func(a, b float64) bool { return a < b }) },
+		"max": func(vm *machine, L *lua.LState) int {
+			return extreme(vm, L, func(a, b float64) bool { return a > b })
+		},
+		"min": func(vm *machine, L *lua.LState) int {
+			return extreme(vm, L, func(a, b float64) bool { return a < b })
+		},
 		"ldexp": func(vm *machine, L *lua.LState) int {
 			L.Push(lua.LNumber(math.Ldexp(vm.number(L, 1), vm.int32(L, 2))))
 			return 1
@@ -69,10 +73,24 @@ func (vm *machine) openMath() {
 		},
 	}
 	for name, f := range map[string]func(float64) float64{
-		"abs": math.Abs, "acos": math.Acos, "asin": math.Asin, "atan": math.Atan, "ceil": math.Ceil, "cos": math.Cos, "cosh": math.Cosh,
-		"deg": func(f float64) float64 { return f / (math.Pi / 180) }, "exp": math.Exp, "floor": math.Floor, "log": math.Log,
-		"log10": math.Log10, "rad": func(f float64) float64 { return f * (math.Pi / 180) }, "sin": math.Sin, "sinh": math.Sinh,
-		"sqrt": math.Sqrt, "tan": math.Tan, "tanh": math.Tanh,
+		"abs":   math.Abs,
+		"acos":  math.Acos,
+		"asin":  math.Asin,
+		"atan":  math.Atan,
+		"ceil":  math.Ceil,
+		"cos":   math.Cos,
+		"cosh":  math.Cosh,
+		"deg":   func(f float64) float64 { return f / (math.Pi / 180) },
+		"exp":   math.Exp,
+		"floor": math.Floor,
+		"log":   math.Log,
+		"log10": math.Log10,
+		"rad":   func(f float64) float64 { return f * (math.Pi / 180) },
+		"sin":   math.Sin,
+		"sinh":  math.Sinh,
+		"sqrt":  math.Sqrt,
+		"tan":   math.Tan,
+		"tanh":  math.Tanh,
 	} {
 		functions[name] = func(vm *machine, L *lua.LState) int { L.Push(lua.LNumber(f(vm.number(L, 1)))); return 1 }
 	}

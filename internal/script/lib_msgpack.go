@@ -109,7 +109,9 @@ func appendMessageNumber(b []byte, f float64) []byte {
 }
 
 func (vm *machine) appendMessageTable(L *lua.LState, b []byte, t *lua.LTable, depth int) []byte {
-	entries, largest, array := 0, 0.0, true
+	entries := 0
+	largest := 0.0
+	array := true
 	for key, _ := t.Next(lua.LNil); key != lua.LNil; key, _ = t.Next(key) {
 		entries++
 		n, ok := key.(lua.LNumber)

@@ -33,7 +33,8 @@ const (
 )
 
 func (vm *machine) openRedis(version string) {
-	fields := append(logLevels(), number("REPL_NONE", 0), number("REPL_AOF", 1), number("REPL_SLAVE", 2), number("REPL_REPLICA", 2), number("REPL_ALL", 3))
+	fields := append(logLevels(), number("REPL_NONE", 0), number("REPL_AOF", 1),
+		number("REPL_SLAVE", 2), number("REPL_REPLICA", 2), number("REPL_ALL", 3))
 	vm.library("redis", redisFunctions, append(fields, versionFields(version)...)...)
 	vm.globals.RawSetString("server", vm.globals.RawGetString("redis")) // Valkey's name for it
 	vm.openLibraries(version, []string{"redis", "server"})
@@ -43,7 +44,10 @@ func (vm *machine) openRedis(version string) {
 func number(name string, n int) field { return field{name, lua.LNumber(n)} }
 
 func logLevels() []field {
-	return []field{number("LOG_DEBUG", LogDebug), number("LOG_VERBOSE", LogVerbose), number("LOG_NOTICE", LogNotice), number("LOG_WARNING", LogWarning)}
+	return []field{
+		number("LOG_DEBUG", LogDebug), number("LOG_VERBOSE", LogVerbose),
+		number("LOG_NOTICE", LogNotice), number("LOG_WARNING", LogWarning),
+	}
 }
 
 func versionFields(version string) []field {
@@ -79,7 +83,9 @@ func (vm *machine) commandLine(L *lua.LState) ([][]byte, string) {
 	if n == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
-	vm.words, vm.bytes, vm.ends = vm.words[:0], vm.bytes[:0], vm.ends[:0]
+	vm.words = vm.words[:0]
+	vm.bytes = vm.bytes[:0]
+	vm.ends = vm.ends[:0]
 	for i := 1; i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:

@@ -6,7 +6,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The table library of the Lua 5.1 reference manual, section 5.5, with the functions of Lua 5.0 that 5.1 still has.
+// The table library of the Lua 5.1 reference manual, section 5.5, with the functions of Lua 5.0
+// that 5.1 still has.
 var tableFunctions = map[string]function{
 	"concat":   tableConcat,
 	"foreach":  tableForeach,

@@ -39,7 +39,8 @@ const (
 	libraryChunk = "user_function"
 )
 
-// LoadLibrary compiles a library and executes its code, which registers the functions. The error's text is the whole error reply with its code.
+// LoadLibrary compiles a library and executes its code, which registers the functions. The error's
+// text is the whole error reply with its code.
 func (e *Engine) LoadLibrary(source string) (*Library, error) {
 	return e.loadLibrary(source, e.options.Budget)
 }
@@ -118,10 +119,13 @@ func parseLibraryHeader(source string) (name, body string, err error) {
 	return name, source[end:], nil
 }
 
-const badName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
+const badName = "Library names can only contain letters, numbers, " +
+	"or underscores(_) and must be at least one character long"
 
 func validName(name string) bool {
-	return name != "" && !strings.ContainsFunc(name, func(r rune) bool { return r >= 0x80 || r != '_' && !isDigit(byte(r)) && !isAlpha(byte(r)) })
+	return name != "" && !strings.ContainsFunc(name, func(r rune) bool {
+		return r >= 0x80 || r != '_' && !isDigit(byte(r)) && !isAlpha(byte(r))
+	})
 }
 
 // registration is what the code of a library has registered.
@@ -179,8 +183,10 @@ func (vm *machine) openLibraries(version string, names []string) {
 	vm.loading.Metatable = vm.globals.Metatable
 	for _, api := range names {
 		content := vm.module(map[string]function{
-			"log":               redisLog,
-			"register_function": func(vm *machine, L *lua.LState) int { return registerFunction(vm, L, api+".register_function") },
+			"log": redisLog,
+			"register_function": func(vm *machine, L *lua.LState) int {
+				return registerFunction(vm, L, api+".register_function")
+			},
 		}, append(logLevels(), versionFields(version)...)...)
 		content.Metatable = vm.globals.Metatable
 		vm.loading.RawSetString(api, vm.seal(content))
@@ -200,11 +206,13 @@ func registerFunction(vm *machine, L *lua.LState, own string) int {
 		if t, ok := L.Get(1).(*lua.LTable); ok {
 			callback, problem = f.readArguments(vm.open(t), own)
 		} else {
-			problem = "calling " + own + " with a single argument is only applicable to Lua table (representing named arguments)."
+			problem = "calling " + own +
+				" with a single argument is only applicable to Lua table (representing named arguments)."
 		}
 	case 2:
 		var ok bool
-		if f.Name, ok = toText(L.Get(1)); !ok {
+		f.Name, ok = toText(L.Get(1))
+		if !ok {
 			problem = "first argument to " + own + " must be a string"
 		} else if callback = L.Get(2); callback.Type() != lua.LTFunction {
 			problem = "second argument to " + own + " must be a function"
@@ -246,11 +254,13 @@ func (f *Function) readArguments(t *lua.LTable, own string) (callback lua.LValue
 		ok := true
 		switch name, _ := toText(key); name {
 		case "function_name":
-			if f.Name, named = toText(value); !named {
+			f.Name, named = toText(value)
+			if !named {
 				return nil, "function_name argument given to " + own + " must be a string"
 			}
 		case "description":
-			if f.Description, ok = toText(value); !ok {
+			f.Description, ok = toText(value)
+			if !ok {
 				return nil, "description argument given to " + own + " must be a string"
 			}
 		case "callback":

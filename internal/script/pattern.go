@@ -6,9 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A matcher matches one subject with a pattern of the Lua 5.1 reference manual, section 5.4.1. Like Lua's own it
-// goes back over alternatives, so that the time can grow exponentially with the pattern. It therefore counts
-// its steps with the meter, which can stop it.
+// A matcher matches one subject with a pattern of the Lua 5.1 reference manual, section 5.4.1. Like
+// Lua's own it goes back over alternatives, so that the time can grow exponentially with the
+// pattern. It therefore counts its steps with the meter, which can stop it.
 type matcher struct {
 	vm       *machine
 	L        *lua.LState
@@ -199,7 +199,8 @@ func (m *matcher) balanced(s, p int) int {
 	for depth, i := 1, s+1; i < len(m.subject); i++ {
 		switch m.subject[i] {
 		case last:
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		case first:

@@ -175,8 +175,8 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 
 const maxOperands = 50
 
-// wholeModulus reports whether rhs is a whole number other than 0, and lhs is no constant. Then the VM's own result
-// is right, and much faster than a call.
+// wholeModulus reports whether rhs is a whole number other than 0, and lhs is no constant. Then the
+// VM's own result is right, and much faster than a call.
 func (r *rewriter) wholeModulus(lhs, rhs ast.Expr) bool {
 	switch lhs.(type) {
 	case *ast.NumberExpr, *ast.UnaryMinusOpExpr, *ast.ArithmeticOpExpr:
@@ -252,7 +252,9 @@ func (r *rewriter) stmt(s ast.Stmt) {
 		r.stmts(s.Then)
 		r.stmts(s.Else)
 	case *ast.NumberForStmt:
-		s.Init, s.Limit, s.Step = r.bound(s.Init), r.bound(s.Limit), r.bound(s.Step)
+		s.Init = r.bound(s.Init)
+		s.Limit = r.bound(s.Limit)
+		s.Step = r.bound(s.Step)
 		r.stmts(s.Stmts)
 	case *ast.GenericForStmt:
 		r.exprs(s.Exprs)

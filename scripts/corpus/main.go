@@ -29,7 +29,9 @@ func main() {
 	maxBytes := flag.Int64("bytes", 4<<10, "the largest input to keep")
 	maxInputs := flag.Int("inputs", 32, "how many inputs a target may have")
 	flag.Usage = func() {
-		fmt.Fprint(flag.CommandLine.Output(), "usage: corpus [flags] [package ...]\n\nAdds to testdata/fuzz what fuzzing has found and reaches more code.\n\n")
+		fmt.Fprint(flag.CommandLine.Output(),
+			"usage: corpus [flags] [package ...]\n\n"+
+				"Adds to testdata/fuzz what fuzzing has found and reaches more code.\n\n")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -118,7 +120,8 @@ func newProbe(path, dir string) (*probe, error) {
 		return nil, err
 	}
 	p := &probe{path: path, dir: dir, tmp: tmp, binary: filepath.Join(tmp, "test")}
-	if err := os.CopyFS(filepath.Join(tmp, "testdata"), os.DirFS(filepath.Join(dir, "testdata"))); err != nil && !os.IsNotExist(err) {
+	if err := os.CopyFS(filepath.Join(tmp, "testdata"),
+		os.DirFS(filepath.Join(dir, "testdata"))); err != nil && !os.IsNotExist(err) {
 		os.RemoveAll(tmp)
 		return nil, err
 	}
@@ -154,7 +157,9 @@ func (p *probe) keep(target, found string, max limits) error {
 			return err
 		}
 	}
-	fmt.Printf("%-60s %3d inputs there, %3d found, %2d added\n", strings.TrimPrefix(p.path, "github.com/prakashpandey/vegadb/")+" "+target, len(have), len(candidates), len(kept))
+	fmt.Printf("%-60s %3d inputs there, %3d found, %2d added\n",
+		strings.TrimPrefix(p.path, "github.com/prakashpandey/vegadb/")+" "+target,
+		len(have), len(candidates), len(kept))
 	return nil
 }
 
@@ -190,7 +195,9 @@ func (p *probe) candidates(target, found string, max limits) ([]input, error) {
 // choose selects inputs with a greedy algorithm: always the one that reaches the most new blocks.
 func choose(reached map[string]bool, from []input, most int) []input {
 	from = slices.Clone(from)
-	slices.SortFunc(from, func(a, b input) int { return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.file, b.file)) })
+	slices.SortFunc(from, func(a, b input) int {
+		return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.file, b.file))
+	})
 	var chosen []input
 	for len(chosen) < most {
 		best, adds := -1, 0
@@ -231,7 +238,8 @@ func blocks(list []string) map[string]bool {
 // reach runs the tests that match expression and returns the executed blocks of the package's code.
 func (p *probe) reach(expression string) ([]string, error) {
 	profile := filepath.Join(p.tmp, "cover.out")
-	if _, err := output(p.tmp, p.binary, "-test.run", expression, "-test.coverprofile", profile, "-test.timeout", "60s"); err != nil {
+	if _, err := output(p.tmp, p.binary, "-test.run", expression,
+		"-test.coverprofile", profile, "-test.timeout", "60s"); err != nil {
 		return nil, err
 	}
 	text, err := os.ReadFile(profile)

@@ -103,7 +103,8 @@ func format(notices []notice) string {
 	var b strings.Builder
 	b.WriteString("VegaDB's licence, then those of the libraries that its programs are built from.\n")
 	for _, n := range notices {
-		fmt.Fprintf(&b, "\n%s\n%s\n%s\n\n%s\n", strings.Repeat("=", 80), strings.Join(n.names, "\n"), strings.Repeat("=", 80), n.text)
+		fmt.Fprintf(&b, "\n%s\n%s\n%s\n\n%s\n",
+			strings.Repeat("=", 80), strings.Join(n.names, "\n"), strings.Repeat("=", 80), n.text)
 	}
 	return b.String()
 }
@@ -117,9 +118,12 @@ type pkg struct {
 
 // linked lists the packages of libraries in the programs for one system, the standard library as one package.
 func linked(root, system string) ([]pkg, error) {
-	const fields = "{{if .Standard}}std{{else if not .Module.Main}}{{.Dir}}\t{{.Module.Dir}}\t{{.Module.Path}} {{.Module.Version}}{{end}}"
+	const fields = "{{if .Standard}}std{{else if not " +
+		".Module.Main}}{{.Dir}}\t{{.Module.Dir}}\t{{.Module.Path}} {{.Module.Version}}{{end}}"
 	cmd := exec.Command("go", "list", "-deps", "-f", fields, "./cmd/server", "./cmd/client", "./cmd/router")
-	cmd.Dir, cmd.Env, cmd.Stderr = root, append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0"), os.Stderr
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0")
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
@@ -138,7 +142,8 @@ func linked(root, system string) ([]pkg, error) {
 	return packages, nil
 }
 
-// legalFiles lists the licences and notices in the package's folder and in those above it. A library must have one.
+// legalFiles lists the licences and notices in the package's folder and in those above it. A
+// library must have one.
 func (p pkg) legalFiles() (files []string, err error) {
 	for dir := p.dir; ; dir = filepath.Dir(dir) {
 		entries, err := os.ReadDir(dir)

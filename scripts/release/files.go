@@ -28,14 +28,18 @@ func documents(system string) []file {
 		{name: "LICENSES.txt", from: "internal/base/licenses/LICENSES.txt", mode: 0o644},
 	}
 	if system == "linux" {
-		for _, name := range []string{"vega-server.service", "vega-server-cluster.conf", "vega-router.service", "vega-backup.service", "vega-backup.timer"} {
+		for _, name := range []string{
+			"vega-server.service", "vega-server-cluster.conf",
+			"vega-router.service", "vega-backup.service", "vega-backup.timer",
+		} {
 			files = append(files, file{name: "systemd/" + name, from: "packaging/" + name, mode: 0o644})
 		}
 	}
 	return files
 }
 
-// writeArchive writes path.zip or path.tar.gz. All files are in one folder with the archive's name and as old as the commit.
+// writeArchive writes path.zip or path.tar.gz. All files are in one folder with the archive's name
+// and as old as the commit.
 func writeArchive(path string, asZip bool, age time.Time, files []file) error {
 	write, suffix := writeTar, ".tar.gz"
 	if asZip {

@@ -23,7 +23,8 @@ func main() {
 	r := release{out: "dist/release"}
 	flag.BoolVar(&r.snapshot, "snapshot", false, "build from any commit, without a tag")
 	flag.StringVar(&r.out, "out", r.out, "`folder` for the results; what it held is deleted")
-	targets := flag.String("targets", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64", "`systems` and processors, separated by commas")
+	targets := flag.String("targets", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64",
+		"`systems` and processors, separated by commas")
 	flag.Parse()
 	err := r.identify()
 	if err == nil {
@@ -47,14 +48,16 @@ type release struct {
 // identify finds out which version and commit this is, and refuses a release that nobody could build again.
 func (r *release) identify() error {
 	var err error
-	if r.commit, err = output("git", "rev-parse", "HEAD"); err != nil {
+	r.commit, err = output("git", "rev-parse", "HEAD")
+	if err != nil {
 		return err
 	}
 	stamp, err := output("git", "show", "--no-patch", "--format=%cI", "HEAD")
 	if err != nil {
 		return err
 	}
-	if r.time, err = time.Parse(time.RFC3339, stamp); err != nil {
+	r.time, err = time.Parse(time.RFC3339, stamp)
+	if err != nil {
 		return err
 	}
 	if r.snapshot {
@@ -73,7 +76,8 @@ func (r *release) identify() error {
 	return mayRelease(r.version, changed, strings.Fields(tags))
 }
 
-// mayRelease reports what keeps a tree from being released as version; changed lists files that differ from the commit.
+// mayRelease reports what keeps a tree from being released as version; changed lists files that
+// differ from the commit.
 func mayRelease(version, changed string, tags []string) error {
 	switch {
 	case strings.Contains(version, "-dev"):
@@ -139,7 +143,8 @@ func (r *release) buildFor(system, processor string) error {
 		if program == "server" {
 			profile = "packaging/vega-server.pgo" // profile-guided optimization: see docs/decisions/0042
 		}
-		build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-pgo", profile, "-ldflags", flags, "-o", path, "./cmd/"+program)
+		build := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
+			"-pgo", profile, "-ldflags", flags, "-o", path, "./cmd/"+program)
 		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
 		if err := run(build); err != nil {
 			return err
@@ -160,7 +165,8 @@ func (r *release) buildFor(system, processor string) error {
 	return r.packages(bin, processor)
 }
 
-// sbom lists the libraries in each program. They are the same on all systems but for a few; Linux stands for them.
+// sbom lists the libraries in each program. They are the same on all systems but for a few; Linux
+// stands for them.
 func (r *release) sbom(bin, processor string) error {
 	for _, program := range programs {
 		to := filepath.Join(r.out, fmt.Sprintf("vega-%s_%s_linux_%s.cdx.json", program, r.version, processor))
@@ -174,8 +180,10 @@ func (r *release) sbom(bin, processor string) error {
 // packages writes the deb and the rpm that packaging/nfpm.yaml describes.
 func (r *release) packages(bin, processor string) error {
 	for _, format := range []string{"deb", "rpm"} {
-		pack := exec.Command("go", "run", nfpm, "package", "--config", "packaging/nfpm.yaml", "--packager", format, "--target", r.out+"/")
-		pack.Env = append(os.Environ(), "VERSION="+r.version, "PROCESSOR="+processor, "BIN="+bin, "SOURCE_DATE_EPOCH="+fmt.Sprint(r.time.Unix()))
+		pack := exec.Command("go", "run", nfpm, "package", "--config",
+			"packaging/nfpm.yaml", "--packager", format, "--target", r.out+"/")
+		pack.Env = append(os.Environ(), "VERSION="+r.version, "PROCESSOR="+processor, "BIN="+bin,
+			"SOURCE_DATE_EPOCH="+fmt.Sprint(r.time.Unix()))
 		if err := run(pack); err != nil {
 			return err
 		}

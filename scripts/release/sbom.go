@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// bom is a list of the libraries in a program, in the format CycloneDX 1.6 (https://cyclonedx.org/docs/1.6/json).
+// bom is a list of the libraries in a program, in the format CycloneDX 1.6
+// (https://cyclonedx.org/docs/1.6/json).
 type bom struct {
 	Format   string `json:"bomFormat"`
 	Spec     string `json:"specVersion"`
@@ -54,14 +55,16 @@ func writeSBOM(to, program, version string, built time.Time) error {
 func billOf(info *debug.BuildInfo, version string, built time.Time) bom {
 	b := bom{Format: "CycloneDX", Spec: "1.6", Version: 1}
 	b.Metadata.Timestamp = built.UTC().Format(time.RFC3339)
-	b.Metadata.Component = newComponent("application", info.Main.Path, "v"+version, strings.TrimPrefix(info.Path, info.Main.Path+"/"))
+	b.Metadata.Component = newComponent("application", info.Main.Path,
+		"v"+version, strings.TrimPrefix(info.Path, info.Main.Path+"/"))
 	b.Components = []component{newComponent("library", "std", strings.TrimPrefix(info.GoVersion, "go"), "")}
 	for _, module := range info.Deps {
 		if module.Replace != nil {
 			module = module.Replace
 		}
 		c := newComponent("library", module.Path, module.Version, "")
-		if sum, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(module.Sum, "h1:")); err == nil && len(sum) > 0 {
+		sum, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(module.Sum, "h1:"))
+		if err == nil && len(sum) > 0 {
 			c.Hashes = []hash{{"SHA-256", hex.EncodeToString(sum)}} // as in go.sum
 		}
 		b.Components = append(b.Components, c)

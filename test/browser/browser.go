@@ -17,7 +17,8 @@ type Page struct {
 	ctx context.Context
 }
 
-// Open starts a browser, with a window of a laptop's size, and opens an address. Errors that the page logs fail the test.
+// Open starts a browser, with a window of a laptop's size, and opens an address. Errors that the
+// page logs fail the test.
 func Open(t *testing.T, url string) *Page {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(context.Background())
@@ -62,7 +63,8 @@ func (p *Page) Press(keys string) { p.t.Helper(); p.do(chromedp.KeyEvent(keys)) 
 // Wait waits until a JavaScript expression is true.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
-	if _, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(patience))); err != nil {
+	_, err := chromedp.Run(p.ctx, chromedp.Poll[any](expression, chromedp.WithPollingTimeout(patience)))
+	if err != nil {
 		text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string]("document.body.innerText"))
 		p.t.Fatalf("waiting for %s: %v\nthe page says:\n%s", expression, err, text)
 	}

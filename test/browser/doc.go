@@ -1,5 +1,5 @@
-// Package browser tests VegaDB's pages in a real browser. It is a module of its own, so that nobody needs a browser, or the packages that
-// drive one, for `go test ./...` of the product:
+// Package browser tests VegaDB's pages in a real browser. It is a module of its own, so that nobody
+// needs a browser, or the packages that drive one, for `go test ./...` of the product:
 //
 //	make test-browser
 //

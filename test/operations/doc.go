@@ -1,15 +1,17 @@
-// Package operations runs the commands that docs/operations.md prints, from top to bottom and as printed, against a cluster of
-// three nodes with users, TLS and certificates for peers (`make test-operations`). So a command that no longer works fails
-// a test.
+// Package operations runs the commands that docs/operations.md prints, from top to bottom and as
+// printed, against a cluster of three nodes with users, TLS and certificates for peers
+// (`make test-operations`). So a command that no longer works fails a test.
 //
-// Every block of the page that begins with ```sh or ```console is run. The output that a console block shows is compared
-// with the real one; ids, times and sizes may differ. Steps in operations_test.go add what the page tells in words, such as
-// a node that dies.
+// Every block of the page that begins with ```sh or ```console is run. The output that a console
+// block shows is compared with the real one; ids, times and sizes may differ. Steps in
+// operations_test.go add what the page tells in words, such as a node that dies.
 //
 // # Machines
 //
-// The page has several machines; the test has one. Each machine is a folder with its own /etc, /var and so on, and an address of
-// its own in 127.0.0.0/8, which is all loopback on Linux. Paths and addresses in commands are replaced (world.translate), and
-// replaced back in their output. Small stand-ins on PATH play the programs that need real machines: ssh, scp, sudo and systemctl.
-// The stand-in of systemctl reads the real unit files of packaging/, with drop-ins, environment files and credentials.
+// The page has several machines; the test has one. Each machine is a folder with its own /etc, /var
+// and so on, and an address of its own in 127.0.0.0/8, which is all loopback on Linux. Paths and
+// addresses in commands are replaced (world.translate), and replaced back in their output. Small
+// stand-ins on PATH play the programs that need real machines: ssh, scp, sudo and systemctl. The
+// stand-in of systemctl reads the real unit files of packaging/, with drop-ins, environment files
+// and credentials.
 package operations

@@ -36,7 +36,8 @@ func newBalancer(target func() string) (*balancer, error) {
 
 func (b *balancer) addr() string { return b.listener.Addr().String() }
 
-// serve connects a client with a server until one of them closes. Without a server, the client's connection is closed at once.
+// serve connects a client with a server until one of them closes. Without a server, the client's
+// connection is closed at once.
 func (b *balancer) serve(client net.Conn) {
 	defer client.Close()
 	server, err := net.DialTimeout("tcp", b.target(), time.Second)

@@ -1,29 +1,35 @@
-// Command programs runs real programs on VegaDB: libraries and tools that people use with Redis, each in a small script that does the library's main
-// job and checks the results.
+// Command programs runs real programs on VegaDB: libraries and tools that people use with Redis,
+// each in a small script that does the library's main job and checks the results.
 //
 //	make programs                                  all, on one node and on a cluster
 //	make programs ARGS="bullmq celery"             some
 //	make programs ARGS="--addr 127.0.0.1:6379"     on another server, which must be empty: are the programs right?
 //	make programs ARGS=--update-docs               write the results into docs/redis-compatibility.md
 //
-// The cluster has three nodes and one Raft group. Programs use the proxy port of a follower. When a program has written its first key, the leader is killed
-// (kill -9), and the program has to pass all the same; --kill=false leaves it alive. The exit code is 1 if a program fails that passes according to the
-// docs.
+// The cluster has three nodes and one Raft group. Programs use the proxy port of a follower. When a
+// program has written its first key, the leader is killed (kill -9), and the program has to pass
+// all the same; --kill=false leaves it alive. The exit code is 1 if a program fails that passes
+// according to the docs.
 //
-// Programs whose names end in -cluster are cluster clients. They start at the follower's data port, REDIS_DATA_PORT, and find the leader themselves. They
-// repeat a command that fails while there is no leader, as an application has to. Their single node has a peer address, which turns on cluster mode.
-// With --addr, they need a server in cluster mode too.
+// Programs whose names end in -cluster are cluster clients. They start at the follower's data port,
+// REDIS_DATA_PORT, and find the leader themselves. They repeat a command that fails while there is
+// no leader, as an application has to. Their single node has a peer address, which turns on cluster
+// mode. With --addr, they need a server in cluster mode too.
 //
-// A program is a file in c, golang, node, php, python, ruby or shell. The first line of a script has the library's name and what the program checks:
+// A program is a file in c, golang, node, php, python, ruby or shell. The first line of a script
+// has the library's name and what the program checks:
 //
 //	// bullmq: jobs with retries, delays and priorities
 //
-// It gets the server's address in REDIS_HOST, REDIS_PORT and REDIS_URL, a temporary folder to work in, and an empty database. The last line that it prints is
-// PASS, or FAIL with the reason. install.sh installs the libraries in fixed versions.
+// It gets the server's address in REDIS_HOST, REDIS_PORT and REDIS_URL, a temporary folder to work
+// in, and an empty database. The last line that it prints is PASS, or FAIL with the reason.
+// install.sh installs the libraries in fixed versions.
 //
-// make programs-failover tests queues instead. Producers enqueue jobs and workers run them, while one node after the other, mostly the leader, is killed and
-// started again 3 seconds later. A job is lost if the producer's library has accepted it and it never runs. The groups are VegaDB through a router (router) and
-// through the nodes' proxy ports (proxy), and Redis with a replica and Sentinel: with the same killing (redis), and when the next node is only killed after the
+// make programs-failover tests queues instead. Producers enqueue jobs and workers run them, while
+// one node after the other, mostly the leader, is killed and started again 3 seconds later. A job
+// is lost if the producer's library has accepted it and it never runs. The groups are VegaDB
+// through a router (router) and through the nodes' proxy ports (proxy), and Redis with a replica
+// and Sentinel: with the same killing (redis), and when the next node is only killed after the
 // replica has all data again (redis-calm).
 //
 // make programs-rate runs the same producers and workers without failures, and prints jobs per second.

@@ -15,8 +15,8 @@ import (
 // goQueue is the first argument with which this command is a producer or a worker of asynq.
 const goQueue = "go-queue"
 
-// patience is how long the queues may run no accepted job before the rest counts as lost. A job whose worker lost its connection runs again after a minute
-// with bullmq, after two with asynq.
+// patience is how long the queues may run no accepted job before the rest counts as lost. A job
+// whose worker lost its connection runs again after a minute with bullmq, after two with asynq.
 const patience = 150 * time.Second
 
 // queue is a library's jobs in a failover test.
@@ -35,7 +35,8 @@ func failover(ctx context.Context, o options) error {
 	if len(o.names) == 0 {
 		o.names = []string{"router", "proxy", "redis", "redis-calm"}
 	}
-	fmt.Printf("%-32s %-8s %8s %6s %14s %6s %10s\n", "server", "queue", "accepted", "kills", "of the leader", "lost", "ran twice")
+	fmt.Printf("%-32s %-8s %8s %6s %14s %6s %10s\n",
+		"server", "queue", "accepted", "kills", "of the leader", "lost", "ran twice")
 	var failure error
 	lost := 0
 	for _, name := range o.names {
@@ -43,7 +44,8 @@ func failover(ctx context.Context, o options) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w; logs and lists of jobs: %s", name, err, dir)
 		}
-		if lost += n; name == "router" && n > 0 {
+		lost += n
+		if name == "router" && n > 0 {
 			failure = errors.New("VegaDB lost jobs")
 		}
 	}
@@ -138,8 +140,12 @@ func findQueues(o options, dir string) ([]*queue, error) {
 	}
 	queues := []*queue{
 		{name: "asynq", command: []string{self, goQueue}},
-		{name: "bullmq", command: []string{filepath.Join(o.tools, "tools/bin/node"), filepath.Join(o.tools, "node/bullmq-failover.mjs")}},
-		{name: "sidekiq", command: []string{filepath.Join(o.tools, "tools/bin/ruby"), filepath.Join(o.tools, "ruby/sidekiq-failover.rb")}},
+		{name: "bullmq", command: []string{
+			filepath.Join(o.tools, "tools/bin/node"), filepath.Join(o.tools, "node/bullmq-failover.mjs"),
+		}},
+		{name: "sidekiq", command: []string{
+			filepath.Join(o.tools, "tools/bin/ruby"), filepath.Join(o.tools, "ruby/sidekiq-failover.rb"),
+		}},
 	}
 	for _, q := range queues {
 		q.dir = filepath.Join(dir, q.name)
@@ -158,7 +164,9 @@ func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
 	}
 	defer log.Close()
 	cmd := exec.Command(q.command[0], append(q.command[1:], role)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = q.dir, log, log
+	cmd.Dir = q.dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = environment(o, addr)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	return cmd, cmd.Start()

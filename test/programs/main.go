@@ -27,13 +27,16 @@ func main() {
 	}
 	var o options
 	flag.StringVar(&o.tools, "tools", "../../dist/programs", "folder into which install.sh has installed the libraries")
-	flag.StringVar(&o.addr, "addr", "", "run on the server at this host:port instead; it must be empty, and is emptied after each program")
+	flag.StringVar(&o.addr, "addr", "",
+		"run on the server at this host:port instead; it must be empty, and is emptied after each program")
 	flag.BoolVar(&o.kill, "kill", true, "kill the leader of the cluster when a program has written its first key")
 	flag.DurationVar(&o.limit, "limit", time.Minute, "time limit of each program")
 	flag.BoolVar(&o.json, "json", false, "print the results as JSON")
 	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into docs/redis-compatibility.md")
-	flag.DurationVar(&o.failover, "failover", 0, "enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
-	flag.IntVar(&o.accepted, "accepted", 0, "with --failover: end as soon as the queues together have accepted this many jobs")
+	flag.DurationVar(&o.failover, "failover", 0,
+		"enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
+	flag.IntVar(&o.accepted, "accepted", 0,
+		"with --failover: end as soon as the queues together have accepted this many jobs")
 	flag.DurationVar(&o.rate, "rate", 0, "count the jobs that queues run in this time, instead of the programs")
 	flag.IntVar(&o.rounds, "rounds", 1, "with --rate: how often")
 	flag.StringVar(&o.redis, "redis", "", "with --failover or --rate: a redis-server, to do the same with")
@@ -41,7 +44,9 @@ func main() {
 	o.names = flag.Args()
 	logging.Disable() // go-redis reports each connection that it cannot open
 	if o.updateDocs && (o.addr != "" || len(o.names) > 0) {
-		fmt.Fprintln(os.Stderr, "programs: the docs have the results of all programs on VegaDB: --update-docs goes without --addr and names")
+		fmt.Fprintln(os.Stderr,
+			"programs: the docs have the results of all programs on VegaDB: "+
+				"--update-docs goes without --addr and names")
 		os.Exit(2)
 	}
 	if err := run(context.Background(), o); err != nil {
@@ -65,7 +70,8 @@ type options struct {
 
 func run(ctx context.Context, o options) error {
 	var err error
-	if o.tools, err = filepath.Abs(o.tools); err != nil {
+	o.tools, err = filepath.Abs(o.tools)
+	if err != nil {
 		return err
 	}
 	if o.failover > 0 {

@@ -49,7 +49,11 @@ func find(tools string, names []string) ([]program, error) {
 	}
 	for name, p := range golang.Programs {
 		programs = append(programs, program{
-			Name: name, Library: p.Module, Version: golang.Version(p.Module), Checks: p.Checks, command: []string{self, goProgram, name},
+			Name:    name,
+			Library: p.Module,
+			Version: golang.Version(p.Module),
+			Checks:  p.Checks,
+			command: []string{self, goProgram, name},
 		})
 	}
 	for _, name := range names {
@@ -57,12 +61,15 @@ func find(tools string, names []string) ([]program, error) {
 			return nil, fmt.Errorf("there is no program %q", name)
 		}
 	}
-	programs = slices.DeleteFunc(programs, func(p program) bool { return len(names) > 0 && !slices.Contains(names, p.Name) })
+	programs = slices.DeleteFunc(programs, func(p program) bool {
+		return len(names) > 0 && !slices.Contains(names, p.Name)
+	})
 	slices.SortFunc(programs, func(a, b program) int { return strings.Compare(a.Name, b.Name) })
 	return programs, nil
 }
 
-// interpreters returns the command that runs the scripts of each folder. The scripts run as copies in tools: Node.js looks for libraries beside a script.
+// interpreters returns the command that runs the scripts of each folder. The scripts run as copies
+// in tools: Node.js looks for libraries beside a script.
 func interpreters(tools string) map[string][]string {
 	commands := map[string][]string{"c": {"sh", filepath.Join(tools, "c/run.sh")}, "shell": {"sh"}}
 	for _, name := range []string{"node", "php", "python", "ruby"} {
@@ -94,7 +101,8 @@ func findScripts(tools string) ([]program, error) {
 				continue // no program
 			}
 			library := string(first[1])
-			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) + `["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
+			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
+				`["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
 			if version == nil {
 				return nil, fmt.Errorf("%s: no version of %s in install.sh or node/package.json", file, library)
 			}
@@ -148,7 +156,9 @@ func (p *program) run(ctx context.Context, s *server, o options) (result, error)
 		return result{}, err
 	}
 	defer output.Close()
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, output, output
+	cmd.Dir = dir
+	cmd.Stdout = output
+	cmd.Stderr = output
 	_, dataPort, _ := net.SplitHostPort(s.data)
 	cmd.Env = append(environment(o, s.addr), "REDIS_DATA_PORT="+dataPort)
 	// A group of its own: the workers end with it.
@@ -176,7 +186,8 @@ func (p *program) run(ctx context.Context, s *server, o options) (result, error)
 func environment(o options, addr string) []string {
 	host, port, _ := net.SplitHostPort(addr)
 	return append(os.Environ(), "REDIS_HOST="+host, "REDIS_PORT="+port, "REDIS_URL=redis://"+addr,
-		"PATH="+filepath.Join(o.tools, "tools/bin")+":"+os.Getenv("PATH"), "GEM_PATH="+filepath.Join(o.tools, "debian/usr/share/rubygems-integration/all"))
+		"PATH="+filepath.Join(o.tools, "tools/bin")+":"+os.Getenv("PATH"),
+		"GEM_PATH="+filepath.Join(o.tools, "debian/usr/share/rubygems-integration/all"))
 }
 
 // why is the reason for a failure: the line with FAIL, or the last line.

@@ -14,10 +14,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// rates prints how many jobs per second asynq and bullmq enqueue and run, on VegaDB and on Redis in turns. A line has the queue, the server, the number
-// and "jobs/s", with tabs between them.
+// rates prints how many jobs per second asynq and bullmq enqueue and run, on VegaDB and on Redis in
+// turns. A line has the queue, the server, the number and "jobs/s", with tabs between them.
 func rates(ctx context.Context, o options) error {
-	dir, err := os.MkdirTemp(o.tools, "rate-") // the system's temporary folder may be in memory, where a sync costs nothing
+	// The system's temporary folder may be in memory, where a sync costs nothing.
+	dir, err := os.MkdirTemp(o.tools, "rate-")
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,12 @@ type replicated struct {
 }
 
 // groups are the kinds of groups by name.
-var groups = map[string]func(ctx context.Context, o options, dir string) (*replicated, error){"proxy": startVegaDB, "router": startRouter, "redis": startRedis, "redis-calm": startRedisCalm}
+var groups = map[string]func(ctx context.Context, o options, dir string) (*replicated, error){
+	"proxy":      startVegaDB,
+	"router":     startRouter,
+	"redis":      startRedis,
+	"redis-calm": startRedisCalm,
+}
 
 // startVegaDB starts three nodes with one Raft group. Clients use the proxy port of any running node.
 func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error) {
@@ -65,7 +70,10 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	if err := router.address(); err != nil {
 		return g, err
 	}
-	router.args = []string{"--addr", router.data, "--admin-addr", "", "--cluster", g.nodes[0].data + "," + g.nodes[1].data + "," + g.nodes[2].data}
+	router.args = []string{
+		"--addr", router.data, "--admin-addr", "", "--cluster",
+		g.nodes[0].data + "," + g.nodes[1].data + "," + g.nodes[2].data,
+	}
 	stop := g.stop
 	g.stop = func() {
 		router.kill()
@@ -76,8 +84,8 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	return g, router.start(ctx)
 }
 
-// startRedis starts a Redis with a replica, and a Sentinel that makes the replica the master when the master does not answer for a second. Clients use the
-// master that Sentinel names.
+// startRedis starts a Redis with a replica, and a Sentinel that makes the replica the master when
+// the master does not answer for a second. Clients use the master that Sentinel names.
 func startRedis(ctx context.Context, o options, dir string) (*replicated, error) {
 	var all []*node
 	g := &replicated{stop: func() {
@@ -96,7 +104,8 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 		if err := os.Mkdir(n.dir, 0o700); err != nil {
 			return nil, err
 		}
-		return n, os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nport %s\ndir %s\n%s", port, n.dir, config), 0o600)
+		return n, os.WriteFile(file,
+			fmt.Appendf(nil, "bind 127.0.0.1\nport %s\ndir %s\n%s", port, n.dir, config), 0o600)
 	}
 	var master string // its host and port, as Redis writes them
 	for i := range 2 {
@@ -114,7 +123,8 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 		}
 		g.nodes = append(g.nodes, n)
 	}
-	sentinel, err := write("sentinel", "sentinel monitor queue "+master+" 1\nsentinel down-after-milliseconds queue 1000\nsentinel failover-timeout queue 3000\n")
+	sentinel, err := write("sentinel", "sentinel monitor queue "+master+
+		" 1\nsentinel down-after-milliseconds queue 1000\nsentinel failover-timeout queue 3000\n")
 	if err != nil {
 		return g, err
 	}
@@ -177,7 +187,8 @@ const (
 	upTime   = 3 * time.Second
 )
 
-// killAgain kills one node after the other with SIGKILL, mostly the leader, and starts it again, until ctx ends. Then all nodes run.
+// killAgain kills one node after the other with SIGKILL, mostly the leader, and starts it again,
+// until ctx ends. Then all nodes run.
 func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leaders int, err error) {
 	for ctx.Err() == nil {
 		leader := g.leader(ctx)

@@ -78,7 +78,9 @@ func writeRecord(programs []program, version string) error {
 		return fmt.Errorf("%s has no place for the table: %s%s", docs, begin, end)
 	}
 	var table strings.Builder
-	fmt.Fprintf(&table, "Run on %s with VegaDB %s.\n\n| program | version | what it checks | one node | cluster |\n| --- | --- | --- | --- | --- |\n",
+	fmt.Fprintf(&table,
+		"Run on %s with VegaDB %s.\n\n| program | version | what it checks | one node | cluster |\n"+
+			"| --- | --- | --- | --- | --- |\n",
 		time.Now().UTC().Format(time.DateOnly), version)
 	for _, p := range programs {
 		passes := func(server string) string {
@@ -87,7 +89,8 @@ func writeRecord(programs []program, version string) error {
 			}
 			return "no"
 		}
-		fmt.Fprintf(&table, "| %s | %s | %s | %s | %s |\n", p.Name, p.Version, p.Checks, passes(oneNode), passes(cluster))
+		fmt.Fprintf(&table, "| %s | %s | %s | %s | %s |\n",
+			p.Name, p.Version, p.Checks, passes(oneNode), passes(cluster))
 	}
 	return os.WriteFile(docs, []byte(before+begin+table.String()+end+after), 0o644)
 }

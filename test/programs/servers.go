@@ -24,7 +24,8 @@ type server struct {
 	client *redis.Client // at addr
 	nodes  []*node       // of a cluster
 
-	// clusterMode takes the place of a single node for cluster clients: a node without a peer address refuses CLUSTER.
+	// clusterMode takes the place of a single node for cluster clients: a node without a peer
+	// address refuses CLUSTER.
 	clusterMode *server
 }
 
@@ -38,8 +39,8 @@ func connect(name, addr string) *server {
 	return &server{name: name, addr: addr, data: addr, client: redis.NewClient(&redis.Options{Addr: addr})}
 }
 
-// start starts a node, a cluster of three nodes with one Raft group, and a cluster of one node. With an address, it connects to that server only. Call stop
-// also after an error.
+// start starts a node, a cluster of three nodes with one Raft group, and a cluster of one node.
+// With an address, it connects to that server only. Call stop also after an error.
 func start(ctx context.Context, program, dir, addr string) (servers []*server, stop func(), err error) {
 	if addr != "" {
 		s := connect(addr, addr)
@@ -56,9 +57,12 @@ func start(ctx context.Context, program, dir, addr string) (servers []*server, s
 		if err := n.address(); err != nil {
 			return nil, stop, err
 		}
-		n.args = []string{"--addr", n.data, "--proxy-addr", n.proxy, "--admin-addr", "", "--data-dir", n.dir, "--log-level", "warn"}
+		n.args = []string{
+			"--addr", n.data, "--proxy-addr", n.proxy, "--admin-addr", "", "--data-dir", n.dir, "--log-level", "warn",
+		}
 		if i > 0 {
-			n.args = append(n.args, "--partitions", "1", "--peer-addr", n.peer, "--cluster-secret-file", filepath.Join(dir, "secret"))
+			n.args = append(n.args, "--partitions", "1", "--peer-addr",
+				n.peer, "--cluster-secret-file", filepath.Join(dir, "secret"))
 		}
 		if i == 2 || i == 3 {
 			n.args = append(n.args, "--join", nodes[1].peer)
@@ -115,8 +119,8 @@ func (s *server) leader(ctx context.Context) (leader *node, err error) {
 	return leader, nil
 }
 
-// killLeader makes the programs use another node than the leader, and kills the leader as soon as the program has written a key. The returned function
-// starts the leader again.
+// killLeader makes the programs use another node than the leader, and kills the leader as soon as
+// the program has written a key. The returned function starts the leader again.
 func (s *server) killLeader(ctx context.Context) (restart func() error, err error) {
 	leader, err := s.settle(ctx)
 	if err != nil {

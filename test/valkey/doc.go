@@ -1,9 +1,9 @@
-// Package valkey runs Valkey's own tests against a node: `make test-valkey`. The tests are not part of this repository;
-// scripts/valkey-suite.sh takes them from Debian's source package.
+// Package valkey runs Valkey's own tests against a node: `make test-valkey`. The tests are not part
+// of this repository; scripts/valkey-suite.sh takes them from Debian's source package.
 //
 //	make test-valkey FILES="type/hash type/zset"     some files
 //	make test-valkey FILES=type/list ONLY=LPOS       tests by name
 //
-// Each file first runs against a real valkey-server, without DEBUG and replication. A test that passes there has to pass on
-// VegaDB, too, unless testdata/differences.txt names it with a reason.
+// Each file first runs against a real valkey-server, without DEBUG and replication. A test that
+// passes there has to pass on VegaDB, too, unless testdata/differences.txt names it with a reason.
 package valkey

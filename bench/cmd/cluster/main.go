@@ -1,14 +1,14 @@
-// Command cluster measures three nodes of VegaDB beside three of etcd and a Redis primary with two replicas, all on this
-// machine, and what becomes of requests when a node is killed and when one joins.
+// Command cluster measures three nodes of VegaDB beside three of etcd and a Redis primary with two
+// replicas, all on this machine, and what becomes of requests when a node is killed and when one joins.
 //
 //	make bench-cluster                            every row, five rounds: about a quarter of an hour
 //	make bench-cluster ROWS=quorum-writes         some rows
 //	make bench-cluster ARGS=--quick               a look in a few minutes; not to be quoted
 //	make bench-cluster ARGS=--update-docs         and write the tables of the docs
 //
-// It starts every server itself, on free loopback ports, and ends every one it started. Raw results are kept by row in
-// bench/results. With --server-profiles it fetches CPU profiles of our servers, and with --against it compares with another
-// build of ours; results are not kept then.
+// It starts every server itself, on free loopback ports, and ends every one it started. Raw results
+// are kept by row in bench/results. With --server-profiles it fetches CPU profiles of our servers,
+// and with --against it compares with another build of ours; results are not kept then.
 package main
 
 import (

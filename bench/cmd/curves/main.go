@@ -1,12 +1,12 @@
-// Command curves measures how throughput and latency depend on the number of clients and on the size of values, for VegaDB
-// beside Redis, Valkey and etcd on this machine, and draws a picture of each.
+// Command curves measures how throughput and latency depend on the number of clients and on the
+// size of values, for VegaDB beside Redis, Valkey and etcd on this machine, and draws a picture of each.
 //
 //	make bench-curves                         all of them, three rounds: about ten minutes
 //	make bench-curves CURVES=set,get          some
 //	make bench-curves ARGS=--update-docs      and replace the pictures in docs/performance.md by them
 //
-// It starts every server itself, on free loopback ports, and ends every one it started. Results and pictures are kept in
-// bench/results.
+// It starts every server itself, on free loopback ports, and ends every one it started. Results and
+// pictures are kept in bench/results.
 package main
 
 import (
@@ -53,7 +53,8 @@ func run(ctx context.Context) (err error) {
 	if err := os.MkdirAll(results, 0o755); err != nil {
 		return err
 	}
-	if o.Dir, err = os.MkdirTemp(results, "curves-"); err != nil {
+	o.Dir, err = os.MkdirTemp(results, "curves-")
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
@@ -89,8 +90,9 @@ func run(ctx context.Context) (err error) {
 	m := report.ThisMachine(o.Dir)
 	m.VegaDB, m.Etcd = report.Commit(*repository), suite.ModuleVersion("go.etcd.io/etcd/client/v3")
 	m.Rueidis = suite.ModuleVersion("github.com/redis/rueidis")
-	return report.UpdateDocs(filepath.Join(*repository, "docs", "performance.md"), report.CurvesPlace, fmt.Sprintf("%s · %s · %d rounds\n%s",
-		time.Now().UTC().Format(time.DateOnly), m, o.Rounds, images.String()))
+	return report.UpdateDocs(filepath.Join(*repository, "docs", "performance.md"),
+		report.CurvesPlace, fmt.Sprintf("%s · %s · %d rounds\n%s",
+			time.Now().UTC().Format(time.DateOnly), m, o.Rounds, images.String()))
 }
 
 // keep writes the results, and the picture into each of the folders.
@@ -101,7 +103,8 @@ func keep(c *curves.Curve, results string, pictures []string) error {
 	}
 	err = os.WriteFile(filepath.Join(results, "curve-"+c.Name+".json"), append(text, '\n'), 0o644)
 	for _, dir := range pictures {
-		err = errors.Join(err, os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, c.Name+".svg"), []byte(c.Draw()), 0o644))
+		err = errors.Join(err, os.MkdirAll(dir, 0o755),
+			os.WriteFile(filepath.Join(dir, c.Name+".svg"), []byte(c.Draw()), 0o644))
 	}
 	return err
 }

@@ -1,12 +1,12 @@
-// Command endurance runs three nodes of VegaDB under mixed load and one trouble after the other, checks what clients see,
-// and looks whether memory, goroutines, file descriptors and disk stay bounded.
+// Command endurance runs three nodes of VegaDB under mixed load and one trouble after the other,
+// checks what clients see, and looks whether memory, goroutines, file descriptors and disk stay bounded.
 //
 //	make endurance                          an hour
 //	make endurance ARGS="--for 10m"         a look; too short to say much about leaks
 //	make endurance ARGS=--update-docs       and write table and plot into the docs
 //
-// Raw samples and the plot are kept in bench/results, and the nodes' logs as of the first failed call. The exit code is 1
-// if a call failed, a history was not legal or something grew.
+// Raw samples and the plot are kept in bench/results, and the nodes' logs as of the first failed
+// call. The exit code is 1 if a call failed, a history was not legal or something grew.
 package main
 
 import (
@@ -45,7 +45,8 @@ func run(ctx context.Context) error {
 	flag.Uint64Var(&o.Seed, "seed", 0, "of load and trouble (default: random, printed)")
 	flag.StringVar(&o.Server, "server", "", "a vega-server to run (default: build one from the repository)")
 	repository := flag.String("repository", "..", "root of the repository")
-	updateDocs := flag.Bool("update-docs", false, "write table and plot into docs/reliability.md and docs/endurance.svg")
+	updateDocs := flag.Bool("update-docs", false,
+		"write table and plot into docs/reliability.md and docs/endurance.svg")
 	flag.Parse()
 	for o.Seed == 0 {
 		o.Seed = rand.Uint64() >> 12
@@ -57,7 +58,8 @@ func run(ctx context.Context) error {
 	if err := os.MkdirAll(results, 0o755); err != nil {
 		return err
 	}
-	if o.Dir, err = os.MkdirTemp(results, "endurance-"); err != nil {
+	o.Dir, err = os.MkdirTemp(results, "endurance-")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(o.Dir)
@@ -91,7 +93,8 @@ func keep(r *endurance.Result, dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(filepath.Join(dir, "endurance.json"), append(text, '\n'), 0o644), plot(r, filepath.Join(dir, "endurance.svg")))
+	return errors.Join(os.WriteFile(filepath.Join(dir, "endurance.json"), append(text, '\n'), 0o644),
+		plot(r, filepath.Join(dir, "endurance.svg")))
 }
 
 func plot(r *endurance.Result, name string) error {

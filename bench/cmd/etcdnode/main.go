@@ -1,11 +1,11 @@
-// Command etcdnode is one node of an etcd cluster: etcd's own server, embedded, with etcd's defaults. The comparison
-// starts three of them.
+// Command etcdnode is one node of an etcd cluster: etcd's own server, embedded, with etcd's
+// defaults. The comparison starts three of them.
 //
 //	etcdnode --name node1 --data-dir DIR --client 127.0.0.1:2379 --peer 127.0.0.1:2380 \
 //	    --cluster node1=http://127.0.0.1:2380,node2=…,node3=…
 //
-// The default quota of 2 GiB is raised to 8, so that long runs do not end in an alarm. etcd syncs its log before every reply; the
-// comparison leaves that as it is.
+// The default quota of 2 GiB is raised to 8, so that long runs do not end in an alarm. etcd syncs
+// its log before every reply; the comparison leaves that as it is.
 package main
 
 import (
@@ -42,7 +42,10 @@ func main() {
 
 func run(ctx context.Context, o options) error {
 	c := embed.NewConfig()
-	c.Name, c.Dir, c.InitialCluster, c.ClusterState = o.name, o.dir, o.cluster, embed.ClusterStateFlagNew
+	c.Name = o.name
+	c.Dir = o.dir
+	c.InitialCluster = o.cluster
+	c.ClusterState = embed.ClusterStateFlagNew
 	client, peer := []url.URL{{Scheme: "http", Host: o.client}}, []url.URL{{Scheme: "http", Host: o.peer}}
 	c.ListenClientUrls, c.AdvertiseClientUrls = client, client
 	c.ListenPeerUrls, c.AdvertisePeerUrls = peer, peer

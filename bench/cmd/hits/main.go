@@ -110,7 +110,8 @@ func run(ctx context.Context) (err error) {
 		kinds[1] = peer.Redis{Program: *other, Called: "Redis " + peer.Version(ctx, *other, "--version")}
 	} else {
 		log := func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
-		if kinds[1], err = peer.Redis8.Find(ctx, filepath.Join(*repository, "bench", "results", "programs"), log); err != nil {
+		kinds[1], err = peer.Redis8.Find(ctx, filepath.Join(*repository, "bench", "results", "programs"), log)
+		if err != nil {
 			return err
 		}
 	}
@@ -144,7 +145,8 @@ func (x *experiment) table(ctx context.Context, kinds []peer.Kind) error {
 			return err
 		}
 		fmt.Printf("| %s | %s | %.3f | %d | %.3f | %d |\n",
-			policies[row/len(workloads)], workloads[row%len(workloads)].name, r[0].ratio, r[0].keys, r[1].ratio, r[1].keys)
+			policies[row/len(workloads)], workloads[row%len(workloads)].name,
+			r[0].ratio, r[0].keys, r[1].ratio, r[1].keys)
 	}
 	return nil
 }
@@ -166,7 +168,9 @@ func (x *experiment) measure(ctx context.Context, s *peer.Server, policy string,
 	next, value := w.start(rand.New(rand.NewPCG(1, 2)), float64(keys)), strings.Repeat("v", x.valueBytes)
 	pace := time.NewTicker(time.Second * batch / time.Duration(x.rate))
 	defer pace.Stop()
-	batches, hits, reads := keys*readsPerKey/batch, 0, 0
+	batches := keys * readsPerKey / batch
+	hits := 0
+	reads := 0
 	for i := range batches {
 		<-pace.C
 		found, err := readThrough(ctx, c, next, value)

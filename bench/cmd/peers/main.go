@@ -5,8 +5,9 @@
 //	make bench-peers ARGS=--quick                 a look in a few minutes; not to be quoted
 //	make bench-peers ARGS=--update-docs           and write the tables of the docs
 //
-// It starts every server itself, on free loopback ports, and ends every one it started. Raw results are kept by row in
-// bench/results. With --calibrate, Redis runs on both sides: what the ratios then differ from 1 is the machine's noise.
+// It starts every server itself, on free loopback ports, and ends every one it started. Raw results
+// are kept by row in bench/results. With --calibrate, Redis runs on both sides: what the ratios
+// then differ from 1 is the machine's noise.
 package main
 
 import (

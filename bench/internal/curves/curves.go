@@ -1,6 +1,6 @@
-// Package curves measures how throughput and latency depend on one quantity, such as the number of connections, for VegaDB
-// and its peers in turn, and draws the result. A curve shows what a table cannot: where a server is full, and whether there
-// is a cliff.
+// Package curves measures how throughput and latency depend on one quantity, such as the number of
+// connections, for VegaDB and its peers in turn, and draws the result. A curve shows what a table
+// cannot: where a server is full, and whether there is a cliff.
 package curves
 
 import (
@@ -41,7 +41,8 @@ type subject struct {
 	stop    func() error
 }
 
-// sweep measures all subjects at each value in turn, so that drift of the machine falls on all of them. It stops the subjects.
+// sweep measures all subjects at each value in turn, so that drift of the machine falls on all of
+// them. It stops the subjects.
 func (c *Curve) sweep(ctx context.Context, o Options, subjects []subject) (err error) {
 	defer func() {
 		for _, s := range subjects {

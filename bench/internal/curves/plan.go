@@ -58,24 +58,28 @@ func Measure(ctx context.Context, name string, o Options) (*Curve, error) {
 	}
 	switch name {
 	case "set":
-		return one("SET on one node, each write synced to disk before its reply", "connections", connections, func(at int) load.RedisBenchmark {
-			return load.RedisBenchmark{Test: "set", Connections: at, ValueBytes: valueBytes}
-		})
+		return one("SET on one node, each write synced to disk before its reply",
+			"connections", connections, func(at int) load.RedisBenchmark {
+				return load.RedisBenchmark{Test: "set", Connections: at, ValueBytes: valueBytes}
+			})
 	case "get":
 		return one("GET on one node", "connections", connections, func(at int) load.RedisBenchmark {
 			return load.RedisBenchmark{Test: "get", Connections: at, ValueBytes: valueBytes}
 		})
 	case "mixed":
-		return one("One synced SET and three GETs in turn on one node", "connections", connections, func(at int) load.RedisBenchmark {
-			return load.RedisBenchmark{Test: load.Mixed, Connections: at, ValueBytes: valueBytes}
-		})
+		return one("One synced SET and three GETs in turn on one node",
+			"connections", connections, func(at int) load.RedisBenchmark {
+				return load.RedisBenchmark{Test: load.Mixed, Connections: at, ValueBytes: valueBytes}
+			})
 	case "value-size-10", "value-size-500":
 		clients, _ := strconv.Atoi(name[len("value-size-"):])
-		return one(fmt.Sprintf("SET on one node, each write synced, %d connections", clients), "bytes per value", valueSizes, func(at int) load.RedisBenchmark {
-			return load.RedisBenchmark{Test: "set", Connections: clients, ValueBytes: at}
-		})
+		return one(fmt.Sprintf("SET on one node, each write synced, %d connections", clients),
+			"bytes per value", valueSizes, func(at int) load.RedisBenchmark {
+				return load.RedisBenchmark{Test: "set", Connections: clients, ValueBytes: at}
+			})
 	case "cluster-set":
-		return three("Writes on three nodes, each synced by a majority before its reply (Redis: by the primary alone)", true)
+		return three("Writes on three nodes, each synced by a majority before its reply (Redis: by the primary alone)",
+			true)
 	case "cluster-get":
 		return three("Linearizable reads on three nodes (Redis: from the primary)", false)
 	}
@@ -108,7 +112,11 @@ func (o Options) single(ctx context.Context, at func(int) load.RedisBenchmark) (
 		if err != nil {
 			return subjects, err
 		}
-		subjects = append(subjects, subject{name: kind.Name(), stop: func() error { return server.Stop(false) }, measure: benchmark(generator, server.Addr, at)})
+		subjects = append(subjects, subject{
+			name:    kind.Name(),
+			stop:    func() error { return server.Stop(false) },
+			measure: benchmark(generator, server.Addr, at),
+		})
 		if err := load.Fill(ctx, server.Addr, load.RESP, 0, keys, load.NewValues(valueBytes, 1)); err != nil {
 			return subjects, fmt.Errorf("fill %s: %w", kind.Name(), err)
 		}
@@ -116,12 +124,18 @@ func (o Options) single(ctx context.Context, at func(int) load.RedisBenchmark) (
 	return subjects, nil
 }
 
-// benchmark measures with valkey-benchmark, which takes a number of requests and not a time. The first run finds the number.
-func benchmark(program, addr string, at func(int) load.RedisBenchmark) func(context.Context, int, time.Duration) (float64, time.Duration, error) {
+// benchmark measures with valkey-benchmark, which takes a number of requests and not a time. The
+// first run finds the number.
+func benchmark(
+	program, addr string, at func(int) load.RedisBenchmark,
+) func(context.Context, int, time.Duration) (float64, time.Duration, error) {
 	known := map[int]float64{} // operations per second
 	return func(ctx context.Context, n int, each time.Duration) (float64, time.Duration, error) {
 		b := at(n)
-		b.Program, b.Addr, b.Pipeline, b.Keys = program, addr, 1, keys
+		b.Program = program
+		b.Addr = addr
+		b.Pipeline = 1
+		b.Keys = keys
 		if known[n] == 0 {
 			b.Requests = max(500, 4*b.Connections)
 			r, err := b.Run(ctx)
@@ -155,9 +169,21 @@ func (o Options) clusters(ctx context.Context, set bool) (subjects []subject, er
 		open  func(c *peer.Cluster) (load.Library, error)
 		batch uint64 // etcd takes transactions of 128 operations
 	}{
-		{peer.VegaCluster{Program: o.Server}, func(c *peer.Cluster) (load.Library, error) { return load.OpenVega(ctx, c.Addrs()...) }, 1000},
-		{peer.EtcdCluster{Program: o.Etcd}, func(c *peer.Cluster) (load.Library, error) { return load.OpenEtcd(c.Addrs(), 1) }, 128},
-		{peer.RedisReplication{Program: redis.(peer.Redis).Program}, func(c *peer.Cluster) (load.Library, error) { return load.OpenRueidis(c.Nodes[0].Addr) }, 1000},
+		{
+			peer.VegaCluster{Program: o.Server},
+			func(c *peer.Cluster) (load.Library, error) { return load.OpenVega(ctx, c.Addrs()...) },
+			1000,
+		},
+		{
+			peer.EtcdCluster{Program: o.Etcd},
+			func(c *peer.Cluster) (load.Library, error) { return load.OpenEtcd(c.Addrs(), 1) },
+			128,
+		},
+		{
+			peer.RedisReplication{Program: redis.(peer.Redis).Program},
+			func(c *peer.Cluster) (load.Library, error) { return load.OpenRueidis(c.Nodes[0].Addr) },
+			1000,
+		},
 	} {
 		cluster, err := k.kind.Start(ctx, o.Dir)
 		if err != nil {
@@ -168,7 +194,11 @@ func (o Options) clusters(ctx context.Context, set bool) (subjects []subject, er
 			return subjects, errors.Join(err, cluster.Stop())
 		}
 		timed := load.NewTimed(library)
-		subjects = append(subjects, subject{name: cluster.Name, measure: calls(timed, set), stop: func() error { return errors.Join(library.Close(), cluster.Stop()) }})
+		subjects = append(subjects, subject{
+			name:    cluster.Name,
+			measure: calls(timed, set),
+			stop:    func() error { return errors.Join(library.Close(), cluster.Stop()) },
+		})
 		if err := load.FillLibrary(ctx, library, 0, keys, strings.Repeat("v", valueBytes), k.batch); err != nil {
 			return subjects, fmt.Errorf("fill %s: %w", cluster.Name, err)
 		}
@@ -184,7 +214,13 @@ func calls(library *load.Timed, set bool) func(context.Context, int, time.Durati
 	return func(ctx context.Context, n int, each time.Duration) (float64, time.Duration, error) {
 		library.Reset()
 		ops, took, err := load.Callers{
-			Library: library, Callers: n, Batch: 1, Set: set, Keys: names, Value: strings.Repeat("v", valueBytes), Duration: each,
+			Library:  library,
+			Callers:  n,
+			Batch:    1,
+			Set:      set,
+			Keys:     names,
+			Value:    strings.Repeat("v", valueBytes),
+			Duration: each,
 		}.Run(ctx)
 		return float64(ops) / took.Seconds(), library.Quantile(0.99), err
 	}

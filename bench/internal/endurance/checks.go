@@ -39,7 +39,11 @@ const checkFor = 90 * time.Second
 
 func (c *checks) run(ctx context.Context) {
 	for n := uint64(0); ctx.Err() == nil; n++ {
-		levels := [][]history.Level{{history.Linearizable}, {history.Lease}, {history.Linearizable, history.Session, history.Bounded}}
+		levels := [][]history.Level{
+			{history.Linearizable},
+			{history.Lease},
+			{history.Linearizable, history.Session, history.Bounded},
+		}
 		r, err := checker.Run(ctx, c.client, checker.Options{
 			For: checkFor,
 			Workload: history.Workload{

@@ -34,7 +34,8 @@ type load struct {
 
 const (
 	loadCallers = 16
-	// patience is how long a call may take, of either client, before it counts as failed: longer than a failover.
+	// patience is how long a call may take, of either client, before it counts as failed: longer
+	// than a failover.
 	patience = 10 * time.Second
 	// mostTold is how many failures are told as they happen.
 	mostTold = 20
@@ -42,9 +43,15 @@ const (
 
 func newLoad(o Options, c *client.Client, addrs []string) *load {
 	redis.SetLogger(silent{}) // it reports every attempt to reach a node that is meant to be down
-	// It would give up after so many attempts, which may be milliseconds: the time is to end them, as it does the Go client's.
-	// And it asks who leads once a minute, or when a node says MOVED; one that is gone says nothing.
-	return &load{o: o, client: c, redis: redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs, DisableIdentity: true, MaxRedirects: 10_000, ClusterStateReloadInterval: 2 * time.Second})}
+	// It would give up after so many attempts, which may be milliseconds: the time is to end them,
+	// as it does the Go client's. And it asks who leads once a minute, or when a node says MOVED;
+	// one that is gone says nothing.
+	return &load{o: o, client: c, redis: redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs:                      addrs,
+		DisableIdentity:            true,
+		MaxRedirects:               10_000,
+		ClusterStateReloadInterval: 2 * time.Second,
+	})}
 }
 
 // silent is go-redis's logger, which says nothing.
@@ -139,7 +146,8 @@ func (l *load) page(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if n++; n >= 400 {
+		n++
+		if n >= 400 {
 			return nil
 		}
 	}

@@ -15,23 +15,30 @@ func (r *Result) Kept() bool {
 // Markdown is the result as the docs show it.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %d calls of load, %d failed; %d operations checked in %d runs: %d legal, %d illegal, %d unknown; longest time without an answer %.1f s.\n\n",
+	fmt.Fprintf(&b,
+		"%s, %d calls of load, %d failed; %d operations checked in %d runs: %d legal, "+
+			"%d illegal, %d unknown; longest time without an answer %.1f s.\n\n",
 		minutes(r.Seconds), r.Load.Calls, r.Load.Failed, r.Checks.Ops, r.Checks.Legal+r.Checks.Illegal+r.Checks.Unknown,
 		r.Checks.Legal, r.Checks.Illegal, r.Checks.Unknown, r.Checks.Silence)
 	b.WriteString("| trouble | times | until whole again, median (longest) |\n| --- | --- | --- |\n")
 	for _, t := range r.kinds() {
-		fmt.Fprintf(&b, "| %s | %d | %.1f s (%.1f) |\n", t.what, len(t.took), t.took[len(t.took)/2], t.took[len(t.took)-1])
+		fmt.Fprintf(&b, "| %s | %d | %.1f s (%.1f) |\n",
+			t.what, len(t.took), t.took[len(t.took)/2], t.took[len(t.took)-1])
 	}
-	b.WriteString("\n| the most that any node used | second third | last third | allowed | |\n| --- | --- | --- | --- | --- |\n")
+	b.WriteString("\n| the most that any node used | second third | last third | allowed | |\n" +
+		"| --- | --- | --- | --- | --- |\n")
 	for _, q := range r.Bounds {
 		verdict := "bounded"
 		if !q.Kept {
 			verdict = "**grew**"
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", q.What, q.show(q.Second), q.show(q.Last), q.show(q.Limit), verdict)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n",
+			q.What, q.show(q.Second), q.show(q.Last), q.show(q.Limit), verdict)
 	}
 	snapshots, segments := r.work()
-	fmt.Fprintf(&b, "\nMeanwhile the nodes took %.0f snapshots and gave up %.0f segments of their logs, of 8 MiB each.\n", snapshots, segments)
+	fmt.Fprintf(&b,
+		"\nMeanwhile the nodes took %.0f snapshots and gave up %.0f segments of their logs, of 8 MiB each.\n",
+		snapshots, segments)
 	return b.String()
 }
 

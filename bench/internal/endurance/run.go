@@ -36,8 +36,8 @@ type Result struct {
 	Bounds   []Bound      `json:"bounds"`
 }
 
-// serverArgs make an hour see what a day of smaller load would: logs that are given up and snapshots that replace them.
-// With larger values allowed, segments would be raised to hold one.
+// serverArgs make an hour see what a day of smaller load would: logs that are given up and
+// snapshots that replace them. With larger values allowed, segments would be raised to hold one.
 func serverArgs() []string {
 	return []string{"--log-segment-bytes", "8MiB", "--snapshot-log-bytes", "16MiB", "--max-value-bytes", "1MiB"}
 }
@@ -61,7 +61,9 @@ func Run(ctx context.Context, o Options) (r *Result, err error) {
 	began := time.Now()
 	working, cancel := context.WithTimeout(ctx, o.For)
 	defer cancel()
-	load, checks, samples := newLoad(o, c, cluster.Addrs()), newChecks(o, c, began), newSamples(nodes, o.Every, began)
+	load := newLoad(o, c, cluster.Addrs())
+	checks := newChecks(o, c, began)
+	samples := newSamples(nodes, o.Every, began)
 	load.onFailure = nodes.keepLogs
 	var wg sync.WaitGroup
 	for _, run := range []func(context.Context){load.run, checks.run, samples.run} {
@@ -73,7 +75,10 @@ func Run(ctx context.Context, o Options) (r *Result, err error) {
 	cancel()
 	wg.Wait()
 	r.Seconds = time.Since(began).Seconds()
-	r.Troubles, r.Load, r.Checks, r.Samples = t.list, load.report(), checks.report(), samples.list
+	r.Troubles = t.list
+	r.Load = load.report()
+	r.Checks = checks.report()
+	r.Samples = samples.list
 	r.Bounds = bounds(r.Samples, r.Seconds)
 	return r, errors.Join(err, load.close())
 }
@@ -89,7 +94,8 @@ func progress(ctx context.Context, o Options, began time.Time, l *load, c *check
 		case <-tick.C:
 			loaded, checked := l.report(), c.report()
 			o.Log("%5.0f s: %d calls, %d failed; %d operations checked, %d runs legal, %d not; largest node %s",
-				time.Since(began).Seconds(), loaded.Calls, loaded.Failed, checked.Ops, checked.Legal, checked.Illegal+checked.Unknown, mib(s.largest()))
+				time.Since(began).Seconds(), loaded.Calls, loaded.Failed, checked.Ops,
+				checked.Legal, checked.Illegal+checked.Unknown, mib(s.largest()))
 		}
 	}
 }

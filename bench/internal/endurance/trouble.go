@@ -128,7 +128,11 @@ func (t *troubles) transfer(ctx context.Context) error {
 	for range 8 {
 		p := status.Partitions[t.rng.IntN(len(status.Partitions))]
 		to := p.Replicas[t.rng.IntN(len(p.Replicas))].Node
-		if err := admin(ctx, t.client, map[string]any{"op": "transfer", "partition": p.Number, "node": to}); err != nil {
+		if err := admin(ctx, t.client, map[string]any{
+			"op":        "transfer",
+			"partition": p.Number,
+			"node":      to,
+		}); err != nil {
 			return err
 		}
 	}

@@ -57,8 +57,8 @@ func (c Callers) Run(ctx context.Context) (ops int64, took time.Duration, err er
 	return total.Load(), time.Since(begin), err
 }
 
-// call makes one call with neighbours of the list: choosing each key by itself would cost the generator as much as the
-// fastest library's whole call.
+// call makes one call with neighbours of the list: choosing each key by itself would cost the
+// generator as much as the fastest library's whole call.
 func (c Callers) call(ctx context.Context, rng *rand.Rand) error {
 	at := rng.IntN(len(c.Keys) - c.Batch + 1)
 	keys := c.Keys[at : at+c.Batch]

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Template makes RESP requests that differ by numbers. It is written as in redis-cli, with several commands separated
-// by line ends. The words may contain
+// Template makes RESP requests that differ by numbers. It is written as in redis-cli, with several
+// commands separated by line ends. The words may contain
 //
 //	{id}     a number, twelve digits       HGET big field:{id}
 //	{n}      the same number, as short as it is
@@ -44,7 +44,8 @@ func ParseTemplate(text string) (t Template, err error) {
 			}
 			next := word{before: before, after: after, kind: name[0]}
 			if plus != "" {
-				if next.plus, err = strconv.ParseUint(plus, 10, 64); err != nil {
+				next.plus, err = strconv.ParseUint(plus, 10, 64)
+				if err != nil {
 					return t, fmt.Errorf("%q: %w", w, err)
 				}
 			}

@@ -63,8 +63,8 @@ func Fill(ctx context.Context, addr string, p Protocol, from, to uint64, values 
 	})
 }
 
-// Pipes runs GETs or SETs over many connections, each with a batch of the given depth in flight, for a while. It
-// returns the number of operations and the time they took.
+// Pipes runs GETs or SETs over many connections, each with a batch of the given depth in flight,
+// for a while. It returns the number of operations and the time they took.
 type Pipes struct {
 	Addr        string
 	Protocol    Protocol
@@ -124,8 +124,8 @@ func parallel(n int, work func(worker int) error) error {
 	return errors.Join(errs...)
 }
 
-// FillPaced sets the keys from (inclusive) to (exclusive) on one connection, n of them per tick, so that what else
-// talks to the server is not starved.
+// FillPaced sets the keys from (inclusive) to (exclusive) on one connection, n of them per tick, so
+// that what else talks to the server is not starved.
 func FillPaced(ctx context.Context, addr string, from, to uint64, values Values, n uint64, tick time.Duration) error {
 	pipe, err := Dial(ctx, addr, RESP)
 	if err != nil {

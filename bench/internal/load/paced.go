@@ -13,8 +13,9 @@ import (
 // short bursts. What something else (a snapshot, growth) does to latency shows here; under saturation it would
 // drown in queueing.
 //
-// A request is timed from the moment it is sent. Requests that were not sent because the one before them was slow
-// are accounted for by correcting the histogram with the intended interval (coordinated omission).
+// A request is timed from the moment it is sent. Requests that were not sent because the one before
+// them was slow are accounted for by correcting the histogram with the intended interval
+// (coordinated omission).
 type Paced struct {
 	Addr     string
 	Readers  int // connections that send GETs of existing keys
@@ -55,7 +56,9 @@ func (p Paced) Run(ctx context.Context, stop <-chan struct{}) (Latencies, error)
 	return out, err
 }
 
-func (p Paced) connection(ctx context.Context, stop <-chan struct{}, worker int, set bool) (*hdrhistogram.Histogram, error) {
+func (p Paced) connection(
+	ctx context.Context, stop <-chan struct{}, worker int, set bool,
+) (*hdrhistogram.Histogram, error) {
 	h := newHistogram()
 	pipe, err := Dial(ctx, p.Addr, RESP)
 	if err != nil {
@@ -96,8 +99,9 @@ func (p Paced) connection(ctx context.Context, stop <-chan struct{}, worker int,
 	}
 }
 
-// Hiccups measures the machine itself: how late a goroutine that asked to wake in a millisecond wakes. It returns
-// the latest wake-up seen until stop is closed. A latency below it may be the load generator's, not the server's.
+// Hiccups measures the machine itself: how late a goroutine that asked to wake in a millisecond
+// wakes. It returns the latest wake-up seen until stop is closed. A latency below it may be the
+// load generator's, not the server's.
 func Hiccups(stop <-chan struct{}) time.Duration {
 	var worst time.Duration
 	ticker := time.NewTicker(time.Millisecond)

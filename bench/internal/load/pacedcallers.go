@@ -9,8 +9,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// PacedCallers are callers of a client library who rest between calls. They are timed as Paced is. Nothing stops them
-// but stop: a call that fails is counted and the next one is made.
+// PacedCallers are callers of a client library who rest between calls. They are timed as Paced is.
+// Nothing stops them but stop: a call that fails is counted and the next one is made.
 type PacedCallers struct {
 	Library          Library
 	Readers, Writers int
@@ -52,7 +52,9 @@ func (p PacedCallers) Run(ctx context.Context, stop <-chan struct{}) Outcome {
 	return out
 }
 
-func (p PacedCallers) caller(ctx context.Context, stop <-chan struct{}, caller int, set bool) (h *hdrhistogram.Histogram, failed int64, first error) {
+func (p PacedCallers) caller(
+	ctx context.Context, stop <-chan struct{}, caller int, set bool,
+) (h *hdrhistogram.Histogram, failed int64, first error) {
 	h = newHistogram()
 	rng := rand.New(rand.NewPCG(5, uint64(caller)))
 	// Callers that started together would call together for ever.
@@ -78,7 +80,8 @@ func (p PacedCallers) caller(ctx context.Context, stop <-chan struct{}, caller i
 		// An error of recording would mean a time out of the histogram's range, which the line above excludes.
 		_ = h.RecordCorrectedValue(took.Nanoseconds(), p.Every.Nanoseconds())
 		if err != nil {
-			if failed++; first == nil {
+			failed++
+			if first == nil {
 				first = err
 			}
 		}

@@ -57,13 +57,15 @@ func (b RedisBenchmark) Run(ctx context.Context) (Report, error) {
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
-		return Report{}, fmt.Errorf("redis-benchmark %s: %w\n%s%s", strings.Join(b.Args(), " "), err, stdout.String(), stderr.String())
+		return Report{}, fmt.Errorf("redis-benchmark %s: %w\n%s%s",
+			strings.Join(b.Args(), " "), err, stdout.String(), stderr.String())
 	}
 	return parseCSV(stdout.String(), b.Test)
 }
 
-// parseCSV reads one test from redis-benchmark's --csv output: a line of titles, then a line per test with its name, the
-// operations per second, and the average, least, 50th, 95th and 99th percentile and greatest latency in milliseconds.
+// parseCSV reads one test from redis-benchmark's --csv output: a line of titles, then a line per
+// test with its name, the operations per second, and the average, least, 50th, 95th and 99th
+// percentile and greatest latency in milliseconds.
 func parseCSV(text, test string) (Report, error) {
 	rows := csv.NewReader(strings.NewReader(text))
 	rows.FieldsPerRecord = -1

@@ -6,8 +6,8 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// Rueidis is the fastest Go client library for Redis we know: it pipelines the calls of all goroutines by itself.
-// It runs with its defaults, but for client-side caching, which neither side uses.
+// Rueidis is the fastest Go client library for Redis we know: it pipelines the calls of all
+// goroutines by itself. It runs with its defaults, but for client-side caching, which neither side uses.
 type Rueidis struct{ client rueidis.Client }
 
 // OpenRueidis connects to a Redis server.
@@ -66,7 +66,10 @@ func (r *Rueidis) Close() error {
 
 // Limiter returns a library whose Set runs the script of a rate limiter, always on the same key.
 func (r *Rueidis) Limiter() Library {
-	return limiter{r, rueidis.NewLuaScript(`local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 60) if n > tonumber(ARGV[1]) then return 0 end return 1`)}
+	return limiter{
+		r, rueidis.NewLuaScript(
+			`local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 60) if n > tonumber(ARGV[1]) then return 0 end return 1`),
+	}
 }
 
 type limiter struct {

@@ -9,8 +9,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// timedShare is how many calls there are for each that is timed. Reading the clock for every call would cost as much as a
-// quarter of the fastest one.
+// timedShare is how many calls there are for each that is timed. Reading the clock for every call
+// would cost as much as a quarter of the fastest one.
 const timedShare = 16
 
 // Timed is a Library that times some of the single-key calls, chosen at random.

@@ -37,7 +37,11 @@ func (v *Vega) Writing(options ...client.Option) *Vega {
 
 // Reusing is the same client, whose GetBatch reuses the memory of results.
 func (v *Vega) Reusing() *Vega {
-	return &Vega{client: v.client, batches: sync.Pool{New: v.batches.New}, buffers: &sync.Pool{New: func() any { return new(client.BatchBuffer) }}}
+	return &Vega{
+		client:  v.client,
+		batches: sync.Pool{New: v.batches.New},
+		buffers: &sync.Pool{New: func() any { return new(client.BatchBuffer) }},
+	}
 }
 
 // Client is what it is made of.

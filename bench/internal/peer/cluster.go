@@ -42,7 +42,8 @@ func (c *Cluster) freeAddrs(into ...*string) error {
 	}
 	for _, addr := range into {
 		var err error
-		if *addr, err = freeAddr(used...); err != nil {
+		*addr, err = freeAddr(used...)
+		if err != nil {
 			return err
 		}
 		used = append(used, *addr)
@@ -75,8 +76,8 @@ func (c *Cluster) Stop() error {
 	return errs
 }
 
-// WaitSettled waits until the cluster is whole. It looks at it every so often: a look costs what a client costs that
-// connects and asks everybody, which is much beside a measurement.
+// WaitSettled waits until the cluster is whole. It looks at it every so often: a look costs what a
+// client costs that connects and asks everybody, which is much beside a measurement.
 func (c *Cluster) WaitSettled(ctx context.Context, every time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()

@@ -22,8 +22,8 @@ var packages = map[string]string{RedisServer: "redis-server", MemcachedServer: "
 // Programs are the paths of programs by their names.
 type Programs map[string]string
 
-// Find locates the peers' programs. What is missing is installed with apt-get when that is possible, otherwise the
-// error says what to install.
+// Find locates the peers' programs. What is missing is installed with apt-get when that is
+// possible, otherwise the error says what to install.
 func Find(ctx context.Context, log func(string, ...any), needs ...string) (Programs, error) {
 	var missing []string
 	for _, program := range needs {
@@ -40,7 +40,8 @@ func Find(ctx context.Context, log func(string, ...any), needs ...string) (Progr
 	for _, program := range needs {
 		path, err := exec.LookPath(program)
 		if err != nil {
-			return nil, fmt.Errorf("%s is missing: install the Debian package %s or put it on the PATH", program, packages[program])
+			return nil, fmt.Errorf("%s is missing: install the Debian package %s or put it on the PATH",
+				program, packages[program])
 		}
 		found[program] = path
 	}
@@ -70,7 +71,8 @@ func BuildServer(ctx context.Context, repository, output string) error {
 
 // Build compiles a program of the module in dir.
 func Build(ctx context.Context, dir, pkg, output string, flags ...string) error {
-	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-trimpath", "-o", output}, flags, []string{pkg})...)
+	cmd := exec.CommandContext(ctx, "go",
+		slices.Concat([]string{"build", "-trimpath", "-o", output}, flags, []string{pkg})...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -1,13 +1,13 @@
-// Package peer starts the servers that are compared: VegaDB, Redis, memcached and etcd, on loopback ports, with the same
-// durability, alone or three of a kind as a cluster.
+// Package peer starts the servers that are compared: VegaDB, Redis, memcached and etcd, on loopback
+// ports, with the same durability, alone or three of a kind as a cluster.
 //
-// What is equal and what is not: both sides listen on TCP on 127.0.0.1, keep their files in sibling directories of
-// one file system, and acknowledge writes at the same moment (see Durability). Everything else is at each server's
-// defaults, but Redis's own snapshots and the rewriting of its log are off, so that it never pays for compaction
-// during a run; VegaDB's stay on.
+// What is equal and what is not: both sides listen on TCP on 127.0.0.1, keep their files in sibling
+// directories of one file system, and acknowledge writes at the same moment (see Durability).
+// Everything else is at each server's defaults, but Redis's own snapshots and the rewriting of its
+// log are off, so that it never pays for compaction during a run; VegaDB's stay on.
 //
-// Clusters sync every write before its reply. VegaDB and etcd reply when a majority has synced it; Redis replicates
-// asynchronously and replies when the primary has.
+// Clusters sync every write before its reply. VegaDB and etcd reply when a majority has synced it;
+// Redis replicates asynchronously and replies when the primary has.
 package peer
 
 import (
@@ -78,8 +78,8 @@ func (s *Server) Remove() error {
 // Kill ends the server at once; its files stay.
 func (s *Server) Kill() error { return s.Proc.Kill() }
 
-// Restart starts an ended server again on its files and returns once it answers with all its data: the time that
-// took, from the start of the process.
+// Restart starts an ended server again on its files and returns once it answers with all its data:
+// the time that took, from the start of the process.
 func (s *Server) Restart(ctx context.Context) (time.Duration, error) {
 	begin := time.Now()
 	if err := s.start(s); err != nil {
@@ -105,8 +105,8 @@ func (s *Server) wait(ctx context.Context) error {
 	return s.Proc.Wait(ctx, 5*time.Millisecond, func() error { return s.ready(ctx, s) })
 }
 
-// launch fills in a new server's port and directory, starts it and waits until it answers. When it does not, its
-// process is ended before the error is returned.
+// launch fills in a new server's port and directory, starts it and waits until it answers. When it
+// does not, its process is ended before the error is returned.
 func launch(ctx context.Context, s *Server, dir string) (*Server, error) {
 	if err := s.begin(dir); err != nil {
 		return nil, err
@@ -120,21 +120,24 @@ func launch(ctx context.Context, s *Server, dir string) (*Server, error) {
 // begin is launch without waiting: some servers answer only when their peers have started too.
 func (s *Server) begin(dir string) (err error) {
 	if s.Addr == "" {
-		if s.Addr, err = freeAddr(); err != nil {
+		s.Addr, err = freeAddr()
+		if err != nil {
 			return err
 		}
 	}
-	if s.Dir, err = os.MkdirTemp(dir, s.Name+"-"); err != nil {
+	s.Dir, err = os.MkdirTemp(dir, s.Name+"-")
+	if err != nil {
 		return err
 	}
-	if s.Dir, err = filepath.Abs(s.Dir); err != nil {
+	s.Dir, err = filepath.Abs(s.Dir)
+	if err != nil {
 		return err
 	}
 	return s.start(s)
 }
 
-// Ports for servers come from below those that systems give to outgoing connections (from 32768 on Linux): the clients
-// of one server would take the port of the next before it listens.
+// Ports for servers come from below those that systems give to outgoing connections (from 32768 on
+// Linux): the clients of one server would take the port of the next before it listens.
 const firstPort, ports = 10_000, 20_000
 
 // freeAddr finds a loopback port that was free a moment ago and is none of those in use.

@@ -28,8 +28,8 @@ func (r Redis) Start(ctx context.Context, dir string, d Durability) (*Server, er
 	}, dir)
 }
 
-// redisArgs keeps Redis's defaults but for durability. Snapshots are taken only when asked for (save ""), and the
-// append-only file is not rewritten, so that neither falls into a measurement.
+// redisArgs keeps Redis's defaults but for durability. Snapshots are taken only when asked for
+// (save ""), and the append-only file is not rewritten, so that neither falls into a measurement.
 func redisArgs(s *Server, d Durability) []string {
 	args := []string{
 		"--port", port(s.Addr), "--bind", "127.0.0.1", "--dir", s.Dir, "--save", "", "--loglevel", "warning",

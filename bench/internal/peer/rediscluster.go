@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/proc"
 )
 
-// RedisReplication starts a primary, the first node, with two replicas. All sync their append-only files before a
-// reply; the primary's replies do not wait for the replicas.
+// RedisReplication starts a primary, the first node, with two replicas. All sync their append-only
+// files before a reply; the primary's replies do not wait for the replicas.
 type RedisReplication struct{ Program string }
 
 // Name implements ClusterKind.

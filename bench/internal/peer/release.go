@@ -28,7 +28,8 @@ func (r Release) Find(ctx context.Context, dir string, log func(string, ...any))
 	}
 	if _, err := os.Stat(program); err != nil {
 		log("installing %s %s with micromamba", r.name, r.version)
-		cmd := exec.CommandContext(ctx, "micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", r.pkg+"="+r.version)
+		cmd := exec.CommandContext(ctx, "micromamba", "create", "-y",
+			"-q", "-p", prefix, "-c", "conda-forge", r.pkg+"="+r.version)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("micromamba installs %s %s: %w\n%s", r.name, r.version, err, out)
 		}
@@ -36,7 +37,8 @@ func (r Release) Find(ctx context.Context, dir string, log func(string, ...any))
 	return Redis{Program: program, Called: r.name + " " + Version(ctx, program, "--version")}, nil
 }
 
-// Generator returns the path of Valkey's valkey-benchmark, the fastest load generator of its kind. That of Redis 7 is slower than the servers.
+// Generator returns the path of Valkey's valkey-benchmark, the fastest load generator of its kind.
+// That of Redis 7 is slower than the servers.
 func Generator(ctx context.Context, dir string, log func(string, ...any)) (string, error) {
 	kind, err := Valkey9.Find(ctx, dir, log)
 	if err != nil {

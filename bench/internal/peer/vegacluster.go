@@ -108,7 +108,8 @@ func AskVega(ctx context.Context, addrs ...string) (s VegaStatus, err error) {
 	return s, json.Unmarshal(text, &s)
 }
 
-// vegaSettled: every node is active, nothing moves, every partition has its replicas, and the one leads that is to.
+// vegaSettled: every node is active, nothing moves, every partition has its replicas, and the one
+// leads that is to.
 func vegaSettled(ctx context.Context, c *Cluster) error {
 	s, err := AskVega(ctx, c.Addrs()...)
 	if err != nil {

@@ -84,11 +84,13 @@ func (p *Process) Kill() error {
 	return nil
 }
 
-// Separate gives one half of the processors to the process and the other half to this program, with taskset. together gives all back to this program.
+// Separate gives one half of the processors to the process and the other half to this program, with
+// taskset. together gives all back to this program.
 func (p *Process) Separate() (together func() error, err error) {
 	n := runtime.NumCPU()
 	pin := func(pid, first, last int) error {
-		out, err := exec.Command("taskset", "--all-tasks", "--cpu-list", "--pid", fmt.Sprintf("%d-%d", first, last), strconv.Itoa(pid)).CombinedOutput()
+		out, err := exec.Command("taskset", "--all-tasks", "--cpu-list", "--pid",
+			fmt.Sprintf("%d-%d", first, last), strconv.Itoa(pid)).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("taskset: %w: %s", err, out)
 		}

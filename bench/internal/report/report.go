@@ -1,7 +1,7 @@
 // Package report keeps the results of rows as JSON files and renders them as the table of docs/performance.md.
 //
-// A row's file is replaced each time the row runs, so the table can be put together from runs of single rows; each
-// row says when and on which commit it ran.
+// A row's file is replaced each time the row runs, so the table can be put together from runs of
+// single rows; each row says when and on which commit it ran.
 package report
 
 import (
@@ -47,7 +47,8 @@ func (m Machine) versions() string {
 
 // String describes the machine and names the versions.
 func (m Machine) String() string {
-	return fmt.Sprintf("%d × %s, %d GiB, Linux %s, data on %s · %s · %s", m.CPUs, m.CPU, m.MemoryGiB, m.Kernel, m.Disk, m.Go, m.versions())
+	return fmt.Sprintf("%d × %s, %d GiB, Linux %s, data on %s · %s · %s",
+		m.CPUs, m.CPU, m.MemoryGiB, m.Kernel, m.Disk, m.Go, m.versions())
 }
 
 // Row is the outcome of one row.
@@ -131,7 +132,8 @@ func mark(verdict string) string {
 // Markdown renders rows as one table with what a reader needs to judge it below.
 func Markdown(rows []Row) string {
 	var b strings.Builder
-	b.WriteString("| work | metric | VegaDB | peer | ratio | promise | |\n| --- | --- | --- | --- | --- | --- | --- |\n")
+	b.WriteString("| work | metric | VegaDB | peer | ratio | promise | |\n" +
+		"| --- | --- | --- | --- | --- | --- | --- |\n")
 	for _, row := range rows {
 		for _, r := range row.Results {
 			theirs, ratio := cmp.Or(peers(r), "–"), "–"
@@ -221,7 +223,8 @@ func Summary(rows []Row, headlines []Headline) string {
 // A Place is where a generated text stands in a document: between two comments that name it.
 type Place string
 
-// The places in the docs: tables are in docs/performance.md, the summary in README.md, endurance in docs/reliability.md.
+// The places in the docs: tables are in docs/performance.md, the summary in README.md, endurance in
+// docs/reliability.md.
 const (
 	TablePlace        Place = "bench-table"
 	SummaryPlace      Place = "bench-summary"
@@ -240,7 +243,8 @@ func (p Place) markers() (begin, end string) {
 	case strings.HasPrefix(string(p), "cluster-"):
 		target = "bench-cluster"
 	}
-	return fmt.Sprintf("<!-- %s:begin, written by make %s ARGS=--update-docs -->", p, target), fmt.Sprintf("<!-- %s:end -->", p)
+	return fmt.Sprintf("<!-- %s:begin, written by make %s ARGS=--update-docs -->",
+		p, target), fmt.Sprintf("<!-- %s:end -->", p)
 }
 
 // UpdateDocs replaces what stands at a place of a document.

@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// The rows about three nodes. Every write is synced before its reply, on both sides; servers are at their defaults
-// otherwise.
+// The rows about three nodes. Every write is synced before its reply, on both sides; servers are at
+// their defaults otherwise.
 const (
 	clusterKeys       = 100_000
 	clusterValueBytes = 100
@@ -47,9 +47,11 @@ func Cluster() []Row {
 	}
 }
 
-// clusterSides starts the clusters, fills them with the same keys and opens a library on each. The caller must defer
-// close.
-func (e *Env) clusterSides(ctx context.Context, kinds ...peer.ClusterKind) (sides []*clusterSide, closeAll func(*error), err error) {
+// clusterSides starts the clusters, fills them with the same keys and opens a library on each. The
+// caller must defer close.
+func (e *Env) clusterSides(
+	ctx context.Context, kinds ...peer.ClusterKind,
+) (sides []*clusterSide, closeAll func(*error), err error) {
 	closeAll = func(errp *error) {
 		for _, s := range sides {
 			if s.library != nil {
@@ -121,8 +123,15 @@ func (e *Env) callers(library load.Library, set bool) load.Callers {
 	}
 }
 
-// compare runs the callers on each side in turn. Profiles of our servers, if any are taken, are named after profiles.
-func (e *Env) compare(ctx context.Context, sides []*clusterSide, set bool, row, profiles, work string, promise stats.Promise) ([]stats.Result, error) {
+// compare runs the callers on each side in turn. Profiles of our servers, if any are taken, are
+// named after profiles.
+func (e *Env) compare(
+	ctx context.Context,
+	sides []*clusterSide,
+	set bool,
+	row, profiles, work string,
+	promise stats.Promise,
+) ([]stats.Result, error) {
 	var throughput, cpu pair
 	plain := make([]*side, len(sides))
 	run := make(map[*side]load.Callers, len(sides))
@@ -148,7 +157,15 @@ func (e *Env) compare(ctx context.Context, sides []*clusterSide, set bool, row, 
 
 // result makes a line of the table of a pair.
 func result(row, work, metric, unit, theirs string, p pair, promise stats.Promise) stats.Result {
-	r := stats.Result{Row: row, Work: work, Metric: metric, Unit: unit, Ours: p.ours, Theirs: p.theirs, Promise: promise}
+	r := stats.Result{
+		Row:     row,
+		Work:    work,
+		Metric:  metric,
+		Unit:    unit,
+		Ours:    p.ours,
+		Theirs:  p.theirs,
+		Promise: promise,
+	}
 	if len(p.theirs) > 0 {
 		r.Peer = theirs
 	}
@@ -157,61 +174,80 @@ func result(row, work, metric, unit, theirs string, p pair, promise stats.Promis
 
 func quorumWritesRow() Row {
 	const name = "quorum-writes"
-	return Row{Name: name, Title: "quorum writes, 1,000 callers, beside etcd", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Etcd)
-		if err != nil {
-			return nil, err
-		}
-		defer closeAll(&err)
-		results, err = env.compare(ctx, sides, true, name, name, "quorum writes of 100 B, 1,000 callers, fsync always",
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 8})
-		if err != nil {
-			return nil, err
-		}
-		rest, err := env.atRest(ctx, sides, name)
-		return append(results, rest), err
-	}}
+	return Row{
+		Name:  name,
+		Title: "quorum writes, 1,000 callers, beside etcd",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Etcd)
+			if err != nil {
+				return nil, err
+			}
+			defer closeAll(&err)
+			results, err = env.compare(ctx, sides, true, name, name,
+				"quorum writes of 100 B, 1,000 callers, fsync always",
+				stats.Promise{Kind: stats.RatioAtLeast, Limit: 8})
+			if err != nil {
+				return nil, err
+			}
+			rest, err := env.atRest(ctx, sides, name)
+			return append(results, rest), err
+		},
+	}
 }
 
 func redisWritesRow() Row {
 	const name = "redis-writes"
-	return Row{Name: name, Title: "quorum writes, 1,000 callers, beside Redis's asynchronous replication", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Redis)
-		if err != nil {
-			return nil, err
-		}
-		defer closeAll(&err)
-		return env.compare(ctx, sides, true, name, name, "quorum writes of 100 B against Redis's asynchronous replication (rueidis, appendfsync always), 1,000 callers",
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 0.8})
-	}}
+	return Row{
+		Name:  name,
+		Title: "quorum writes, 1,000 callers, beside Redis's asynchronous replication",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Redis)
+			if err != nil {
+				return nil, err
+			}
+			defer closeAll(&err)
+			return env.compare(ctx, sides, true, name, name,
+				"quorum writes of 100 B against Redis's asynchronous replication (rueidis, "+
+					"appendfsync always), 1,000 callers",
+				stats.Promise{Kind: stats.RatioAtLeast, Limit: 0.8})
+		},
+	}
 }
 
-// linearizableReadsRow reads from etcd once per round and from us twice: linearizable, and by the leader's lease.
+// linearizableReadsRow reads from etcd once per round and from us twice: linearizable, and by the
+// leader's lease.
 func linearizableReadsRow() Row {
 	const name = "linearizable-reads"
-	return Row{Name: name, Title: "linearizable reads, 1,000 callers, beside etcd", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Etcd)
-		if err != nil {
-			return nil, err
-		}
-		defer closeAll(&err)
-		vega, etcd := sides[0], sides[1]
-		level := func(c client.Consistency) *clusterSide {
-			return &clusterSide{side: side{cluster: vega.cluster, ours: true}, library: vega.library.(*load.Vega).Reading(client.WithConsistency(c))}
-		}
-		results, err = env.compare(ctx, []*clusterSide{level(client.Linearizable), etcd}, false, name, name,
-			"linearizable reads, 1,000 callers", stats.Promise{Kind: stats.RatioAtLeast, Limit: 18})
-		if err != nil {
-			return nil, err
-		}
-		lease, err := env.compare(ctx, []*clusterSide{level(client.Lease), etcd}, false, name, "lease-reads",
-			"lease reads against etcd's linearizable ones, 1,000 callers", stats.Promise{})
-		return append(results, lease...), err
-	}}
+	return Row{
+		Name:  name,
+		Title: "linearizable reads, 1,000 callers, beside etcd",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Etcd)
+			if err != nil {
+				return nil, err
+			}
+			defer closeAll(&err)
+			vega, etcd := sides[0], sides[1]
+			level := func(c client.Consistency) *clusterSide {
+				return &clusterSide{
+					side:    side{cluster: vega.cluster, ours: true},
+					library: vega.library.(*load.Vega).Reading(client.WithConsistency(c)),
+				}
+			}
+			results, err = env.compare(ctx, []*clusterSide{level(client.Linearizable), etcd}, false, name, name,
+				"linearizable reads, 1,000 callers", stats.Promise{Kind: stats.RatioAtLeast, Limit: 18})
+			if err != nil {
+				return nil, err
+			}
+			lease, err := env.compare(ctx, []*clusterSide{level(client.Lease), etcd}, false, name, "lease-reads",
+				"lease reads against etcd's linearizable ones, 1,000 callers", stats.Promise{})
+			return append(results, lease...), err
+		},
+	}
 }
 
-// atRest measures what the clusters use while nobody asks for anything: whatever it is, the other side's measurements
-// bear it.
+// atRest measures what the clusters use while nobody asks for anything: whatever it is, the other
+// side's measurements bear it.
 func (e *Env) atRest(ctx context.Context, sides []*clusterSide, row string) (stats.Result, error) {
 	var use pair
 	// The last writes' aftermath is not rest.
@@ -224,7 +260,8 @@ func (e *Env) atRest(ctx context.Context, sides []*clusterSide, row string) (sta
 	for i, s := range sides {
 		plain[i] = &s.side
 		var err error
-		if before[i], err = s.cpu(); err != nil {
+		before[i], err = s.cpu()
+		if err != nil {
 			return stats.Result{}, err
 		}
 	}
@@ -239,5 +276,6 @@ func (e *Env) atRest(ctx context.Context, sides []*clusterSide, row string) (sta
 		}
 		use.add(s, 100*(after-before[i]).Seconds()/took.Seconds())
 	}
-	return result(row, "three nodes at rest", "CPU of all servers", "% of a core", sides[1].cluster.Name, use, stats.Promise{}), nil
+	return result(row, "three nodes at rest", "CPU of all servers", "% of a core",
+		sides[1].cluster.Name, use, stats.Promise{}), nil
 }

@@ -13,57 +13,67 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
 
-// commandsRow is the cost of a script, a transaction and a published message. PING tells what any command costs.
+// commandsRow is the cost of a script, a transaction and a published message. PING tells what any
+// command costs.
 func commandsRow() Row {
 	const name, subscribers = "commands", 100
 	const script = "return redis.call('INCR', KEYS[1])"
-	return Row{Name: name, Title: "scripts, transactions and messages, pipeline 100", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		sides, err := env.newest(ctx)
-		if err != nil {
-			return nil, err
-		}
-		steps := []struct {
-			step
-			requests uint64
-		}{
-			{step{"PING", "PING", 0}, 2_000_000},
-			{step{"INCR through EVALSHA", "EVALSHA {sha} 1 counter:{id}", 0}, 300_000},
-			{step{"MULTI, 10 × SET, EXEC", "MULTI" + strings.Repeat("\nSET key:{id} "+value32, 10) + "\nEXEC", 1}, 100_000},
-			{step{fmt.Sprintf("PUBLISH to %d subscribers", subscribers), "PUBLISH news " + value32, 1}, 50_000},
-		}
-		for _, s := range sides {
-			if s.server, err = s.kind.Start(ctx, env.Dir, peer.InMemory); err != nil {
+	return Row{
+		Name:  name,
+		Title: "scripts, transactions and messages, pipeline 100",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			sides, err := env.newest(ctx)
+			if err != nil {
 				return nil, err
 			}
-			defer func() { err = errors.Join(err, s.server.Stop(false)) }()
-		}
-		for _, step := range steps {
-			cpu := newRounds(sides)
-			err := env.alternate(sides, func(_ int, s *side) error {
-				c := s.server.Client()
-				defer c.Close()
-				sha, err := c.ScriptLoad(ctx, script).Result()
+			steps := []struct {
+				step
+				requests uint64
+			}{
+				{step{"PING", "PING", 0}, 2_000_000},
+				{step{"INCR through EVALSHA", "EVALSHA {sha} 1 counter:{id}", 0}, 300_000},
+				{step{"MULTI, 10 × SET, EXEC", "MULTI" + strings.Repeat("\nSET key:{id} "+value32, 10) + "\nEXEC", 1}, 100_000},
+				{step{fmt.Sprintf("PUBLISH to %d subscribers", subscribers), "PUBLISH news " + value32, 1}, 50_000},
+			}
+			for _, s := range sides {
+				s.server, err = s.kind.Start(ctx, env.Dir, peer.InMemory)
 				if err != nil {
-					return err
+					return nil, err
 				}
-				if strings.HasPrefix(step.request, "PUBLISH") {
-					unsubscribe, err := subscribe(s.server.Addr, "news", subscribers)
-					defer unsubscribe()
+				defer func() { err = errors.Join(err, s.server.Stop(false)) }()
+			}
+			for _, step := range steps {
+				cpu := newRounds(sides)
+				err := env.alternate(sides, func(_ int, s *side) error {
+					c := s.server.Client()
+					defer c.Close()
+					sha, err := c.ScriptLoad(ctx, script).Result()
 					if err != nil {
 						return err
 					}
+					if strings.HasPrefix(step.request, "PUBLISH") {
+						unsubscribe, err := subscribe(s.server.Addr, "news", subscribers)
+						defer unsubscribe()
+						if err != nil {
+							return err
+						}
+					}
+					each, err := repeat(ctx, s, strings.Replace(step.request, "{sha}", sha, 1), load.Repeat{
+						Numbers: env.scaled(step.requests),
+						Times:   1,
+						For:     stepTime,
+					})
+					cpu.add(s, each)
+					return err
+				})
+				if err != nil {
+					return nil, fmt.Errorf("%s: %w", step.name, err)
 				}
-				each, err := repeat(ctx, s, strings.Replace(step.request, "{sha}", sha, 1), load.Repeat{Numbers: env.scaled(step.requests), Times: 1, For: stepTime})
-				cpu.add(s, each)
-				return err
-			})
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", step.name, err)
+				results = append(results, cpu.result(name, step.name, "server CPU", "µs", step.promise))
 			}
-			results = append(results, cpu.result(name, step.name, "server CPU", "µs", step.promise))
-		}
-		return results, nil
-	}}
+			return results, nil
+		},
+	}
 }
 
 // subscribe opens connections that read all messages of a channel until the function that it returns is called.

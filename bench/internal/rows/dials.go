@@ -12,18 +12,22 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// dialsRow measures what each guarantee costs: every dial beside the default, on our servers alone. The peer of its
-// lines is the default.
+// dialsRow measures what each guarantee costs: every dial beside the default, on our servers alone.
+// The peer of its lines is the default.
 func dialsRow() Row {
 	const name = "dials"
-	return Row{Name: name, Title: "what each guarantee costs, beside the default", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		ofRequests, err := env.requestDials(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		ofCluster, err := env.fsyncDials(ctx, name)
-		return append(ofRequests, ofCluster...), err
-	}}
+	return Row{
+		Name:  name,
+		Title: "what each guarantee costs, beside the default",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			ofRequests, err := env.requestDials(ctx, name)
+			if err != nil {
+				return nil, err
+			}
+			ofCluster, err := env.fsyncDials(ctx, name)
+			return append(ofRequests, ofCluster...), err
+		},
+	}
 }
 
 // requestDials are those that a request can turn.
@@ -91,8 +95,11 @@ type dialSide struct {
 	library load.Library
 }
 
-// dial compares two positions: with many callers the throughput and the servers' CPU, with one the time of a call.
-func (e *Env) dial(ctx context.Context, row, work, than string, set bool, turned, standard dialSide) ([]stats.Result, error) {
+// dial compares two positions: with many callers the throughput and the servers' CPU, with one the
+// time of a call.
+func (e *Env) dial(
+	ctx context.Context, row, work, than string, set bool, turned, standard dialSide,
+) ([]stats.Result, error) {
 	var throughput, cpu, alone, ignored pair
 	library := map[*side]load.Library{turned.side: turned.library, standard.side: standard.library}
 	err := e.alternate([]*side{turned.side, standard.side}, func(_ int, s *side) error {

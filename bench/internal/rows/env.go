@@ -1,10 +1,10 @@
-// Package rows holds the rows of the comparison: one file per kind of work, each a function that runs it on both
-// sides in turn and returns what was measured beside what was promised.
+// Package rows holds the rows of the comparison: one file per kind of work, each a function that
+// runs it on both sides in turn and returns what was measured beside what was promised.
 //
 // The habits of every row:
 //
-//   - Rounds alternate: ours first in even rounds, the peer first in odd ones, so that drift of the machine (heat,
-//     neighbours, page cache) falls on both.
+//   - Rounds alternate: ours first in even rounds, the peer first in odd ones, so that drift of the
+//     machine (heat, neighbours, page cache) falls on both.
 //   - CPU is the server's own user and system time from /proc, over the same operations as the throughput.
 //   - Servers are started by the row that needs them and ended when it ends, also when it fails.
 package rows
@@ -113,7 +113,8 @@ func (e *Env) both(ctx context.Context, d peer.Durability) (sides []*side, close
 		}
 	}
 	for _, s := range sides {
-		if s.server, err = s.kind.Start(ctx, e.Dir, d); err != nil {
+		s.server, err = s.kind.Start(ctx, e.Dir, d)
+		if err != nil {
 			closeAll(&err)
 			return nil, nil, err
 		}
@@ -147,7 +148,15 @@ func (p *pair) add(s *side, v float64) {
 
 // result makes a line of the table of a pair.
 func (e *Env) result(row, work, metric, unit string, p pair, promise stats.Promise) stats.Result {
-	r := stats.Result{Row: row, Work: work, Metric: metric, Unit: unit, Ours: p.ours, Theirs: p.theirs, Promise: promise}
+	r := stats.Result{
+		Row:     row,
+		Work:    work,
+		Metric:  metric,
+		Unit:    unit,
+		Ours:    p.ours,
+		Theirs:  p.theirs,
+		Promise: promise,
+	}
 	if len(p.theirs) > 0 {
 		r.Peer = e.Theirs.Name()
 	}

@@ -17,41 +17,46 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// failoverRow kills one node after the other and looks how long it takes until each partition that it led takes a write
-// again. One writer per partition writes all the time, so nothing waits to be noticed.
+// failoverRow kills one node after the other and looks how long it takes until each partition that
+// it led takes a write again. One writer per partition writes all the time, so nothing waits to be noticed.
 //
-// The time runs from the signal to the end of the first write that began after the process had ended and succeeded.
+// The time runs from the signal to the end of the first write that began after the process had
+// ended and succeeded.
 func failoverRow() Row {
 	const name = "failover"
-	return Row{Name: name, Title: "leader killed: first write that succeeds again", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		kills := 4 * env.Rounds
-		if env.Quick {
-			kills = 3
-		}
-		cluster, err := env.Clusters.Vega.Start(ctx, env.Dir)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { err = errors.Join(err, cluster.Stop()) }()
-		vega, err := load.OpenVega(ctx, cluster.Addrs()...)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { err = errors.Join(err, vega.Close()) }()
-		w, err := startWriters(ctx, vega.Client())
-		if err != nil {
-			return nil, err
-		}
-		defer w.stop()
-		var out outages
-		for kill := range kills {
-			if err := out.kill(ctx, env, cluster, w, cluster.Nodes[kill%len(cluster.Nodes)]); err != nil {
-				return nil, fmt.Errorf("kill %d: %w", kill+1, err)
+	return Row{
+		Name:  name,
+		Title: "leader killed: first write that succeeds again",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			kills := 4 * env.Rounds
+			if env.Quick {
+				kills = 3
 			}
-		}
-		w.stop()
-		return out.results(name, w, kills), nil
-	}}
+			cluster, err := env.Clusters.Vega.Start(ctx, env.Dir)
+			if err != nil {
+				return nil, err
+			}
+			defer func() { err = errors.Join(err, cluster.Stop()) }()
+			vega, err := load.OpenVega(ctx, cluster.Addrs()...)
+			if err != nil {
+				return nil, err
+			}
+			defer func() { err = errors.Join(err, vega.Close()) }()
+			w, err := startWriters(ctx, vega.Client())
+			if err != nil {
+				return nil, err
+			}
+			defer w.stop()
+			var out outages
+			for kill := range kills {
+				if err := out.kill(ctx, env, cluster, w, cluster.Nodes[kill%len(cluster.Nodes)]); err != nil {
+					return nil, fmt.Errorf("kill %d: %w", kill+1, err)
+				}
+			}
+			w.stop()
+			return out.results(name, w, kills), nil
+		},
+	}
 }
 
 // outages collects what the kills did.
@@ -99,8 +104,13 @@ func (o *outages) results(row string, w *partitionWriters, kills int) []stats.Re
 	at := func(percentile float64) stats.Series {
 		return stats.Series{time.Duration(o.all.ValueAtPercentile(percentile)).Seconds()}
 	}
-	failed := stats.Result{Row: row, Work: work, Metric: fmt.Sprintf("writes that failed, of %d", w.writes.Load()), Unit: "writes",
-		Ours: stats.Series{float64(w.failed.Load())}}
+	failed := stats.Result{
+		Row:    row,
+		Work:   work,
+		Metric: fmt.Sprintf("writes that failed, of %d", w.writes.Load()),
+		Unit:   "writes",
+		Ours:   stats.Series{float64(w.failed.Load())},
+	}
 	if err := w.first.Load(); err != nil {
 		failed.Note = (*err).Error()
 	}
@@ -186,7 +196,8 @@ func (w *partitionWriters) write(ctx context.Context, partition int) {
 	}
 }
 
-// succeeded notes a partition's first write that began after the process had ended. Only the partition's writer calls it.
+// succeeded notes a partition's first write that began after the process had ended. Only the
+// partition's writer calls it.
 func (k *killing) succeeded(partition int, begin time.Time) {
 	if k == nil || begin.Before(k.dead) {
 		return

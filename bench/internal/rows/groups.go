@@ -12,16 +12,20 @@ import (
 // groupsRow shows what the number of Raft groups costs.
 func groupsRow() Row {
 	const name = "groups"
-	return Row{Name: name, Title: "quorum writes with 1 and with 64 partitions, beside the default", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		for _, partitions := range []int{1, 64} {
-			some, err := env.withPartitions(ctx, name, partitions)
-			if err != nil {
-				return nil, err
+	return Row{
+		Name:  name,
+		Title: "quorum writes with 1 and with 64 partitions, beside the default",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			for _, partitions := range []int{1, 64} {
+				some, err := env.withPartitions(ctx, name, partitions)
+				if err != nil {
+					return nil, err
+				}
+				results = append(results, some...)
 			}
-			results = append(results, some...)
-		}
-		return results, nil
-	}}
+			return results, nil
+		},
+	}
 }
 
 func (e *Env) withPartitions(ctx context.Context, row string, partitions int) (results []stats.Result, err error) {
@@ -42,22 +46,27 @@ func (e *Env) withPartitions(ctx context.Context, row string, partitions int) (r
 // hotScriptRow runs a rate limiter's script on one key, with rueidis on both sides.
 func hotScriptRow() Row {
 	const name = "hot-script"
-	return Row{Name: name, Title: "a script on one key, 1,000 callers, beside Redis's asynchronous replication", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Redis)
-		if err != nil {
-			return nil, err
-		}
-		defer closeAll(&err)
-		var scripts []*clusterSide
-		for _, s := range sides {
-			r, err := load.OpenRueidis(s.cluster.Nodes[0].Addr)
+	return Row{
+		Name:  name,
+		Title: "a script on one key, 1,000 callers, beside Redis's asynchronous replication",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			sides, closeAll, err := env.clusterSides(ctx, env.Clusters.Vega, env.Clusters.Redis)
 			if err != nil {
 				return nil, err
 			}
-			defer r.Close()
-			scripts = append(scripts, &clusterSide{side: s.side, library: r.Limiter()})
-		}
-		return env.compare(ctx, scripts, true, name, name, "EVALSHA of INCR, EXPIRE and a comparison on one key, 1,000 callers, fsync always",
-			stats.Promise{Kind: stats.AtLeast, Limit: 10_000})
-	}}
+			defer closeAll(&err)
+			var scripts []*clusterSide
+			for _, s := range sides {
+				r, err := load.OpenRueidis(s.cluster.Nodes[0].Addr)
+				if err != nil {
+					return nil, err
+				}
+				defer r.Close()
+				scripts = append(scripts, &clusterSide{side: s.side, library: r.Limiter()})
+			}
+			return env.compare(ctx, scripts, true, name, name,
+				"EVALSHA of INCR, EXPIRE and a comparison on one key, 1,000 callers, fsync always",
+				stats.Promise{Kind: stats.AtLeast, Limit: 10_000})
+		},
+	}
 }

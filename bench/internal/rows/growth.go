@@ -18,30 +18,40 @@ import (
 
 // growthRow fills a server to 20 M entries while a few connections watch the latency of single operations.
 //
-// A slow operation may be the table's growth, the garbage collector, or the machine. So the server and the load
-// generator get processors of their own, the same load runs again over a table that no longer grows (the control), and the
-// generator's own hiccups are shown. What growth costs is what the first has above the second.
+// A slow operation may be the table's growth, the garbage collector, or the machine. So the server
+// and the load generator get processors of their own, the same load runs again over a table that no
+// longer grows (the control), and the generator's own hiccups are shown. What growth costs is what
+// the first has above the second.
 func growthRow() Row {
 	const name = "growth"
-	return Row{Name: name, Title: "growth to 20 M entries", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		entries := env.scaled(20_000_000)
-		var m growthRounds
-		for range env.Rounds {
-			if err := m.round(ctx, env, entries); err != nil {
-				return nil, err
+	return Row{
+		Name:  name,
+		Title: "growth to 20 M entries",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			entries := env.scaled(20_000_000)
+			var m growthRounds
+			for range env.Rounds {
+				if err := m.round(ctx, env, entries); err != nil {
+					return nil, err
+				}
 			}
-		}
-		work := fmt.Sprintf("growth to %s entries", stats.Format(float64(entries)))
-		only := func(s stats.Series) pair { return pair{ours: s} }
-		return []stats.Result{
-			env.result(name, work, "slowest operation while growing", "ms", only(m.growing), stats.Promise{Kind: stats.AtMost, Limit: 5}),
-			env.result(name, work, "operations above 5 ms while growing", "per million", only(m.above), stats.Promise{}),
-			env.result(name, work, "slowest operation of the same load without growth", "ms", only(m.steady), stats.Promise{}),
-			env.result(name, work, "operations above 5 ms without growth", "per million", only(m.aboveSteady), stats.Promise{}),
-			env.result(name, work, "load generator's own longest hiccup", "ms", only(m.hiccup), stats.Promise{}),
-			env.result(name, work, "server's longest GC pause", "ms", only(m.gc), stats.Promise{Kind: stats.AtMost, Limit: 5}),
-		}, nil
-	}}
+			work := fmt.Sprintf("growth to %s entries", stats.Format(float64(entries)))
+			only := func(s stats.Series) pair { return pair{ours: s} }
+			return []stats.Result{
+				env.result(name, work, "slowest operation while growing", "ms",
+					only(m.growing), stats.Promise{Kind: stats.AtMost, Limit: 5}),
+				env.result(name, work, "operations above 5 ms while growing",
+					"per million", only(m.above), stats.Promise{}),
+				env.result(name, work, "slowest operation of the same load without growth",
+					"ms", only(m.steady), stats.Promise{}),
+				env.result(name, work, "operations above 5 ms without growth",
+					"per million", only(m.aboveSteady), stats.Promise{}),
+				env.result(name, work, "load generator's own longest hiccup", "ms", only(m.hiccup), stats.Promise{}),
+				env.result(name, work, "server's longest GC pause", "ms",
+					only(m.gc), stats.Promise{Kind: stats.AtMost, Limit: 5}),
+			}, nil
+		},
+	}
 }
 
 type growthRounds struct{ growing, above, steady, aboveSteady, hiccup, gc stats.Series }
@@ -84,7 +94,8 @@ func (m *growthRounds) round(ctx context.Context, env *Env, entries uint64) (err
 	return err
 }
 
-// The filler sets 400 keys per millisecond: growth is fast, and the processors still have room for the watchers.
+// The filler sets 400 keys per millisecond: growth is fast, and the processors still have room for
+// the watchers.
 const (
 	growthStep = 400
 	growthTick = time.Millisecond
@@ -94,7 +105,9 @@ const (
 type watched struct{ slowest, above float64 } // ms; operations above 5 ms per million
 
 // watch runs work beside two reading and two writing connections that send a request per millisecond each.
-func watch(ctx context.Context, s *peer.Server, newKeys bool, keys uint64, work func() error) (watched, time.Duration, error) {
+func watch(
+	ctx context.Context, s *peer.Server, newKeys bool, keys uint64, work func() error,
+) (watched, time.Duration, error) {
 	stop := make(chan struct{})
 	failed := make(chan error, 1)
 	hiccup := make(chan time.Duration, 1)

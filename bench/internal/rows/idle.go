@@ -13,29 +13,33 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
 
-// idleRow is what a connection costs that has answered one PING and then rests. Kernel memory for its socket is not
-// in it; that is the same on both sides.
+// idleRow is what a connection costs that has answered one PING and then rests. Kernel memory for
+// its socket is not in it; that is the same on both sides.
 func idleRow() Row {
 	const name = "idle"
-	return Row{Name: name, Title: "10,000 idle connections", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		connections := int(env.scaled(10_000))
-		if err := raiseFileLimit(uint64(connections) + 1000); err != nil {
-			return nil, err
-		}
-		var each pair
-		sides := []*side{{kind: env.Ours, ours: true}, {kind: env.Theirs}}
-		err := env.alternate(sides, func(_ int, s *side) error {
-			bytes, err := idleCost(ctx, env, s.kind, connections)
-			each.add(s, bytes/1024)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		work := fmt.Sprintf("%s idle connections", stats.Format(float64(connections)))
-		return []stats.Result{env.result(name, work, "resident memory each", "KiB", each,
-			stats.Promise{Kind: stats.AtMost, Limit: 8})}, nil
-	}}
+	return Row{
+		Name:  name,
+		Title: "10,000 idle connections",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			connections := int(env.scaled(10_000))
+			if err := raiseFileLimit(uint64(connections) + 1000); err != nil {
+				return nil, err
+			}
+			var each pair
+			sides := []*side{{kind: env.Ours, ours: true}, {kind: env.Theirs}}
+			err := env.alternate(sides, func(_ int, s *side) error {
+				bytes, err := idleCost(ctx, env, s.kind, connections)
+				each.add(s, bytes/1024)
+				return err
+			})
+			if err != nil {
+				return nil, err
+			}
+			work := fmt.Sprintf("%s idle connections", stats.Format(float64(connections)))
+			return []stats.Result{env.result(name, work, "resident memory each", "KiB", each,
+				stats.Promise{Kind: stats.AtMost, Limit: 8})}, nil
+		},
+	}
 }
 
 func idleCost(ctx context.Context, env *Env, kind peer.Kind, connections int) (each float64, err error) {

@@ -20,45 +20,64 @@ const importKeys = 1_000_000
 // fillScript creates keys of all types. `make test-move` uses it, too.
 const fillScript = "internal/verify/differential/testdata/fill.lua"
 
-// importRow is the time to load a snapshot of Redis 8: by Redis itself, by vega-server --import, and by vega-client load into a running server. The
-// file is in the page cache. VegaDB has synced the data to its own files when the time ends.
+// importRow is the time to load a snapshot of Redis 8: by Redis itself, by vega-server --import,
+// and by vega-client load into a running server. The file is in the page cache. VegaDB has synced
+// the data to its own files when the time ends.
 func importRow() Row {
 	const name = "import"
-	return Row{Name: name, Title: "loading a snapshot of Redis with 1 M keys of all types", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		vega, ok := env.Ours.(peer.Vega)
-		if !ok {
-			return nil, errors.New("the row import needs VegaDB on our side")
-		}
-		kind, err := peer.Redis8.Find(ctx, env.Installed, env.Log)
-		if err != nil {
-			return nil, err
-		}
-		old, err := kind.Start(ctx, env.Dir, peer.InMemory)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = old.Stop(false) }() // killed already in most cases
-		m := &move{env: env, vega: vega, old: old, keys: env.scaled(importKeys), file: filepath.Join(old.Dir, "dump.rdb"), client: filepath.Join(old.Dir, "vega-client")}
-		if err := m.prepare(ctx); err != nil {
-			return nil, err
-		}
-		theirs, imported, loaded := &side{kind: kind}, &side{kind: vega, ours: true}, &side{kind: vega, ours: true}
-		ways := map[*side]func(context.Context) (time.Duration, error){theirs: m.restart, imported: m.importFile, loaded: m.load}
-		seconds := newRounds(nil)
-		err = env.alternate([]*side{imported, theirs, loaded}, func(_ int, s *side) error {
-			took, err := ways[s](ctx)
-			seconds.add(s, took.Seconds())
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		result := func(ours *side, how string) stats.Result {
-			work := fmt.Sprintf("%s of a snapshot with %s keys of all types", how, stats.Format(float64(m.keys)))
-			return rounds{sides: []*side{ours, theirs}, seen: seconds.seen}.result(name, work, "time until all keys are there", "s", 1)
-		}
-		return []stats.Result{result(imported, "`vega-server --import`"), result(loaded, "`vega-client load`")}, nil
-	}}
+	return Row{
+		Name:  name,
+		Title: "loading a snapshot of Redis with 1 M keys of all types",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			vega, ok := env.Ours.(peer.Vega)
+			if !ok {
+				return nil, errors.New("the row import needs VegaDB on our side")
+			}
+			kind, err := peer.Redis8.Find(ctx, env.Installed, env.Log)
+			if err != nil {
+				return nil, err
+			}
+			old, err := kind.Start(ctx, env.Dir, peer.InMemory)
+			if err != nil {
+				return nil, err
+			}
+			defer func() { _ = old.Stop(false) }() // killed already in most cases
+			m := &move{
+				env:    env,
+				vega:   vega,
+				old:    old,
+				keys:   env.scaled(importKeys),
+				file:   filepath.Join(old.Dir, "dump.rdb"),
+				client: filepath.Join(old.Dir, "vega-client"),
+			}
+			if err := m.prepare(ctx); err != nil {
+				return nil, err
+			}
+			theirs := &side{kind: kind}
+			imported := &side{kind: vega, ours: true}
+			loaded := &side{kind: vega, ours: true}
+			ways := map[*side]func(context.Context) (time.Duration, error){
+				theirs:   m.restart,
+				imported: m.importFile,
+				loaded:   m.load,
+			}
+			seconds := newRounds(nil)
+			err = env.alternate([]*side{imported, theirs, loaded}, func(_ int, s *side) error {
+				took, err := ways[s](ctx)
+				seconds.add(s, took.Seconds())
+				return err
+			})
+			if err != nil {
+				return nil, err
+			}
+			result := func(ours *side, how string) stats.Result {
+				work := fmt.Sprintf("%s of a snapshot with %s keys of all types", how, stats.Format(float64(m.keys)))
+				return rounds{sides: []*side{ours, theirs}, seen: seconds.seen}.result(name,
+					work, "time until all keys are there", "s", 1)
+			}
+			return []stats.Result{result(imported, "`vega-server --import`"), result(loaded, "`vega-client load`")}, nil
+		},
+	}
 }
 
 // move has the three ways to load the file.

@@ -14,25 +14,30 @@ import (
 // joinEntries are in the cluster when a node joins, in three replicas.
 const joinEntries = 1_000_000
 
-// joinLookEvery is how often the row asks whether all replicas are where they are to be. The last look may come so much
-// too late, which is little beside the window.
+// joinLookEvery is how often the row asks whether all replicas are where they are to be. The last
+// look may come so much too late, which is little beside the window.
 const joinLookEvery = 200 * time.Millisecond
 
-// joinRow lets a fourth node join under a steady load and looks at the requests from its start until every replica is
-// where it is to be. Each round has a cluster of its own. The window before is about as long, and the load the same; but
-// the fourth process has no machine of its own: from its start on, four nodes and the load share what three shared before.
+// joinRow lets a fourth node join under a steady load and looks at the requests from its start
+// until every replica is where it is to be. Each round has a cluster of its own. The window before
+// is about as long, and the load the same; but the fourth process has no machine of its own: from
+// its start on, four nodes and the load share what three shared before.
 func joinRow() Row {
 	const name = "join"
-	return Row{Name: name, Title: "a node joins under load", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		entries := env.scaled(joinEntries)
-		var m joinRounds
-		for round := range env.Rounds {
-			if err := m.round(ctx, env, entries); err != nil {
-				return nil, fmt.Errorf("round %d: %w", round+1, err)
+	return Row{
+		Name:  name,
+		Title: "a node joins under load",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			entries := env.scaled(joinEntries)
+			var m joinRounds
+			for round := range env.Rounds {
+				if err := m.round(ctx, env, entries); err != nil {
+					return nil, fmt.Errorf("round %d: %w", round+1, err)
+				}
 			}
-		}
-		return m.results(name, entries), nil
-	}}
+			return m.results(name, entries), nil
+		},
+	}
 }
 
 type joinRounds struct {
@@ -65,14 +70,23 @@ func (m *joinRounds) round(ctx context.Context, env *Env, entries uint64) (err e
 		return fmt.Errorf("fill: %w", err)
 	}
 	// 16 readers and 16 writers, 3,200 calls per second.
-	steady := load.PacedCallers{Library: vega, Readers: 16, Writers: 16, Every: 10 * time.Millisecond, Keys: entries, Value: clusterValue()}
+	steady := load.PacedCallers{
+		Library: vega,
+		Readers: 16,
+		Writers: 16,
+		Every:   10 * time.Millisecond,
+		Keys:    entries,
+		Value:   clusterValue(),
+	}
 
 	// What filling has left behind is not to be measured.
 	if err := pause(ctx, time.Second); err != nil {
 		return err
 	}
 	var before, with joinWindow
-	err = before.measure(ctx, steady, cluster, func() error { return pause(ctx, max(4*env.measureFor(), 4*time.Second)) })
+	err = before.measure(ctx, steady, cluster, func() error {
+		return pause(ctx, max(4*env.measureFor(), 4*time.Second))
+	})
 	if err != nil {
 		return err
 	}
@@ -103,7 +117,9 @@ func (w *joinWindow) measure(ctx context.Context, steady load.PacedCallers, c *p
 		return err
 	}
 	begin := time.Now()
-	stop, failed, hiccups := make(chan struct{}), make(chan error, 1), make(chan time.Duration, 1)
+	stop := make(chan struct{})
+	failed := make(chan error, 1)
+	hiccups := make(chan time.Duration, 1)
 	go func() {
 		defer close(stop)
 		failed <- f()
@@ -149,7 +165,8 @@ func (m *joinRounds) results(row string, entries uint64) []stats.Result {
 	line := func(metric, unit string, ours stats.Series, p stats.Promise) stats.Result {
 		return stats.Result{Row: row, Work: work, Metric: metric, Unit: unit, Ours: ours, Promise: p}
 	}
-	failed := line("requests that failed, most of any round", "requests", stats.Series{maximum(m.failed)}, stats.Promise{Kind: stats.AtMost, Limit: 0})
+	failed := line("requests that failed, most of any round", "requests",
+		stats.Series{maximum(m.failed)}, stats.Promise{Kind: stats.AtMost, Limit: 0})
 	failed.Note = m.note
 	return []stats.Result{
 		failed,

@@ -6,8 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/load"
 )
 
-// shuffledKeys are the first n keys in an order that is the same in every run. They lie in memory in that order, so that the generator does not wait
-// for its own keys.
+// shuffledKeys are the first n keys in an order that is the same in every run. They lie in memory
+// in that order, so that the generator does not wait for its own keys.
 func shuffledKeys(n int) []string {
 	keys := make([]string, n)
 	for i, number := range rand.New(rand.NewPCG(4, 0)).Perm(n) {

@@ -19,18 +19,28 @@ const nativeKeys = 100_000
 
 func nativeRow() Row {
 	const name = "native"
-	return Row{Name: name, Title: "1,000 goroutines on the native client, one key per call", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		return env.libraries(ctx, name, 1000, 1, "1,000 goroutines, one key per call: our client against rueidis on Redis",
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 2})
-	}}
+	return Row{
+		Name:  name,
+		Title: "1,000 goroutines on the native client, one key per call",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			return env.libraries(ctx, name, 1000, 1,
+				"1,000 goroutines, one key per call: our client against rueidis on Redis",
+				stats.Promise{Kind: stats.RatioAtLeast, Limit: 2})
+		},
+	}
 }
 
 func batchRow() Row {
 	const name = "native-batch"
-	return Row{Name: name, Title: "batches of 100 on the native client", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		return env.libraries(ctx, name, 16, 100, "16 goroutines, batches of 100: our client against rueidis DoMulti on Redis",
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 4})
-	}}
+	return Row{
+		Name:  name,
+		Title: "batches of 100 on the native client",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			return env.libraries(ctx, name, 16, 100,
+				"16 goroutines, batches of 100: our client against rueidis DoMulti on Redis",
+				stats.Promise{Kind: stats.RatioAtLeast, Limit: 4})
+		},
+	}
 }
 
 // nativeCall is one measured way to call a client library.
@@ -41,7 +51,9 @@ type nativeCall struct {
 }
 
 // libraries runs the same callers on each side's client library. Servers keep nothing on disk.
-func (e *Env) libraries(ctx context.Context, row string, callers, batch int, what string, promise stats.Promise) (results []stats.Result, err error) {
+func (e *Env) libraries(
+	ctx context.Context, row string, callers, batch int, what string, promise stats.Promise,
+) (results []stats.Result, err error) {
 	sides, closeAll, err := e.both(ctx, peer.InMemory)
 	if err != nil {
 		return nil, err
@@ -59,7 +71,8 @@ func (e *Env) libraries(ctx context.Context, row string, callers, batch int, wha
 		if err := load.Fill(ctx, s.server.Addr, load.RESP, 0, nativeKeys, values); err != nil {
 			return nil, fmt.Errorf("fill %s: %w", s.kind.Name(), err)
 		}
-		if libraries[s], err = openLibrary(ctx, s); err != nil {
+		libraries[s], err = openLibrary(ctx, s)
+		if err != nil {
 			return nil, err
 		}
 	}

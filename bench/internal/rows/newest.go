@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
 
-// newest is our server beside the newest Redis and the newest Valkey, which are installed when a row needs them first.
+// newest is our server beside the newest Redis and the newest Valkey, which are installed when a
+// row needs them first.
 func (e *Env) newest(ctx context.Context) ([]*side, error) {
 	sides := []*side{{kind: e.Ours, ours: true}}
 	for _, release := range []peer.Release{peer.Redis8, peer.Valkey9} {
@@ -30,8 +31,8 @@ func newRounds(sides []*side) rounds { return rounds{sides: sides, seen: map[*si
 
 func (r rounds) add(s *side, v float64) { r.seen[s] = append(r.seen[s], v) }
 
-// result compares ours with the peer that has the lowest median, and notes what the others have. atMost is the promise
-// about their ratio; 0: none.
+// result compares ours with the peer that has the lowest median, and notes what the others have.
+// atMost is the promise about their ratio; 0: none.
 func (r rounds) result(row, work, metric, unit string, atMost float64) stats.Result {
 	best := r.sides[1]
 	for _, s := range r.sides[2:] {
@@ -39,7 +40,15 @@ func (r rounds) result(row, work, metric, unit string, atMost float64) stats.Res
 			best = s
 		}
 	}
-	result := stats.Result{Row: row, Work: work, Metric: metric, Unit: unit, Ours: r.seen[r.sides[0]], Peer: best.name(), Theirs: r.seen[best]}
+	result := stats.Result{
+		Row:    row,
+		Work:   work,
+		Metric: metric,
+		Unit:   unit,
+		Ours:   r.seen[r.sides[0]],
+		Peer:   best.name(),
+		Theirs: r.seen[best],
+	}
 	if atMost > 0 {
 		result.Promise = stats.Promise{Kind: stats.RatioAtMost, Limit: atMost}
 	}

@@ -31,33 +31,42 @@ var events = []event{
 	{"expires", true, []any{"PEXPIRE", "big", 1}},
 }
 
-// pauseRow is the slowest GET or SET of other clients during each event, beside that of the same server without an event. Filling takes most of the
-// time, and the promise is no ratio. So the peers run one round only, and not the last event, which needs a second hash.
+// pauseRow is the slowest GET or SET of other clients during each event, beside that of the same
+// server without an event. Filling takes most of the time, and the promise is no ratio. So the
+// peers run one round only, and not the last event, which needs a second hash.
 func pauseRow() Row {
 	const name = "pause"
-	return Row{Name: name, Title: "pauses of other clients beside a hash of 10 M fields", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		sides, err := env.newest(ctx)
-		if err != nil {
-			return nil, err
-		}
-		fields := env.scaled(10 * million)
-		results := make([]stats.Result, len(events))
-		for i, e := range events {
-			results[i] = stats.Result{
-				Row: name, Work: fmt.Sprintf("a hash of %s fields %s", stats.Format(float64(fields)), e.name), Metric: "slowest request of others", Unit: "ms",
-				Promise: stats.Promise{Kind: stats.AtMost, Limit: 2}, Others: []stats.Other{{Peer: "VegaDB without the event"}},
+	return Row{
+		Name:  name,
+		Title: "pauses of other clients beside a hash of 10 M fields",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			sides, err := env.newest(ctx)
+			if err != nil {
+				return nil, err
 			}
-		}
-		return results, env.alternate(sides, func(round int, s *side) error {
-			switch {
-			case s.ours:
-				return env.ourPauses(ctx, s, fields, results)
-			case round == 0:
-				return env.peerPauses(ctx, s, fields, results)
+			fields := env.scaled(10 * million)
+			results := make([]stats.Result, len(events))
+			for i, e := range events {
+				results[i] = stats.Result{
+					Row:     name,
+					Work:    fmt.Sprintf("a hash of %s fields %s", stats.Format(float64(fields)), e.name),
+					Metric:  "slowest request of others",
+					Unit:    "ms",
+					Promise: stats.Promise{Kind: stats.AtMost, Limit: 2},
+					Others:  []stats.Other{{Peer: "VegaDB without the event"}},
+				}
 			}
-			return nil
-		})
-	}}
+			return results, env.alternate(sides, func(round int, s *side) error {
+				switch {
+				case s.ours:
+					return env.ourPauses(ctx, s, fields, results)
+				case round == 0:
+					return env.peerPauses(ctx, s, fields, results)
+				}
+				return nil
+			})
+		},
+	}
 }
 
 // ourPauses adds a round to the result of each event, and to its baseline.
@@ -89,7 +98,8 @@ const otherKeys = 2000
 
 // pauses returns the longest pause of each event on a new server, in ms.
 func (e *Env) pauses(ctx context.Context, s *side, fields uint64, events []event) (longest []float64, err error) {
-	if s.server, err = s.kind.Start(ctx, e.Dir, peer.EverySec); err != nil {
+	s.server, err = s.kind.Start(ctx, e.Dir, peer.EverySec)
+	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.server.Kill(), s.server.Remove()) }()
@@ -111,7 +121,8 @@ func (e *Env) pauses(ctx context.Context, s *side, fields uint64, events []event
 	return longest, nil
 }
 
-// fillHash creates the hash, with fields of up to 9 bytes and values of 1 byte. Then it waits until the log is synced and no snapshot runs.
+// fillHash creates the hash, with fields of up to 9 bytes and values of 1 byte. Then it waits until
+// the log is synced and no snapshot runs.
 func fillHash(ctx context.Context, s *side, fields uint64) error {
 	const atOnce = 50
 	request := "HSET big"
@@ -127,14 +138,15 @@ func fillHash(ctx context.Context, s *side, fields uint64) error {
 		if err := pause(ctx, 1200*time.Millisecond); err != nil {
 			return err
 		}
-		if info, err := c.Info(ctx, "persistence").Result(); err != nil || strings.Contains(info, "rdb_bgsave_in_progress:0") {
+		info, err := c.Info(ctx, "persistence").Result()
+		if err != nil || strings.Contains(info, "rdb_bgsave_in_progress:0") {
 			return err
 		}
 	}
 }
 
-// watch causes the event while one client reads and one writes each millisecond. It returns their slowest request in ms, until the end of the
-// snapshot or some time after the command.
+// watch causes the event while one client reads and one writes each millisecond. It returns their
+// slowest request in ms, until the end of the snapshot or some time after the command.
 func (e event) watch(ctx context.Context, s *peer.Server, after time.Duration) (float64, error) {
 	stop := make(chan struct{})
 	var failed error
@@ -148,7 +160,15 @@ func (e event) watch(ctx context.Context, s *peer.Server, after time.Duration) (
 			failed = errors.Join(do(ctx, s, e.command...), pause(ctx, after))
 		}
 	}()
-	others := load.Paced{Addr: s.Addr, Readers: 1, Writers: 1, Burst: 1, Rest: time.Millisecond, Keys: otherKeys, Values: load.NewValues(valueBytes, 2)}
+	others := load.Paced{
+		Addr:    s.Addr,
+		Readers: 1,
+		Writers: 1,
+		Burst:   1,
+		Rest:    time.Millisecond,
+		Keys:    otherKeys,
+		Values:  load.NewValues(valueBytes, 2),
+	}
 	seen, err := others.Run(ctx, stop)
 	<-stop
 	return float64(max(seen.Get.Max(), seen.Set.Max())) / 1e6, errors.Join(err, failed)

@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/peer"
 )
 
-// profile takes CPU profiles of our servers, when asked to, until the function it returns is called: row-round-node.pprof.
+// profile takes CPU profiles of our servers, when asked to, until the function it returns is
+// called: row-round-node.pprof.
 func (e *Env) profile(ctx context.Context, s *side, row string, round int) (stop func() error) {
 	if e.Profiles == "" || !s.ours {
 		return func() error { return nil }
@@ -33,7 +34,8 @@ func (e *Env) profile(ctx context.Context, s *side, row string, round int) (stop
 	}
 }
 
-// Profiled is a single vega-server of which a CPU profile is taken each second, as long as it runs: node-PORT-SECOND.pprof in Dir.
+// Profiled is a single vega-server of which a CPU profile is taken each second, as long as it runs:
+// node-PORT-SECOND.pprof in Dir.
 type Profiled struct {
 	peer.Vega
 	Dir string
@@ -48,7 +50,8 @@ func (p Profiled) Start(ctx context.Context, dir string, d peer.Durability) (*pe
 	}
 	_, port, _ := net.SplitHostPort(s.Addr)
 	go func() {
-		for second := 0; saveProfile(ctx, s, 1, filepath.Join(p.Dir, fmt.Sprintf("node-%s-%d.pprof", port, second))) == nil; second++ {
+		for second := 0; saveProfile(ctx, s, 1,
+			filepath.Join(p.Dir, fmt.Sprintf("node-%s-%d.pprof", port, second))) == nil; second++ {
 		}
 	}()
 	return s, nil

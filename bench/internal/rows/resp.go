@@ -25,7 +25,8 @@ var respPromises = map[int][2]stats.Promise{
 	100: {{}, {Kind: stats.RatioAtMost, Limit: 0.35}},
 }
 
-// respRow is GET and SET by valkey-benchmark on servers that keep nothing on disk: protocol, dispatch and table.
+// respRow is GET and SET by valkey-benchmark on servers that keep nothing on disk: protocol,
+// dispatch and table.
 func respRow(name string, pipeline int) Row {
 	return Row{
 		Name:  name,
@@ -39,22 +40,38 @@ func respRow(name string, pipeline int) Row {
 
 func fsyncAlwaysRow() Row {
 	const name = "fsync-always"
-	return Row{Name: name, Title: "SET with fsync always, 50 connections", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		return env.redisBenchmark(ctx, name, peer.Always, 1, []string{"SET"},
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 1.15}, stats.Promise{Kind: stats.RatioAtMost, Limit: 0.95})
-	}}
+	return Row{
+		Name:  name,
+		Title: "SET with fsync always, 50 connections",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			return env.redisBenchmark(ctx, name, peer.Always, 1, []string{"SET"},
+				stats.Promise{Kind: stats.RatioAtLeast, Limit: 1.15},
+				stats.Promise{Kind: stats.RatioAtMost, Limit: 0.95})
+		},
+	}
 }
 
 func everysecRow() Row {
 	const name = "everysec-p16"
-	return Row{Name: name, Title: "SET with fsync everysec, pipeline 16", Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
-		return env.redisBenchmark(ctx, name, peer.EverySec, 16, []string{"SET"},
-			stats.Promise{Kind: stats.RatioAtLeast, Limit: 1.5}, stats.Promise{})
-	}}
+	return Row{
+		Name:  name,
+		Title: "SET with fsync everysec, pipeline 16",
+		Run: func(ctx context.Context, env *Env) ([]stats.Result, error) {
+			return env.redisBenchmark(ctx, name, peer.EverySec, 16, []string{"SET"},
+				stats.Promise{Kind: stats.RatioAtLeast, Limit: 1.5}, stats.Promise{})
+		},
+	}
 }
 
 // redisBenchmark runs tests of valkey-benchmark on both sides.
-func (e *Env) redisBenchmark(ctx context.Context, row string, d peer.Durability, pipeline int, tests []string, throughputPromise, cpuPromise stats.Promise) (results []stats.Result, err error) {
+func (e *Env) redisBenchmark(
+	ctx context.Context,
+	row string,
+	d peer.Durability,
+	pipeline int,
+	tests []string,
+	throughputPromise, cpuPromise stats.Promise,
+) (results []stats.Result, err error) {
 	generator, err := peer.Generator(ctx, e.Installed, e.Log)
 	if err != nil {
 		return nil, err
@@ -85,13 +102,15 @@ func (e *Env) redisBenchmark(ctx context.Context, row string, d peer.Durability,
 			run.Addr, run.Requests = s.server.Addr, requests[s]
 			return cost(s, &throughput, &cpu, func() (int64, time.Duration, error) {
 				r, err := run.Run(ctx)
-				return int64(run.Requests), time.Duration(float64(run.Requests) / r.PerSecond * float64(time.Second)), err
+				return int64(run.Requests),
+					time.Duration(float64(run.Requests) / r.PerSecond * float64(time.Second)), err
 			})
 		})
 		if err != nil {
 			return nil, err
 		}
-		work := fmt.Sprintf("RESP %s, %d connections, %s, %s", test, respConnections, pipelineText(pipeline), durabilityText(d))
+		work := fmt.Sprintf("RESP %s, %d connections, %s, %s",
+			test, respConnections, pipelineText(pipeline), durabilityText(d))
 		results = append(results,
 			e.result(row, work, "throughput", "op/s", throughput, throughputPromise),
 			e.result(row, work, "server CPU per op", "µs", cpu, cpuPromise))
@@ -99,7 +118,8 @@ func (e *Env) redisBenchmark(ctx context.Context, row string, d peer.Durability,
 	return results, nil
 }
 
-// calibrate finds how many requests keep each side busy for one measurement, with a short run that also warms up.
+// calibrate finds how many requests keep each side busy for one measurement, with a short run that
+// also warms up.
 func (e *Env) calibrate(ctx context.Context, sides []*side, bench load.RedisBenchmark) (map[*side]int, error) {
 	requests := map[*side]int{}
 	for _, s := range sides {

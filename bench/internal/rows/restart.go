@@ -10,55 +10,60 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
 
-// restartRow is the time from starting the process to an answer from the whole data: ours from its snapshot and
-// log, Redis from its RDB file. Both are killed before each start. Their snapshots are in the page cache; a log that was written
-// with direct I/O is not.
+// restartRow is the time from starting the process to an answer from the whole data: ours from its
+// snapshot and log, Redis from its RDB file. Both are killed before each start. Their snapshots are
+// in the page cache; a log that was written with direct I/O is not.
 func restartRow() Row {
 	const name = "restart"
-	return Row{Name: name, Title: "restart with 5 M entries", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		entries := env.scaled(manyEntries)
-		sides := []*side{{kind: env.Ours, ours: true}, {kind: env.Theirs}}
-		closeAll := func() {
-			for _, s := range sides {
-				if s.server != nil {
-					_ = s.server.Stop(false) // killed already in most cases
+	return Row{
+		Name:  name,
+		Title: "restart with 5 M entries",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			entries := env.scaled(manyEntries)
+			sides := []*side{{kind: env.Ours, ours: true}, {kind: env.Theirs}}
+			closeAll := func() {
+				for _, s := range sides {
+					if s.server != nil {
+						_ = s.server.Stop(false) // killed already in most cases
+					}
 				}
 			}
-		}
-		defer closeAll()
-		for _, s := range sides {
-			// Redis without its append-only file would lose writes; with it, it would load that instead of the
-			// RDB. The promise is about the RDB, so it runs without.
-			d := peer.InMemory
-			if s.kind.Name() == "VegaDB" {
-				d = peer.EverySec
+			defer closeAll()
+			for _, s := range sides {
+				// Redis without its append-only file would lose writes; with it, it would load that
+				// instead of the RDB. The promise is about the RDB, so it runs without.
+				d := peer.InMemory
+				if s.kind.Name() == "VegaDB" {
+					d = peer.EverySec
+				}
+				s.server, err = s.kind.Start(ctx, env.Dir, d)
+				if err != nil {
+					return nil, err
+				}
+				if err := fillAndSave(ctx, s.server, entries); err != nil {
+					return nil, fmt.Errorf("%s: %w", s.kind.Name(), err)
+				}
 			}
-			if s.server, err = s.kind.Start(ctx, env.Dir, d); err != nil {
+			var seconds pair
+			err = env.alternate(sides, func(_ int, s *side) error {
+				if err := s.server.Kill(); err != nil {
+					return err
+				}
+				took, err := s.server.Restart(ctx)
+				if err != nil {
+					return err
+				}
+				seconds.add(s, took.Seconds())
+				return expectEntries(ctx, s.server, entries)
+			})
+			if err != nil {
 				return nil, err
 			}
-			if err := fillAndSave(ctx, s.server, entries); err != nil {
-				return nil, fmt.Errorf("%s: %w", s.kind.Name(), err)
-			}
-		}
-		var seconds pair
-		err = env.alternate(sides, func(_ int, s *side) error {
-			if err := s.server.Kill(); err != nil {
-				return err
-			}
-			took, err := s.server.Restart(ctx)
-			if err != nil {
-				return err
-			}
-			seconds.add(s, took.Seconds())
-			return expectEntries(ctx, s.server, entries)
-		})
-		if err != nil {
-			return nil, err
-		}
-		work := fmt.Sprintf("restart after kill -9 with %s entries", stats.Format(float64(entries)))
-		return []stats.Result{env.result(name, work, "time until it answers", "s", seconds,
-			stats.Promise{Kind: stats.RatioAtMost, Limit: 0.5})}, nil
-	}}
+			work := fmt.Sprintf("restart after kill -9 with %s entries", stats.Format(float64(entries)))
+			return []stats.Result{env.result(name, work, "time until it answers", "s", seconds,
+				stats.Promise{Kind: stats.RatioAtMost, Limit: 0.5})}, nil
+		},
+	}
 }
 
 func fillAndSave(ctx context.Context, s *peer.Server, entries uint64) error {

@@ -12,32 +12,36 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
 
-// snapshotRow takes snapshots with BGSAVE while a steady load goes on, and looks at memory, at the latency of GET and
-// at the time. Redis does the same, and SAVE at rest for the promise about time.
+// snapshotRow takes snapshots with BGSAVE while a steady load goes on, and looks at memory, at the
+// latency of GET and at the time. Redis does the same, and SAVE at rest for the promise about time.
 //
-// Memory is only compared for our side: Redis's copy lives in a forked child, whose share of memory /proc does not
-// tell apart in one number.
+// Memory is only compared for our side: Redis's copy lives in a forked child, whose share of memory
+// /proc does not tell apart in one number.
 func snapshotRow() Row {
 	const name = "snapshot"
-	return Row{Name: name, Title: "snapshot of 5 M entries under load", Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-		entries := env.scaled(manyEntries)
-		sides, closeAll, err := env.both(ctx, peer.EverySec)
-		if err != nil {
-			return nil, err
-		}
-		defer closeAll(&err)
-		for _, s := range sides {
-			if err := fillAndSave(ctx, s.server, entries); err != nil {
-				return nil, fmt.Errorf("%s: %w", s.kind.Name(), err)
+	return Row{
+		Name:  name,
+		Title: "snapshot of 5 M entries under load",
+		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
+			entries := env.scaled(manyEntries)
+			sides, closeAll, err := env.both(ctx, peer.EverySec)
+			if err != nil {
+				return nil, err
 			}
-		}
-		var m snapshotRounds
-		err = env.alternate(sides, func(_ int, s *side) error { return m.round(ctx, env, s, entries) })
-		if err != nil {
-			return nil, err
-		}
-		return m.results(env, name, entries), nil
-	}}
+			defer closeAll(&err)
+			for _, s := range sides {
+				if err := fillAndSave(ctx, s.server, entries); err != nil {
+					return nil, fmt.Errorf("%s: %w", s.kind.Name(), err)
+				}
+			}
+			var m snapshotRounds
+			err = env.alternate(sides, func(_ int, s *side) error { return m.round(ctx, env, s, entries) })
+			if err != nil {
+				return nil, err
+			}
+			return m.results(env, name, entries), nil
+		},
+	}
 }
 
 // snapshotRounds is what the rounds of both sides saw.
@@ -91,12 +95,15 @@ func (m *snapshotRounds) round(ctx context.Context, env *Env, s *side, entries u
 func (m *snapshotRounds) results(env *Env, row string, entries uint64) []stats.Result {
 	work := fmt.Sprintf("snapshot of %s entries under load", stats.Format(float64(entries)))
 	return []stats.Result{
-		env.result(row, work, "resident memory added at its peak", "%", m.growth, stats.Promise{Kind: stats.AtMost, Limit: 10}),
-		env.result(row, work, "p99.9 of GET with ÷ without", "×", m.tailRatio, stats.Promise{Kind: stats.AtMost, Limit: 1.5}),
+		env.result(row, work, "resident memory added at its peak", "%",
+			m.growth, stats.Promise{Kind: stats.AtMost, Limit: 10}),
+		env.result(row, work, "p99.9 of GET with ÷ without", "×",
+			m.tailRatio, stats.Promise{Kind: stats.AtMost, Limit: 1.5}),
 		env.result(row, work, "p99.9 of GET without", "ms", m.quiet, stats.Promise{}),
 		env.result(row, work, "p99.9 of GET with", "ms", m.tail, stats.Promise{}),
 		env.result(row, work, "slowest SET with", "ms", m.slowestWrite, stats.Promise{}),
-		env.result(row, work, "time, ours under load, Redis SAVE at rest", "s", m.oursVersus, stats.Promise{Kind: stats.RatioAtMost, Limit: 1}),
+		env.result(row, work, "time, ours under load, Redis SAVE at rest", "s",
+			m.oursVersus, stats.Promise{Kind: stats.RatioAtMost, Limit: 1}),
 		env.result(row, work, "time, both BGSAVE under load", "s", m.seconds, stats.Promise{}),
 		env.result(row, work, "time, both SAVE at rest", "s", m.saveAtRest, stats.Promise{}),
 	}
@@ -112,7 +119,9 @@ func steadyLoad(addr string, entries uint64) load.Paced {
 
 // snapshotUnderLoad runs BGSAVE in the middle of a steady load and returns the load's latencies, the snapshot's
 // time and the largest resident size seen.
-func snapshotUnderLoad(ctx context.Context, s *peer.Server, entries uint64) (seen load.Latencies, took time.Duration, peak int64, err error) {
+func snapshotUnderLoad(
+	ctx context.Context, s *peer.Server, entries uint64,
+) (seen load.Latencies, took time.Duration, peak int64, err error) {
 	stop := make(chan struct{})
 	type outcome struct {
 		took time.Duration
@@ -144,8 +153,8 @@ func backgroundSave(ctx context.Context, s *peer.Server) (took time.Duration, pe
 	if err := c.BgSave(ctx).Err(); err != nil {
 		return 0, 0, err
 	}
-	// The snapshot may be waiting for its turn when BGSAVE is answered: it has ended when it was seen at work and is no
-	// longer.
+	// The snapshot may be waiting for its turn when BGSAVE is answered: it has ended when it was
+	// seen at work and is no longer.
 	for seen := false; ; {
 		rss, err := s.Proc.RSS()
 		if err != nil {

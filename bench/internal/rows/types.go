@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
 
-// The rows about data types: each fills one collection, or many, with new elements, weighs them, and then works with
-// them. They compare with the better of the newest Redis and the newest Valkey.
+// The rows about data types: each fills one collection, or many, with new elements, weighs them,
+// and then works with them. They compare with the better of the newest Redis and the newest Valkey.
 
 // step is a command that a row about a data type repeats.
 type step struct {
@@ -36,27 +36,31 @@ const value32 = "v-23456789abcdefghijklmnopqrstuv"
 const million = 1_000_000
 
 var typeWork = []collections{
-	{row: "hash", work: "a hash of 1,000,000 fields of 16 B with values of 32 B", requests: million, each: 1, memory: 0.8, steps: []step{
-		{"HSET, new fields", "HSET big fld:{id} " + value32, 1},
-		{"HSET, old fields", "HSET big fld:{id} " + value32, 1},
-		{"HGET", "HGET big fld:{id}", 1},
-	}},
-	{row: "hashes", work: "100,000 hashes of 10 fields of 6 B with values of 8 B", requests: million / 10, each: 10, memory: 0.8, steps: []step{
-		{"HSET, all fields", "HSET hash:{id} field0 value--0 field1 value--1 field2 value--2 field3 value--3 field4 value--4" +
-			" field5 value--5 field6 value--6 field7 value--7 field8 value--8 field9 value--9", 1},
-		{"HSET, one field", "HSET hash:{id} field5 value--x", 1},
-		{"HGET", "HGET hash:{id} field5", 1},
-	}},
+	{row: "hash", work: "a hash of 1,000,000 fields of 16 B with values of 32 B",
+		requests: million, each: 1, memory: 0.8, steps: []step{
+			{"HSET, new fields", "HSET big fld:{id} " + value32, 1},
+			{"HSET, old fields", "HSET big fld:{id} " + value32, 1},
+			{"HGET", "HGET big fld:{id}", 1},
+		}},
+	{row: "hashes", work: "100,000 hashes of 10 fields of 6 B with values of 8 B",
+		requests: million / 10, each: 10, memory: 0.8, steps: []step{
+			{"HSET, all fields",
+				"HSET hash:{id} field0 value--0 field1 value--1 field2 value--2 field3 value--3 field4 value--4" +
+					" field5 value--5 field6 value--6 field7 value--7 field8 value--8 field9 value--9", 1},
+			{"HSET, one field", "HSET hash:{id} field5 value--x", 1},
+			{"HGET", "HGET hash:{id} field5", 1},
+		}},
 	{row: "set", work: "a set of 1,000,000 members of 16 B", requests: million, each: 1, memory: 0.8, steps: []step{
 		{"SADD, new members", "SADD big mbr:{id}", 1},
 		{"SISMEMBER", "SISMEMBER big mbr:{id}", 1},
 	}},
-	{row: "sorted-set", work: "a sorted set of 1,000,000 members of 20 B", requests: million, each: 1, memory: 0.8, steps: []step{
-		{"ZADD, new members", "ZADD big {m} members:{id}", 0.6},
-		{"ZADD, new scores", "ZADD big {m} members:{id}", 0.6},
-		{"ZRANK", "ZRANK big members:{id}", 0.6},
-		{"ZRANGE, 10 members by rank", "ZRANGE big {n} {n+9}", 0.6},
-	}},
+	{row: "sorted-set", work: "a sorted set of 1,000,000 members of 20 B",
+		requests: million, each: 1, memory: 0.8, steps: []step{
+			{"ZADD, new members", "ZADD big {m} members:{id}", 0.6},
+			{"ZADD, new scores", "ZADD big {m} members:{id}", 0.6},
+			{"ZRANK", "ZRANK big members:{id}", 0.6},
+			{"ZRANGE, 10 members by rank", "ZRANGE big {n} {n+9}", 0.6},
+		}},
 	{row: "list", work: "a list of 1,000,000 elements of 16 B", requests: million, each: 1, memory: 1, steps: []step{
 		{"RPUSH", "RPUSH big elt:{id}", 1.2},
 		{"LINDEX", "LINDEX big {n}", 0.5},
@@ -64,10 +68,11 @@ var typeWork = []collections{
 		{"LPOP", "LPOP big", 1.2},
 		{"RPOP", "RPOP big", 1.2},
 	}},
-	{row: "stream", work: "a stream of 1,000,000 entries with 2 fields", requests: million, each: 1, memory: 1, steps: []step{
-		{"XADD", "XADD big * sensor sn:{id} temperature {m}", 0},
-		{"XRANGE, the first 10", "XRANGE big - + COUNT 10", 0},
-	}},
+	{row: "stream", work: "a stream of 1,000,000 entries with 2 fields",
+		requests: million, each: 1, memory: 1, steps: []step{
+			{"XADD", "XADD big * sensor sn:{id} temperature {m}", 0},
+			{"XRANGE, the first 10", "XRANGE big - + COUNT 10", 0},
+		}},
 }
 
 func typeRows() []Row {
@@ -89,7 +94,8 @@ func (c collections) run(ctx context.Context, env *Env) ([]stats.Result, error) 
 		cpu[i] = newRounds(sides)
 	}
 	err = env.alternate(sides, func(_ int, s *side) (err error) {
-		if s.server, err = s.kind.Start(ctx, env.Dir, peer.InMemory); err != nil {
+		s.server, err = s.kind.Start(ctx, env.Dir, peer.InMemory)
+		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, s.server.Stop(false)) }()
@@ -134,8 +140,8 @@ func (c collections) run(ctx context.Context, env *Env) ([]stats.Result, error) 
 // stepTime ends a step that creates no collection. Processor times have steps of 10 ms, which is 2% of it.
 const stepTime = 500 * time.Millisecond
 
-// warmRSS returns the memory of an empty server that has executed the first step a thousand times. It includes what is the same for any number of
-// elements: the pages of the program, and buffers.
+// warmRSS returns the memory of an empty server that has executed the first step a thousand times.
+// It includes what is the same for any number of elements: the pages of the program, and buffers.
 func (c collections) warmRSS(ctx context.Context, s *side) (int64, error) {
 	if _, err := repeat(ctx, s, c.steps[0].request, load.Repeat{Numbers: 1000, Times: 1}); err != nil {
 		return 0, err
@@ -156,10 +162,14 @@ func do(ctx context.Context, s *peer.Server, args ...any) error {
 	return c.Do(ctx, args...).Err()
 }
 
-// repeat sends a request as often as work says, in pipelines of 100, and returns the server's CPU time for each, in microseconds.
+// repeat sends a request as often as work says, in pipelines of 100, and returns the server's CPU
+// time for each, in microseconds.
 func repeat(ctx context.Context, s *side, request string, work load.Repeat) (each float64, err error) {
-	work.Addr, work.Connections, work.Pipeline = s.server.Addr, 4, 100
-	if work.Request, err = load.ParseTemplate(request); err != nil {
+	work.Addr = s.server.Addr
+	work.Connections = 4
+	work.Pipeline = 100
+	work.Request, err = load.ParseTemplate(request)
+	if err != nil {
 		return 0, err
 	}
 	var throughput, cpu pair

@@ -1,9 +1,9 @@
-// Package stats summarises the rounds of a measurement: medians with their range, and the ratio of two sides that
-// were measured in turn.
+// Package stats summarises the rounds of a measurement: medians with their range, and the ratio of
+// two sides that were measured in turn.
 //
-// Medians, because one disturbed round must not decide; the range beside them, because a reader must see how far
-// the machine's noise reaches. A ratio is taken round by round and then summarised, so that what slowed both
-// halves of a round cancels out.
+// Medians, because one disturbed round must not decide; the range beside them, because a reader
+// must see how far the machine's noise reaches. A ratio is taken round by round and then
+// summarised, so that what slowed both halves of a round cancels out.
 package stats
 
 import (

@@ -15,22 +15,34 @@ import (
 )
 
 // prepare finds and builds the programs and makes the directory for the servers' files.
-func (s Suite) prepare(ctx context.Context, o Options, results string) (_ *rows.Env, machine report.Machine, cleanup func(), err error) {
+func (s Suite) prepare(
+	ctx context.Context, o Options, results string,
+) (_ *rows.Env, machine report.Machine, cleanup func(), err error) {
 	logf := func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
-	env := &rows.Env{Rounds: o.Rounds, Quick: o.Quick, Log: logf, Repository: o.Repository, Installed: filepath.Join(results, "programs")}
-	if env.Programs, err = peer.Find(ctx, logf, s.Needs...); err != nil {
+	env := &rows.Env{
+		Rounds:     o.Rounds,
+		Quick:      o.Quick,
+		Log:        logf,
+		Repository: o.Repository,
+		Installed:  filepath.Join(results, "programs"),
+	}
+	env.Programs, err = peer.Find(ctx, logf, s.Needs...)
+	if err != nil {
 		return nil, machine, nil, err
 	}
-	if env.Profiles = o.Profiles; o.Profiles != "" {
+	env.Profiles = o.Profiles
+	if o.Profiles != "" {
 		if err := os.MkdirAll(o.Profiles, 0o755); err != nil {
 			return nil, machine, nil, err
 		}
 	}
-	if env.Dir, err = dataDir(o, results); err != nil {
+	env.Dir, err = dataDir(o, results)
+	if err != nil {
 		return nil, machine, nil, err
 	}
 	cleanup = func() { _ = os.RemoveAll(env.Dir) }
-	if o.Server, err = server(ctx, o, env.Dir); err == nil && o.Against != "" {
+	o.Server, err = server(ctx, o, env.Dir)
+	if err == nil && o.Against != "" {
 		o.Against, err = filepath.Abs(o.Against)
 	}
 	if err == nil {
@@ -61,7 +73,8 @@ func dataDir(o Options, results string) (string, error) {
 		return "", err
 	}
 	if report.FileSystem(dir) == report.Tmpfs {
-		return "", errors.Join(fmt.Errorf("%s is on tmpfs, where fsync costs nothing: choose a directory on a disk with --dir", dir), os.Remove(dir))
+		return "", errors.Join(fmt.Errorf(
+			"%s is on tmpfs, where fsync costs nothing: choose a directory on a disk with --dir", dir), os.Remove(dir))
 	}
 	return dir, nil
 }

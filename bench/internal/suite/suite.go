@@ -1,5 +1,5 @@
-// Package suite is what the programs of this module have in common: their flags, the directory and the binaries that a run
-// needs, and what becomes of the results.
+// Package suite is what the programs of this module have in common: their flags, the directory and
+// the binaries that a run needs, and what becomes of the results.
 package suite
 
 import (
@@ -67,16 +67,20 @@ func (s Suite) parse() (o Options) {
 	flag.BoolVar(&o.Quick, "quick", false, "a tenth of the data and time: to try things, not to quote")
 	flag.BoolVar(&o.List, "list", false, "list the rows and exit")
 	if s.Calibrates {
-		flag.BoolVar(&o.Calibrate, "calibrate", false, "Redis on both sides: shows the machine's noise; nothing is kept")
+		flag.BoolVar(&o.Calibrate, "calibrate", false,
+			"Redis on both sides: shows the machine's noise; nothing is kept")
 	}
 	flag.BoolVar(&o.UpdateDocs, "update-docs", false, "write all kept rows into docs/performance.md and README.md")
 	flag.StringVar(&o.Dir, "dir", "", "where servers keep their files (default: bench/results/data, on a real disk)")
 	flag.StringVar(&o.Repository, "repository", "..", "root of the repository")
 	flag.StringVar(&o.Server, "server", "", "a vega-server to measure (default: build one from the repository)")
-	flag.StringVar(&o.Against, "against", "", "another vega-server in the peers' place, such as the one before a change; nothing is kept")
+	flag.StringVar(&o.Against, "against", "",
+		"another vega-server in the peers' place, such as the one before a change; nothing is kept")
 	flag.DurationVar(&o.Timeout, "timeout", 2*time.Hour, "give up after this time")
-	flag.StringVar(&o.Profile, "cpuprofile", "", "write a CPU profile of the load generators and client libraries to this file")
-	flag.StringVar(&o.Profiles, "server-profiles", "", "write CPU profiles of the vega-servers under load into this directory; nothing is kept")
+	flag.StringVar(&o.Profile, "cpuprofile", "",
+		"write a CPU profile of the load generators and client libraries to this file")
+	flag.StringVar(&o.Profiles, "server-profiles", "",
+		"write CPU profiles of the vega-servers under load into this directory; nothing is kept")
 	flag.Parse()
 	return o
 }
@@ -116,7 +120,8 @@ func (s Suite) run(ctx context.Context, o Options) error {
 			failures = errors.Join(failures, err)
 			continue
 		}
-		if outcome.Machine = machine; keep {
+		outcome.Machine = machine
+		if keep {
 			failures = errors.Join(failures, report.Save(results, outcome))
 		}
 	}
@@ -135,7 +140,8 @@ func (s Suite) runRow(ctx context.Context, o Options, r rows.Row, env *rows.Env)
 		Command: fmt.Sprintf("make bench-%s ROWS=%s ROUNDS=%d", s.Program, r.Name, o.Rounds),
 	}
 	var err error
-	if outcome.Results, err = r.Run(ctx, env); err != nil {
+	outcome.Results, err = r.Run(ctx, env)
+	if err != nil {
 		err = fmt.Errorf("%s: %w", r.Name, err)
 		fmt.Fprintln(os.Stderr, "  FAILED", err)
 		return outcome, err
@@ -174,7 +180,8 @@ func (s Suite) publish(o Options, results string) error {
 		fmt.Println("README.md stays as it is until all rows of bench-peers and bench-cluster have results")
 		return nil
 	}
-	return report.UpdateDocs(filepath.Join(o.Repository, "README.md"), report.SummaryPlace, report.Summary(kept, headlines))
+	return report.UpdateDocs(filepath.Join(o.Repository, "README.md"),
+		report.SummaryPlace, report.Summary(kept, headlines))
 }
 
 // headlines are the lines of the table in README.md.

@@ -123,14 +123,17 @@ func (s *session) close() {
 // bindConnection defines the flags for the connection.
 func (s *session) bindConnection(flags *pflag.FlagSet) {
 	c := &s.conn
-	flags.StringVar(&c.address, "addr", DefaultAddress, "`HOST:PORT` of the server, or of some nodes of a cluster, separated by commas (env VEGA_ADDR)")
-	flags.StringVar(&c.user, "user", "", "user `NAME` (env VEGA_USER); the password comes from VEGA_PASSWORD, --password-file or a prompt")
+	flags.StringVar(&c.address, "addr", DefaultAddress,
+		"`HOST:PORT` of the server, or of some nodes of a cluster, separated by commas (env VEGA_ADDR)")
+	flags.StringVar(&c.user, "user", "",
+		"user `NAME` (env VEGA_USER); the password comes from VEGA_PASSWORD, --password-file or a prompt")
 	flags.StringVar(&c.passwordFile, "password-file", "", "read the password from the first line of `FILE`")
 	flags.BoolVar(&c.useTLS, "tls", false, "use TLS with the system's CA certificates")
 	flags.StringVar(&c.caFile, "tls-ca", "", "use TLS with the CA certificates in `FILE` (PEM)")
 	flags.StringVar(&c.certFile, "tls-cert", "", "client certificate `FILE` (PEM)")
 	flags.StringVar(&c.keyFile, "tls-key", "", "key `FILE` of the client certificate (PEM)")
-	flags.StringVar(&c.serverName, "tls-server-name", "", "`NAME` in the server's certificate, if it differs from the host in --addr")
+	flags.StringVar(&c.serverName, "tls-server-name", "",
+		"`NAME` in the server's certificate, if it differs from the host in --addr")
 	flags.String("context", "", "use the flags above from the context `NAME` of the settings file (env VEGA_CONTEXT)")
 }
 
@@ -184,7 +187,8 @@ func (s *session) options(timeout time.Duration) (client.Options, error) {
 		}
 	}
 	var err error
-	if o.Password, err = s.password(); err != nil {
+	o.Password, err = s.password()
+	if err != nil {
 		return o, err
 	}
 	o.TLS, err = s.conn.tls()

@@ -88,10 +88,12 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	c := &b.config
 	f.StringVarP(&b.mix, "workload", "w", "a", "`MIX`: a letter from a to f, or percentages such as read=90,update=10")
 	f.Int64Var(&c.Records, "records", 100_000, "number of records")
-	f.StringVar(&b.distribution, "distribution", "", "`which` records are used most: uniform, zipfian or latest (default: depends on the mix)")
+	f.StringVar(&b.distribution, "distribution", "",
+		"`which` records are used most: uniform, zipfian or latest (default: depends on the mix)")
 	f.IntVar(&c.KeySize, "key-size", 16, "size of a key in bytes")
 	f.StringVar(&b.valueSize, "value-size", "100", "size of a value in bytes, or a range such as 64-1024")
-	f.IntVarP(&c.Callers, "callers", "c", 64, "number of goroutines; each sends one request (batch, pipeline) at a time")
+	f.IntVarP(&c.Callers, "callers", "c", 64,
+		"number of goroutines; each sends one request (batch, pipeline) at a time")
 	f.DurationVarP(&b.duration, "duration", "d", 10*time.Second, "duration of the measurement")
 	f.Int64VarP(&c.Count, "count", "n", 0, "stop after this number of requests")
 	f.DurationVar(&c.Warmup, "warmup", 0, "run the mix for this time before measuring")
@@ -99,7 +101,9 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 	f.StringVar(&b.protocol, "protocol", protocolNative, "`native|resp`")
 	f.IntVar(&b.connections, "connections", 0, "number of connections (default: native 1, resp one per caller)")
 	f.IntVar(&c.Batch, "batch", 1, "records per request: batches of the native protocol, MGET and MSET")
-	f.IntVar(&c.Pipeline, "pipeline", 1, "requests that a caller sends before it waits for replies (only resp: the native client does this automatically)")
+	f.IntVar(&c.Pipeline, "pipeline", 1,
+		"requests that a caller sends before it waits for replies (only resp: "+
+			"the native client does this automatically)")
 	f.BoolVar(&b.load, "load", true, "load the records first")
 	f.BoolVar(&b.noLoad, "no-load", false, "the records are already loaded")
 	f.BoolVar(&b.keep, "keep", false, "do not delete the records at the end")
@@ -114,15 +118,18 @@ func (b *benchFlags) bind(cmd *cobra.Command) {
 func (b *benchFlags) complete() error {
 	c := &b.config
 	var err error
-	if c.Mix, err = workload.ParseMix(b.mix); err != nil {
+	c.Mix, err = workload.ParseMix(b.mix)
+	if err != nil {
 		return &usageError{err: err}
 	}
 	if b.distribution != "" {
-		if c.Distribution, err = workload.ParseDistribution(b.distribution); err != nil {
+		c.Distribution, err = workload.ParseDistribution(b.distribution)
+		if err != nil {
 			return &usageError{err: err}
 		}
 	}
-	if c.ValueSizes, err = workload.ParseSizes(b.valueSize); err != nil {
+	c.ValueSizes, err = workload.ParseSizes(b.valueSize)
+	if err != nil {
 		return usagef("--value-size: %v", err)
 	}
 	switch {
@@ -139,7 +146,9 @@ func (b *benchFlags) complete() error {
 	}
 	c.Load = b.load && !b.noLoad
 	c.Clean = c.Load && !b.keep
-	c.Duration, c.Seed, c.Classify = b.duration, b.seed, classify
+	c.Duration = b.duration
+	c.Seed = b.seed
+	c.Classify = classify
 	if b.durationWasDefault && c.Count > 0 {
 		c.Duration = 0 // only the count ends the run
 	}
@@ -171,7 +180,8 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	line := a.statusLine()
 	b.config.OnTick = func(t workload.Tick) { a.showTick(line, t) }
 	if !a.json {
-		fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("workload %s on %s, %s protocol, seed %d", b.config.Mix.Name, a.session.conn.address, b.protocol, b.seed)))
+		fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("workload %s on %s, %s protocol, seed %d",
+			b.config.Mix.Name, a.session.conn.address, b.protocol, b.seed)))
 	}
 	report, err := workload.Run(ctx, target, b.config)
 	line.wipe()
@@ -179,7 +189,9 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 		return err
 	}
 	s := &report.Settings
-	s.Protocol, s.Address, s.Connections = b.protocol, a.session.conn.address, b.connections
+	s.Protocol = b.protocol
+	s.Address = a.session.conn.address
+	s.Connections = b.connections
 	if a.json {
 		writeJSON(a.env.Out, report)
 	} else if writeErr := writeReport(a.env.Out, report, a.outStyle()); writeErr != nil {
@@ -192,7 +204,9 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	case err != nil:
 		return err
 	case report.Violations.Count > 0:
-		return &checkError{text: fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count))}
+		return &checkError{
+			text: fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count)),
+		}
 	case report.Interrupted:
 		return &silentError{exitInterrupted} // the report already says it
 	}

@@ -15,16 +15,20 @@ func writeReport(w io.Writer, r *workload.Report, s style) error {
 	var out strings.Builder
 	out.WriteString(describeSettings(&r.Settings))
 	if r.Load != nil {
-		fmt.Fprintf(&out, "load    %s records in %s: %s per second%s\n", status.Thousands(r.Load.Ops), inSeconds(r.Load.Seconds), perSecond(r.Load), errorsOf(r.Load, s))
+		fmt.Fprintf(&out, "load    %s records in %s: %s per second%s\n",
+			status.Thousands(r.Load.Ops), inSeconds(r.Load.Seconds), perSecond(r.Load), errorsOf(r.Load, s))
 	}
 	if r.Run != nil {
-		fmt.Fprintf(&out, "run     %s requests in %s: %s per second%s\n", status.Thousands(r.Run.Ops), inSeconds(r.Run.Seconds), s.bold(perSecond(r.Run)), errorsOf(r.Run, s))
+		fmt.Fprintf(&out, "run     %s requests in %s: %s per second%s\n",
+			status.Thousands(r.Run.Ops), inSeconds(r.Run.Seconds), s.bold(perSecond(r.Run)), errorsOf(r.Run, s))
 		if r.Run.Misses > 0 {
-			fmt.Fprintf(&out, "        %s reads found no record: were all %s records loaded?\n", status.Thousands(r.Run.Misses), status.Thousands(r.Settings.Records))
+			fmt.Fprintf(&out, "        %s reads found no record: were all %s records loaded?\n",
+				status.Thousands(r.Run.Misses), status.Thousands(r.Settings.Records))
 		}
 	}
 	if r.Verify != nil {
-		fmt.Fprintf(&out, "verify  %s records read back in %s\n", status.Thousands(r.Verify.Ops), inSeconds(r.Verify.Seconds))
+		fmt.Fprintf(&out, "verify  %s records read back in %s\n",
+			status.Thousands(r.Verify.Ops), inSeconds(r.Verify.Seconds))
 	}
 	if r.Run != nil && r.Run.All.Count > 0 {
 		out.WriteString("\n")
@@ -35,7 +39,8 @@ func writeReport(w io.Writer, r *workload.Report, s style) error {
 	}
 	switch {
 	case r.Violations.Count > 0:
-		fmt.Fprintf(&out, "\n%s\n", s.red(fmt.Sprintf("%s reads failed the verification", status.Thousands(r.Violations.Count))))
+		fmt.Fprintf(&out, "\n%s\n",
+			s.red(fmt.Sprintf("%s reads failed the verification", status.Thousands(r.Violations.Count))))
 		for _, v := range r.Violations.First {
 			fmt.Fprintf(&out, "  %s\n", v)
 		}

@@ -47,7 +47,8 @@ func (a *app) deleteCommand() *cobra.Command {
 					deleted++
 				}
 			}
-			if err := a.printDone(fmt.Sprintf("%d deleted", deleted), strconv.Itoa(deleted), map[string]any{"deleted": deleted}); err != nil {
+			if err := a.printDone(fmt.Sprintf("%d deleted", deleted),
+				strconv.Itoa(deleted), map[string]any{"deleted": deleted}); err != nil {
 				return err
 			}
 			if deleted == 0 {

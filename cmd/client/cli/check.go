@@ -79,15 +79,19 @@ check finds a problem with them.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.consistency, "consistency", "linearizable", "`LEVEL` of the reads: linearizable, lease, session, bounded or local")
+	flags.StringVar(&f.consistency, "consistency", "linearizable",
+		"`LEVEL` of the reads: linearizable, lease, session, bounded or local")
 	flags.DurationVarP(&f.duration, "duration", "d", 10*time.Second, "duration of the work; 0: until Ctrl-C")
 	flags.IntVarP(&f.callers, "callers", "c", 8, "number of goroutines; each sends one request at a time")
 	flags.IntVar(&f.keys, "keys", 8, "number of registers, and also of counters, in use at the same time")
-	flags.Float64Var(&f.rate, "rate", 1000, "approximate requests per second of all callers; 0: as fast as replies arrive")
+	flags.Float64Var(&f.rate, "rate", 1000,
+		"approximate requests per second of all callers; 0: as fast as replies arrive")
 	flags.DurationVar(&f.maxAge, "max-age", time.Second, "maximum age of a bounded read")
-	flags.StringVar(&f.judge, "judge", judgeLevel, "`WHAT` sets the exit code: level (the guarantee of the reads' level) or linearizable")
+	flags.StringVar(&f.judge, "judge", judgeLevel,
+		"`WHAT` sets the exit code: level (the guarantee of the reads' level) or linearizable")
 	flags.StringVar(&f.prefix, "prefix", "check:", "`PREFIX` of the keys; the run adds its seed and time")
-	flags.Uint64Var(&f.seed, "seed", 0, "use the seed of an earlier run to repeat its requests (default: random, printed)")
+	flags.Uint64Var(&f.seed, "seed", 0,
+		"use the seed of an earlier run to repeat its requests (default: random, printed)")
 	flags.BoolVar(&f.keep, "keep", false, "do not delete the keys at the end")
 	flags.StringVar(&f.historyFile, "history", "", "write all requests and replies to `FILE`, one JSON object per line")
 	flags.StringVar(&f.htmlFile, "html", "", "write a picture of the first illegal history to `FILE`, for a browser")
@@ -145,7 +149,9 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 		}
 	}
 	if !a.json {
-		fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks", a.session.conn.address, f.consistency, f.prefix, f.seed)))
+		fmt.Fprintln(a.env.Err,
+			a.errStyle().dim(fmt.Sprintf("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks",
+				a.session.conn.address, f.consistency, f.prefix, f.seed)))
 	}
 	r, err := checker.Run(ctx, db, o)
 	line.wipe()
@@ -186,7 +192,8 @@ func (f *checkFlags) decides(r *checker.Result) *history.Report {
 }
 
 func (a *app) checkTick(t checker.Tick, of time.Duration) string {
-	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown", t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
+	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown",
+		t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
 	if of > 0 {
 		share := float64(t.Elapsed) / float64(of)
 		text = fmt.Sprintf("%s  %s", bar(share), text)

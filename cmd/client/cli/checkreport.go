@@ -13,15 +13,20 @@ import (
 // checkText returns the result of a check as text.
 func checkText(f *checkFlags, r *checker.Result, s style) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "%s operations on %s keys in %s by %d callers, %s reads: %s ok, %s failed, %s with unknown outcome\n",
-		status.Thousands(int64(r.Promised.Ops)), status.Thousands(int64(r.Promised.Keys)), inSeconds(r.Took.Seconds()), f.callers, f.consistency,
-		status.Thousands(int64(r.Promised.OK)), status.Thousands(int64(r.Promised.Failed)), status.Thousands(int64(r.Promised.Unknown)))
+	fmt.Fprintf(&out,
+		"%s operations on %s keys in %s by %d callers, %s reads: %s ok, %s failed, %s with unknown outcome\n",
+		status.Thousands(int64(r.Promised.Ops)), status.Thousands(int64(r.Promised.Keys)),
+		inSeconds(r.Took.Seconds()), f.callers, f.consistency,
+		status.Thousands(int64(r.Promised.OK)), status.Thousands(int64(r.Promised.Failed)),
+		status.Thousands(int64(r.Promised.Unknown)))
 	fmt.Fprintf(&out, "longest time without an answer: %s\n", r.Silence.Round(time.Millisecond))
 	if r.Full {
-		out.WriteString("the work ended early because the history was full: use a lower --rate or a shorter --duration\n")
+		out.WriteString(
+			"the work ended early because the history was full: use a lower --rate or a shorter --duration\n")
 	}
 	if r.Unread > 0 {
-		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n", status.Thousands(int64(r.Unread)))))
+		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n",
+			status.Thousands(int64(r.Unread)))))
 	}
 	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), promised(f, r.Promised.Verdict))
 	writeProblems(&out, &r.Promised)
@@ -30,7 +35,8 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 		case history.Legal:
 			out.WriteString("the reads were also linearizable\n")
 		case history.Illegal:
-			fmt.Fprintf(&out, "%s; %s reads do not guarantee that. Example:\n", s.bold("not linearizable"), f.consistency)
+			fmt.Fprintf(&out, "%s; %s reads do not guarantee that. Example:\n",
+				s.bold("not linearizable"), f.consistency)
 			example := *strict
 			example.MoreProblems += max(len(strict.Problems)-1, 0)
 			example.Problems = strict.Problems[:min(1, len(strict.Problems))]
@@ -90,7 +96,8 @@ func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
 		if r.Clean != nil {
 			why = ": " + plainMessage(r.Clean)
 		}
-		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n", status.Thousands(int64(r.Left)), f.prefix, why)
+		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n",
+			status.Thousands(int64(r.Left)), f.prefix, why)
 	}
 	fmt.Fprintf(out, "seed %d\n", f.seed)
 }
@@ -112,7 +119,8 @@ func checkJSON(f *checkFlags, r *checker.Result) any {
 		Promised       history.Report  `json:"promised"`
 		AsLinearizable *history.Report `json:"as_linearizable,omitempty"`
 	}{
-		f.decides(r).Verdict, f.consistency, f.judge, r.Took.Seconds(), float64(r.Silence.Microseconds()) / 1e3, r.Full, r.Unread, r.Left,
+		f.decides(r).Verdict, f.consistency, f.judge, r.Took.Seconds(),
+		float64(r.Silence.Microseconds()) / 1e3, r.Full, r.Unread, r.Left,
 		f.prefix, f.seed, f.callers, r.Promised, r.AsLinearizable,
 	}
 }

@@ -39,9 +39,11 @@ A NODE is an id, the first digits of an id, or an address of the node (host:port
 	}
 	for _, c := range []*cobra.Command{
 		a.clusterStatusCommand(), a.clusterNodesCommand(), a.clusterPartitionsCommand(), a.clusterWatchCommand(),
-		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(), a.clusterTransferCommand(), a.clusterSplitCommand(),
+		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(),
+		a.clusterTransferCommand(), a.clusterSplitCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
-		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(), a.clusterBackupCommand(), a.clusterRestoreCommand(),
+		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),
+		a.clusterBackupCommand(), a.clusterRestoreCommand(),
 	} {
 		c.Flags().SortFlags = false
 		cmd.AddCommand(c)
@@ -61,7 +63,8 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 	if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
 		text, err = db.Admin(ctx, body)
 	}
-	for end := a.env.Now().Add(15 * time.Second); request.Force && errors.Is(err, client.ErrInvalidArgument) && a.env.Now().Before(end) &&
+	for end := a.env.Now().Add(15 * time.Second); request.Force &&
+		errors.Is(err, client.ErrInvalidArgument) && a.env.Now().Before(end) &&
 		a.seemsDown(ctx, request.Node) && timeutil.Sleep(ctx, 200*time.Millisecond); {
 		text, err = db.Admin(ctx, body)
 	}

@@ -40,7 +40,8 @@ them are left. The systemd timer vega-backup.timer uses this.`,
   vega-client cluster backup verify /backups/2030-01-31`,
 		Args: exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch job.dir = args[0]; {
+			job.dir = args[0]
+			switch {
 			case job.options.Parallel < 1:
 				return usagef("--parallel must be at least 1")
 			case cmd.Flags().Changed("keep") && job.keep < 1:
@@ -54,7 +55,8 @@ them are left. The systemd timer vega-backup.timer uses this.`,
 	cmd.Flags().BoolVar(&job.options.Resume, "resume", false, "continue an interrupted backup")
 	cmd.Flags().IntVar(&job.options.Parallel, "parallel", job.options.Parallel, "receive `N` partitions at a time")
 	cmd.Flags().IntVar(&job.keep, "keep", 0, "add a backup to those in DIR, then keep the newest `N`")
-	cmd.Flags().StringVar(&job.metrics, "metrics-file", "", "after success, write time and size to `FILE` for node_exporter's textfile collector")
+	cmd.Flags().StringVar(&job.metrics, "metrics-file", "",
+		"after success, write time and size to `FILE` for node_exporter's textfile collector")
 	verify := a.backupVerifyCommand()
 	verify.Flags().SortFlags = false
 	cmd.AddCommand(verify)
@@ -121,17 +123,25 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	}
 	took := a.env.Now().Sub(begin)
 	if a.json {
-		writeJSON(a.env.Out, map[string]any{"dir": dir, "cluster_id": m.ClusterID, "partitions": m.Partitions, "entries": m.Entries,
-			"bytes": m.Bytes, "seconds": took.Truncate(time.Millisecond).Seconds()})
+		writeJSON(a.env.Out, map[string]any{
+			"dir":        dir,
+			"cluster_id": m.ClusterID,
+			"partitions": m.Partitions,
+			"entries":    m.Entries,
+			"bytes":      m.Bytes,
+			"seconds":    took.Truncate(time.Millisecond).Seconds(),
+		})
 		return nil
 	}
-	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s", countOf(m.Partitions, "partition"), countOf(int(m.Entries), "entry"),
+	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s",
+		countOf(m.Partitions, "partition"), countOf(int(m.Entries), "entry"),
 		byteSize(float64(m.Bytes)), dir, span(took))
 	return a.printDone(words, words, nil)
 }
 
-// writeMetrics replaces a file that node_exporter may read at any time. The temporary name does not end in .prom, so node_exporter
-// ignores it. node_exporter has a user of its own, so everybody may read the file.
+// writeMetrics replaces a file that node_exporter may read at any time. The temporary name does not
+// end in .prom, so node_exporter ignores it. node_exporter has a user of its own, so everybody may
+// read the file.
 func writeMetrics(path string, m *backup.Manifest) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -163,7 +173,8 @@ func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func
 		if p := last.Load(); p != nil {
 			elapsed := a.env.Now().Sub(begin)
 			share := float64(p.Partitions) / float64(max(p.Of, 1))
-			text := fmt.Sprintf("%s %3.0f %%  %d of %s %s, %s, %s/s", bar(share), share*100, p.Partitions, countOf(p.Of, "partition"), verb,
+			text := fmt.Sprintf("%s %3.0f %%  %d of %s %s, %s, %s/s",
+				bar(share), share*100, p.Partitions, countOf(p.Of, "partition"), verb,
 				byteSize(float64(p.Bytes)), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
 			if share > 0.02 && share < 1 {
 				text += ", " + span(time.Duration(float64(elapsed)*(1-share)/share).Round(time.Second)) + " left"
@@ -191,12 +202,22 @@ If files are damaged or missing, they are listed, and the exit code is 9.`,
 				return err
 			}
 			if a.json {
-				writeJSON(a.env.Out, map[string]any{"dir": args[0], "cluster_id": b.ClusterID, "partitions": b.Partitions, "entries": b.Entries,
-					"bytes": b.Bytes, "begun": b.Begun, "completed": b.Completed, "whole": true})
+				writeJSON(a.env.Out, map[string]any{
+					"dir":        args[0],
+					"cluster_id": b.ClusterID,
+					"partitions": b.Partitions,
+					"entries":    b.Entries,
+					"bytes":      b.Bytes,
+					"begun":      b.Begun,
+					"completed":  b.Completed,
+					"whole":      true,
+				})
 				return nil
 			}
-			words := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s", args[0], b.ClusterID[:status.ShortID],
-				b.Begun.Format(time.DateTime+" MST"), countOf(b.Partitions, "partition"), countOf(int(b.Entries), "entry"), byteSize(float64(b.Bytes)))
+			words := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",
+				args[0], b.ClusterID[:status.ShortID],
+				b.Begun.Format(time.DateTime+" MST"), countOf(b.Partitions, "partition"),
+				countOf(int(b.Entries), "entry"), byteSize(float64(b.Bytes)))
 			return a.printDone(words, words, nil)
 		},
 	}
@@ -237,7 +258,8 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 			fmt.Fprintln(a.env.Err, problem)
 		}
 	}
-	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable", dir, countOf(len(problems), "file"), status.Thousands(int64(len(b.Files))))
+	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable",
+		dir, countOf(len(problems), "file"), status.Thousands(int64(len(b.Files))))
 	if a.json {
 		text += ": " + problems[0].Error()
 	}

@@ -49,7 +49,8 @@ use remove.`,
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node has no replicas")
-	cmd.Flags().DurationVar(&within, "within", 0, "wait no longer than `DURATION` (exit code 10 then; the drain goes on)")
+	cmd.Flags().DurationVar(&within, "within", 0,
+		"wait no longer than `DURATION` (exit code 10 then; the drain goes on)")
 	return cmd
 }
 
@@ -66,7 +67,8 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 // sayHowToWait prints how to watch the progress, and the command that waits for the end.
 func (a *app) sayHowToWait(until, command string) {
 	if !a.json {
-		fmt.Fprintf(a.env.Err, "to watch it: vega-client cluster watch; to wait until %s: vega-client cluster %s\n", until, command)
+		fmt.Fprintf(a.env.Err, "to watch it: vega-client cluster watch; to wait until %s: vega-client cluster %s\n",
+			until, command)
 	}
 }
 
@@ -78,7 +80,10 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		return err
 	}
 	node, remove := request.Node, request.Op == wire.AdminRemove
-	begin, total, began, undone := a.env.Now(), 0, false, false
+	begin := a.env.Now()
+	total := 0
+	began := false
+	undone := false
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
 		n := v.Node(node)
 		switch {
@@ -112,7 +117,11 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	case remove:
 		words = fmt.Sprintf("%s is no longer a member: %s moved in %s", name, countOf(total, "replica"), span(took))
 	}
-	return a.printDone(words, words, map[string]any{"node": node, "replicas_moved": total, "seconds": took.Truncate(time.Millisecond).Seconds()})
+	return a.printDone(words, words, map[string]any{
+		"node":           node,
+		"replicas_moved": total,
+		"seconds":        took.Truncate(time.Millisecond).Seconds(),
+	})
 }
 
 // sayItGoesOn prints a hint after the user has interrupted a wait.
@@ -134,7 +143,8 @@ func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) st
 		}
 	}
 	share := min(done/float64(max(total, 1)), 1)
-	text := fmt.Sprintf("%s %3.0f %%  %s of %s left", bar(share), share*100, status.Thousands(int64(n.Replicas)), countOf(total, "replica"))
+	text := fmt.Sprintf("%s %3.0f %%  %s of %s left",
+		bar(share), share*100, status.Thousands(int64(n.Replicas)), countOf(total, "replica"))
 	if rate > 0 {
 		text += ", " + byteSize(float64(rate)) + "/s"
 	}
@@ -197,13 +207,15 @@ again, or restore a backup.`,
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "at once: the node is down and will not come back")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node is no longer a member and other nodes have its replicas")
-	cmd.Flags().DurationVar(&within, "within", 0, "wait no longer than `DURATION` (exit code 10 then; the removal goes on)")
+	cmd.Flags().BoolVar(&wait, "wait", false,
+		"wait until the node is no longer a member and other nodes have its replicas")
+	cmd.Flags().DurationVar(&within, "within", 0,
+		"wait no longer than `DURATION` (exit code 10 then; the removal goes on)")
 	return cmd
 }
 
-// seemsDown reports whether a node does not answer. The cluster needs some more seconds until it is sure, and refuses to remove the
-// node by force before that.
+// seemsDown reports whether a node does not answer. The cluster needs some more seconds until it is
+// sure, and refuses to remove the node by force before that.
 func (a *app) seemsDown(ctx context.Context, node string) bool {
 	st, _, err := a.clusterStatus(ctx)
 	if err != nil {
@@ -252,7 +264,8 @@ may move the leadership again to balance the nodes.`,
 				return usagef("PARTITION %d: the cluster has partitions 0 to %d", p, len(v.Status.Partitions)-1)
 			}
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
-				fmt.Sprintf("the leadership of partition %d moves to %s", p, v.Name(n.ID)), fmt.Sprintf("partition %d was already led by %s", p, v.Name(n.ID)))
+				fmt.Sprintf("the leadership of partition %d moves to %s", p, v.Name(n.ID)),
+				fmt.Sprintf("partition %d was already led by %s", p, v.Name(n.ID)))
 		},
 	}
 }
@@ -285,13 +298,15 @@ see "vega-client cluster settings partitions-per-node".`,
 				return usagef("PARTITION %d: the cluster has partitions 0 to %d", p, len(before.Partitions)-1)
 			}
 			words := fmt.Sprintf("partition %d is being split:", p)
-			err = a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, words, words)
+			err = a.change(cmd.Context(),
+				wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, words, words)
 			if err != nil || !wait {
 				return err
 			}
 			begin := a.env.Now()
 			err = a.waitFor(cmd.Context(), within, func(v *view) (bool, string) {
-				return p < len(v.Status.Partitions) && !slices.Equal(v.Status.Partitions[p].Slots, before.Partitions[p].Slots),
+				return p < len(v.Status.Partitions) &&
+						!slices.Equal(v.Status.Partitions[p].Slots, before.Partitions[p].Slots),
 					fmt.Sprintf("partition %d is being split", p)
 			})
 			if err != nil {
@@ -302,8 +317,10 @@ see "vega-client cluster settings partitions-per-node".`,
 		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the new partition has a leader")
-	cmd.Flags().DurationVar(&within, "within", 0, "wait no longer than `DURATION` (exit code 10 then; the split goes on)")
-	cmd.Flags().BoolVar(&force, "force", false, "split the only partition of a cluster: afterwards, transactions and scripts cannot use all keys together")
+	cmd.Flags().DurationVar(&within, "within", 0,
+		"wait no longer than `DURATION` (exit code 10 then; the split goes on)")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"split the only partition of a cluster: afterwards, transactions and scripts cannot use all keys together")
 	return cmd
 }
 
@@ -354,7 +371,9 @@ starts it now.`,
 const calmLooks = 4
 
 func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *wire.ClusterStatus) error {
-	begin, moved, calm := a.env.Now(), 0, 0
+	begin := a.env.Now()
+	moved := 0
+	calm := 0
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
 		moving := 0
 		for i := range v.Status.Partitions {
@@ -368,7 +387,8 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 		if v.Status.Paused {
 			text += " (placement is paused)"
 		}
-		if calm++; moving > 0 {
+		calm++
+		if moving > 0 {
 			calm = 0
 		}
 		return calm == calmLooks, text
@@ -376,7 +396,8 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 	if err != nil {
 		return err
 	}
-	words := fmt.Sprintf("the cluster is balanced: %s moved in %s", countOf(moved, "replica"), span(a.env.Now().Sub(begin)))
+	words := fmt.Sprintf("the cluster is balanced: %s moved in %s",
+		countOf(moved, "replica"), span(a.env.Now().Sub(begin)))
 	if moved == 0 {
 		words = "the cluster is balanced: no moves were necessary"
 	}
@@ -405,7 +426,8 @@ so reads and writes work.`,
 		Example: `  vega-client cluster pause`,
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause}, "placement is paused", "placement was already paused")
+			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},
+				"placement is paused", "placement was already paused")
 		},
 	}
 }
@@ -417,7 +439,8 @@ func (a *app) clusterResumeCommand() *cobra.Command {
 		Example: `  vega-client cluster resume`,
 		Args:    exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume}, "placement continues", "placement was not paused")
+			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume},
+				"placement continues", "placement was not paused")
 		},
 	}
 }

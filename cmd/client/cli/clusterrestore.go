@@ -46,8 +46,10 @@ key are replaced, and all others stay.`,
 			return a.restore(cmd.Context(), args[0], &r)
 		},
 	}
-	cmd.Flags().BoolVar(&r.otherCluster, "into-other-cluster", false, "restore although the backup belongs to another cluster")
-	cmd.Flags().BoolVar(&r.overwrite, "overwrite", false, "restore although the cluster has entries; the backup replaces entries with the same key")
+	cmd.Flags().BoolVar(&r.otherCluster, "into-other-cluster", false,
+		"restore although the backup belongs to another cluster")
+	cmd.Flags().BoolVar(&r.overwrite, "overwrite", false,
+		"restore although the cluster has entries; the backup replaces entries with the same key")
 	cmd.Flags().IntVar(&r.concurrency, "concurrency", 8, "number of batches in progress at the same time")
 	return cmd
 }
@@ -99,13 +101,15 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 			err = bad.Err // a backup has no lines to name
 		}
 		if n := p.Loaded.Load(); n > 0 && !a.json {
-			fmt.Fprintf(a.env.Err, "%s of %s entries were restored; repeat the command with --overwrite\n", status.Thousands(n), status.Thousands(int64(b.Entries)))
+			fmt.Fprintf(a.env.Err, "%s of %s entries were restored; repeat the command with --overwrite\n",
+				status.Thousands(n), status.Thousands(int64(b.Entries)))
 		}
 		return err
 	}
 	if in.tooLong > 0 {
 		return &checkError{
-			text: fmt.Sprintf("all entries were restored except %s above 512 KiB, such as %s", countOf(in.tooLong, "key"), in.example),
+			text: fmt.Sprintf("all entries were restored except %s above 512 KiB, such as %s",
+				countOf(in.tooLong, "key"), in.example),
 			hint: "RENAME these keys in the original cluster, and take a new backup",
 		}
 	}
@@ -153,7 +157,8 @@ func (a *app) restoreSummary(dir string, libraries int, p *loader.Progress, took
 	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
 		"bytes": p.Bytes.Load()}
 	return a.summary(fields, n, took, func(rate string) string {
-		text := fmt.Sprintf("%s: restored %s (%s)%s", dir, countOf(int(n), "entry"), byteSize(float64(p.Bytes.Load())), rate)
+		text := fmt.Sprintf("%s: restored %s (%s)%s",
+			dir, countOf(int(n), "entry"), byteSize(float64(p.Bytes.Load())), rate)
 		if libraries > 0 {
 			text += "; " + countOf(libraries, "function library")
 		}

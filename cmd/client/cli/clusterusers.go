@@ -87,10 +87,15 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 		return nil
 	}
 	if len(reply.Users) == 0 {
-		_, err := fmt.Fprintln(a.env.Out, "none: each node uses its own users file; without one, every client is an administrator")
+		_, err := fmt.Fprintln(a.env.Out,
+			"none: each node uses its own users file; without one, every client is an administrator")
 		return err
 	}
-	columns := []column{{head: "user", left: true}, {head: "role", left: true}, {head: "keys", left: true, flexible: true, least: 10}}
+	columns := []column{
+		{head: "user", left: true},
+		{head: "role", left: true},
+		{head: "keys", left: true, flexible: true, least: 10},
+	}
 	var rows [][]cell
 	for i := range reply.Users {
 		u := &reply.Users[i]

@@ -31,8 +31,11 @@ func (s style) verdict(v status.Verdict, text string) string {
 func (v *view) summaryText(s style, h status.Health) string {
 	st := v.Status
 	var out strings.Builder
-	fmt.Fprintf(&out, "cluster %s at epoch %d is %s\n", s.bold(st.ClusterID[:min(status.ShortID, len(st.ClusterID))]), st.Epoch, s.verdict(h.Verdict, h.Verdict.String()))
-	keys, bytes, members := int64(0), int64(0), 0
+	fmt.Fprintf(&out, "cluster %s at epoch %d is %s\n", s.bold(st.ClusterID[:min(status.ShortID, len(st.ClusterID))]),
+		st.Epoch, s.verdict(h.Verdict, h.Verdict.String()))
+	keys := int64(0)
+	bytes := int64(0)
+	members := 0
 	for i := range st.Partitions {
 		keys += st.Partitions[i].Keys
 	}
@@ -43,7 +46,8 @@ func (v *view) summaryText(s style, h status.Health) string {
 		}
 	}
 	fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s, %s of memory\n", countOf(members, "node"),
-		countOf(len(st.Partitions), "partition"), countOf(max(st.Replicas, 1), "replica"), countOf(int(keys), "key"), byteSize(float64(bytes)))
+		countOf(len(st.Partitions), "partition"), countOf(max(st.Replicas, 1), "replica"),
+		countOf(int(keys), "key"), byteSize(float64(bytes)))
 	leader := "nobody"
 	if st.Meta.Leader != "" {
 		leader = v.ID(st.Meta.Leader)
@@ -79,7 +83,8 @@ func (v *view) nodesTable(out *strings.Builder, s style, width int, now time.Tim
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
-		row := plainCells(v.ID(n.ID), orElse(n.Addr, "–"), n.Zone, n.State, status.Thousands(int64(n.Leads)), status.Thousands(int64(n.Replicas)),
+		row := plainCells(v.ID(n.ID), orElse(n.Addr, "–"), n.Zone, n.State,
+			status.Thousands(int64(n.Leads)), status.Thousands(int64(n.Replicas)),
 			compact(n.Keys), byteSize(float64(n.Bytes)), compact(int64(n.AppliedLag)), v.joined(n, now), n.Version)
 		row[0].paint = style.bold
 		row[3] = v.nodeState(n, now)
@@ -141,10 +146,18 @@ func emptying(n *wire.NodeStatus) string {
 }
 
 // partitionsTable lists the partitions for which keep returns true.
-func (v *view) partitionsTable(out *strings.Builder, s style, width int, keep func(*wire.PartitionStatus) bool) (shown int) {
+func (v *view) partitionsTable(
+	out *strings.Builder, s style, width int, keep func(*wire.PartitionStatus) bool,
+) (shown int) {
 	columns := []column{
-		{head: "partition"}, {head: "slots"}, {head: "leader", left: true}, {head: "term"}, {head: "keys"}, {head: "memory"},
-		{head: "followers", left: true, flexible: true, least: 9}, {head: "state", left: true},
+		{head: "partition"},
+		{head: "slots"},
+		{head: "leader", left: true},
+		{head: "term"},
+		{head: "keys"},
+		{head: "memory"},
+		{head: "followers", left: true, flexible: true, least: 9},
+		{head: "state", left: true},
 	}
 	var rows [][]cell
 	for i := range v.Status.Partitions {
@@ -156,7 +169,8 @@ func (v *view) partitionsTable(out *strings.Builder, s style, width int, keep fu
 		if p.Leader != "" {
 			leader = v.ID(p.Leader)
 		}
-		row := plainCells(strconv.Itoa(p.Number), status.Slots(p, len(v.Status.Partitions)), leader, strconv.FormatUint(p.Term, 10),
+		row := plainCells(strconv.Itoa(p.Number), status.Slots(p, len(v.Status.Partitions)),
+			leader, strconv.FormatUint(p.Term, 10),
 			compact(p.Keys), byteSize(float64(p.Bytes)), v.followers(p), "")
 		text, state := v.PartitionState(p)
 		row[7] = cell{text, func(s style, text string) string { return s.verdict(state, text) }}
@@ -191,8 +205,15 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 func (v *view) movesTable(out *strings.Builder, s style, width, most int) {
 	moves := v.Status.Moves
 	columns := []column{
-		{head: "partition"}, {head: "from", left: true}, {head: "to", left: true}, {head: "step", left: true, flexible: true, least: 8},
-		{head: "", left: true}, {head: "done"}, {head: "moved"}, {head: "rate"}, {head: "left"},
+		{head: "partition"},
+		{head: "from", left: true},
+		{head: "to", left: true},
+		{head: "step", left: true, flexible: true, least: 8},
+		{head: "", left: true},
+		{head: "done"},
+		{head: "moved"},
+		{head: "rate"},
+		{head: "left"},
 	}
 	var rows [][]cell
 	for i := range moves[:min(len(moves), most)] {
@@ -214,7 +235,8 @@ func (v *view) movesTable(out *strings.Builder, s style, width, most int) {
 		if m.BytesTotal > 0 {
 			moved = byteSize(float64(m.BytesDone)) + " of " + byteSize(float64(m.BytesTotal))
 		}
-		row := plainCells(strconv.Itoa(m.Partition), from, to, m.Step, shortBar(m.Percent/100), fmt.Sprintf("%.0f %%", m.Percent),
+		row := plainCells(strconv.Itoa(m.Partition), from, to, m.Step,
+			shortBar(m.Percent/100), fmt.Sprintf("%.0f %%", m.Percent),
 			moved, byteSize(float64(m.BytesPerSecond))+"/s", left)
 		row[4].paint = style.cyan
 		rows = append(rows, row)

@@ -147,7 +147,9 @@ func (a *app) quitKey(cancel context.CancelFunc) (stop func()) {
 
 // watchText returns one screen: the status and the partitions with problems.
 func (a *app) watchText(st *wire.ClusterStatus) string {
-	v, s, width := newView(st), a.outStyle(), a.env.Width()
+	v := newView(st)
+	s := a.outStyle()
+	width := a.env.Width()
 	var out strings.Builder
 	out.WriteString(statusText(v, s, width, a.env.Now(), 12))
 	var problems strings.Builder

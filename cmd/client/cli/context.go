@@ -14,9 +14,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// connectionFlags can also be set by a variable, VEGA_TLS_CA for --tls-ca, and by a context of the settings file. A flag overrides a
-// variable, and a variable overrides the context.
-var connectionFlags = []string{"addr", "user", "password-file", "tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "timeout"}
+// connectionFlags can also be set by a variable, VEGA_TLS_CA for --tls-ca, and by a context of the
+// settings file. A flag overrides a variable, and a variable overrides the context.
+var connectionFlags = []string{
+	"addr", "user", "password-file", "tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "timeout",
+}
 
 // settingsFile names contexts: sets of connection flags, each for one cluster.
 //
@@ -74,15 +76,18 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 	}
 	context, ok := file.Contexts[name]
 	if !ok {
-		return nil, usagef("%s has no context %q; it has: %s", file.path, name, strings.Join(slices.Sorted(maps.Keys(file.Contexts)), ", "))
+		return nil, usagef("%s has no context %q; it has: %s",
+			file.path, name, strings.Join(slices.Sorted(maps.Keys(file.Contexts)), ", "))
 	}
 	settings := map[string]string{}
 	for key, value := range context {
 		if !slices.Contains(connectionFlags, key) {
-			return nil, usagef("%s, context %s: unknown setting %q; there are: %s", file.path, name, key, strings.Join(connectionFlags, ", "))
+			return nil, usagef("%s, context %s: unknown setting %q; there are: %s",
+				file.path, name, key, strings.Join(connectionFlags, ", "))
 		}
 		settings[key] = fmt.Sprint(value)
-		if isFile := strings.HasSuffix(key, "-file") || key == "tls-ca" || key == "tls-cert" || key == "tls-key"; isFile && !filepath.IsAbs(settings[key]) {
+		isFile := strings.HasSuffix(key, "-file") || key == "tls-ca" || key == "tls-cert" || key == "tls-key"
+		if isFile && !filepath.IsAbs(settings[key]) {
 			settings[key] = filepath.Join(filepath.Dir(file.path), settings[key])
 		}
 	}
@@ -92,7 +97,8 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 	return settings, nil
 }
 
-// readSettings reads vegadb/client.toml in the user's folder for settings, or the file that VEGA_CLIENT_CONFIG names.
+// readSettings reads vegadb/client.toml in the user's folder for settings, or the file that
+// VEGA_CLIENT_CONFIG names.
 func (s *session) readSettings() (*settingsFile, error) {
 	path := s.env.Getenv("VEGA_CLIENT_CONFIG")
 	if path == "" {

@@ -44,7 +44,8 @@ may not be in it. For the state of one moment, use cluster backup: each partitio
 			return a.dump(cmd.Context(), args[0], f, prefix, limit)
 		},
 	}
-	cmd.Flags().StringVar(&format, "format", "auto", "`FORMAT`: jsonl, rdb, valkey (rdb for Valkey 9), tsv or csv; auto: by the file's name")
+	cmd.Flags().StringVar(&format, "format", "auto",
+		"`FORMAT`: jsonl, rdb, valkey (rdb for Valkey 9), tsv or csv; auto: by the file's name")
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
 	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries")
 	return cmd
@@ -115,7 +116,9 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		})
 }
 
-func (a *app) dumpEntries(ctx context.Context, db *client.Client, out loader.Writer, prefix string, limit, total int64) (int64, error) {
+func (a *app) dumpEntries(
+	ctx context.Context, db *client.Client, out loader.Writer, prefix string, limit, total int64,
+) (int64, error) {
 	var done atomic.Int64
 	line, begin := a.statusLine(), a.env.Now()
 	stop := every(200*time.Millisecond, func() {

@@ -95,7 +95,8 @@ type explanation struct {
 // answered reports whether a node refused the request for now. The cluster is running, and a retry is safe.
 func answered(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
-	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" && !strings.HasPrefix(failed.Message, "not connected")
+	return ok && failed.Is(client.ErrUnavailable) && failed.Message != "" &&
+		!strings.HasPrefix(failed.Message, "not connected")
 }
 
 // statusCode returns the exit code for an error of the server or the client. The first match counts.
@@ -135,7 +136,9 @@ func explain(err error, address string) explanation {
 		return e
 	case errors.As(err, &check):
 		return explanation{Exit: exitCheck, Status: "CHECK_FAILED", Message: check.text,
-			Hint: orElse(check.hint, "acknowledged data was lost or changed: keep the server's data directory and its log, and report this as a bug")}
+			Hint: orElse(check.hint,
+				"acknowledged data was lost or changed: "+
+					"keep the server's data directory and its log, and report this as a bug")}
 	}
 	var node *nodeError
 	var notYet *notYetError
@@ -246,12 +249,14 @@ func hint(err error, code int) string {
 	switch code {
 	case exitUnreachable:
 		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return "the server closed the connection: is this the data port (default 8342), not the port for peers or metrics?"
+			return "the server closed the connection: " +
+				"is this the data port (default 8342), not the port for peers or metrics?"
 		}
 		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 			return "nothing answered: check the address and the firewall, or allow more time with --timeout"
 		}
-		return "is the server running? Start one with vega-server, or set another address with --addr HOST:PORT or VEGA_ADDR"
+		return "is the server running? Start one with vega-server, " +
+			"or set another address with --addr HOST:PORT or VEGA_ADDR"
 	case exitUnknown:
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Op == wire.OpAdmin.Name() {
 			return "repeat the command: running it twice is safe"

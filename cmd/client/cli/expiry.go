@@ -39,7 +39,12 @@ func (a *app) expireCommand() *cobra.Command {
 			for _, c := range []struct {
 				asked  bool
 				option func() client.Option
-			}{{ifNone, client.IfNoExpiry}, {ifAny, client.IfExpiry}, {ifLater, client.IfLater}, {ifEarlier, client.IfEarlier}} {
+			}{
+				{ifNone, client.IfNoExpiry},
+				{ifAny, client.IfExpiry},
+				{ifLater, client.IfLater},
+				{ifEarlier, client.IfEarlier},
+			} {
 				if c.asked {
 					options = append(options, c.option())
 				}

@@ -26,7 +26,8 @@ func (s *sourceFlags) bind(cmd *cobra.Command) {
 	f.StringVar(&s.files.keyFile, "source-key", "", "key `FILE` of that certificate (PEM)")
 }
 
-// server reads the address of the old server. Its password can also be in REDISCLI_AUTH, which other users do not see.
+// server reads the address of the old server. Its password can also be in REDISCLI_AUTH, which
+// other users do not see.
 func (a *app) source(text string, s *sourceFlags) (server redis.Server, err error) {
 	if server, err = redis.ParseURL(text); err != nil {
 		return server, &usageError{err: err}
@@ -48,7 +49,13 @@ func (a *app) source(text string, s *sourceFlags) (server redis.Server, err erro
 func (a *app) redisNode() (s redis.Server, err error) {
 	o, err := a.session.options(a.timeout)
 	if err == nil {
-		s = redis.Server{Address: o.Addresses[0], Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.Timeout}
+		s = redis.Server{
+			Address:  o.Addresses[0],
+			Username: o.Username,
+			Password: o.Password,
+			TLS:      o.TLS,
+			Timeout:  o.Timeout,
+		}
 	}
 	return s, err
 }
@@ -70,7 +77,8 @@ func (a *app) redisTarget(ctx context.Context) (redis.Server, error) {
 	}
 	proxy, err := c.Do("SENTINEL", "get-master-addr-by-name", "mymaster")
 	if err != nil || len(proxy.Elements) != 2 {
-		return s, errors.Join(fmt.Errorf("%s has no proxy port: use the address of a vega-router as --addr", s.Address), err)
+		return s, errors.Join(fmt.Errorf("%s has no proxy port: use the address of a vega-router as --addr", s.Address),
+			err)
 	}
 	s.Address = net.JoinHostPort(string(proxy.Elements[0].Bulk), string(proxy.Elements[1].Bulk))
 	return s, nil
@@ -131,7 +139,8 @@ If keys or commands were left out, it names them and changes nothing, unless --f
 	source.bind(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&replace, "replace", false, "delete what VegaDB has before the first copy")
-	f.BoolVar(&change, "switch", false, "end following when VegaDB has every write, and let the old server refuse further ones")
+	f.BoolVar(&change, "switch", false,
+		"end following when VegaDB has every write, and let the old server refuse further ones")
 	f.BoolVar(&switching.Force, "force", false,
 		"switch although data is missing, or the old server cannot be told to refuse writes")
 	f.DurationVar(&switching.Pause, "pause", 10*time.Second,
@@ -187,7 +196,8 @@ func followText(all []*follow.Follower) string {
 	case follow.Copying:
 		return fmt.Sprintf("copying: %s keys, %s read", status.Thousands(records), byteSize(float64(sum.Read)))
 	}
-	return fmt.Sprintf("following: %s commands, %s behind (%v)", status.Thousands(sum.Commands), byteSize(float64(sum.Behind)), sum.Lag.Round(100*time.Millisecond))
+	return fmt.Sprintf("following: %s commands, %s behind (%v)",
+		status.Thousands(sum.Commands), byteSize(float64(sum.Behind)), sum.Lag.Round(100*time.Millisecond))
 }
 
 // switchOver ends the following of another vega-client.
@@ -241,14 +251,17 @@ func (a *app) printFence(f *follow.Fence) {
 	}
 	fmt.Fprintln(out, "A restart of that server also lifts the fence, unless you send it CONFIG REWRITE.")
 	if f.Replicas {
-		fmt.Fprintln(out, "So does a failover to one of its replicas: stop them, or set min-replicas-to-write there, too.")
+		fmt.Fprintln(out,
+			"So does a failover to one of its replicas: stop them, or set min-replicas-to-write there, too.")
 	}
 }
 
 // compare compares keys on both sides.
 func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.Server, sample int) error {
 	line := a.statusLine()
-	r, err := follow.Compare(ctx, shards, target, sample, func(n int64) { line.show(status.Thousands(n) + " keys compared") })
+	r, err := follow.Compare(ctx, shards, target, sample, func(n int64) {
+		line.show(status.Thousands(n) + " keys compared")
+	})
 	line.wipe()
 	const most = 20
 	for _, d := range r.Differences[:min(most, len(r.Differences))] {
@@ -259,14 +272,18 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 		return err
 	}
 	if r.Busy > 0 {
-		fmt.Fprintf(a.env.Out, "%s not compared: the old server writes them all the time\n", countOf(int(r.Busy), "key"))
+		fmt.Fprintf(a.env.Out, "%s not compared: the old server writes them all the time\n",
+			countOf(int(r.Busy), "key"))
 	}
 	if len(r.Missing) > 0 {
 		return &checkError{text: "follow has left data out",
 			hint: "delete such keys, or raise VegaDB's limits and restart follow"}
 	}
 	if n := len(r.Differences); n > 0 {
-		return &checkError{text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)), hint: "follow the old server until its writes are here, or load it again"}
+		return &checkError{
+			text: fmt.Sprintf("different: %s of %s", countOf(n, "key"), status.Thousands(r.Keys)),
+			hint: "follow the old server until its writes are here, or load it again",
+		}
 	}
 	fmt.Fprintf(a.env.Out, "%s compared: all are equal\n", countOf(int(r.Keys), "key"))
 	return nil

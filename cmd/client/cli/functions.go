@@ -33,7 +33,8 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 		switch _, err := c.Do(args...); {
 		case err == nil:
 			loaded++
-		case !replace && strings.HasPrefix(err.Error(), "ERR Library ") && strings.HasSuffix(err.Error(), " already exists"):
+		case !replace && strings.HasPrefix(err.Error(), "ERR Library ") &&
+			strings.HasSuffix(err.Error(), " already exists"):
 			fmt.Fprintln(a.env.Err, "left out:", strings.TrimPrefix(err.Error(), "ERR "))
 		default:
 			return fmt.Errorf("all records are loaded, but not all functions: %w", err)
@@ -43,7 +44,8 @@ func (a *app) loadFunctions(ctx context.Context, libraries [][]byte, replace boo
 	return nil
 }
 
-// dumpFunctions writes the libraries into a snapshot file. A user who may not read them gets the file without them.
+// dumpFunctions writes the libraries into a snapshot file. A user who may not read them gets the
+// file without them.
 func (a *app) dumpFunctions(ctx context.Context, out *loader.Output) error {
 	node, err := a.redisNode()
 	if err != nil {

@@ -92,7 +92,8 @@ func (a *app) printEntry(e *client.Entry, meta bool) error {
 	if err != nil || !meta {
 		return err
 	}
-	fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("version %d, %s, %s", e.Version, byteSize(float64(len(e.Value))), a.expiry(e.ExpiresAt))))
+	fmt.Fprintln(a.env.Err, a.errStyle().dim(fmt.Sprintf("version %d, %s, %s",
+		e.Version, byteSize(float64(len(e.Value))), a.expiry(e.ExpiresAt))))
 	return nil
 }
 

@@ -29,7 +29,8 @@ machines reach needs one.`,
 				return usagef("%v: write HOST:PORT, for example 127.0.0.1:6390", err)
 			}
 			if ip := net.ParseIP(host); password == "" && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-				return usagef("without a password, everybody who reaches %s can read all data: set REDISCLI_AUTH", args[0])
+				return usagef("without a password, everybody who reaches %s can read all data: set REDISCLI_AUTH",
+					args[0])
 			}
 			db, err := a.db(ctx)
 			if err != nil {
@@ -45,7 +46,12 @@ machines reach needs one.`,
 			}
 			tell := func(format string, args ...any) { fmt.Fprintf(a.env.Err, format+"\n", args...) }
 			tell("waiting for replicas on %s", l.Addr())
-			return lead.Serve(ctx, l, lead.Options{Client: db, Functions: node.DumpFunctions, Password: password, Tell: tell})
+			return lead.Serve(ctx, l, lead.Options{
+				Client:    db,
+				Functions: node.DumpFunctions,
+				Password:  password,
+				Tell:      tell,
+			})
 		},
 	}
 }

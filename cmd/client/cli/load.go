@@ -81,7 +81,8 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 	f := cmd.Flags()
 	f.StringVar(&l.format, "format", "auto",
 		"`FORMAT`: jsonl, rdb, tsv, csv or lines; auto: by the file's first bytes and its name")
-	f.StringVar(&l.reader.KeyColumn, "key-column", "", "`COLUMN` of the key: its name in the header, or its number from 1")
+	f.StringVar(&l.reader.KeyColumn, "key-column", "",
+		"`COLUMN` of the key: its name in the header, or its number from 1")
 	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`COLUMN` of the value; . is the whole line of JSONL")
 	f.StringVar(&l.header, "header", "auto", "whether the first row of TSV and CSV names the columns: `auto|yes|no`")
 	f.BoolVar(&l.reader.Raw, "raw", false, `TSV without escapes: a backslash has no special meaning`)
@@ -93,7 +94,8 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 	f.IntVar(&l.load.Concurrency, "concurrency", 8, "number of batches in progress at the same time")
 	f.Int64Var(&l.load.Skip, "skip", 0, "leave out the first `N` records, which an interrupted load has stored")
 	f.IntVar(&l.load.BatchSize, "batch", 1024, "records per batch")
-	f.IntVar(&l.reader.MaxRecordBytes, "max-line-bytes", loader.DefaultMaxRecordBytes, "maximum size of a line or record")
+	f.IntVar(&l.reader.MaxRecordBytes, "max-line-bytes",
+		loader.DefaultMaxRecordBytes, "maximum size of a line or record")
 	return cmd
 }
 
@@ -154,7 +156,10 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	var p loader.Progress
 	line, begin := a.statusLine(), a.env.Now()
 	o := l.load
-	o.Name, o.Store, o.Retry, o.Now = name, loader.StoreIn(db, l.ifAbsent), loader.Retry, a.env.Now
+	o.Name = name
+	o.Store = loader.StoreIn(db, l.ifAbsent)
+	o.Retry = loader.Retry
+	o.Now = a.env.Now
 	o.OnBad = a.badLines(line, name)
 	stop := every(200*time.Millisecond, func() {
 		share := float64(in.Consumed()) / float64(max(size, 1))
@@ -192,10 +197,22 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 }
 
 func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took time.Duration) error {
-	n, bad, expired, present := p.Loaded.Load(), p.Bad.Load(), p.Expired.Load(), p.Present.Load()
-	fields := map[string]any{"file": name, "format": f, "loaded": n, "skipped": bad, "expired": expired, "present": present, "bytes": p.Bytes.Load()}
+	n := p.Loaded.Load()
+	bad := p.Bad.Load()
+	expired := p.Expired.Load()
+	present := p.Present.Load()
+	fields := map[string]any{
+		"file":    name,
+		"format":  f,
+		"loaded":  n,
+		"skipped": bad,
+		"expired": expired,
+		"present": present,
+		"bytes":   p.Bytes.Load(),
+	}
 	return a.summary(fields, n, took, func(rate string) string {
-		text := fmt.Sprintf("%s: loaded %s (%s)%s", name, countOf(int(n), "record"), byteSize(float64(p.Bytes.Load())), rate)
+		text := fmt.Sprintf("%s: loaded %s (%s)%s",
+			name, countOf(int(n), "record"), byteSize(float64(p.Bytes.Load())), rate)
 		if bad > 0 {
 			text += fmt.Sprintf("; %s bad", status.Thousands(bad))
 		}
@@ -219,7 +236,8 @@ func (a *app) badLines(line *statusLine, name string) func(error) {
 		case n <= most:
 			line.println(a.errStyle().yellow("skipped ") + plainMessage(err))
 		case n == most+1:
-			line.println(a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines are counted, but not printed", name)))
+			line.println(a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines are counted, but not printed",
+				name)))
 		}
 	}
 }

@@ -35,13 +35,15 @@ func isAppendOnly(name string, chosen loader.Format) bool {
 	return loader.IsAppendOnly(file, info.Size())
 }
 
-// loadAppendOnly executes the commands of append-only files. They build on each other, so VegaDB must be empty, or have a part of the same files.
+// loadAppendOnly executes the commands of append-only files. They build on each other, so VegaDB
+// must be empty, or have a part of the same files.
 func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) error {
 	if l.load.Skip != 0 {
 		return usagef("append-only files need no --skip: the same command without it continues an interrupted load")
 	}
 	if l.load.Prefix != "" || l.load.TTL != 0 {
-		return usagef("--prefix and --ttl do not work with append-only files, because their commands build on each other: load a snapshot (BGSAVE) instead")
+		return usagef("--prefix and --ttl do not work with append-only files, " +
+			"because their commands build on each other: load a snapshot (BGSAVE) instead")
 	}
 	files := []string{name}
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
@@ -62,9 +64,16 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 	}
 	line, begin := a.statusLine(), a.env.Now()
 	o := l.load
-	o.Store, o.Retry, o.Now = loader.StoreIn(db, false), loader.Retry, a.env.Now
+	o.Store = loader.StoreIn(db, false)
+	o.Retry = loader.Retry
+	o.Now = a.env.Now
 	o.OnBad = a.badLines(line, name)
-	r := follow.Replay{Target: target, Client: db, Load: o, Tell: func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) }}
+	r := follow.Replay{
+		Target: target,
+		Client: db,
+		Load:   o,
+		Tell:   func(format string, args ...any) { line.println(fmt.Sprintf(format, args...)) },
+	}
 	size := totalSize(files)
 	stop := every(200*time.Millisecond, func() {
 		read := r.Read.Load()
@@ -81,15 +90,17 @@ func (a *app) loadAppendOnly(ctx context.Context, name string, l *loadFlags) err
 	}
 	n, bad := r.Progress.Loaded.Load(), r.Progress.Bad.Load()
 	return a.summary(map[string]any{"file": name, "format": "aof", "loaded": n, "skipped": bad,
-		"cut_off_bytes": r.CutOff, "commands": r.Commands}, n+r.Commands, a.env.Now().Sub(begin), func(rate string) string {
-		if bad > 0 {
-			rate += fmt.Sprintf("; %s bad", status.Thousands(bad))
-		}
-		if r.CutOff > 0 {
-			rate += fmt.Sprintf("; %s left out: cut off", countOf(int(r.CutOff), "byte"))
-		}
-		return fmt.Sprintf("%s: loaded %s and %s%s", name, countOf(int(n), "record"), countOf(int(r.Commands), "command"), rate)
-	})
+		"cut_off_bytes": r.CutOff, "commands": r.Commands}, n+r.Commands,
+		a.env.Now().Sub(begin), func(rate string) string {
+			if bad > 0 {
+				rate += fmt.Sprintf("; %s bad", status.Thousands(bad))
+			}
+			if r.CutOff > 0 {
+				rate += fmt.Sprintf("; %s left out: cut off", countOf(int(r.CutOff), "byte"))
+			}
+			return fmt.Sprintf("%s: loaded %s and %s%s",
+				name, countOf(int(n), "record"), countOf(int(r.Commands), "command"), rate)
+		})
 }
 
 func totalSize(files []string) (bytes int64) {

@@ -87,7 +87,8 @@ write is as durable as the server guarantees (by default: on its disk).`,
 	p.bind(cmd)
 	cmd.Flags().BoolVar(&p.ifAbsent, "if-absent", false, "only if the key does not exist (exit code 4 otherwise)")
 	cmd.Flags().BoolVar(&p.ifPresent, "if-present", false, "only if the key exists (exit code 3 otherwise)")
-	cmd.Flags().Uint64Var(&p.ifVersion, "if-version", 0, "only if the entry has version `N`; 0: if the key does not exist (exit code 4 otherwise)")
+	cmd.Flags().Uint64Var(&p.ifVersion, "if-version", 0,
+		"only if the entry has version `N`; 0: if the key does not exist (exit code 4 otherwise)")
 	exclusive(cmd, "if-absent", "if-present", "if-version")
 	return cmd
 }

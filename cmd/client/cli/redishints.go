@@ -20,7 +20,8 @@ func unknownFirstWord(root *cobra.Command, word string) error {
 
 // flagError is the error for wrong flags.
 func flagError(cmd *cobra.Command, err error) error {
-	if words := cmd.Flags().Args(); !cmd.HasParent() && len(words) > 0 { // the -1 of "lrange list 0 -1" is not the mistake
+	if words := cmd.Flags().Args(); !cmd.HasParent() && len(words) > 0 {
+		// the -1 of "lrange list 0 -1" is not the mistake
 		return unknownFirstWord(cmd, words[0])
 	}
 	// In the shell, the address is fixed. Commands such as follow have two servers.

@@ -59,18 +59,27 @@ the lines of standard input as commands.`,
 	flags.SortFlags, root.Flags().SortFlags = false, false
 	if a.session.shell {
 		root.Use = "vega-client" // the name that users know
-		root.Long, root.Example = "Type a command. Tab completes it, Ctrl-R searches the history, and quit or Ctrl-D ends the shell.", ""
+		root.Long = "Type a command. Tab completes it, Ctrl-R searches the history, and quit or Ctrl-D ends the shell."
+		root.Example = ""
 		root.CompletionOptions.DisableDefaultCmd = true
 	} else {
 		a.session.bindConnection(flags)
-		root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.session.fillConnection(cmd.Flags()) }
+		root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+			return a.session.fillConnection(cmd.Flags())
+		}
 	}
 	a.bindOutput(flags)
 	for group, commands := range map[string][]*cobra.Command{
 		groupData: {a.getCommand(), a.putCommand(), a.deleteCommand(), a.casCommand(), a.incrCommand(),
 			a.expireCommand(), a.ttlCommand(), a.persistCommand(), a.scanCommand(), a.countCommand(), a.watchCommand()},
-		groupBulk:   {a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.leadCommand(), a.benchCommand(), a.checkCommand()},
-		groupServer: {a.clusterCommand(), a.statsCommand(), a.pingCommand(), a.snapshotCommand(), a.versionCommand(), a.licensesCommand()},
+		groupBulk: {
+			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(),
+			a.leadCommand(), a.benchCommand(), a.checkCommand(),
+		},
+		groupServer: {
+			a.clusterCommand(), a.statsCommand(), a.pingCommand(),
+			a.snapshotCommand(), a.versionCommand(), a.licensesCommand(),
+		},
 	} {
 		for _, c := range commands {
 			c.GroupID = group

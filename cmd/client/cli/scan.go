@@ -60,7 +60,8 @@ object as in a dump.`,
 				if err != nil {
 					return errors.Join(err, w.flush())
 				}
-				if n++; n == limit {
+				n++
+				if n == limit {
 					break
 				}
 			}
@@ -183,7 +184,8 @@ the server answers at once; the number may include expired entries that are not 
 					return err
 				}
 			} else {
-				for _, err := range db.Scan(cmd.Context(), client.WithPrefix(prefix), client.WithKeysOnly(), client.WithPageSize(5000)) {
+				for _, err := range db.Scan(cmd.Context(), client.WithPrefix(prefix),
+					client.WithKeysOnly(), client.WithPageSize(5000)) {
 					if err != nil {
 						return err
 					}

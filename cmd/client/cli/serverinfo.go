@@ -90,7 +90,9 @@ func (a *app) pingCommand() *cobra.Command {
 }
 
 // pings sends count pings. It returns an error only if none was answered.
-func (a *app) pings(ctx context.Context, db *client.Client, count int, interval time.Duration) (*hdrhistogram.Histogram, int, error) {
+func (a *app) pings(
+	ctx context.Context, db *client.Client, count int, interval time.Duration,
+) (*hdrhistogram.Histogram, int, error) {
 	times := hdrhistogram.New(1000, int64(time.Minute), 3)
 	failed := 0
 	var last error
@@ -121,9 +123,15 @@ func (a *app) pings(ctx context.Context, db *client.Client, count int, interval 
 func (a *app) printPings(times *hdrhistogram.Histogram, failed int, connect time.Duration) error {
 	ms := func(ns int64) float64 { return float64(ns/1000) / 1000 }
 	r := pingResult{
-		Address: a.session.conn.address, Sent: int(times.TotalCount()) + failed, Failed: failed, ConnectMS: ms(int64(connect)),
-		MinMS: ms(times.Min()), P50MS: ms(times.ValueAtPercentile(50)), P90MS: ms(times.ValueAtPercentile(90)),
-		P99MS: ms(times.ValueAtPercentile(99)), MaxMS: ms(times.Max()),
+		Address:   a.session.conn.address,
+		Sent:      int(times.TotalCount()) + failed,
+		Failed:    failed,
+		ConnectMS: ms(int64(connect)),
+		MinMS:     ms(times.Min()),
+		P50MS:     ms(times.ValueAtPercentile(50)),
+		P90MS:     ms(times.ValueAtPercentile(90)),
+		P99MS:     ms(times.ValueAtPercentile(99)),
+		MaxMS:     ms(times.Max()),
 	}
 	if a.json {
 		writeJSON(a.env.Out, r)
@@ -131,10 +139,12 @@ func (a *app) printPings(times *hdrhistogram.Histogram, failed int, connect time
 	}
 	s := a.outStyle()
 	if r.Sent == 1 {
-		_, err := fmt.Fprintf(a.env.Out, "%s from %s in %.3f ms (connected in %.3f ms)\n", s.green("PONG"), r.Address, r.P50MS, r.ConnectMS)
+		_, err := fmt.Fprintf(a.env.Out, "%s from %s in %.3f ms (connected in %.3f ms)\n",
+			s.green("PONG"), r.Address, r.P50MS, r.ConnectMS)
 		return err
 	}
-	_, err := fmt.Fprintf(a.env.Out, "%s from %s: %d sent, %d failed; min %.3f, p50 %.3f, p90 %.3f, p99 %.3f, max %.3f ms\n",
+	_, err := fmt.Fprintf(a.env.Out,
+		"%s from %s: %d sent, %d failed; min %.3f, p50 %.3f, p90 %.3f, p99 %.3f, max %.3f ms\n",
 		s.green("PONG"), r.Address, r.Sent, r.Failed, r.MinMS, r.P50MS, r.P90MS, r.P99MS, r.MaxMS)
 	return err
 }
@@ -177,10 +187,15 @@ func (a *app) versionCommand() *cobra.Command {
 		Args:    exactly(),
 		RunE: func(*cobra.Command, []string) error {
 			if a.json {
-				writeJSON(a.env.Out, map[string]string{"version": version.Build(), "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH})
+				writeJSON(a.env.Out, map[string]string{
+					"version":  version.Build(),
+					"go":       runtime.Version(),
+					"platform": runtime.GOOS + "/" + runtime.GOARCH,
+				})
 				return nil
 			}
-			_, err := fmt.Fprintf(a.env.Out, "vega-client %s (%s %s/%s)\n", version.Build(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintf(a.env.Out, "vega-client %s (%s %s/%s)\n",
+				version.Build(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		},
 	}

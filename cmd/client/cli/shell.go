@@ -109,7 +109,8 @@ func (s *session) script(ctx context.Context, base lineDefaults) error {
 	return ctx.Err()
 }
 
-// lineEnder lets the output of each command end with a line end. GET alone writes the bytes of a value and nothing else, for files.
+// lineEnder lets the output of each command end with a line end. GET alone writes the bytes of a
+// value and nothing else, for files.
 type lineEnder struct {
 	io.Writer
 	within bool // a line
@@ -161,7 +162,8 @@ func (s *session) prompt(ctx context.Context, a *app, base lineDefaults) error {
 		line, err := editor.ReadLine(s.conn.address + "> ")
 		switch {
 		case errors.Is(err, errLineAborted):
-			if aborted++; aborted == 2 {
+			aborted++
+			if aborted == 2 {
 				fmt.Fprintln(s.env.Err, "quit or Ctrl-D ends the shell")
 			}
 			continue
@@ -188,7 +190,8 @@ func (s *session) greet(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.env.Out, "VegaDB at %s, %s. vega-client %s; type help, or quit.\n", s.conn.address, countOf(int(n), "entry"), version.Build())
+	fmt.Fprintf(s.env.Out, "VegaDB at %s, %s. vega-client %s; type help, or quit.\n",
+		s.conn.address, countOf(int(n), "entry"), version.Build())
 	return nil
 }
 
@@ -279,7 +282,8 @@ func (s *session) complete(before string) (head string, candidates []string) {
 		return head, startingWith(flagNames(cmd), word)
 	case cmd.Name() == "cluster" && len(rest) == 0:
 		return head, startingWith(commandNames(cmd), word)
-	case slices.Contains([]string{"dump", "load", "backup", "restore", "verify"}, cmd.Name()) || strings.HasSuffix(words[len(words)-1], "file") || words[len(words)-1] == "--plot":
+	case slices.Contains([]string{"dump", "load", "backup", "restore", "verify"}, cmd.Name()) ||
+		strings.HasSuffix(words[len(words)-1], "file") || words[len(words)-1] == "--plot":
 		return head, fileNames(word)
 	}
 	return head, nil
@@ -329,7 +333,8 @@ func fileNames(word string) []string {
 	var out []string
 	for _, e := range entries {
 		name := e.Name()
-		if !strings.HasPrefix(name, base) || (strings.HasPrefix(name, ".") && base == "") || strings.ContainsAny(name, " '\"\\") {
+		if !strings.HasPrefix(name, base) || (strings.HasPrefix(name, ".") && base == "") ||
+			strings.ContainsAny(name, " '\"\\") {
 			continue
 		}
 		if e.IsDir() {

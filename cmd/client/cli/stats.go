@@ -271,7 +271,8 @@ func summarizeHistogram(fields []field) []field {
 // within returns the name of the bucket that contains the rank.
 func within(bounds, counts []float64, rank float64) string {
 	for i, b := range bounds {
-		if rank -= counts[i]; rank <= 0 {
+		rank -= counts[i]
+		if rank <= 0 {
 			return "≤ " + span(time.Duration(b*float64(time.Second)))
 		}
 	}

@@ -84,7 +84,8 @@ func fit(columns []column, widths []int, width int) {
 	for ; total > width; total-- {
 		widest := -1
 		for i := range columns {
-			if columns[i].flexible && widths[i] > max(columns[i].least, 1) && (widest < 0 || widths[i] > widths[widest]) {
+			if columns[i].flexible && widths[i] > max(columns[i].least, 1) &&
+				(widest < 0 || widths[i] > widths[widest]) {
 				widest = i
 			}
 		}

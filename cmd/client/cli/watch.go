@@ -60,7 +60,8 @@ The cluster remembers the changes for 10 minutes after the last look.`,
 				if err != nil {
 					return err
 				}
-				if n++; n == limit {
+				n++
+				if n == limit {
 					break
 				}
 			}
@@ -86,7 +87,9 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 	switch {
 	case a.json:
 		fields := keyFields(c.Key)
-		fields["type"], fields["version"], fields["position"] = c.Type.String(), c.Version, w.Position()
+		fields["type"] = c.Type.String()
+		fields["version"] = c.Version
+		fields["position"] = w.Position()
 		switch {
 		case c.Value == nil:
 		case utf8.Valid(c.Value):
@@ -97,7 +100,8 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 		writeJSON(a.env.Out, fields)
 	case a.env.OutTerminal:
 		s := a.outStyle()
-		_, err = fmt.Fprintf(a.env.Out, "%s  %s  %s\n", s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine([]byte(c.Key))),
+		_, err = fmt.Fprintf(a.env.Out, "%s  %s  %s\n",
+			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine([]byte(c.Key))),
 			shorten(resp.OneLine(value), max(a.env.Width()-len(c.Key)-12, 20)))
 	default:
 		line := append([]byte(c.Type.String()), '\t')

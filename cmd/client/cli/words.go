@@ -78,7 +78,8 @@ func quoted(word []byte, line string, i int) ([]byte, int, error) {
 		case '"':
 			return word, i + 1, nil
 		case '\\':
-			if i++; i == len(line) {
+			i++
+			if i == len(line) {
 				return nil, 0, errOpenQuote
 			}
 			switch c := line[i]; c {

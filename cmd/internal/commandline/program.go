@@ -144,7 +144,8 @@ func (p *Program[T]) Version(details string) *cobra.Command {
 		Short: "print the version",
 		Args:  NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(p.Stdout, "%s %s (%s%s %s/%s)\n", p.Table.Program, version.Build(), details, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintf(p.Stdout, "%s %s (%s%s %s/%s)\n",
+				p.Table.Program, version.Build(), details, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		},
 	}

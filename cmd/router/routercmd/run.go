@@ -24,7 +24,8 @@ func run(env *Env, s config.Router) error {
 	if s.Front.LogFormat == "text" {
 		writeBanner(env.Stdout, &s, r)
 	} else {
-		logger.Info("listening", "version", version.Build(), "addr", r.Addr(), "admin_addr", r.AdminAddr(), "cluster", s.Cluster)
+		logger.Info("listening",
+			"version", version.Build(), "addr", r.Addr(), "admin_addr", r.AdminAddr(), "cluster", s.Cluster)
 	}
 	stop := commandline.Stop{
 		Timeout: s.Front.ShutdownTimeout, Signals: env.Signals, Logger: logger,

@@ -67,7 +67,9 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
 	if f.Cluster != nil && len(f.Cluster.Members) > 1 {
 		replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
-		fmt.Fprintf(w, "Ready after %s: one of %d nodes of the cluster %.8s. A write is acknowledged when %d of the %d replicas of its partition have it.",
+		fmt.Fprintf(w,
+			"Ready after %s: one of %d nodes of the cluster %.8s. "+
+				"A write is acknowledged when %d of the %d replicas of its partition have it.",
 			took.Round(time.Millisecond), len(f.Cluster.Members), f.Node.ClusterID, replicas/2+1, replicas)
 	} else {
 		fmt.Fprintf(w, "Ready after %s with %s in %s.", took.Round(time.Millisecond),

@@ -73,7 +73,8 @@ func writeCertificates(to io.Writer, all []authority.Certificate) error {
 		if c.New {
 			state = "  (new)"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s%s\n", c.File, c.Expires.Format(time.DateOnly), int(time.Until(c.Expires).Hours()/24), strings.Join(c.Hosts, " "), state)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s%s\n", c.File, c.Expires.Format(time.DateOnly),
+			int(time.Until(c.Expires).Hours()/24), strings.Join(c.Hosts, " "), state)
 	}
 	return w.Flush()
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// Parts of a cgroup's memory, in percent. The rest is for snapshots under load, which need up to a tenth of the data, and for the
-// kernel's buffers.
+// Parts of a cgroup's memory, in percent. The rest is for snapshots under load, which need up to a
+// tenth of the data, and for the kernel's buffers.
 const (
 	dataPercent = 60
 	heapPercent = 25
 )
 
-// fitCgroup sets the memory limit of a server that has none, if its cgroup has one: a container, or a systemd unit with MemoryMax.
-// Without a limit of its own, the kernel would kill the server when it has too much data. fitCgroup also tells Go's garbage collector,
-// unless GOMEMLIMIT does; the data is not in Go's heap. It returns the cgroup's limit, or 0 if nothing was set.
+// fitCgroup sets the memory limit of a server that has none, if its cgroup has one: a container, or
+// a systemd unit with MemoryMax. Without a limit of its own, the kernel would kill the server when
+// it has too much data. fitCgroup also tells Go's garbage collector, unless GOMEMLIMIT does; the
+// data is not in Go's heap. It returns the cgroup's limit, or 0 if nothing was set.
 func fitCgroup(env *Env, c *config.Server) int64 {
 	limit := cgroupMemory(env.ReadFile)
 	if limit == 0 || c.MemoryLimit != 0 {
@@ -32,8 +33,9 @@ func fitCgroup(env *Env, c *config.Server) int64 {
 	return limit
 }
 
-// cgroupMemory returns the smallest memory limit of this process's cgroup and those above it, or 0 if there is none. It knows
-// versions 1 and 2 of cgroups. In a container, the path in /proc/self/cgroup may be that of the host, so missing files are skipped.
+// cgroupMemory returns the smallest memory limit of this process's cgroup and those above it, or 0
+// if there is none. It knows versions 1 and 2 of cgroups. In a container, the path in
+// /proc/self/cgroup may be that of the host, so missing files are skipped.
 func cgroupMemory(readFile func(string) ([]byte, error)) int64 {
 	groups, err := readFile("/proc/self/cgroup")
 	if err != nil {
@@ -53,7 +55,8 @@ func cgroupMemory(readFile func(string) ([]byte, error)) int64 {
 		}
 		for dir := path.Clean("/" + parts[2]); ; dir = path.Dir(dir) {
 			text, err := readFile(path.Join(root, dir, file))
-			if limit, bad := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && bad == nil && limit > 0 {
+			limit, bad := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+			if err == nil && bad == nil && limit > 0 {
 				least = min(least, limit)
 			}
 			if dir == "/" {

@@ -31,7 +31,8 @@ The password cannot be an argument, because every user of the machine could see 
 				return err
 			}
 			if env.ReadPassword != nil {
-				fmt.Fprint(env.Stderr, "\nPut it into the users file:\n\n  [users.NAME]\n  role = \"write\"\n  password = \"…\"\n\n")
+				fmt.Fprint(env.Stderr,
+					"\nPut it into the users file:\n\n  [users.NAME]\n  role = \"write\"\n  password = \"…\"\n\n")
 			}
 			_, err = fmt.Fprintln(env.Stdout, text)
 			return err

@@ -38,7 +38,8 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 		level.Set(slog.LevelWarn) // the normal log of a cluster is too long for a first try
 	}
 	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: func(err error) {
-		fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n", commandline.OneLine(err.Error()))
+		fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
+			commandline.OneLine(err.Error()))
 		env.Exit(1)
 	}}}
 	if keep {
@@ -56,7 +57,8 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 		if sig == syscall.SIGHUP {
 			for _, node := range cluster.Nodes() {
 				if err := node.Reload(); err != nil {
-					logger.Error("reload failed; settings that could not be read stay unchanged", "error", commandline.OneLine(err.Error()))
+					logger.Error("reload failed; settings that could not be read stay unchanged",
+						"error", commandline.OneLine(err.Error()))
 				}
 			}
 			continue
@@ -82,7 +84,8 @@ func devPort(addr string) (int, error) {
 
 func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep bool, took time.Duration) {
 	w := env.Stdout
-	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n", vegadb.Build(), len(cluster.Nodes()))
+	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",
+		vegadb.Build(), len(cluster.Nodes()))
 	for i, node := range cluster.Nodes() {
 		fmt.Fprintf(w, "  node %d   %s", i+1, node.Addr())
 		if a := node.ProxyAddr(); a != "" {
@@ -94,7 +97,8 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		fmt.Fprintf(w, ", peers %s\n", node.PeerAddr())
 	}
 	if cluster.Nodes()[0].ProxyAddr() != "" {
-		fmt.Fprintf(w, "  ports    clients that support Redis Cluster use a node's first port, all others its proxy port\n")
+		fmt.Fprintf(w,
+			"  ports    clients that support Redis Cluster use a node's first port, all others its proxy port\n")
 	}
 	if keep {
 		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
@@ -102,7 +106,8 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		fmt.Fprintf(w, "  files    temporary; --data-dir keeps them\n")
 	}
 	replicas := min(c.Replicas, len(cluster.Nodes()))
-	fmt.Fprintf(w, "  promise  a write is on the disks of %d of %d nodes before its reply (fsync %s)\n", replicas/2+1, replicas, c.Fsync)
+	fmt.Fprintf(w, "  promise  a write is on the disks of %d of %d nodes before its reply (fsync %s)\n",
+		replicas/2+1, replicas, c.Fsync)
 	first := cluster.Nodes()[0].Addr()
 	client := "vega-client"
 	if first != config.Default().Addr {
@@ -113,6 +118,8 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 	if _, proxy, err := net.SplitHostPort(cluster.Nodes()[0].ProxyAddr()); err == nil {
 		redis = "redis-cli -p " + proxy
 	}
-	fmt.Fprintf(w, "Ready after %s. Try, and stop it with Ctrl-C:\n  %s cluster status\n  %s put greeting hello\n  %s get greeting\n",
+	fmt.Fprintf(w,
+		"Ready after %s. Try, and stop it with Ctrl-C:\n"+
+			"  %s cluster status\n  %s put greeting hello\n  %s get greeting\n",
 		took.Round(time.Millisecond), client, client, redis)
 }

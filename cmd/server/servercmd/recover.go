@@ -25,13 +25,15 @@ directory: a node that is alone in a new cluster. The old nodes cannot talk to i
 
 Stop all nodes of the old cluster first, and never start them again. If there are several directories, compare the
 reports, and take the one with the most data.`,
-		Example: "  vega-server recover /var/lib/vegadb\n  vega-server recover /var/lib/vegadb --to /var/lib/vegadb-new",
-		Args:    oneDir,
+		Example: "  vega-server recover /var/lib/vegadb\n" +
+			"  vega-server recover /var/lib/vegadb --to /var/lib/vegadb-new",
+		Args: oneDir,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := vfs.CheckLocal(to); err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
-			found, err := node.RecoverLastCopy(context.Background(), node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}, Dir: args[0]}, to)
+			found, err := node.RecoverLastCopy(context.Background(),
+				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}, Dir: args[0]}, to)
 			if err != nil {
 				return err
 			}
@@ -50,16 +52,23 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 		fmt.Fprintf(w, "  LOST: partitions %s have no copy here\n", numbers(c.Missing))
 	}
 	if len(c.Behind) > 0 {
-		fmt.Fprintf(w, "  MAY BE LOST: the latest writes of partitions %s, which the other nodes could acknowledge without this one\n", numbers(c.Behind))
+		fmt.Fprintf(w,
+			"  MAY BE LOST: the latest writes of partitions %s, "+
+				"which the other nodes could acknowledge without this one\n",
+			numbers(c.Behind))
 	}
 	if c.Unconfirmed > 0 {
-		fmt.Fprintf(w, "  writes that are kept, although this node does not know whether they were committed: %d\n", c.Unconfirmed)
+		fmt.Fprintf(w, "  writes that are kept, although this node does not know whether they were committed: %d\n",
+			c.Unconfirmed)
 	}
 	if to == "" {
-		fmt.Fprintf(w, "Nothing was written. To go on from this copy: vega-server recover %s --to NEW_DIRECTORY\n", from)
+		fmt.Fprintf(w, "Nothing was written. To go on from this copy: vega-server recover %s --to NEW_DIRECTORY\n",
+			from)
 		return
 	}
-	fmt.Fprintf(w, "OK %s: node %s, alone in the new cluster %s. Start it with --data-dir %s; other nodes join it with empty data directories\n",
+	fmt.Fprintf(w,
+		"OK %s: node %s, alone in the new cluster %s. Start it with --data-dir %s; "+
+			"other nodes join it with empty data directories\n",
 		to, c.NewNode, c.NewCluster, to)
 }
 

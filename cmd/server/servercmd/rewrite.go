@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// rewriter returns the function that writes settings into the configuration file, or nil if there is no file. The server was started with the
-// settings start, and has computed some that nobody has set, such as the memory limit fitted (see fitCgroup). The file gets none of these.
+// rewriter returns the function that writes settings into the configuration file, or nil if there
+// is no file. The server was started with the settings start, and has computed some that nobody has
+// set, such as the memory limit fitted (see fitCgroup). The file gets none of these.
 func rewriter(file string, start config.Server, fitted int64) func(*config.Server) error {
 	if file == "" {
 		return nil

@@ -24,7 +24,8 @@ func Run(env *Env) int {
 	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
 		if cmd.Flags().Changed("dev") {
 			if *importing != "" {
-				return errors.New("--import and --dev: import into a single node, or load the file with vega-client load")
+				return errors.New(
+					"--import and --dev: import into a single node, or load the file with vega-client load")
 			}
 			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir"))
 		}
@@ -32,10 +33,12 @@ func Run(env *Env) int {
 	})
 	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
 	importing = root.Flags().String("import", "", "begin with the data of a snapshot file of Redis or Valkey")
-	root.AddCommand(newCheck(env), newRepair(env), newRecover(env), newHashPassword(env), newCerts(env), newHealth(env), p.Config(
-		`Prints the settings that a server with the same flags, environment and file would use. The output is a
+	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
+		newHashPassword(env), newCerts(env), newHealth(env), p.Config(
+			`Prints the settings that a server with the same flags, environment and file would use. The output is a
 configuration file, and says where each setting comes from. No server is started.`,
-		"  vega-server config --memory-limit 2GiB > vega-server.toml\n  vega-server config --config vega-server.toml"),
+			"  vega-server config --memory-limit 2GiB > vega-server.toml\n"+
+				"  vega-server config --config vega-server.toml"),
 		p.Version(fmt.Sprintf("peer protocol %d", transport.NewestVersion)), p.Licenses())
 	return p.Execute(root, env.Args)
 }

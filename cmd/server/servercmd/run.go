@@ -25,14 +25,20 @@ type running struct {
 	early    []os.Signal   // signals that arrived before the launch was complete
 }
 
-// runServer runs a node until a signal, a client or a failure stops it. file is the configuration file, and importing the snapshot with which a
-// new node begins; "": none.
+// runServer runs a node until a signal, a client or a failure stops it. file is the configuration
+// file, and importing the snapshot with which a new node begins; "": none.
 func runServer(env *Env, c config.Server, file, importing string) error {
 	level := new(slog.LevelVar)
-	r := &running{env: env, settings: c, logger: commandline.NewLogger(env.Stderr, &c, level), asked: make(chan struct{}, 1)}
+	r := &running{
+		env:      env,
+		settings: c,
+		logger:   commandline.NewLogger(env.Stderr, &c, level),
+		asked:    make(chan struct{}, 1),
+	}
 	started, start := time.Now(), c
 	if cgroup := fitCgroup(env, &c); cgroup > 0 {
-		r.logger.Info("memory-limit follows the limit of the cgroup", "memory_limit", c.MemoryLimit, "cgroup_limit", cgroup)
+		r.logger.Info("memory-limit follows the limit of the cgroup",
+			"memory_limit", c.MemoryLimit, "cgroup_limit", cgroup)
 		r.settings = c
 	}
 	var heap atomic.Int64
@@ -44,7 +50,8 @@ func runServer(env *Env, c config.Server, file, importing string) error {
 		OnRewrite: rewriter(file, start, c.MemoryLimit),
 		Logger:    r.logger,
 		OnFatal: func(err error) {
-			fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n", commandline.OneLine(err.Error()))
+			fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
+				commandline.OneLine(err.Error()))
 			env.Exit(1)
 		},
 		OnShutdown: func() {

@@ -14,8 +14,12 @@ import (
 
 // Files are the paths of PEM files.
 type Files struct {
-	Cert, Key  string
-	ClientCA   string // the CA that must have signed the certificates of clients (for Mutual: of nodes); "": clients need no certificate
+	Cert, Key string
+
+	// The CA that must have signed the certificates of clients (for Mutual: of nodes); "": clients
+	// need no certificate.
+	ClientCA string
+
 	MinVersion string // "1.2" or "1.3"
 }
 

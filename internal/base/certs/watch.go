@@ -36,8 +36,11 @@ func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 		changed, err := c.reload()
 		if err == nil {
 			failures = 0
-		} else if failures++; failures == 2 {
-			logger.Error("the changed TLS files are invalid: the old certificates stay in use", "err", err)
+		} else {
+			failures++
+			if failures == 2 {
+				logger.Error("the changed TLS files are invalid: the old certificates stay in use", "err", err)
+			}
 		}
 		if changed {
 			warned = time.Time{}
@@ -48,7 +51,8 @@ func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 
 func (c *Certificates) warn(logger *slog.Logger) {
 	if expires := c.Expires(); time.Now().After(expires) {
-		logger.Warn("the TLS certificate has expired: clients that verify it cannot connect; replace the file", "expired", expires)
+		logger.Warn("the TLS certificate has expired: clients that verify it cannot connect; replace the file",
+			"expired", expires)
 	} else {
 		logger.Warn("the TLS certificate expires soon: replace the file", "expires", expires)
 	}

@@ -13,7 +13,8 @@ type eventsValue struct{ p *string }
 
 func (v eventsValue) Set(text string) error {
 	if other := strings.Trim(text, AllKeyspaceEvents+"AKEmn"); other != "" {
-		return fmt.Errorf("%q is no class of events: use letters of %s, A for all of them, and K, E or both", excerpt(other), AllKeyspaceEvents)
+		return fmt.Errorf("%q is no class of events: use letters of %s, A for all of them, and K, E or both",
+			excerpt(other), AllKeyspaceEvents)
 	}
 	all, set := true, ""
 	for _, class := range AllKeyspaceEvents {

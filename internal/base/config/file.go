@@ -23,7 +23,8 @@ const maxFileBytes = 64 << 10
 // accepted if they can be parsed as the setting's type.
 func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("%s: %d bytes are too many for a configuration file (limit %d)", path, len(data), maxFileBytes)
+		return nil, fmt.Errorf("%s: %d bytes are too many for a configuration file (limit %d)",
+			path, len(data), maxFileBytes)
 	}
 	raw := map[string]any{}
 	if err := toml.Unmarshal(data, &raw); err != nil {

@@ -66,7 +66,9 @@ func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 
 // Resolve is Load for flags that AddFlags has registered and the caller has parsed. It also returns the
 // source of each value.
-func (t *Table[T]) Resolve(flags *pflag.FlagSet, env []string, readFile func(string) ([]byte, error)) (T, Origins, error) {
+func (t *Table[T]) Resolve(
+	flags *pflag.FlagSet, env []string, readFile func(string) ([]byte, error),
+) (T, Origins, error) {
 	var none T
 	c := t.defaults()
 	from := Origins{}
@@ -145,7 +147,8 @@ func (t *Table[T]) readEnv(env []string) (vars map[string]string, file string, e
 		case known[name]:
 			vars[name] = text
 		case !t.foreignEnv(name):
-			return nil, "", fmt.Errorf("unknown environment variable %s%s", name, t.suggestion(name, variable, t.fileEnv()))
+			return nil, "", fmt.Errorf("unknown environment variable %s%s",
+				name, t.suggestion(name, variable, t.fileEnv()))
 		}
 	}
 	return vars, file, nil
@@ -187,6 +190,8 @@ func (t *Table[T]) FlagError(err error) error {
 	return err
 }
 
-// clientVariables are the settings of vega-client that the server does not have. An administrator may have set them in the same shell
-// or container.
-var clientVariables = []string{"USER", "PASSWORD", "PASSWORD_FILE", "TLS", "TLS_CA", "TLS_SERVER_NAME", "TIMEOUT", "CONTEXT", "CLIENT_CONFIG"}
+// clientVariables are the settings of vega-client that the server does not have. An administrator
+// may have set them in the same shell or container.
+var clientVariables = []string{
+	"USER", "PASSWORD", "PASSWORD_FILE", "TLS", "TLS_CA", "TLS_SERVER_NAME", "TIMEOUT", "CONTEXT", "CLIENT_CONFIG",
+}

@@ -34,15 +34,17 @@ func derivedParameters() []derived {
 	}
 }
 
-// tuningParameters choose how Redis lays out and frees its memory, and have no meaning here. CONFIG SET accepts and ignores them, so that programs
-// which tune their Redis can start. CONFIG GET returns the defaults, by which OBJECT ENCODING goes.
+// tuningParameters choose how Redis lays out and frees its memory, and have no meaning here. CONFIG
+// SET accepts and ignores them, so that programs which tune their Redis can start. CONFIG GET
+// returns the defaults, by which OBJECT ENCODING goes.
 func tuningParameters() []Pair {
 	all := []Pair{
 		{"set-max-intset-entries", "512"}, {"set-max-listpack-entries", "128"}, {"set-max-listpack-value", "64"}, {"list-compress-depth", "0"},
 		{"stream-node-max-entries", "100"}, {"hll-sparse-max-bytes", "3000"}, {"sanitize-dump-payload", "yes"},
 	}
 	for _, layout := range []string{"listpack", "ziplist"} {
-		all = append(all, Pair{"list-max-" + layout + "-size", "-2"}, Pair{"hash-max-" + layout + "-entries", "512"}, Pair{"hash-max-" + layout + "-value", "64"},
+		all = append(all, Pair{"list-max-" + layout + "-size", "-2"},
+			Pair{"hash-max-" + layout + "-entries", "512"}, Pair{"hash-max-" + layout + "-value", "64"},
 			Pair{"zset-max-" + layout + "-entries", "128"}, Pair{"zset-max-" + layout + "-value", "64"})
 	}
 	for _, when := range []string{"eviction", "expire", "server-del", "user-del", "user-flush"} {

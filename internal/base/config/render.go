@@ -56,19 +56,24 @@ func Markdown() string {
 Every setting can be given in four ways; each overrides those before it:
 
 1. its default,
-2. a line of the file named by ` + "`--config FILE` or `VEGA_CONFIG`" + `: ` + "`memory-limit = \"2GiB\"`" + ` (TOML, flat),
+2. a line of the file named by ` + "`--config FILE` or `VEGA_CONFIG`" +
+		`: ` + "`memory-limit = \"2GiB\"`" + ` (TOML, flat),
 3. an environment variable: ` + "`VEGA_MEMORY_LIMIT=2GiB`" + `,
 4. a flag: ` + "`--memory-limit 2GiB`" + `.
 
 ` + "`vega-server config`" + ` prints what came out of it and where each value came from, in the form of a file. A name
 that is not in this list is refused, wherever it is written. Ignored are variables
-that only vega-client has (` + "`VEGA_USER`, `VEGA_TLS_CA`" + ` …), and what Kubernetes makes for services (` + "`VEGA_SERVICE_HOST`, `VEGA_PORT_…`" + `).
+that only vega-client has (` + "`VEGA_USER`, `VEGA_TLS_CA`" +
+		` …), and what Kubernetes makes for services (` + "`VEGA_SERVICE_HOST`, `VEGA_PORT_…`" + `).
 
-**Sizes** are a number of bytes or carry a unit: ` + "`KiB`, `MiB`, `GiB`" + ` and ` + "`kb`, `mb`, `gb`" + ` are powers of 1024,
-` + "`k`, `m`, `g`" + ` powers of 1000, as in a redis.conf. **Durations** are ` + "`500ms`, `30s`, `5m`, `1h`" + `; a bare number is seconds.
+**Sizes** are a number of bytes or carry a unit: ` + "`KiB`, `MiB`, `GiB`" +
+		` and ` + "`kb`, `mb`, `gb`" + ` are powers of 1024,
+` + "`k`, `m`, `g`" + ` powers of 1000, as in a redis.conf. **Durations** are ` +
+		"`500ms`, `30s`, `5m`, `1h`" + `; a bare number is seconds.
 **Booleans** are ` + "`true`/`false`" + ` or ` + "`yes`/`no`" + `; as a flag the name alone is enough.
 
-Settings marked *live* can be changed with ` + "`CONFIG SET`" + ` while the server runs; the change lasts until it ends. ` + "`CONFIG REWRITE`" + `
+Settings marked *live* can be changed with ` + "`CONFIG SET`" +
+		` while the server runs; the change lasts until it ends. ` + "`CONFIG REWRITE`" + `
 writes the present settings into the file with which the server was started. It keeps comments and order. Variables and flags still override the file.
 ` + "`CONFIG GET`" + ` knows each setting by its own name and, where there is one, by the name Redis gives it.
 `)
@@ -84,7 +89,8 @@ func (t *Table[T]) markdown(level string) string {
 		fmt.Fprintf(&b, "\n%s %s\n\n| setting | type | default | meaning |\n| --- | --- | --- | --- |\n", level, group)
 		for _, s := range t.Rows {
 			if s.Group == group {
-				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, strings.ReplaceAll(s.Type(), "|", ", "), code(s.Get(&c)), meaning(s, &c))
+				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
+					s.Name, strings.ReplaceAll(s.Type(), "|", ", "), code(s.Get(&c)), meaning(s, &c))
 			}
 		}
 	}

@@ -10,8 +10,9 @@ import (
 // rewritten is the comment above the lines that Rewrite adds.
 const rewritten = "# Added by CONFIG REWRITE\n"
 
-// Rewrite returns the configuration file data with the settings c. It changes only the values that differ, so comments, order and spelling
-// stay. Settings that the file does not have are added at its end if they differ from their defaults. path is used only in errors.
+// Rewrite returns the configuration file data with the settings c. It changes only the values that
+// differ, so comments, order and spelling stay. Settings that the file does not have are added at
+// its end if they differ from their defaults. path is used only in errors.
 func (t *Table[T]) Rewrite(path string, data []byte, c *T) ([]byte, error) {
 	old := t.defaults()
 	names, err := t.ApplyFile(&old, path, data)

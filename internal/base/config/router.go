@@ -64,9 +64,10 @@ func clusterSettings() []*SettingOf[Router] {
 		},
 		{
 			Name: "cluster-user", Group: groupCluster, Example: "router",
-			Help:   "user name with which the router logs in to the nodes",
-			Detail: "This user needs all the rights that the router's own users need: the router checks the rights of its user, and the nodes check the rights of this one.",
-			bind:   func(r *Router) value { return stringValue{&r.ClusterUser, "name"} },
+			Help: "user name with which the router logs in to the nodes",
+			Detail: "This user needs all the rights that the router's own users need: " +
+				"the router checks the rights of its user, and the nodes check the rights of this one.",
+			bind: func(r *Router) value { return stringValue{&r.ClusterUser, "name"} },
 		},
 		{
 			Name: "cluster-password-file", Group: groupCluster, Example: "/etc/vegadb/router.password",
@@ -107,17 +108,19 @@ func clusterSettings() []*SettingOf[Router] {
 		},
 		{
 			Name: "request-timeout", Group: groupCluster, Example: "2s",
-			Help:   "timeout for a request without its own deadline, including retries",
-			Detail: "RESP requests have no deadline; native requests may have one. If a write gets no answer in time, its outcome is unknown, and the client gets that error.",
+			Help: "timeout for a request without its own deadline, including retries",
+			Detail: "RESP requests have no deadline; native requests may have one. If a write " +
+				"gets no answer in time, its outcome is unknown, and the client gets that error.",
 			bind: func(r *Router) value {
 				return durationValue{&r.RequestTimeout, 10 * time.Millisecond, 10 * time.Minute, false}
 			},
 		},
 		{
 			Name: "max-requests", Group: groupCluster, Example: "10000",
-			Help:   "maximum number of requests in progress towards the cluster, over all connections",
-			Detail: "At the limit the router stops reading from clients until some requests are answered (backpressure).",
-			bind:   func(r *Router) value { return intValue{&r.MaxRequests, 1, 10_000_000} },
+			Help: "maximum number of requests in progress towards the cluster, over all connections",
+			Detail: "At the limit the router stops reading from " +
+				"clients until some requests are answered (backpressure).",
+			bind: func(r *Router) value { return intValue{&r.MaxRequests, 1, 10_000_000} },
 		},
 	}
 }
@@ -126,16 +129,18 @@ func clusterSettings() []*SettingOf[Router] {
 func frontRows() []*SettingOf[Router] {
 	names := []string{
 		"addr", "admin-addr", "allow-no-auth",
-		"users-file", "auth-failures-per-minute", "tls-cert", "tls-key", "tls-client-ca", "tls-min-version", "debug-endpoints",
+		"users-file", "auth-failures-per-minute", "tls-cert", "tls-key",
+		"tls-client-ca", "tls-min-version", "debug-endpoints",
 		"max-value-bytes", "max-connections", "max-connections-per-address", "max-query-bytes", "max-pipeline-bytes",
 		"output-limit", "buffer-limit", "handshake-timeout", "frame-timeout", "write-timeout", "idle-timeout",
 		"log-format", "log-level", "shutdown-timeout",
 	}
 	// Texts that differ from the server's.
 	details := map[string]string{
-		"max-pipeline-bytes": "A larger request is sent alone. At the limit the router stops reading from the connection (backpressure).",
-		"shutdown-timeout":   "Connections that are still busy are then closed.",
-		"max-value-bytes":    "The router refuses larger values. The nodes have their own limit.",
+		"max-pipeline-bytes": "A larger request is sent alone. " +
+			"At the limit the router stops reading from the connection (backpressure).",
+		"shutdown-timeout": "Connections that are still busy are then closed.",
+		"max-value-bytes":  "The router refuses larger values. The nodes have their own limit.",
 	}
 	helps := map[string]string{"max-pipeline-bytes": "maximum size of the requests in progress from one connection"}
 	examples := map[string]string{
@@ -176,7 +181,9 @@ func (r *Router) Validate() error {
 	}
 	addresses := r.Addresses()
 	if len(addresses) == 0 {
-		return &ValueError{"cluster", errors.New("is empty: give the address of at least one node, --cluster host:port")}
+		return &ValueError{
+			"cluster", errors.New("is empty: give the address of at least one node, --cluster host:port"),
+		}
 	}
 	for _, a := range addresses {
 		if _, _, err := net.SplitHostPort(a); err != nil {

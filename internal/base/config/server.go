@@ -110,7 +110,10 @@ const (
 
 // EvictionPolicies are what Server.Eviction can be, with Redis's names.
 func EvictionPolicies() []string {
-	return []string{"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"}
+	return []string{
+		"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random",
+		"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
+	}
 }
 
 // ReadLevels are what Server.ReadConsistency can be, from the strongest on.

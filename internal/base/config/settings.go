@@ -30,7 +30,8 @@ const (
 func Settings() []*Setting {
 	var all []*Setting
 	for _, rows := range [][]*Setting{
-		listenSettings(), dataSettings(), peerSettings(), logSettings(), securitySettings(), limitSettings(), processSettings(),
+		listenSettings(), dataSettings(), peerSettings(), logSettings(),
+		securitySettings(), limitSettings(), processSettings(),
 	} {
 		all = append(all, rows...)
 	}
@@ -41,21 +42,27 @@ func listenSettings() []*Setting {
 	return []*Setting{
 		{
 			Name: "addr", Group: groupListen, Example: "127.0.0.1:7000",
-			Help:   "address for clients; one port serves both the native protocol and RESP",
-			Detail: "With port 0 the system chooses a free port. An address other than loopback needs `users-file` (or `tls-client-ca`), or an explicit `allow-no-auth`.",
-			bind:   func(c *Server) value { return stringValue{&c.Addr, "host:port"} },
+			Help: "address for clients; one port serves both the native protocol and RESP",
+			Detail: "With port 0 the system chooses a free port. An address other than loopback " +
+				"needs `users-file` (or `tls-client-ca`), or an explicit `allow-no-auth`.",
+			bind: func(c *Server) value { return stringValue{&c.Addr, "host:port"} },
 		},
 		{
 			Name: "proxy-addr", Group: groupListen, Example: "127.0.0.1:7003",
-			Help:   "address where clients without cluster support find all data; none: no such port",
-			Detail: "Use this port for plain Redis clients, and `addr` for clients that support Redis Cluster. It forwards requests for other nodes' partitions and never answers `MOVED`. `auto` uses loopback and the data port plus 3 or, if that is taken, any free port. Users, TLS and limits are those of `addr`, and so is the rule for addresses other than loopback.",
-			bind:   func(c *Server) value { return stringValue{&c.ProxyAddr, "host:port"} },
+			Help: "address where clients without cluster support find all data; none: no such port",
+			Detail: "Use this port for plain Redis clients, " +
+				"and `addr` for clients that support Redis Cluster. " +
+				"It forwards requests for other nodes' partitions and never answers `MOVED`. " +
+				"`auto` uses loopback and the data port plus 3 or, if that is taken, any free port. Users, " +
+				"TLS and limits are those of `addr`, and so is the rule for addresses other than loopback.",
+			bind: func(c *Server) value { return stringValue{&c.ProxyAddr, "host:port"} },
 		},
 		{
 			Name: "sentinel-names", Group: groupListen, Example: "mymaster,sessions", Runtime: true,
-			Help:   "names, separated by commas, under which clients of Redis Sentinel find this server",
-			Detail: "Each port answers the commands of Redis Sentinel. Give clients the proxy ports of some nodes as the addresses of their sentinels: see [Sentinel clients](redis-compatibility.md#sentinel-clients).",
-			bind:   func(c *Server) value { return stringValue{&c.SentinelNames, "name,…"} },
+			Help: "names, separated by commas, under which clients of Redis Sentinel find this server",
+			Detail: "Each port answers the commands of Redis Sentinel. Give clients the proxy ports of some nodes " +
+				"as the addresses of their sentinels: see [Sentinel clients](redis-compatibility.md#sentinel-clients).",
+			bind: func(c *Server) value { return stringValue{&c.SentinelNames, "name,…"} },
 		},
 		{
 			Name: "admin-addr", Group: groupListen, Example: "127.0.0.1:7001",
@@ -65,23 +72,31 @@ func listenSettings() []*Setting {
 		},
 		{
 			Name: "admin-hosts", Group: groupListen, Example: "db1.example.com,vega",
-			Help:   "host names, separated by commas, that HTTP requests to admin-addr may use",
-			Detail: "IP addresses, `localhost` and the names in `admin-addr`, `advertise-addr` and `advertise-peer-addr` are always allowed. Other names are refused, because a web page could read the statistics through a name of its own that points to this address (DNS rebinding). `/healthz` and `/readyz` allow all names.",
-			bind:   func(c *Server) value { return stringValue{&c.AdminHosts, "name,…"} },
+			Help: "host names, separated by commas, that HTTP requests to admin-addr may use",
+			Detail: "IP addresses, `localhost` and the names in `admin-addr`, " +
+				"`advertise-addr` and `advertise-peer-addr` are always allowed. " +
+				"Other names are refused, because a web page could read the statistics through a name of its " +
+				"own that points to this address (DNS rebinding). `/healthz` and `/readyz` allow all names.",
+			bind: func(c *Server) value { return stringValue{&c.AdminHosts, "name,…"} },
 		},
 		{
 			Name: "console", Group: groupListen, Example: ConsoleWrite, Runtime: true,
-			Help:   "what the console on admin-addr may do for its users: show statistics, read data, or everything",
-			Detail: "`none` shows statistics only. `read` also shows keys and values and executes commands that change nothing. `write` allows everything that the user's role allows: writes, and the administration of the cluster. Without `users-file`, everybody who can reach `admin-addr` is an administrator; if `tls-client-ca` is set then, `none` applies.",
+			Help: "what the console on admin-addr may do for its users: show statistics, read data, or everything",
+			Detail: "`none` shows statistics only. " +
+				"`read` also shows keys and values and executes commands that change nothing. " +
+				"`write` allows everything that the user's role allows: writes, " +
+				"and the administration of the cluster. Without `users-file`, everybody who can reach " +
+				"`admin-addr` is an administrator; if `tls-client-ca` is set then, `none` applies.",
 			bind: func(c *Server) value {
 				return enumValue{&c.Console, []string{ConsoleNone, ConsoleRead, ConsoleWrite}, nil}
 			},
 		},
 		{
 			Name: "allow-no-auth", Group: groupListen, Example: "true",
-			Help:   "allow access without a password from other machines",
-			Detail: "Every machine that can reach the server can then read and write everything. Use this only in networks where every host is trusted.",
-			bind:   func(c *Server) value { return boolValue{&c.AllowNoAuth} },
+			Help: "allow access without a password from other machines",
+			Detail: "Every machine that can reach the server can then read and write everything. " +
+				"Use this only in networks where every host is trusted.",
+			bind: func(c *Server) value { return boolValue{&c.AllowNoAuth} },
 		},
 	}
 }
@@ -102,47 +117,77 @@ func dataSettings() []*Setting {
 		},
 		{
 			Name: "fsync", Redis: "appendfsync", Group: groupData, Example: FsyncEverySec,
-			Help:   "when writes reach the disk: before the reply, within a second, or when the system decides",
-			Detail: "In a power cut, `always` loses no acknowledged write, `everysec` may lose the last second, and `never` may lose everything that the operating system had not yet written. If only the process dies, no policy loses a write.",
+			Help: "when writes reach the disk: before the reply, within a second, or when the system decides",
+			Detail: "In a power cut, `always` loses no acknowledged write, " +
+				"`everysec` may lose the last second, and `never` may lose everything that the operating " +
+				"system had not yet written. If only the process dies, no policy loses a write.",
 			bind: func(c *Server) value {
-				return enumValue{&c.Fsync, []string{FsyncAlways, FsyncEverySec, FsyncNever}, map[string]string{"no": FsyncNever}}
+				return enumValue{
+					&c.Fsync, []string{FsyncAlways, FsyncEverySec, FsyncNever}, map[string]string{"no": FsyncNever},
+				}
 			},
 		},
 		{
 			Name: "partitions", Group: groupData, Example: "16",
-			Help:   "number of partitions at the beginning; 0: chosen by the number of CPUs",
-			Detail: "With 0, a new data directory gets 12 on a machine with up to 8 CPUs, 24 with up to 16, 64 with more; nodes that begin a cluster together get at most 24. A node that joins a cluster always gets the cluster's number. 12 are enough for a cluster of 6 nodes, 24 for 12, 64 for some dozens: a cluster that grows can split them. The server does not start if the directory began with another number of partitions.",
-			bind:   func(c *Server) value { return intValue{&c.Partitions, 0, 4096} },
+			Help: "number of partitions at the beginning; 0: chosen by the number of CPUs",
+			Detail: "With 0, a new data directory gets 12 on a machine with up to 8 CPUs, " +
+				"24 with up to 16, 64 with more; nodes that begin a cluster together get at most 24. " +
+				"A node that joins a cluster always gets the cluster's number. " +
+				"12 are enough for a cluster of 6 nodes, 24 for 12, 64 for some dozens: a cluster that grows can " +
+				"split them. The server does not start if the directory began with another number of partitions.",
+			bind: func(c *Server) value { return intValue{&c.Partitions, 0, 4096} },
 		},
 		{
 			Name: "memory-limit", Redis: "maxmemory", Group: groupData, Example: "2GiB", Runtime: true,
-			Help:   "memory limit for data; above it writes fail and reads still work; 0 for none",
-			Detail: "Counts keys, values and the overhead of the table, as a restart would need them ([details](operations.md#the-memory-limit-and-eviction)). Less than 1 MiB refuses all writes that add data. `eviction` can make room instead. If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. In a cluster, writes fail when any node with a copy of the key is above its limit.",
-			bind:   func(c *Server) value { return sizeValue{&c.MemoryLimit, 1, maxSize, true} },
+			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
+			Detail: "Counts keys, values and the overhead of the table, " +
+				"as a restart would need them ([details](operations.md#the-memory-limit-and-eviction)). " +
+				"Less than 1 MiB refuses all writes that add data. `eviction` can make room instead. " +
+				"If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. " +
+				"In a cluster, writes fail when any node with a copy of the key is above its limit.",
+			bind: func(c *Server) value { return sizeValue{&c.MemoryLimit, 1, maxSize, true} },
 		},
 		{
 			Name: "eviction", Redis: "maxmemory-policy", Group: groupData, Example: "allkeys-lru", Runtime: true,
-			Help:   "keys to delete at the memory limit: allkeys-lru, volatile-ttl …",
-			Detail: "`noeviction`: none, so writes fail. `allkeys-…` chooses among all keys, `volatile-…` among those that expire. `lru`: keys that were not read or written for longest; `lfu`: first those that were used only once ([how](decisions/0047-eviction-by-generations.md)); `random`: any; `ttl`: those that expire first. In a cluster, the leader of a partition chooses, so set it on all nodes.",
-			bind:   func(c *Server) value { return enumValue{&c.Eviction, EvictionPolicies(), nil} },
+			Help: "keys to delete at the memory limit: allkeys-lru, volatile-ttl …",
+			Detail: "`noeviction`: none, so writes fail. `allkeys-…` chooses among all keys, " +
+				"`volatile-…` among those that expire. `lru`: " +
+				"keys that were not read or written for longest; `lfu`: " +
+				"first those that were used only once ([how](decisions/0047-eviction-by-generations.md)); " +
+				"`random`: any; `ttl`: those that expire first. In a cluster, " +
+				"the leader of a partition chooses, so set it on all nodes.",
+			bind: func(c *Server) value { return enumValue{&c.Eviction, EvictionPolicies(), nil} },
 		},
 		{
 			Name: "keyspace-events", Redis: "notify-keyspace-events", Group: groupData, Example: "KEA", Runtime: true,
-			Help:   "changes of keys that are published to subscribers, with Redis's letters",
-			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, then the classes of events: `g` (DEL, EXPIRE …), `$` (strings), `l`, `s`, `h`, `z`, `t`, `x` (expired), `e` (evicted), or `A` for all of these; `n` (new keys), `m` (reads of absent keys). In a cluster, each node publishes the changes of the keys of which it has a replica, to its own subscribers.",
-			bind:   func(c *Server) value { return eventsValue{&c.KeyspaceEvents} },
+			Help: "changes of keys that are published to subscribers, with Redis's letters",
+			Detail: "`K`: in channels `__keyspace@0__:KEY`, `E`: in channels `__keyevent@0__:EVENT`, " +
+				"then the classes of events: `g` (DEL, EXPIRE …), `$` (strings), `l`, `s`, `h`, " +
+				"`z`, `t`, `x` (expired), `e` (evicted), or `A` for all of these; `n` (new keys), " +
+				"`m` (reads of absent keys). In a cluster, each node publishes the " +
+				"changes of the keys of which it has a replica, to its own subscribers.",
+			bind: func(c *Server) value { return eventsValue{&c.KeyspaceEvents} },
 		},
 		{
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Group: groupData, Example: "1MiB",
-			Help:   "largest value of one key",
-			Detail: "The limit of a string, and of each element or field of a collection; a key may have 512 KiB. Each node checks only the writes of its own clients, so nodes may have different values while you change the setting.",
-			bind:   func(c *Server) value { return sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false} },
+			Help: "largest value of one key",
+			Detail: "The limit of a string, and of each element or field of a collection; " +
+				"a key may have 512 KiB. Each node checks only the writes of its own clients, " +
+				"so nodes may have different values while you change the setting.",
+			bind: func(c *Server) value { return sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false} },
 		},
 		{
 			Name: "read-consistency", Group: groupData, Example: "lease", Runtime: true,
-			Help:   "default consistency level of reads in a cluster",
-			Detail: "One of `linearizable`, `lease`, `session`, `bounded`, `local`. `linearizable`: the read sees every write that was acknowledged before it. `lease`: the same without a round trip to other nodes, as long as the clocks run at about the same speed. `session`: it sees everything that its connection has already read or written. `bounded`: it sees every write older than `read-max-age`. `local`: it sees the present data of the node, which may be old. Any replica can answer the last three. A connection or a request may choose another level. A single node is always linearizable.",
-			bind:   func(c *Server) value { return enumValue{&c.ReadConsistency, ReadLevels(), nil} },
+			Help: "default consistency level of reads in a cluster",
+			Detail: "One of `linearizable`, `lease`, `session`, `bounded`, `local`. `linearizable`: " +
+				"the read sees every write that was acknowledged before it. `lease`: " +
+				"the same without a round trip to other nodes, " +
+				"as long as the clocks run at about the same speed. `session`: " +
+				"it sees everything that its connection has already read or written. `bounded`: " +
+				"it sees every write older than `read-max-age`. `local`: " +
+				"it sees the present data of the node, which may be old. Any replica can answer the last three. " +
+				"A connection or a request may choose another level. A single node is always linearizable.",
+			bind: func(c *Server) value { return enumValue{&c.ReadConsistency, ReadLevels(), nil} },
 		},
 		{
 			Name: "read-max-age", Group: groupData, Example: "200ms", Runtime: true,
@@ -166,21 +211,32 @@ func peerSettings() []*Setting {
 	return []*Setting{
 		{
 			Name: "peer-addr", Group: groupCluster, Example: "127.0.0.1:8344",
-			Help:   "address for other nodes; auto: only if a setting below needs it; none: single node without peers",
-			Detail: "`auto` opens a port on loopback if `cluster-secret-file`, `peer-tls-cert`, `join` or `advertise-peer-addr` is set. It uses the data port plus 2 or, if that is taken, any free port. Peers must authenticate: set `cluster-secret-file`, or `peer-tls-cert`, `peer-tls-key` and `peer-tls-ca`, or `allow-no-auth`. A node with `in-memory` has no peers.",
-			bind:   func(c *Server) value { return stringValue{&c.PeerAddr, "host:port"} },
+			Help: "address for other nodes; auto: only if a setting below needs it; none: single node without peers",
+			Detail: "`auto` opens a port on loopback if `cluster-secret-file`, `peer-tls-cert`, " +
+				"`join` or `advertise-peer-addr` is set. It uses the data port plus 2 or, " +
+				"if that is taken, any free port. Peers must authenticate: set `cluster-secret-file`, " +
+				"or `peer-tls-cert`, `peer-tls-key` and `peer-tls-ca`, " +
+				"or `allow-no-auth`. A node with `in-memory` has no peers.",
+			bind: func(c *Server) value { return stringValue{&c.PeerAddr, "host:port"} },
 		},
 		{
 			Name: "join", Group: groupCluster, Example: "10.0.0.1:8344,10.0.0.2:8344",
-			Help:   "peer addresses of the cluster that a new node joins; may include its own",
-			Detail: "All nodes can have the same list, with their own address in it. If all of them are new, the first one of the list begins the cluster. Needed only with a new data directory. Later the node remembers its peers. It uses this list again only if all peers have changed their addresses at the same time.",
-			bind:   func(c *Server) value { return stringValue{&c.Join, "host:port,…"} },
+			Help: "peer addresses of the cluster that a new node joins; may include its own",
+			Detail: "All nodes can have the same list, with their own address in it. " +
+				"If all of them are new, the first one of the list begins the cluster. " +
+				"Needed only with a new data directory. Later the node remembers its peers. " +
+				"It uses this list again only if all peers have changed their addresses at the same time.",
+			bind: func(c *Server) value { return stringValue{&c.Join, "host:port,…"} },
 		},
 		{
 			Name: "cluster-secret-file", Group: groupCluster, Example: "/etc/vegadb/cluster.secret",
-			Help:   "file with the secret that all nodes of a cluster share; created if it does not exist",
-			Detail: "Nodes authenticate each other with this secret: 64 hexadecimal digits, the same on every node. A node with `join` does not create the file. `vega-client cluster token` prints the secret of a running cluster. The secret does not encrypt the traffic between nodes; in a network where others can read or change it, use `peer-tls-cert` instead.",
-			bind:   func(c *Server) value { return stringValue{&c.ClusterSecretFile, "file"} },
+			Help: "file with the secret that all nodes of a cluster share; created if it does not exist",
+			Detail: "Nodes authenticate each other with this secret: 64 hexadecimal digits, " +
+				"the same on every node. A node with `join` does not create the file. " +
+				"`vega-client cluster token` prints the secret of a running cluster. " +
+				"The secret does not encrypt the traffic between nodes; " +
+				"in a network where others can read or change it, use `peer-tls-cert` instead.",
+			bind: func(c *Server) value { return stringValue{&c.ClusterSecretFile, "file"} },
 		},
 		{
 			Name: "advertise-addr", Group: groupCluster, Example: "db1.example.com:8342",
@@ -194,9 +250,10 @@ func peerSettings() []*Setting {
 		},
 		{
 			Name: "replicas", Group: groupCluster, Example: "5",
-			Help:   "replicas of each partition, when this node creates a cluster",
-			Detail: "A cluster with fewer nodes has fewer replicas. Later, change the number with `vega-client cluster settings replicas`.",
-			bind:   func(c *Server) value { return intValue{&c.Replicas, 1, 9} },
+			Help: "replicas of each partition, when this node creates a cluster",
+			Detail: "A cluster with fewer nodes has fewer replicas. Later, " +
+				"change the number with `vega-client cluster settings replicas`.",
+			bind: func(c *Server) value { return intValue{&c.Replicas, 1, 9} },
 		},
 		{
 			Name: "zone", Group: groupCluster, Example: "rack-4",
@@ -231,9 +288,10 @@ func logSettings() []*Setting {
 	return []*Setting{
 		{
 			Name: "log-segment-bytes", Group: groupLog, Example: "256MiB",
-			Help:   "size of one file of the log",
-			Detail: "The space is allocated in advance. The server uses a larger size if `max-value-bytes`, or a larger value from another node, needs it.",
-			bind:   func(c *Server) value { return sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false} },
+			Help: "size of one file of the log",
+			Detail: "The space is allocated in advance. The server uses a larger size " +
+				"if `max-value-bytes`, or a larger value from another node, needs it.",
+			bind: func(c *Server) value { return sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false} },
 		},
 		{
 			Name: "log-queue-bytes", Group: groupLog, Example: "128MiB",
@@ -296,9 +354,10 @@ func securitySettings() []*Setting {
 		},
 		{
 			Name: "debug-endpoints", Group: groupSecurity, Example: "true",
-			Help:   "serve /debug/pprof on the admin address",
-			Detail: "Profiles show memory contents and slow the server down. Turn this on only while you investigate a problem.",
-			bind:   func(c *Server) value { return boolValue{&c.DebugEndpoints} },
+			Help: "serve /debug/pprof on the admin address",
+			Detail: "Profiles show memory contents and slow the server down. " +
+				"Turn this on only while you investigate a problem.",
+			bind: func(c *Server) value { return boolValue{&c.DebugEndpoints} },
 		},
 	}
 }
@@ -307,9 +366,10 @@ func limitSettings() []*Setting {
 	return []*Setting{
 		{
 			Name: "max-connections", Redis: "maxclients", Group: groupLimits, Example: "500", Runtime: true,
-			Help:   "maximum number of connections",
-			Detail: "The limit on open files (`ulimit -n`) can allow fewer: some are kept for the log, snapshots and peers. The log says so at the start.",
-			bind:   func(c *Server) value { return intValue{&c.MaxConnections, 1, 10_000_000} },
+			Help: "maximum number of connections",
+			Detail: "The limit on open files (`ulimit -n`) can allow fewer: " +
+				"some are kept for the log, snapshots and peers. The log says so at the start.",
+			bind: func(c *Server) value { return intValue{&c.MaxConnections, 1, 10_000_000} },
 		},
 		{
 			Name: "max-connections-per-address", Group: groupLimits, Example: "100", Runtime: true,
@@ -324,21 +384,24 @@ func limitSettings() []*Setting {
 		},
 		{
 			Name: "max-pipeline-bytes", Group: groupLimits, Example: "16MiB",
-			Help:   "maximum input of one connection that waits for earlier commands; above it: closed",
-			Detail: "One command of up to `max-query-bytes` is not counted. Commands wait while earlier writes are being written to the disk.",
-			bind:   func(c *Server) value { return sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false} },
+			Help: "maximum input of one connection that waits for earlier commands; above it: closed",
+			Detail: "One command of up to `max-query-bytes` is not counted. " +
+				"Commands wait while earlier writes are being written to the disk.",
+			bind: func(c *Server) value { return sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false} },
 		},
 		{
 			Name: "output-limit", Group: groupLimits, Example: "32MiB", Runtime: true,
-			Help:   "maximum size of unsent replies of one connection; above it: closed",
-			Detail: "A client may send a whole pipeline before it reads the first reply, if the replies fit. Above the limit it gets an error. A client that only reads slowly is slowed down.",
-			bind:   func(c *Server) value { return sizeValue{&c.OutputLimit, 64 << 10, maxSize, false} },
+			Help: "maximum size of unsent replies of one connection; above it: closed",
+			Detail: "A client may send a whole pipeline before it reads the first reply, if the replies fit. " +
+				"Above the limit it gets an error. A client that only reads slowly is slowed down.",
+			bind: func(c *Server) value { return sizeValue{&c.OutputLimit, 64 << 10, maxSize, false} },
 		},
 		{
 			Name: "buffer-limit", Group: groupLimits, Example: "2GiB", Runtime: true,
-			Help:   "memory for the requests, replies and scripts of all connections together",
-			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, the connections that hold the most get errors, and small requests continue.",
-			bind:   func(c *Server) value { return sizeValue{&c.BufferLimit, 1 << 20, maxSize, false} },
+			Help: "memory for the requests, replies and scripts of all connections together",
+			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, " +
+				"the connections that hold the most get errors, and small requests continue.",
+			bind: func(c *Server) value { return sizeValue{&c.BufferLimit, 1 << 20, maxSize, false} },
 		},
 		{
 			Name: "work-limit", Group: groupLimits, Example: "500000000", Runtime: true,
@@ -377,16 +440,19 @@ func limitSettings() []*Setting {
 	}
 }
 
-// DefaultSlowAfter is the default of slowlog-log-slower-than. Up to it, commands are timed together, see the setting's text.
+// DefaultSlowAfter is the default of slowlog-log-slower-than. Up to it, commands are timed
+// together, see the setting's text.
 const DefaultSlowAfter = 100_000
 
 func processSettings() []*Setting {
 	return []*Setting{
 		{
-			Name: "slowlog-log-slower-than", Redis: "slowlog-log-slower-than", Group: groupProcess, Example: "10000", Runtime: true,
-			Help:   "microseconds from which on a command is in SLOWLOG; -1 for never",
-			Detail: "From the default on, the commands of a pipeline are timed together, and their arguments are not remembered. With less, each command is timed, which costs about 0.1 µs.",
-			bind:   func(c *Server) value { return intValue{&c.SlowAfter, -1, 1 << 40} },
+			Name: "slowlog-log-slower-than", Redis: "slowlog-log-slower-than",
+			Group: groupProcess, Example: "10000", Runtime: true,
+			Help: "microseconds from which on a command is in SLOWLOG; -1 for never",
+			Detail: "From the default on, the commands of a pipeline are timed together, and their " +
+				"arguments are not remembered. With less, each command is timed, which costs about 0.1 µs.",
+			bind: func(c *Server) value { return intValue{&c.SlowAfter, -1, 1 << 40} },
 		},
 		{
 			Name: "slowlog-max-len", Redis: "slowlog-max-len", Group: groupProcess, Example: "1000", Runtime: true,
@@ -395,9 +461,10 @@ func processSettings() []*Setting {
 		},
 		{
 			Name: "busy-reply-threshold", Redis: "lua-time-limit", Group: groupProcess, Example: "5000", Runtime: true,
-			Help:   "milliseconds of a script after which the node's RESP clients get BUSY; 0 for never",
-			Detail: "A slow script blocks no other command. Set this only for programs that notice such a script by the error BUSY, as with Redis.",
-			bind:   func(c *Server) value { return intValue{&c.BusyAfter, 0, 1 << 30} },
+			Help: "milliseconds of a script after which the node's RESP clients get BUSY; 0 for never",
+			Detail: "A slow script blocks no other command. " +
+				"Set this only for programs that notice such a script by the error BUSY, as with Redis.",
+			bind: func(c *Server) value { return intValue{&c.BusyAfter, 0, 1 << 30} },
 		},
 		{
 			Name: "io-threads", Redis: "io-threads", Group: groupProcess, Example: "4",
@@ -411,9 +478,10 @@ func processSettings() []*Setting {
 		},
 		{
 			Name: "otlp-endpoint", Group: groupProcess, Example: "http://127.0.0.1:4318",
-			Help:   "OpenTelemetry collector that gets traces; empty for none",
-			Detail: "Commands that take 100 ms or more become spans, and those that a client traces ([how](operations.md#traces)). Metrics are at `/metrics`.",
-			bind:   func(c *Server) value { return stringValue{&c.OTLPEndpoint, "url"} },
+			Help: "OpenTelemetry collector that gets traces; empty for none",
+			Detail: "Commands that take 100 ms or more become spans, and those that a " +
+				"client traces ([how](operations.md#traces)). Metrics are at `/metrics`.",
+			bind: func(c *Server) value { return stringValue{&c.OTLPEndpoint, "url"} },
 		},
 		{
 			Name: "trace-every", Group: groupProcess, Example: "10000",
@@ -423,7 +491,9 @@ func processSettings() []*Setting {
 		{
 			Name: "log-level", Group: groupProcess, Example: "debug", Runtime: true,
 			Help: "minimum level of messages in the log",
-			bind: func(c *Server) value { return enumValue{&c.LogLevel, []string{"debug", "info", "warn", "error"}, nil} },
+			bind: func(c *Server) value {
+				return enumValue{&c.LogLevel, []string{"debug", "info", "warn", "error"}, nil}
+			},
 		},
 		{
 			Name: "shutdown-timeout", Group: groupProcess, Example: "3s",

@@ -30,7 +30,8 @@ func (c *Server) Validate() error {
 
 // HasPeers reports whether the node has peers, or may get some, according to its settings.
 func (c *Server) HasPeers() bool {
-	return c.PeerAddr != PeerNone && !c.InMemory && (c.PeerAddr != PeerAuto || c.Join != "" || c.ClusterSecretFile != "" || c.PeerTLSCert != "" || c.AdvertisePeerAddr != "")
+	return c.PeerAddr != PeerNone && !c.InMemory && (c.PeerAddr != PeerAuto || c.Join != "" ||
+		c.ClusterSecretFile != "" || c.PeerTLSCert != "" || c.AdvertisePeerAddr != "")
 }
 
 // checkPeers checks how the node meets other nodes.
@@ -45,10 +46,15 @@ func (c *Server) checkPeers() error {
 		return errors.New("peer-tls-cert, peer-tls-key and peer-tls-ca: give all three or none")
 	}
 	if given != 0 && c.ClusterSecretFile != "" {
-		return errors.New("cluster-secret-file and peer-tls-cert: give one of them, because certificates authenticate peers too")
+		return errors.New("cluster-secret-file and peer-tls-cert: " +
+			"give one of them, because certificates authenticate peers too")
 	}
-	for name, addr := range map[string]string{"advertise-addr": c.AdvertiseAddr, "advertise-peer-addr": c.AdvertisePeerAddr} {
-		if host, port, err := net.SplitHostPort(addr); addr != "" && (err != nil || host == "" || port == "" || port == "0") {
+	for name, addr := range map[string]string{
+		"advertise-addr":      c.AdvertiseAddr,
+		"advertise-peer-addr": c.AdvertisePeerAddr,
+	} {
+		host, port, err := net.SplitHostPort(addr)
+		if addr != "" && (err != nil || host == "" || port == "" || port == "0") {
 			return &ValueError{name, fmt.Errorf("%q is not host:port", addr)}
 		}
 	}
@@ -76,8 +82,10 @@ func (c *Server) checkPeers() error {
 		}
 	}
 	if given == 0 && c.ClusterSecretFile == "" && !c.AllowNoAuth {
-		return errors.New("cluster-secret-file: missing, and peers are not authenticated: everyone who can reach the peer port could read and write everything; " +
-			"set it to a file, which the first node creates, or give --peer-tls-cert, --peer-tls-key and --peer-tls-ca, " +
+		return errors.New("cluster-secret-file: missing, and peers are not authenticated: " +
+			"everyone who can reach the peer port could read and write everything; " +
+			"set it to a file, which the first node creates, " +
+			"or give --peer-tls-cert, --peer-tls-key and --peer-tls-ca, " +
 			"or --allow-no-auth if every host in the network is trusted")
 	}
 	return nil
@@ -125,24 +133,29 @@ func (c *Server) checkFront() error {
 		return errors.New("tls-client-ca: needs tls-cert and tls-key, since only TLS carries client certificates")
 	}
 	if c.MaxQueryBytes < c.MaxValueBytes+queryOverheadBytes {
-		return fmt.Errorf("max-query-bytes: %s leaves no room for the largest value: raise it to %s or lower max-value-bytes (%s)",
+		return fmt.Errorf(
+			"max-query-bytes: %s leaves no room for the largest value: raise it to %s or lower max-value-bytes (%s)",
 			FormatSize(c.MaxQueryBytes), FormatSize(c.MaxValueBytes+queryOverheadBytes), FormatSize(c.MaxValueBytes))
 	}
 	if c.OutputLimit < c.MaxValueBytes+queryOverheadBytes {
-		return fmt.Errorf("output-limit: %s is too small to reply with the largest value: raise it to %s or lower max-value-bytes (%s)",
+		return fmt.Errorf("output-limit: %s is too small to reply with the largest value: "+
+			"raise it to %s or lower max-value-bytes (%s)",
 			FormatSize(c.OutputLimit), FormatSize(c.MaxValueBytes+queryOverheadBytes), FormatSize(c.MaxValueBytes))
 	}
 	if c.BufferLimit < c.OutputLimit {
-		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)", FormatSize(c.BufferLimit), FormatSize(c.OutputLimit))
+		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)",
+			FormatSize(c.BufferLimit), FormatSize(c.OutputLimit))
 	}
 	if least := requestCopies * c.MaxValueBytes; c.BufferLimit < least {
-		return fmt.Errorf("buffer-limit: %s is too small to write the largest value: raise it to %s or lower max-value-bytes (%s)",
+		return fmt.Errorf(
+			"buffer-limit: %s is too small to write the largest value: raise it to %s or lower max-value-bytes (%s)",
 			FormatSize(c.BufferLimit), FormatSize(least), FormatSize(c.MaxValueBytes))
 	}
 	return nil
 }
 
-// checkProxy returns an error if the proxy port has an address that clients cannot use, or may not use without a password.
+// checkProxy returns an error if the proxy port has an address that clients cannot use, or may not
+// use without a password.
 func (c *Server) checkProxy() error {
 	if c.ProxyAddr == ProxyAuto || c.ProxyAddr == ProxyNone {
 		return nil
@@ -183,7 +196,10 @@ func (c *Server) checkExposure() error {
 			"give --users-file, or --allow-no-auth to allow access without a password", c.AdminAddr)}
 	}
 	if host, port, _ := net.SplitHostPort(c.Addr); port != "0" && c.Addr == c.AdminAddr {
-		return &ValueError{"admin-addr", fmt.Errorf("is the same as addr (%s): they need different ports", net.JoinHostPort(host, port))}
+		return &ValueError{
+			"admin-addr",
+			fmt.Errorf("is the same as addr (%s): they need different ports", net.JoinHostPort(host, port)),
+		}
 	}
 	return nil
 }

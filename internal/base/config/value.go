@@ -167,7 +167,8 @@ func (v durationValue) check() error {
 		if v.zeroOK {
 			zero = " (or 0 for never)"
 		}
-		return fmt.Errorf("%s is outside %s to %s%s", formatDuration(*v.p), formatDuration(v.min), formatDuration(v.max), zero)
+		return fmt.Errorf("%s is outside %s to %s%s",
+			formatDuration(*v.p), formatDuration(v.min), formatDuration(v.max), zero)
 	}
 	return nil
 }

@@ -3,8 +3,9 @@
 //	database 0   user:1   is stored as   user:1
 //	database 3   user:1   is stored as   \x00db3user:1     the digit is hexadecimal
 //
-// Two keys of different databases never have the same stored key, and every stored key is a key of one database: a
-// key of database 0 that looks like the stored key of another database gets one more prefix, with the digit 0.
+// Two keys of different databases never have the same stored key, and every stored key is a key of
+// one database: a key of database 0 that looks like the stored key of another database gets one
+// more prefix, with the digit 0.
 //
 // The functions of package ring ignore the prefix, so equal keys of all databases have the same slot.
 package database
@@ -34,7 +35,8 @@ func AppendKey(dst []byte, db int, key []byte) []byte {
 // Plain reports whether a key of database 0 is stored as it is.
 func Plain(key []byte) bool { return len(key) == 0 || key[0] != mark[0] || !ambiguous(key) }
 
-// ambiguous reports whether key is the stored key of another database, after any number of prefixes of database 0.
+// ambiguous reports whether key is the stored key of another database, after any number of prefixes
+// of database 0.
 func ambiguous(key []byte) bool {
 	for {
 		switch digit := prefixOf(key); {

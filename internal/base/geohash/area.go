@@ -22,8 +22,8 @@ func (a *Area) Contains(lon, lat float64) (distance float64, ok bool) {
 // Range has the numbers from First to After-1.
 type Range struct{ First, After uint64 }
 
-// Ranges returns up to nine ranges in which all places of the area are, and others. They are the cell of the centre and those around it, in the order
-// in which Redis searches them.
+// Ranges returns up to nine ranges in which all places of the area are, and others. They are the
+// cell of the centre and those around it, in the order in which Redis searches them.
 func (a *Area) Ranges() []Range {
 	b := a.bounds()
 	centre := cellAt(a.Lon, a.Lat, a.step())
@@ -31,7 +31,16 @@ func (a *Area) Ranges() []Range {
 		centre = cellAt(a.Lon, a.Lat, centre.step-1)
 	}
 	ranges := []Range{{centre.first(), centre.after()}}
-	for _, d := range [...]struct{ east, north int32 }{{0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}} {
+	for _, d := range [...]struct{ east, north int32 }{
+		{0, 1},
+		{0, -1},
+		{1, 0},
+		{-1, 0},
+		{1, 1},
+		{-1, 1},
+		{1, -1},
+		{-1, -1},
+	} {
 		if centre.step > 1 && b.endsBefore(centre, d.east, d.north) {
 			continue
 		}
@@ -44,7 +53,8 @@ func (a *Area) Ranges() []Range {
 	return ranges
 }
 
-// step returns the finest grid in which the area most probably reaches no further than to the neighbours of its centre's cell.
+// step returns the finest grid in which the area most probably reaches no further than to the
+// neighbours of its centre's cell.
 func (a *Area) step() uint8 {
 	const quarter = 20037726.37 // metres from the equator to the end of the Mercator projection, on its map
 	reach := a.Radius

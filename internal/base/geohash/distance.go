@@ -23,12 +23,18 @@ func alongMeridian(lat1, lat2 float64) float64 {
 	return earthRadius * math.Abs(float64(lat2*degree)-float64(lat1*degree))
 }
 
-// Coefficients of the Taylor series for sine and cosine after their first terms, in powers of x². With |x| ≤ π/4 the rest is below the
-// precision of a float64.
+// Coefficients of the Taylor series for sine and cosine after their first terms, in powers of x².
+// With |x| ≤ π/4 the rest is below the precision of a float64.
 var (
-	sineTerms = [...]float64{-1. / 6, 1. / 120, -1. / 5040, 1. / 362880, -1. / 39916800, 1. / 6227020800, -1. / 1307674368000, 1. / 355687428096000}
-	cosTerms  = [...]float64{1. / 24, -1. / 720, 1. / 40320, -1. / 3628800, 1. / 479001600, -1. / 87178291200, 1. / 20922789888000, -1. / 6402373705728000}
-	arcTerms  = [...]float64{-1. / 3, 1. / 5, -1. / 7, 1. / 9, -1. / 11, 1. / 13, -1. / 15, 1. / 17}
+	sineTerms = [...]float64{
+		-1. / 6, 1. / 120, -1. / 5040, 1. / 362880, -1. / 39916800,
+		1. / 6227020800, -1. / 1307674368000, 1. / 355687428096000,
+	}
+	cosTerms = [...]float64{
+		1. / 24, -1. / 720, 1. / 40320, -1. / 3628800, 1. / 479001600,
+		-1. / 87178291200, 1. / 20922789888000, -1. / 6402373705728000,
+	}
+	arcTerms = [...]float64{-1. / 3, 1. / 5, -1. / 7, 1. / 9, -1. / 11, 1. / 13, -1. / 15, 1. / 17}
 )
 
 func polynomial(x float64, t *[8]float64) (sum float64) {
@@ -66,7 +72,8 @@ func quarterTurns(x float64, add int) float64 {
 	return y
 }
 
-// arcsinRoot returns the arcsine of the root of x, which is from 0 to 1. It halves the angle until the series for the arctangent ends soon.
+// arcsinRoot returns the arcsine of the root of x, which is from 0 to 1. It halves the angle until
+// the series for the arctangent ends soon.
 func arcsinRoot(x float64) float64 {
 	t := math.Sqrt(x) / (1 + math.Sqrt(max(0, 1-x))) // the tangent of half the angle
 	for range 3 {

@@ -10,10 +10,12 @@ const (
 
 const maxStep = 26
 
-// Encode returns the number of a place, which must be on the map. The place is rounded by at most 0.3 m in each direction.
+// Encode returns the number of a place, which must be on the map. The place is rounded by at most
+// 0.3 m in each direction.
 func Encode(lon, lat float64) uint64 { return cellAt(lon, lat, maxStep).first() }
 
-// Decode returns the place with a number, which may also be any other score of a sorted set: then the place is somewhere on the map.
+// Decode returns the place with a number, which may also be any other score of a sorted set: then
+// the place is somewhere on the map.
 func Decode(score float64) (lon, lat float64) {
 	if !(math.Abs(score) < 1<<63) {
 		score = 0
@@ -26,7 +28,8 @@ func Decode(score float64) (lon, lat float64) {
 	return lon, lat
 }
 
-// Text returns the geohash of a place as other programs have it: 11 characters, of which the last is always 0. It counts rows between the poles.
+// Text returns the geohash of a place as other programs have it: 11 characters, of which the last
+// is always 0. It counts rows between the poles.
 func Text(lon, lat float64) string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 	column, row := scale(lon, 180, maxStep), scale(lat, 90, maxStep)
@@ -48,7 +51,8 @@ func cellAt(lon, lat float64, step uint8) cell {
 	return cell{scale(lon, MaxLon, step), scale(lat, MaxLat, step), step}
 }
 
-// scale divides the degrees from -limit to limit into 2^step parts. limit itself is in a part of its own, after the last.
+// scale divides the degrees from -limit to limit into 2^step parts. limit itself is in a part of
+// its own, after the last.
 func scale(degrees, limit float64, step uint8) uint32 {
 	return uint32((degrees + limit) / (2 * limit) * float64(uint64(1)<<step))
 }
@@ -68,7 +72,8 @@ func (c cell) first() uint64 {
 // after returns the number after those of the cell.
 func (c cell) after() uint64 { return c.first() + 1<<(2*(maxStep-c.step)) }
 
-// neighbour returns the cell so many columns and rows away. The grid has no edges: west of the first column is the last.
+// neighbour returns the cell so many columns and rows away. The grid has no edges: west of the
+// first column is the last.
 func (c cell) neighbour(columns, rows int32) cell {
 	last := uint32(1)<<c.step - 1
 	if columns != 0 {
@@ -84,7 +89,13 @@ func (c cell) neighbour(columns, rows int32) cell {
 var masks = [...]struct {
 	shift uint
 	mask  uint64
-}{{16, 0x0000ffff0000ffff}, {8, 0x00ff00ff00ff00ff}, {4, 0x0f0f0f0f0f0f0f0f}, {2, 0x3333333333333333}, {1, 0x5555555555555555}}
+}{
+	{16, 0x0000ffff0000ffff},
+	{8, 0x00ff00ff00ff00ff},
+	{4, 0x0f0f0f0f0f0f0f0f},
+	{2, 0x3333333333333333},
+	{1, 0x5555555555555555},
+}
 
 // spread moves bit i of v to bit 2i.
 func spread(v uint32) uint64 {

@@ -1,8 +1,9 @@
-// Package licenses holds the licence of VegaDB and the licences and notices of all libraries that vega-server,
-// vega-client and vega-router are built from. Most of those licences ask that their text comes with each binary.
+// Package licenses holds the licence of VegaDB and the licences and notices of all libraries that
+// vega-server, vega-client and vega-router are built from. Most of those licences ask that their
+// text comes with each binary.
 //
-// LICENSES.txt is written by `make licenses` (scripts/licenses), whose test fails when a library in go.mod has changed
-// and the file has not.
+// LICENSES.txt is written by `make licenses` (scripts/licenses), whose test fails when a library in
+// go.mod has changed and the file has not.
 package licenses
 
 import _ "embed"

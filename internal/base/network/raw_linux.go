@@ -12,12 +12,13 @@ import (
 	"unsafe"
 )
 
-// WithRawCalls returns a connection that behaves like c, but makes its reads and writes as raw system calls: without
-// telling Go's scheduler. It returns c itself unless c is a *net.TCPConn.
+// WithRawCalls returns a connection that behaves like c, but makes its reads and writes as raw
+// system calls: without telling Go's scheduler. It returns c itself unless c is a *net.TCPConn.
 //
-// Go's sockets never block, so the scheduler need not know. If it is told, it wakes its monitor thread (sysmon), which then
-// polls every 20 µs. For a process that exchanges many small messages, that thread makes half of all context switches.
-// Waiting and deadlines work as usual, through Go's network poller.
+// Go's sockets never block, so the scheduler need not know. If it is told, it wakes its monitor
+// thread (sysmon), which then polls every 20 µs. For a process that exchanges many small messages,
+// that thread makes half of all context switches. Waiting and deadlines work as usual, through Go's
+// network poller.
 func WithRawCalls(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -32,7 +33,8 @@ func WithRawCalls(c net.Conn) net.Conn {
 	return r
 }
 
-// rawBytes is the most that one raw call copies. The garbage collector may have to wait for the call, so it must be short.
+// rawBytes is the most that one raw call copies. The garbage collector may have to wait for the
+// call, so it must be short.
 const rawBytes = 256 << 10
 
 type rawConn struct {
@@ -41,7 +43,8 @@ type rawConn struct {
 	in, out transfer
 }
 
-// transfer is the read or the write in progress. It is part of the connection, so that a call allocates nothing.
+// transfer is the read or the write in progress. It is part of the connection, so that a call
+// allocates nothing.
 type transfer struct {
 	attempt func(fd uintptr) (done bool) // read or write
 
@@ -72,7 +75,9 @@ func (c *rawConn) Write(p []byte) (int, error) {
 func (c *rawConn) run(t *transfer, op string, await func(func(uintptr) bool) error, p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.buf, t.n, t.errno = p, 0, 0
+	t.buf = p
+	t.n = 0
+	t.errno = 0
 	err := await(t.attempt)
 	t.buf = nil
 	switch {
@@ -81,7 +86,13 @@ func (c *rawConn) run(t *transfer, op string, await func(func(uintptr) bool) err
 			e.Op = op
 		}
 	case t.errno != 0:
-		err = &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, t.errno)}
+		err = &net.OpError{
+			Op:     op,
+			Net:    "tcp",
+			Source: c.LocalAddr(),
+			Addr:   c.RemoteAddr(),
+			Err:    os.NewSyscallError(op, t.errno),
+		}
 	}
 	return t.n, err
 }
@@ -102,8 +113,10 @@ func (t *transfer) write(fd uintptr) (done bool) {
 func (t *transfer) call(number, fd uintptr) {
 	rest := t.buf[t.n:]
 	for {
-		n, _, errno := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), rawBytes)))
-		if t.errno = errno; errno == 0 {
+		n, _, errno := syscall.RawSyscall(number, fd,
+			uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), rawBytes)))
+		t.errno = errno
+		if errno == 0 {
 			t.n += int(n)
 		}
 		if errno != syscall.EINTR {

@@ -10,16 +10,17 @@ import (
 // Release is the version that the source tree leads to.
 const Release = "0.1.0-dev" + tag
 
-// commit is set by the linker. It counts when the go command has recorded none, such as in a container without the repository or in
-// a git worktree:
+// commit is set by the linker. It counts when the go command has recorded none, such as in a
+// container without the repository or in a git worktree:
 //
 //	go build -ldflags "-X github.com/prakashpandey/vegadb/internal/base/version.commit=$(git rev-parse HEAD)"
 var commit string
 
 const module = "github.com/prakashpandey/vegadb"
 
-// Build returns the release with the commit that the program was built from, such as "0.1.0-dev+2fe2daf6c01f". It ends in
-// ".modified" when files differed from the commit. Without a known commit it is the release alone.
+// Build returns the release with the commit that the program was built from, such as
+// "0.1.0-dev+2fe2daf6c01f". It ends in ".modified" when files differed from the commit. Without a
+// known commit it is the release alone.
 func Build() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

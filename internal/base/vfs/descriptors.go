@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// OutOfDescriptors reports whether a file could not be opened because the process or the system has too many open files.
-// That passes, and says nothing about the disk.
+// OutOfDescriptors reports whether a file could not be opened because the process or the system has
+// too many open files. That passes, and says nothing about the disk.
 func OutOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
@@ -29,8 +29,9 @@ func openFile(name string, flag int) (f *os.File, err error) {
 	}
 }
 
-// Patient returns a file system that waits for a free descriptor as long as ctx lasts, in Open, List and SyncDir. It is for
-// work that cannot be refused or undone, such as the installation of a snapshot.
+// Patient returns a file system that waits for a free descriptor as long as ctx lasts, in Open,
+// List and SyncDir. It is for work that cannot be refused or undone, such as the installation of a
+// snapshot.
 func Patient(ctx context.Context, fs FS) FS { return patient{fs, ctx} }
 
 type patient struct {

@@ -21,7 +21,8 @@ const directBytes = 1 << 20
 type directFile struct {
 	f   *os.File
 	buf []byte // aligned
-	// end is the offset after the last write. buf begins with the bytes from the start of that block up to end. -1: unknown.
+	// end is the offset after the last write. buf begins with the bytes from the start of that
+	// block up to end. -1: unknown.
 	end     int64
 	refused bool // the file system has refused a direct write, so the file uses the page cache again
 }
@@ -39,7 +40,8 @@ func setDirect(f *os.File, on bool) error {
 	if err != nil {
 		return err
 	}
-	if flags &^= unix.O_DIRECT; on {
+	flags &^= unix.O_DIRECT
+	if on {
 		flags |= unix.O_DIRECT
 	}
 	_, err = unix.FcntlInt(f.Fd(), unix.F_SETFL, flags)
@@ -53,7 +55,8 @@ func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 		switch err := d.write(piece, off+int64(n)); {
 		case err == nil:
 			n += len(piece)
-		case errors.Is(err, unix.EINVAL) && setDirect(d.f, false) == nil: // it needs a larger alignment, and has written nothing
+		case errors.Is(err, unix.EINVAL) && setDirect(d.f, false) == nil:
+			// it needs a larger alignment, and has written nothing
 			d.refused = true
 		default:
 			return n, err
@@ -89,7 +92,8 @@ func (d *directFile) write(p []byte, off int64) error {
 	return nil
 }
 
-// blocks returns as many whole blocks of buf as n bytes need. If buf must grow, its first block keeps its content.
+// blocks returns as many whole blocks of buf as n bytes need. If buf must grow, its first block
+// keeps its content.
 func (d *directFile) blocks(n int) []byte {
 	n = wholeBlocks(n)
 	if n > len(d.buf) {

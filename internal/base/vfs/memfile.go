@@ -98,8 +98,8 @@ type memFile struct {
 
 func (f *memFile) Name() string { return f.name }
 
-// begin locks the file system and checks that it has power, and that the file is open and allows the operation. The caller
-// unlocks.
+// begin locks the file system and checks that it has power, and that the file is open and allows
+// the operation. The caller unlocks.
 func (f *memFile) begin(op string, write bool) error {
 	f.fs.mu.Lock()
 	switch {
@@ -255,7 +255,8 @@ func (f *memFile) BypassCache() {
 	f.direct = true
 }
 
-// padded returns p with the zeros that a direct write at off puts after it, if they change the file. Requires fs.mu.
+// padded returns p with the zeros that a direct write at off puts after it, if they change the
+// file. Requires fs.mu.
 func (f *memFile) padded(p []byte, off int64) []byte {
 	end := int(off) + len(p)
 	if !f.direct || len(p) == 0 || end > len(f.node.data) {

@@ -44,7 +44,8 @@ func CheckLocal(path string) error {
 		return errors.New("- (standard input or output) is not supported here: give a local path")
 	}
 	if scheme := urlScheme.FindString(path); scheme != "" {
-		return fmt.Errorf("URLs (%s/…) are not supported: give a local path, and copy the data with another tool", scheme)
+		return fmt.Errorf("URLs (%s/…) are not supported: give a local path, and copy the data with another tool",
+			scheme)
 	}
 	if host := remotePath.FindString(path); host != "" {
 		return fmt.Errorf("paths on other machines (%s…) are not supported: give a local path", host)

@@ -63,11 +63,13 @@ type File interface {
 	// read as zeros. If the file system cannot reserve blocks, the error is errors.ErrUnsupported; writing
 	// zeros then has the same effect.
 	Allocate(off, n int64) error
-	// BypassCache lets WriteAt go to the disk at once instead of to the page cache (direct I/O), if the file system can do
-	// that. It saves CPU time if each write is synced and not read again. Sync is still needed.
+	// BypassCache lets WriteAt go to the disk at once instead of to the page cache (direct I/O), if
+	// the file system can do that. It saves CPU time if each write is synced and not read again.
+	// Sync is still needed.
 	//
-	// From now on, do not use Read, Write and Truncate. Call WriteAt from one goroutine at a time, within the file's size.
-	// It may overwrite the bytes after its end with zeros, up to the next multiple of [BlockBytes].
+	// From now on, do not use Read, Write and Truncate. Call WriteAt from one goroutine at a time,
+	// within the file's size. It may overwrite the bytes after its end with zeros, up to the next
+	// multiple of [BlockBytes].
 	BypassCache()
 	// Size returns the size in bytes.
 	Size() (int64, error)

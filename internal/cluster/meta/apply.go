@@ -21,7 +21,9 @@ const (
 	LimitReached      // exceeds a limit in limits.go
 )
 
-var codes = []string{"ok", "invalid", "unknown-node", "removed-node", "conflict", "wrong-cluster", "not-now", "stale", "limit-reached"}
+var codes = []string{
+	"ok", "invalid", "unknown-node", "removed-node", "conflict", "wrong-cluster", "not-now", "stale", "limit-reached",
+}
 
 func (c Code) String() string { return nameOf(codes, int(c)) }
 

@@ -105,7 +105,8 @@ func EncodeCommand(id RequestID, op Op) ([]byte, error) {
 		return nil, fmt.Errorf("encode the command %s: %w", op.Type(), err)
 	}
 	if len(command) > maxCommandBytes {
-		return nil, fmt.Errorf("the command %s has %d bytes, at most %d are allowed", op.Type(), len(command), maxCommandBytes)
+		return nil, fmt.Errorf("the command %s has %d bytes, at most %d are allowed",
+			op.Type(), len(command), maxCommandBytes)
 	}
 	return command, nil
 }

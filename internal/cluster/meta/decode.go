@@ -21,7 +21,8 @@ func Decode(b []byte) (*State, error) {
 	}
 	version := b[len(stateMagic)]
 	if version < oldestStateVersion || version > StateVersion {
-		return nil, fmt.Errorf("state of the meta group: %w: its version is %d, this program knows %d to %d", ErrNotUnderstood, version, oldestStateVersion, StateVersion)
+		return nil, fmt.Errorf("state of the meta group: %w: its version is %d, this program knows %d to %d",
+			ErrNotUnderstood, version, oldestStateVersion, StateVersion)
 	}
 	d := decoder{b: b[len(stateMagic)+1:], version: version}
 	s := d.state()
@@ -189,7 +190,9 @@ func (d *decoder) node() (id ring.NodeID) {
 
 func (d *decoder) member(m *Member) {
 	m.ID = d.node()
-	m.Addr, m.PeerAddr, m.AdminAddr = d.text(maxAddress), d.text(maxAddress), d.text(maxAddress)
+	m.Addr = d.text(maxAddress)
+	m.PeerAddr = d.text(maxAddress)
+	m.AdminAddr = d.text(maxAddress)
 	m.Zone = d.text(maxZone)
 	m.Capacity = uint32(d.uint(math.MaxUint32))
 	m.Version = d.text(maxVersion)
@@ -202,7 +205,9 @@ func (d *decoder) member(m *Member) {
 }
 
 func (d *decoder) placement(p *Placement, mostTarget, mostActual int) {
-	p.Revision, p.ActualIndex, p.NextID = d.uint(math.MaxUint64), d.uint(math.MaxUint64), d.uint(math.MaxInt64)
+	p.Revision = d.uint(math.MaxUint64)
+	p.ActualIndex = d.uint(math.MaxUint64)
+	p.NextID = d.uint(math.MaxInt64)
 	p.Target, p.Actual = d.replicas(mostTarget), d.replicas(mostActual)
 }
 

@@ -116,7 +116,8 @@ func (s *State) nodes() []ring.NodeID {
 	for i := range s.Members {
 		ids = append(ids, s.Members[i].ID)
 	}
-	// Nearly all replicas are on members; sorting only the others keeps this cheap with thousands of partitions.
+	// Nearly all replicas are on members; sorting only the others keeps this cheap with thousands
+	// of partitions.
 	add := func(list []Replica) {
 		for _, r := range list {
 			if _, found := s.memberIndex(r.Node); !found && !slices.Contains(ids[len(s.Members):], r.Node) {

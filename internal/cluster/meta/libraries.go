@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Libraries are the libraries of functions (FUNCTION LOAD). Its content never changes: a command replaces all of it.
+// Libraries are the libraries of functions (FUNCTION LOAD). Its content never changes: a command
+// replaces all of it.
 type Libraries struct {
 	Revision uint64 // index of the command that has set them
 	All      []Library
@@ -17,7 +18,8 @@ type Library struct {
 	Code []byte `json:"code"`
 }
 
-// SetLibraries replaces all libraries, if they are still those that the proposer has seen. The proposer must check the code.
+// SetLibraries replaces all libraries, if they are still those that the proposer has seen. The
+// proposer must check the code.
 type SetLibraries struct {
 	Seen      uint64    `json:"seen"`      // revision of the present libraries; 0: there were never any
 	Libraries []Library `json:"libraries"` // ascending by name
@@ -38,7 +40,8 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// ApplyAlone executes the command on a state that no group replicates, whose Index the caller has raised. Lookup finds its id afterwards.
+// ApplyAlone executes the command on a state that no group replicates, whose Index the caller has
+// raised. Lookup finds its id afterwards.
 func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 	_, r := c.apply(s)
 	s.remember(id, r)
@@ -49,12 +52,15 @@ func (l *Libraries) check() Result {
 	size := 0
 	for i, lib := range l.All {
 		if !validText(lib.Name, maxLibraryName) || lib.Name == "" || i > 0 && l.All[i-1].Name >= lib.Name {
-			return refuse(Invalid, "the function libraries are not in the order of their names, or a name is not text of 1 to %d bytes", maxLibraryName)
+			return refuse(Invalid,
+				"the function libraries are not in the order of their names, or a name is not text of 1 to %d bytes",
+				maxLibraryName)
 		}
 		size += len(lib.Name) + len(lib.Code)
 	}
 	if len(l.All) > maxLibraries || size > maxLibrariesBytes {
-		return refuse(LimitReached, "all function libraries together may have %d KiB, and there may be %d", maxLibrariesBytes>>10, maxLibraries)
+		return refuse(LimitReached, "all function libraries together may have %d KiB, and there may be %d",
+			maxLibrariesBytes>>10, maxLibraries)
 	}
 	return Result{}
 }

@@ -25,8 +25,14 @@ type Describe struct {
 
 // describes updates m.
 func (d *Describe) describes(m *Member) {
-	m.ID, m.Addr, m.PeerAddr, m.AdminAddr = d.ID, d.Addr, d.PeerAddr, d.AdminAddr
-	m.Zone, m.Capacity, m.Version, m.Boot = d.Zone, d.Capacity, d.Version, d.Boot
+	m.ID = d.ID
+	m.Addr = d.Addr
+	m.PeerAddr = d.PeerAddr
+	m.AdminAddr = d.AdminAddr
+	m.Zone = d.Zone
+	m.Capacity = d.Capacity
+	m.Version = d.Version
+	m.Boot = d.Boot
 }
 
 func (d *Describe) check() error {
@@ -53,7 +59,8 @@ func (d *Describe) check() error {
 
 // validText reports whether s is printable and short enough.
 func validText(s string, most int) bool {
-	return len(s) <= most && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
+	return len(s) <= most && utf8.ValidString(s) &&
+		!strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 
 // validAddress accepts HOST:PORT with a host that is not empty, [V6]:PORT included.
@@ -76,7 +83,8 @@ func validAddress(s string) bool {
 	return !strings.ContainsAny(host, ":[] /")
 }
 
-const addressInUse = "the %s address %s belongs to the node %v, which is up; if that node no longer exists, try again when the cluster reports it as down"
+const addressInUse = "the %s address %s belongs to the node %v, which is up; " +
+	"if that node no longer exists, try again when the cluster reports it as down"
 
 // conflict returns why d conflicts with the other members, or OK.
 func (s *State) conflict(d *Describe) Result {
@@ -86,7 +94,10 @@ func (s *State) conflict(d *Describe) Result {
 		case m.State == Removed || !m.Up():
 			// This run of the node has ended, so its address is free.
 		case m.ID == d.ID && m.Boot != d.Boot && m.PeerAddr != d.PeerAddr:
-			return refuse(Conflict, "the node %v is up at %s: another one, at %s, must not use a copy of its data directory; if the node has moved, stop the old process and try again when the cluster reports it as down", d.ID, m.PeerAddr, d.PeerAddr)
+			return refuse(Conflict,
+				"the node %v is up at %s: another one, at %s, must not use a copy of its data directory; "+
+					"if the node has moved, stop the old process and try again when the cluster reports it as down",
+				d.ID, m.PeerAddr, d.PeerAddr)
 		case m.ID != d.ID && m.PeerAddr == d.PeerAddr:
 			return refuse(Conflict, addressInUse, "peer", d.PeerAddr, m.ID)
 		case m.ID != d.ID && m.Addr == d.Addr:
@@ -121,11 +132,16 @@ func (c *Join) apply(s *State) (bool, Result) {
 	}
 	switch {
 	case c.Cluster != s.Cluster:
-		return false, refuse(WrongCluster, "this is the cluster %v, but the node belongs to %v: use an empty data directory", s.Cluster, c.Cluster)
+		return false, refuse(WrongCluster,
+			"this is the cluster %v, but the node belongs to %v: use an empty data directory", s.Cluster, c.Cluster)
 	case c.Partitions != 0 && c.Partitions != s.founding():
-		return false, refuse(WrongCluster, "this cluster has %d partitions, but the node's data directory has %d: use an empty data directory", s.founding(), c.Partitions)
+		return false, refuse(WrongCluster,
+			"this cluster has %d partitions, but the node's data directory has %d: use an empty data directory",
+			s.founding(), c.Partitions)
 	case s.Tombstoned(c.Node.ID):
-		return false, refuse(RemovedNode, "the node %v was removed from the cluster and cannot return with this id: use an empty data directory", c.Node.ID)
+		return false, refuse(RemovedNode,
+			"the node %v was removed from the cluster and cannot return with this id: use an empty data directory",
+			c.Node.ID)
 	}
 	if s.Member(c.Node.ID) != nil {
 		return s.update(&c.Node)
@@ -137,7 +153,8 @@ func (c *Join) apply(s *State) (bool, Result) {
 		return false, refuse(LimitReached, "the cluster has %d nodes, which is the maximum", len(s.Members))
 	}
 	if len(s.Tombstones) >= maxTombstones {
-		return false, refuse(LimitReached, "%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
+		return false, refuse(LimitReached,
+			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
 	m := Member{JoinedMs: s.StampMs}
 	c.Node.describes(&m)
@@ -271,7 +288,8 @@ func (s *State) lastActive(m *Member) Result {
 			return Result{}
 		}
 	}
-	return refuse(NotNow, "the node %v is the only active one: add another node first, which can take its partitions", m.ID)
+	return refuse(NotNow,
+		"the node %v is the only active one: add another node first, which can take its partitions", m.ID)
 }
 
 // Undrain cancels Drain, or Remove while the node is still a member.
@@ -314,7 +332,8 @@ func (c *Remove) apply(s *State) (bool, Result) {
 		}
 	}
 	if c.Force && m.Up() {
-		return false, refuse(NotNow, "the node %v is up: remove it without force. If it has just failed, try again in a few seconds", c.Node)
+		return false, refuse(NotNow,
+			"the node %v is up: remove it without force. If it has just failed, try again in a few seconds", c.Node)
 	}
 	if c.Force {
 		s.bury(c.Node)

@@ -33,7 +33,8 @@ func (c *SetTargets) apply(s *State) (bool, Result) {
 		did, r := s.setTarget(&c.Groups[i])
 		changed = changed || did
 		if r.Code != OK {
-			if refused++; refused == 1 {
+			refused++
+			if refused == 1 {
 				first = r
 			}
 		}
@@ -44,7 +45,10 @@ func (c *SetTargets) apply(s *State) (bool, Result) {
 	case refused == len(c.Groups):
 		return changed, first
 	default:
-		return changed, Result{OK, refuse(OK, "%d of %d groups were not changed; the first because: %s", refused, len(c.Groups), first.Text).Text}
+		return changed, Result{
+			OK, refuse(OK, "%d of %d groups were not changed; the first because: %s",
+				refused, len(c.Groups), first.Text).Text,
+		}
 	}
 }
 
@@ -66,12 +70,14 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	if slices.Equal(t.Replicas, pl.Target) {
 		return false, Result{}
 	}
-	pl.Target, pl.NextID, pl.Revision = slices.Clone(t.Replicas), next, s.Index
+	pl.Target = slices.Clone(t.Replicas)
+	pl.NextID = next
+	pl.Revision = s.Index
 	return true, Result{}
 }
 
-// checkTarget enforces what must hold for every target, however it was decided. It returns the group's NextID when
-// the target is accepted.
+// checkTarget enforces what must hold for every target, however it was decided. It returns the
+// group's NextID when the target is accepted.
 func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err error) {
 	limit := MaxReplicas
 	if t.Group == 0 {
@@ -104,7 +110,8 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 		}
 	}
 	if more, fewer := voterChanges(pl.Actual, t.Replicas); more > 1 || fewer > 1 {
-		return 0, fmt.Errorf("the target adds %d voters and removes %d: at most one of each is allowed at a time", more, fewer)
+		return 0, fmt.Errorf("the target adds %d voters and removes %d: at most one of each is allowed at a time",
+			more, fewer)
 	}
 	if voters(t.Replicas) == 0 {
 		return 0, fmt.Errorf("no voter")
@@ -169,10 +176,12 @@ func (c *Report) apply(s *State) (bool, Result) {
 			most = MaxMembers
 		}
 		if voters(g.Replicas) == 0 || len(g.Replicas) > most {
-			return false, refuse(Invalid, "group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, most)
+			return false, refuse(Invalid,
+				"group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, most)
 		}
 		for i, r := range g.Replicas {
-			if r.ID == 0 || r.ID >= 1<<63 || r.Role > Learner || slices.ContainsFunc(g.Replicas[:i], func(o Replica) bool { return o.ID == r.ID }) {
+			if r.ID == 0 || r.ID >= 1<<63 || r.Role > Learner ||
+				slices.ContainsFunc(g.Replicas[:i], func(o Replica) bool { return o.ID == r.ID }) {
 				return false, refuse(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
 			}
 		}

@@ -113,7 +113,8 @@ type planner struct {
 	maxMoves int
 	graceMs  int64
 	targets  []GroupTarget
-	// splitting contains the partitions that are being split, and those that they will become. Their replicas stay where they are.
+	// splitting contains the partitions that are being split, and those that they will become.
+	// Their replicas stay where they are.
 	splitting map[int]bool
 	Decision
 }

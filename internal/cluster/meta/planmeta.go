@@ -71,7 +71,12 @@ func (p *planner) setVoters(voters []Replica) {
 	case !p.majority(pl.Actual) || !p.majority(target):
 		p.note("the meta group cannot change its voters: too few of them are up")
 	default:
-		p.targets = append(p.targets, GroupTarget{Group: 0, Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target})
+		p.targets = append(p.targets, GroupTarget{
+			Group:       0,
+			Revision:    pl.Revision,
+			ActualIndex: pl.ActualIndex,
+			Replicas:    target,
+		})
 	}
 }
 

@@ -75,7 +75,8 @@ func (p *planner) partitions() {
 		}
 		target, why := p.step(pl, wish[i])
 		switch {
-		case target[0] == pl.Target[0] && !moreOrFewer(pl.Target, target): // only the first replica matters for the order
+		case target[0] == pl.Target[0] && !moreOrFewer(pl.Target, target):
+			// only the first replica matters for the order
 		case p.s.Paused && why != purging:
 		case !p.majority(pl.Target) || !p.majority(target):
 			blocked++
@@ -113,7 +114,8 @@ func (p *planner) mayReorder(from []Replica, wish []ring.NodeID) bool {
 	if !p.wanted(from[0].Node) {
 		return true
 	}
-	return len(from) == len(wish) && !slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(wish, r.Node) })
+	return len(from) == len(wish) &&
+		!slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(wish, r.Node) })
 }
 
 func (p *planner) notePartitions(onTheMove, left, stuck, blocked int) {

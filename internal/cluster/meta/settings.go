@@ -49,7 +49,9 @@ func (c *SetSetting) apply(s *State) (bool, Result) {
 	if len(c.Value) > maxSettingValue || !utf8.ValidString(c.Value) {
 		return false, refuse(Invalid, "the value of %s is not text of at most %d bytes", c.Key, maxSettingValue)
 	}
-	at, found := slices.BinarySearchFunc(s.Settings, c.Key, func(have Setting, key string) int { return strings.Compare(have.Key, key) })
+	at, found := slices.BinarySearchFunc(s.Settings, c.Key, func(have Setting, key string) int {
+		return strings.Compare(have.Key, key)
+	})
 	settings := slices.Clone(s.Settings)
 	switch {
 	case c.Value == "" && !found, found && settings[at].Value == c.Value:

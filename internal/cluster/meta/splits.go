@@ -13,12 +13,13 @@ type SplitFrom struct {
 	At        uint16
 }
 
-// Split is the request to split a partition. The new one gets the next number, and the slots from At on. Its group begins with the replicas of the
-// old one, under the same ids.
+// Split is the request to split a partition. The new one gets the next number, and the slots from
+// At on. Its group begins with the replicas of the old one, under the same ids.
 //
-// The command only reserves the place. The split itself is an entry in the log of the old partition, which its leader proposes when it sees the new
-// placement. It has happened for everybody when the new group's leader reports its configuration. Until then, the replicas of both stay
-// where they are.
+// The command only reserves the place. The split itself is an entry in the log of the old
+// partition, which its leader proposes when it sees the new placement. It has happened for
+// everybody when the new group's leader reports its configuration. Until then, the replicas of both
+// stay where they are.
 type Split struct {
 	Partition int    `json:"partition"`
 	At        uint16 `json:"at"`
@@ -34,20 +35,27 @@ func (c *Split) apply(s *State) (bool, Result) {
 	}
 	from := &s.Placements[c.Partition]
 	if !from.Settled() || s.splits(c.Partition) {
-		return false, refuse(NotNow, "partition %d is moving or being split: try again when that has ended", c.Partition)
+		return false, refuse(NotNow,
+			"partition %d is moving or being split: try again when that has ended", c.Partition)
 	}
 	if len(from.Target) < fewestReplicas {
 		return false, refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
 	}
 	if into >= ring.Room(s.founding()) {
-		return false, refuse(LimitReached, "a cluster that began with %d partitions can have at most %d", s.founding(), into)
+		return false, refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
+			s.founding(), into)
 	}
 	slots := s.slots(true)
 	if first, last := slots.Range(c.Partition); c.At <= first || c.At > last {
-		return false, refuse(Invalid, "partition %d has the slots %d to %d and cannot be split at %d", c.Partition, first, last, c.At)
+		return false, refuse(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
+			c.Partition, first, last, c.At)
 	}
 	s.Placements = append(slices.Clip(s.Placements), Placement{
-		Target: slices.Clone(from.Target), Actual: []Replica{}, Revision: s.Index, NextID: from.NextID, From: &SplitFrom{c.Partition, c.At},
+		Target:   slices.Clone(from.Target),
+		Actual:   []Replica{},
+		Revision: s.Index,
+		NextID:   from.NextID,
+		From:     &SplitFrom{c.Partition, c.At},
 	})
 	return true, refuse(OK, "partition %d gets the slots from %d on", into, c.At)
 }
@@ -60,7 +68,9 @@ func (p *Placement) Splitting() bool { return p.From != nil && len(p.Actual) == 
 
 // splits reports whether a partition is being split.
 func (s *State) splits(partition int) bool {
-	return slices.ContainsFunc(s.Placements, func(p Placement) bool { return p.Splitting() && p.From.Partition == partition })
+	return slices.ContainsFunc(s.Placements, func(p Placement) bool {
+		return p.Splitting() && p.From.Partition == partition
+	})
 }
 
 // founding returns the number of partitions with which the cluster began.
@@ -84,14 +94,15 @@ func (s *State) slots(reserved bool) *ring.Table {
 	return t
 }
 
-// fewestFounding is the number of partitions from which the controller splits. A cluster that began with fewer was asked for so, because a transaction can
-// only use the keys of one partition.
+// fewestFounding is the number of partitions from which the controller splits. A cluster that began
+// with fewer was asked for so, because a transaction can only use the keys of one partition.
 const fewestFounding = 12
 
 // split splits the largest partition if there are too few for the nodes. It waits until nothing else changes.
 func (p *planner) split() {
 	members, have := p.members(), len(p.s.Placements)
-	if have >= p.v.PerNode*len(members) || p.s.founding() < fewestFounding || have >= ring.Room(p.s.founding()) || p.s.Paused || len(p.targets) > 0 {
+	if have >= p.v.PerNode*len(members) || p.s.founding() < fewestFounding ||
+		have >= ring.Room(p.s.founding()) || p.s.Paused || len(p.targets) > 0 {
 		return
 	}
 	for i := range p.s.Placements {
@@ -99,13 +110,16 @@ func (p *planner) split() {
 			return
 		}
 	}
-	slots, largest, most := p.s.Slots(), 0, 0
+	slots := p.s.Slots()
+	largest := 0
+	most := 0
 	for i := range slots.Len() {
 		if first, last := slots.Range(i); int(last)-int(first) > most {
 			largest, most = i, int(last)-int(first)
 		}
 	}
-	p.note("partition %d is split: %d nodes should have at least %d partitions", largest, len(members), p.v.PerNode*len(members))
+	p.note("partition %d is split: %d nodes should have at least %d partitions",
+		largest, len(members), p.v.PerNode*len(members))
 	p.Commands = append(p.Commands, &Split{largest, slots.Middle(largest)})
 }
 

@@ -135,8 +135,8 @@ type Placement struct {
 	ActualIndex uint64
 	// NextID is the id that the group's next new replica gets.
 	NextID uint64
-	// From is the split that makes this partition; nil: it was there at the beginning. Until the split has happened, Actual is empty, and the
-	// partition has no slots.
+	// From is the split that makes this partition; nil: it was there at the beginning. Until the
+	// split has happened, Actual is empty, and the partition has no slots.
 	From *SplitFrom
 }
 
@@ -169,7 +169,9 @@ func (s *State) Member(id ring.NodeID) *Member {
 }
 
 func (s *State) memberIndex(id ring.NodeID) (int, bool) {
-	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int { return bytes.Compare(m.ID[:], id[:]) })
+	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int {
+		return bytes.Compare(m.ID[:], id[:])
+	})
 }
 
 // Group returns the placement of a group, or nil if it does not exist. 0 is the meta group, p+1 is partition p.

@@ -38,7 +38,8 @@
 //
 // # Waiting
 //
-// A turn waits for only one thing: room in the log's queue or files ([wal.ErrBusy]). It then calls [Node.Pause] in
-// the middle of the turn, and tries again. It does not wait for a full disk ([wal.ErrNoSpace]); see
-// space.go. It does not wait for a long entry either: another goroutine then takes over, and begins a new turn.
+// A turn waits for only one thing: room in the log's queue or files ([wal.ErrBusy]). It then calls
+// [Node.Pause] in the middle of the turn, and tries again. It does not wait for a full disk
+// ([wal.ErrNoSpace]); see space.go. It does not wait for a long entry either: another goroutine
+// then takes over, and begins a new turn.
 package raftloop

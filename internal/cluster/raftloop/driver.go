@@ -48,9 +48,11 @@ type Node interface {
 	Stalled(stalled bool)
 	// Maintain runs periodic work: reconfiguration, leader transfers, and the removal of dropped replicas.
 	Maintain()
-	// Send sends a frame of messages. It returns false if this was not possible. Urgent frames do not wait behind others.
+	// Send sends a frame of messages. It returns false if this was not possible. Urgent frames do
+	// not wait behind others.
 	Send(to ring.NodeID, urgent bool, messages []byte) bool
-	// SendLarge sends a frame with one message, in two parts. It keeps data, which never changes, instead of a copy.
+	// SendLarge sends a frame with one message, in two parts. It keeps data, which never changes,
+	// instead of a copy.
 	SendLarge(to ring.NodeID, head, data []byte) bool
 	// SendSnapshot and Install start these actions. Changed reports a change of a group.
 	SendSnapshot(replica.SendSnapshot)
@@ -109,7 +111,10 @@ func (b *Inbox) Clear() {
 	clear(b.Proposals)
 	clear(b.Reads)
 	clear(b.Calls)
-	b.Frames, b.Proposals, b.Reads, b.Calls = b.Frames[:0], b.Proposals[:0], b.Reads[:0], b.Calls[:0]
+	b.Frames = b.Frames[:0]
+	b.Proposals = b.Proposals[:0]
+	b.Reads = b.Reads[:0]
+	b.Calls = b.Calls[:0]
 }
 
 // Driver drives one host. It is not safe for concurrent use.
@@ -155,13 +160,14 @@ const (
 	SendBytes = 4 << 20
 	// recordOverhead is the approximate overhead of a record in the log.
 	recordOverhead = 32
-	// overheadPerMessage is the approximate size of the hard state and the commit record that follow the entries of
-	// a message.
+	// overheadPerMessage is the approximate size of the hard state and the commit record that
+	// follow the entries of a message.
 	overheadPerMessage = 96
 	// pauseFirst and pauseLast are the first and the longest pause between two attempts to append to a busy
 	// log.
 	pauseFirst, pauseLast = time.Millisecond, 250 * time.Millisecond
-	// pauseSegment is the longest pause while the log prepares a segment. Large values need that often, and no heartbeat leaves meanwhile.
+	// pauseSegment is the longest pause while the log prepares a segment. Large values need that
+	// often, and no heartbeat leaves meanwhile.
 	pauseSegment = 16 * time.Millisecond
 	// stallPatienceMs is how long records may wait for the disk before the node gives up its leaderships.
 	// Otherwise a leader with a hanging disk would continue to send heartbeats, and its groups would be
@@ -180,8 +186,13 @@ func New(host *replica.Host, log Log, node Node, o Options) *Driver {
 		o.Crowd = crowdFrom
 	}
 	return &Driver{
-		host: host, log: log, node: node, o: o, crowd: crowd{from: o.Crowd}, reserve: LogReserve(o.SegmentBytes, o.Partitions),
-		ticks: node.NowMs() / o.TickMs, // the time in which the node has loaded its data is no pause
+		host:    host,
+		log:     log,
+		node:    node,
+		o:       o,
+		crowd:   crowd{from: o.Crowd},
+		reserve: LogReserve(o.SegmentBytes, o.Partitions),
+		ticks:   node.NowMs() / o.TickMs, // the time in which the node has loaded its data is no pause
 	}
 }
 
@@ -328,7 +339,8 @@ func (d *Driver) tick() {
 
 // watchDisk detects that the disk hangs, and that it answers again.
 func (d *Driver) watchDisk() {
-	stalled := len(d.unsynced) > 0 && d.node.NowMs()-d.unsynced[0].since > stallPatienceMs+d.unsynced[0].bytes/slowDiskBytesPerMs
+	stalled := len(d.unsynced) > 0 &&
+		d.node.NowMs()-d.unsynced[0].since > stallPatienceMs+d.unsynced[0].bytes/slowDiskBytesPerMs
 	if stalled != d.stalled {
 		d.stalled = stalled
 		d.node.Stalled(stalled)
@@ -421,7 +433,8 @@ func (d *Driver) append(recs []wal.Record) (done int, pos uint64, err error) {
 		d.recs = d.recs[:0]
 		size := 0
 		for i := range recs[done:] {
-			if size += len(recs[done+i].Payload) + recordOverhead; i > 0 && size > most {
+			size += len(recs[done+i].Payload) + recordOverhead
+			if i > 0 && size > most {
 				break
 			}
 			d.recs = append(d.recs, &recs[done+i])
@@ -435,8 +448,9 @@ func (d *Driver) append(recs []wal.Record) (done int, pos uint64, err error) {
 	return done, pos, nil
 }
 
-// batchBytes returns the approximate maximum size of the records in one append. A batch must fit into one segment,
-// and should be much smaller, because it may leave the end of the segment before it unused.
+// batchBytes returns the approximate maximum size of the records in one append. A batch must fit
+// into one segment, and should be much smaller, because it may leave the end of the segment before
+// it unused.
 func (d *Driver) batchBytes() int64 {
 	if d.o.SegmentBytes > 0 {
 		return min(appendBytes, d.o.SegmentBytes/16)

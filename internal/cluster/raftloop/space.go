@@ -15,13 +15,14 @@ import (
 //
 //   - The log has a reserve. When only the reserve is left, the node counts as full. It refuses writes for
 //     its partitions before they are proposed, and transfers its leaderships to other nodes.
-//   - The first half of the reserve is for writes that other leaders send. The second half is for records of the
-//     groups themselves: terms, votes, configurations, commands of the meta group. Truncation needs it too. It
-//     appends the hard states again, and may need an entry of the meta group. So a node that gave this half to
-//     writes could never truncate its log, and would stay full for ever.
-//   - A write is accepted only when the log has room for its record. It is too late to check this when the record
-//     is appended, because the group already counts on it. One turn may accept many writes, so each one claims
-//     its room.
+//   - The first half of the reserve is for writes that other leaders send. The second half is for
+//     records of the groups themselves: terms, votes, configurations, commands of the meta group.
+//     Truncation needs it too. It appends the hard states again, and may need an entry of the meta
+//     group. So a node that gave this half to writes could never truncate its log, and would stay
+//     full for ever.
+//   - A write is accepted only when the log has room for its record. It is too late to check this
+//     when the record is appended, because the group already counts on it. One turn may accept many
+//     writes, so each one claims its room.
 //   - Nodes tell each other when they are full. If most voters of a group are full, its leader refuses
 //     writes, because they could not be committed.
 //   - If even the reserve is used up, records wait in memory, in order, and the loop continues: heartbeats
@@ -67,7 +68,8 @@ func (d *Driver) claim(keep int64, sizes ...int) error {
 	for _, n := range sizes {
 		size := int64(n) + recordOverhead
 		largest = max(largest, size)
-		if need += size + size/8; size > d.batchBytes() { // the ends of segments stay unused
+		need += size + size/8
+		if size > d.batchBytes() { // the ends of segments stay unused
 			need += size
 		}
 	}
@@ -156,8 +158,8 @@ func (d *Driver) deaf(m *replica.Message) bool {
 	return false
 }
 
-// limitEntries removes the writes in a message from a partition's leader if they would use the second half of the
-// reserve. Without that half, the log could never be truncated (see above).
+// limitEntries removes the writes in a message from a partition's leader if they would use the
+// second half of the reserve. Without that half, the log could never be truncated (see above).
 //
 // The message itself is still useful. The answer tells the leader up to which index both logs are the same, and
 // what is committed up to there can be applied here. Snapshots then include it, so the log can be truncated.
@@ -166,7 +168,9 @@ func (d *Driver) limitEntries(m *replica.Message) {
 		return
 	}
 	entries := m.Raft.GetEntries()
-	write := slices.IndexFunc(entries, func(e *raftpb.Entry) bool { return e.GetType() == raftpb.EntryNormal && len(e.Data) > 0 })
+	write := slices.IndexFunc(entries, func(e *raftpb.Entry) bool {
+		return e.GetType() == raftpb.EntryNormal && len(e.Data) > 0
+	})
 	if write < 0 {
 		return
 	}

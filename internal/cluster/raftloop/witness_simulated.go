@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Witness sees the Drivers of all nodes in a simulation: see internal/verify/world. It must not change anything, and must not wait.
+// Witness sees the Drivers of all nodes in a simulation: see internal/verify/world. It must not
+// change anything, and must not wait.
 type Witness interface {
 	Sends(to ring.NodeID, messages []byte)
 	Receives(f Frame)
@@ -16,7 +17,8 @@ type Witness interface {
 	Worked(h *replica.Host, records []wal.Record, log Log)
 }
 
-// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the first node starts.
+// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
+// first node starts.
 var TheWitness Witness
 
 func witnessSend(to ring.NodeID, messages []byte) {

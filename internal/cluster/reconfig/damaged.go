@@ -15,7 +15,9 @@ func damaged(st *replica.Status, v *View) uint64 {
 	}
 	live := map[uint64]bool{st.Replica: true}
 	v.Progress(st.Group, func(p replica.Progress) { live[p.ID] = p.Active })
-	voters, fit, found := 0, 0, uint64(0)
+	voters := 0
+	fit := 0
+	found := uint64(0)
 	for _, r := range st.Conf.Replicas() {
 		broken := r.ID != st.Replica && v.Damaged(st.Group, r)
 		if broken && found == 0 {

@@ -19,7 +19,9 @@ const learnerPatience = 15 * time.Second
 // reuses the id of a dropped replica, because it may have acknowledged entries with it. When the learner
 // has been removed from the configuration, the meta group gives the replica in the target a new id
 // (meta.Report), and the move starts again.
-func (m *Mover) lostLearner(st *replica.Status, pl *meta.Placement, v *View, live map[uint64]bool, now time.Time) uint64 {
+func (m *Mover) lostLearner(
+	st *replica.Status, pl *meta.Placement, v *View, live map[uint64]bool, now time.Time,
+) uint64 {
 	s := m.steps[st.Group]
 	silent := uint64(0)
 	for _, r := range st.Conf.Replicas() {

@@ -94,7 +94,9 @@ func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.
 		}
 		s.reported, s.changed = st.Conf.Index, now
 		m.steps[st.Group] = s
-		return Action{Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)}}
+		return Action{
+			Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)},
+		}
 	}
 	if st.Conf.Index == s.conf && now.Sub(s.at) < stepPatience || pl.Revision < st.Conf.Revision {
 		return Action{}
@@ -150,7 +152,9 @@ func actual(c *replica.Configuration) []meta.Replica {
 
 // next returns the next change from a group's configuration towards its target. lost is a learner that the
 // change gives up. wait means that replicas must catch up first.
-func (m *Mover) next(st *replica.Status, pl *meta.Placement, v *View, now time.Time) (c replica.Change, lost uint64, wait bool) {
+func (m *Mover) next(
+	st *replica.Status, pl *meta.Placement, v *View, now time.Time,
+) (c replica.Change, lost uint64, wait bool) {
 	have := st.Conf.Replicas()
 	for _, t := range pl.Target {
 		if !slices.ContainsFunc(have, func(r replica.Replica) bool { return r.ID == t.ID }) {
@@ -261,5 +265,6 @@ func Unwanted(st *replica.Status, pl *meta.Placement, self ring.NodeID) bool {
 // ShouldCreate reports whether node self should create an empty replica with this id when its group sends the
 // first message. gone is the highest id of a dropped replica of the group on this node.
 func ShouldCreate(pl *meta.Placement, self ring.NodeID, id, gone uint64) bool {
-	return id > gone && slices.ContainsFunc(pl.Target, func(r meta.Replica) bool { return r.Node == self && r.ID == id })
+	return id > gone &&
+		slices.ContainsFunc(pl.Target, func(r meta.Replica) bool { return r.Node == self && r.ID == id })
 }

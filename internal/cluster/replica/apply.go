@@ -215,13 +215,16 @@ func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	r.takePending(e.GetIndex(), e.GetTerm()) // a proposal with this index is lost
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.Data, &cc); err != nil {
-		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w", r.c.Group, e.GetIndex(), err)
+		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
+			r.c.Group, e.GetIndex(), err)
 	}
 	next, err := r.conf.changed(e.GetIndex(), r.change(&cc), cc.GetContext())
 	if err != nil {
 		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
 	}
-	r.conf, r.sealAt, r.seal = next, r.log.last(), true
+	r.conf = next
+	r.sealAt = r.log.last()
+	r.seal = true
 	r.log.conf = next.confState()
 	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
 	fx.changed(r.c.Group)

@@ -6,9 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// beats holds the heartbeats of all groups, and the answers to those of other nodes. Each group counts its heartbeats from its own
-// election. Without beats, a node at rest would send a frame to each peer with every tick, and one more for each answer. Now all of them
-// leave together, every HeartbeatTicks ticks. Heartbeats are as frequent as before, and elections begin as soon as before.
+// beats holds the heartbeats of all groups, and the answers to those of other nodes. Each group
+// counts its heartbeats from its own election. Without beats, a node at rest would send a frame to
+// each peer with every tick, and one more for each answer. Now all of them leave together, every
+// HeartbeatTicks ticks. Heartbeats are as frequent as before, and elections begin as soon as before.
 //
 // Heartbeats that confirm reads do not wait.
 type beats struct {
@@ -19,7 +20,8 @@ type beats struct {
 
 // isBeat reports whether a message may wait for the next common heartbeat.
 func isBeat(m *raftpb.Message) bool {
-	return (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp) && m.Context == nil && !m.GetReject()
+	return (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp) &&
+		m.Context == nil && !m.GetReject()
 }
 
 func (b *beats) tick(every int) {

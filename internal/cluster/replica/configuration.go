@@ -75,7 +75,8 @@ func (c *Configuration) Node(id uint64) (ring.NodeID, bool) {
 
 // IsAlone reports whether it is the configuration that Alone returns for the node.
 func (c *Configuration) IsAlone(node ring.NodeID) bool {
-	return slices.Equal(c.Voters, []uint64{FirstReplica}) && !c.Joint() && len(c.Learners) == 0 && c.ReplicaOn(node) == FirstReplica
+	return slices.Equal(c.Voters, []uint64{FirstReplica}) && !c.Joint() &&
+		len(c.Learners) == 0 && c.ReplicaOn(node) == FirstReplica
 }
 
 // ReplicaOn returns the id of a node's replica; 0: it has none.
@@ -120,9 +121,13 @@ func (c *Configuration) confState() *raftpb.ConfState {
 // holds the nodes of the added replicas.
 func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []byte) (*Configuration, error) {
 	next := &Configuration{
-		Index: index, Voters: slices.Clone(cs.GetVoters()), Learners: slices.Clone(cs.GetLearners()),
-		Outgoing: slices.Clone(cs.GetVotersOutgoing()), LearnersNext: slices.Clone(cs.GetLearnersNext()), AutoLeave: cs.GetAutoLeave(),
-		Revision: c.Revision,
+		Index:        index,
+		Voters:       slices.Clone(cs.GetVoters()),
+		Learners:     slices.Clone(cs.GetLearners()),
+		Outgoing:     slices.Clone(cs.GetVotersOutgoing()),
+		LearnersNext: slices.Clone(cs.GetLearnersNext()),
+		AutoLeave:    cs.GetAutoLeave(),
+		Revision:     c.Revision,
 	}
 	d := decoder{b: context}
 	if len(context) > 0 { // an entry that leaves a joint configuration has no context

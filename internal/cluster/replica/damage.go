@@ -46,7 +46,8 @@ func (d *Damage) Add(rec *wal.Record) {
 	if d.err != nil {
 		return
 	}
-	if _, d.err = d.r.Add(&judged); d.err != nil {
+	_, d.err = d.r.Add(&judged)
+	if d.err != nil {
 		return
 	}
 	for d.r.Next() != nil {

@@ -37,7 +37,8 @@
 //
 // # Splits
 //
-// An entry with command.AppendSplit makes a new group from the upper slots of this one: see Group.Fork and fork.go in package node.
+// An entry with command.AppendSplit makes a new group from the upper slots of this one: see
+// Group.Fork and fork.go in package node.
 //
 // # Recovery
 //

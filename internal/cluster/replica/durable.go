@@ -63,7 +63,8 @@ func (h *Host) respond(r *Raft, msgs []*raftpb.Message, fx *Effects) {
 	if len(fx.Records) > 0 {
 		batch++ // the batch that this Work will return
 	}
-	if batch <= h.durable || mutant.On(mutant.EarlyAck) { // wrong on purpose: acknowledge before the records are durable
+	if batch <= h.durable || mutant.On(mutant.EarlyAck) {
+		// wrong on purpose: acknowledge before the records are durable
 		h.deliver(r, msgs)
 		return
 	}

@@ -56,7 +56,9 @@ func (fx *Effects) changed(group uint32) {
 // Reset empties the effects for the next Work.
 func (fx *Effects) Reset() {
 	clear(fx.Records)
-	fx.Records, fx.Batch, fx.Sync = fx.Records[:0], 0, false
+	fx.Records = fx.Records[:0]
+	fx.Batch = 0
+	fx.Sync = false
 	for node, b := range fx.Out {
 		if cap(b) > maxKeptOut {
 			delete(fx.Out, node)
@@ -66,7 +68,9 @@ func (fx *Effects) Reset() {
 	}
 	clear(fx.Large)
 	fx.Large = fx.Large[:0]
-	fx.Snapshots, fx.Installs, fx.Changed = fx.Snapshots[:0], fx.Installs[:0], fx.Changed[:0]
+	fx.Snapshots = fx.Snapshots[:0]
+	fx.Installs = fx.Installs[:0]
+	fx.Changed = fx.Changed[:0]
 }
 
 const maxKeptOut = 4 << 20
@@ -96,7 +100,12 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 	if m.GetType() == raftpb.MsgSnap {
 		r.pins[m.GetTo()] = r.log.offset
 		fx.Snapshots = append(fx.Snapshots, SendSnapshot{
-			Group: r.c.Group, To: m.GetTo(), Node: node, Term: m.GetTerm(), From: m.GetFrom(), First: max(r.log.offset, r.conf.Index),
+			Group: r.c.Group,
+			To:    m.GetTo(),
+			Node:  node,
+			Term:  m.GetTerm(),
+			From:  m.GetFrom(),
+			First: max(r.log.offset, r.conf.Index),
 		})
 		return
 	}

@@ -29,8 +29,9 @@ type Replica struct {
 	Role Role
 }
 
-// stateVersion is the version of a group's encoded state. With watches it is watchedVersion, and after a split splitVersion. Older programs do
-// not know these, nor the bit withReplyRoom, which is added after the first entry with command.KeepReplies.
+// stateVersion is the version of a group's encoded state. With watches it is watchedVersion, and
+// after a split splitVersion. Older programs do not know these, nor the bit withReplyRoom, which is
+// added after the first entry with command.KeepReplies.
 const (
 	stateVersion   = 1
 	watchedVersion = 2
@@ -162,7 +163,8 @@ func (d *decoder) watches() *watches {
 		}
 		all[i] = w
 	}
-	slices.SortStableFunc(queue, func(a, b queued) int { // the order of remember: all is in the order of watchIndex.each
+	// The order of remember: all is in the order of watchIndex.each.
+	slices.SortStableFunc(queue, func(a, b queued) int {
 		return cmp.Or(cmp.Compare(a.at.Index, b.at.Index), cmp.Compare(a.at.Seen, b.at.Seen))
 	})
 	for _, q := range queue {
@@ -328,7 +330,9 @@ func (d *decoder) outcome() outcome {
 			r.status = wire.Status(binary.LittleEndian.Uint16(b))
 		}
 		r.kind, r.cut = command.ResultKind(d.byte()), d.byte() == 1
-		r.int, r.version, r.expireAt = d.varint(), d.uvarint(), d.varint()
+		r.int = d.varint()
+		r.version = d.uvarint()
+		r.expireAt = d.varint()
 		var value []byte
 		if b := d.bytes(d.uvarint()); len(b) > 0 {
 			value = append([]byte(nil), b...)

@@ -27,8 +27,8 @@ type Group struct {
 	last uint64
 	// applied is the index of the newest entry that is applied to the table, and appliedTerm its term.
 	applied, appliedTerm uint64
-	// stamp is the log time of the newest accepted entry, in unix ms, and appliedStamp that of the newest applied entry.
-	// Only an entry with the flag of command.StepBack makes them go back.
+	// stamp is the log time of the newest accepted entry, in unix ms, and appliedStamp that of the
+	// newest applied entry. Only an entry with the flag of command.StepBack makes them go back.
 	stamp, appliedStamp int64
 
 	groupState
@@ -47,9 +47,15 @@ type State struct {
 // commands may be nil if Apply is never called, as in the meta group.
 func NewGroup(commands *command.Table, id uint32, s State) *Group {
 	return &Group{
-		id: id, term: max(s.Term, firstTerm), last: s.Index, applied: s.Index, appliedTerm: s.Term, stamp: s.Stamp, appliedStamp: s.Stamp,
-		groupState: groupState{sessions: NewSessions(), conf: &Configuration{}},
-		applier:    command.NewApplier(commands),
+		id:           id,
+		term:         max(s.Term, firstTerm),
+		last:         s.Index,
+		applied:      s.Index,
+		appliedTerm:  s.Term,
+		stamp:        s.Stamp,
+		appliedStamp: s.Stamp,
+		groupState:   groupState{sessions: NewSessions(), conf: &Configuration{}},
+		applier:      command.NewApplier(commands),
 	}
 }
 
@@ -64,7 +70,8 @@ func RestoreGroup(commands *command.Table, id uint32, s State, replicated []byte
 	return g, nil
 }
 
-// AppendState encodes the replicated state besides the table: the configuration, the sessions, the watches and the borders.
+// AppendState encodes the replicated state besides the table: the configuration, the sessions, the
+// watches and the borders.
 func (g *Group) AppendState(dst []byte) []byte { return g.groupState.append(dst) }
 
 // ID returns the group's number.
@@ -102,8 +109,8 @@ func (t LogTime) Ahead(now int64) bool { return int64(t)-now > monoclock.Toleran
 // Behind reports whether an entry with the stamp now would be a leap: see command.MarkLeap.
 func (t LogTime) Behind(now int64) bool { return now-int64(t) > leapMs && t != 0 }
 
-// StampEntry gives entry its log time. This is now, in unix ms, or the newest log time if now is before it. With stepBack,
-// log time goes back to now: see command.StepBack.
+// StampEntry gives entry its log time. This is now, in unix ms, or the newest log time if now is
+// before it. With stepBack, log time goes back to now: see command.StepBack.
 func (t LogTime) StampEntry(entry []byte, now int64, stepBack bool) {
 	if stepBack {
 		command.StepBack(entry, now)
@@ -112,8 +119,8 @@ func (t LogTime) StampEntry(entry []byte, now int64, stepBack bool) {
 	command.SetStamp(entry, max(now, int64(t)))
 }
 
-// Prepare sets the log time of an entry in a single node's group, and rec to the record to append. The group does
-// not change before Accept.
+// Prepare sets the log time of an entry in a single node's group, and rec to the record to append.
+// The group does not change before Accept.
 func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 	t := g.LogTime()
 	t.StampEntry(entry, now, t.Ahead(now))
@@ -121,7 +128,11 @@ func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 		command.MarkLeap(entry)
 	}
 	command.KeepReplies(entry)
-	rec.Group, rec.Type, rec.Term, rec.Index, rec.Payload = g.id, RecordEntry, g.term, g.last+1, entry
+	rec.Group = g.id
+	rec.Type = RecordEntry
+	rec.Term = g.term
+	rec.Index = g.last + 1
+	rec.Payload = entry
 }
 
 // Accept uses the index from Prepare, after the log has accepted the record.
@@ -130,16 +141,18 @@ func (g *Group) Accept(entry []byte) {
 	g.stamp = command.Stamp(entry)
 }
 
-// Apply applies the next entry to t. If a session has already sent the same write, the table does not
-// change, and sink gets the earlier results. ErrMoved means that the entry has no effect, because another group has its keys
-// now. After any other error nothing has changed, and the node must stop.
+// Apply applies the next entry to t. If a session has already sent the same write, the table does
+// not change, and sink gets the earlier results. ErrMoved means that the entry has no effect,
+// because another group has its keys now. After any other error nothing has changed, and the node
+// must stop.
 //
 // After an entry with command.AppendSplit, call Fork.
 func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
 	if witnessed {
 		sink = applies(g, t, index, term, entry, sink)
 	}
-	invariants.Check(index == g.applied+1, "group %d applies its entries one by one: %d after %d", g.id, index, g.applied)
+	invariants.Check(index == g.applied+1, "group %d applies its entries one by one: %d after %d",
+		g.id, index, g.applied)
 	if g.borders.end != 0 && g.applier.Uses(entry, g.borders.beyond) && !mutant.On(mutant.MovedWrite) {
 		g.Advance(index, term, nil)
 		return ErrMoved
@@ -202,7 +215,9 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 func (g *Group) beginWrite(
 	t *store.Table, index uint64, entry []byte, id command.Session, sink command.Sink,
 ) (record command.Sink, execute bool) {
-	s, stamp, count := g.sessions, max(command.Stamp(entry), g.appliedStamp), command.Count(entry)
+	s := g.sessions
+	stamp := max(command.Stamp(entry), g.appliedStamp)
+	count := command.Count(entry)
 	record, execute = s.begin(id, stamp, count, sink)
 	if !execute || !command.KeepsReplies(entry) {
 		return record, execute
@@ -250,17 +265,20 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 			g.watches.most = g.watches.bytes
 		}
 		g.watches.after(t, entry, index, stamp, g.applier.Locked())
-		if g.watches.expire(stamp); g.watches.none() {
+		g.watches.expire(stamp)
+		if g.watches.none() {
 			g.watches = nil
 		}
 	}
 	return nil
 }
 
-// Lock locks what an entry needs of t, so that Apply can be called for entries of several groups before a reader sees any of them. holds
-// reports whether all checks of the entry hold. If there is no error, call Unlock after Apply, or instead of it.
+// Lock locks what an entry needs of t, so that Apply can be called for entries of several groups
+// before a reader sees any of them. holds reports whether all checks of the entry hold. If there is
+// no error, call Unlock after Apply, or instead of it.
 func (g *Group) Lock(t *store.Table, entry []byte) (holds bool, err error) {
-	if g.locked, holds, err = g.applier.Lock(t, entry); err == nil {
+	g.locked, holds, err = g.applier.Lock(t, entry)
+	if err == nil {
 		g.applier.SetLocked(true)
 	}
 	if !holds || !command.HasSessions(entry) || !checkedByLock(entry) {

@@ -101,12 +101,23 @@ const (
 
 func (h *Host) raftConfig(r *Raft) *raft.Config {
 	return &raft.Config{
-		ID: r.c.Hard.Replica, ElectionTick: h.o.ElectionTicks, HeartbeatTick: h.o.HeartbeatTicks,
-		Storage: r.log, Applied: r.c.Applied, AsyncStorageWrites: true,
-		MaxSizePerMsg: maxMessageBytes, MaxCommittedSizePerReady: maxApplyingBytes, MaxUncommittedEntriesSize: maxUncommittedBytes,
-		MaxInflightMsgs: maxInflightMessages, MaxInflightBytes: maxInflightBytes,
-		CheckQuorum: true, PreVote: !mutant.On(mutant.NoPreVote), ReadOnlyOption: raft.ReadOnlySafe, StepDownOnRemoval: true,
-		DisableProposalForwarding: !r.c.Forward, Logger: h.o.Logger,
+		ID:                        r.c.Hard.Replica,
+		ElectionTick:              h.o.ElectionTicks,
+		HeartbeatTick:             h.o.HeartbeatTicks,
+		Storage:                   r.log,
+		Applied:                   r.c.Applied,
+		AsyncStorageWrites:        true,
+		MaxSizePerMsg:             maxMessageBytes,
+		MaxCommittedSizePerReady:  maxApplyingBytes,
+		MaxUncommittedEntriesSize: maxUncommittedBytes,
+		MaxInflightMsgs:           maxInflightMessages,
+		MaxInflightBytes:          maxInflightBytes,
+		CheckQuorum:               true,
+		PreVote:                   !mutant.On(mutant.NoPreVote),
+		ReadOnlyOption:            raft.ReadOnlySafe,
+		StepDownOnRemoval:         true,
+		DisableProposalForwarding: !r.c.Forward,
+		Logger:                    h.o.Logger,
 	}
 }
 

@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// A leader can be in office without being able to commit: heartbeats reach the others, and entries do not, for example when a network
-// drops large packets. Raft sees only the heartbeats. So a leader whose oldest entry makes no progress gives up its group, and no replica
-// of its node stands for election until a pause is over. Each further failure doubles the pause.
+// A leader can be in office without being able to commit: heartbeats reach the others, and entries
+// do not, for example when a network drops large packets. Raft sees only the heartbeats. So a
+// leader whose oldest entry makes no progress gives up its group, and no replica of its node stands
+// for election until a pause is over. Each further failure doubles the pause.
 
 const (
 	impededMs    = 3000 // without progress, and more for large entries: see slowestBytesPerMs
@@ -40,10 +41,15 @@ func (r *Raft) watchCommit() {
 	for _, other := range r.conf.nodes {
 		if other.id != r.c.Hard.Replica && r.conf.votes(other.id) {
 			h.pause()
-			h.o.Logger.Warningf("group %d: nothing was committed for %d ms, although the others answer: another replica should lead", r.c.Group, h.now-r.progressed)
+			h.o.Logger.Warningf(
+				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
+				r.c.Group, h.now-r.progressed)
 			// A message of a later term ends a leadership. Raft allows a term without a leader at any time.
 			r.step(&raftpb.Message{
-				Type: raftpb.MsgHeartbeatResp.Enum(), To: proto.Uint64(r.c.Hard.Replica), From: proto.Uint64(other.id), Term: proto.Uint64(r.term + 1),
+				Type: raftpb.MsgHeartbeatResp.Enum(),
+				To:   proto.Uint64(r.c.Hard.Replica),
+				From: proto.Uint64(other.id),
+				Term: proto.Uint64(r.term + 1),
 			})
 			return
 		}

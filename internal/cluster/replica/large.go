@@ -9,13 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// While Raft probes how much of the log another replica has, it repeats an append with every answer to a heartbeat, ten times per
-// second. An entry of 64 MiB takes five seconds at 100 Mbit/s: the copies would fill the connection for minutes. So a large append
-// is sent once, until the other replica answers it, the connection is lost, or it must have failed.
+// While Raft probes how much of the log another replica has, it repeats an append with every answer
+// to a heartbeat, ten times per second. An entry of 64 MiB takes five seconds at 100 Mbit/s: the
+// copies would fill the connection for minutes. So a large append is sent once, until the other
+// replica answers it, the connection is lost, or it must have failed.
 
 const (
 	largeEntry = 1 << 20 // bytes; Raft sends an entry of this size in a message of its own
-	// largePatienceMs and slowestBytesPerMs bound how long a large append may take. After that it counts as lost.
+	// largePatienceMs and slowestBytesPerMs bound how long a large append may take. After that it
+	// counts as lost.
 	largePatienceMs   = 5000
 	slowestBytesPerMs = 1 << 10
 )
@@ -27,12 +29,13 @@ type largeAppend struct {
 	until       int64 // on the host's clock: it counts as lost then
 }
 
-// LargeMessage is an append with a large entry. The entry is not copied: on the way from a worker to the network that would take longer
-// than anything else that it does.
+// LargeMessage is an append with a large entry. The entry is not copied: on the way from a worker
+// to the network that would take longer than anything else that it does.
 type LargeMessage struct {
 	Node  ring.NodeID
 	After int // it follows so many bytes of Effects.Out for the node
-	// Head and Data are the message as AppendMessage would encode it. Data belongs to the log and must not be changed.
+	// Head and Data are the message as AppendMessage would encode it. Data belongs to the log and
+	// must not be changed.
 	Head, Data []byte
 }
 
@@ -53,14 +56,17 @@ func isLarge(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 1 && len(m.GetEntries()[0].GetData()) >= largeEntry
 }
 
-// underWay reports whether m, which is large, repeats an append that is still on its way. If m is a new one, it is remembered.
+// underWay reports whether m, which is large, repeats an append that is still on its way. If m is a
+// new one, it is remembered.
 func (r *Raft) underWay(m *raftpb.Message) bool {
 	e := m.GetEntries()[0]
 	at := slices.IndexFunc(r.large, func(l largeAppend) bool { return l.to == m.GetTo() && l.index == e.GetIndex() })
 	if at >= 0 && r.large[at].term == e.GetTerm() && r.host.now < r.large[at].until {
 		return true
 	}
-	l := largeAppend{m.GetTo(), e.GetIndex(), e.GetTerm(), r.host.now + largePatienceMs + int64(len(e.GetData()))/slowestBytesPerMs}
+	l := largeAppend{
+		m.GetTo(), e.GetIndex(), e.GetTerm(), r.host.now + largePatienceMs + int64(len(e.GetData()))/slowestBytesPerMs,
+	}
 	if at >= 0 {
 		r.large[at] = l
 	} else {

@@ -44,7 +44,9 @@ func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 		flags |= msgEntries
 	}
 	dst = append(dst, byte(m.GetType()), flags)
-	for _, v := range [...]uint64{m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint()} {
+	for _, v := range [...]uint64{
+		m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint(),
+	} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	if flags&msgContext != 0 {
@@ -140,7 +142,12 @@ func decodeMessage(b []byte) (*Message, error) {
 	}
 	v.m.Group = uint32(group)
 	r := &v.raft
-	r.Type, r.To, r.From, r.Term, r.LogTerm, r.Index = &v.kind, &v.nums[0], &v.nums[1], &v.nums[2], &v.nums[3], &v.nums[4]
+	r.Type = &v.kind
+	r.To = &v.nums[0]
+	r.From = &v.nums[1]
+	r.Term = &v.nums[2]
+	r.LogTerm = &v.nums[3]
+	r.Index = &v.nums[4]
 	r.Commit, r.RejectHint = &v.nums[5], &v.nums[6]
 	v.no = flags&msgReject != 0
 	r.Reject = &v.no
@@ -166,7 +173,8 @@ func decodeMessage(b []byte) (*Message, error) {
 // leader begins a transfer itself, after it has given up its lease.
 func travels(kind raftpb.MessageType) bool {
 	switch kind {
-	case raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp,
+	case raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote,
+		raftpb.MsgVoteResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp,
 		raftpb.MsgTimeoutNow, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
 		return true
 	}
@@ -224,20 +232,24 @@ func (d *decoder) entries() []*raftpb.Entry {
 	entries := make([]*raftpb.Entry, n)
 	for i := range all {
 		w := &all[i]
-		w.kind, w.term, w.index = raftpb.EntryType(d.byte()), d.uvarint(), d.uvarint()
+		w.kind = raftpb.EntryType(d.byte())
+		w.term = d.uvarint()
+		w.index = d.uvarint()
 		if w.kind != raftpb.EntryNormal && w.kind != raftpb.EntryConfChangeV2 {
 			d.fail()
 			return nil
 		}
-		w.e.Type, w.e.Term, w.e.Index = &w.kind, &w.term, &w.index
+		w.e.Type = &w.kind
+		w.e.Term = &w.term
+		w.e.Index = &w.index
 		w.e.Data = d.bytes(d.uvarint())
 		entries[i] = &w.e
 	}
 	return entries
 }
 
-// CutMessages returns the length of the whole messages at the front of b that fit into limit bytes and are all urgent or all
-// not, but at least one message. b was made by AppendMessage.
+// CutMessages returns the length of the whole messages at the front of b that fit into limit bytes
+// and are all urgent or all not, but at least one message. b was made by AppendMessage.
 func CutMessages(b []byte, limit int) (n int, urgent bool) {
 	for n < len(b) {
 		size := 4 + int(binary.LittleEndian.Uint32(b[n:]))
@@ -250,8 +262,9 @@ func CutMessages(b []byte, limit int) (n int, urgent bool) {
 	return n, urgent
 }
 
-// isUrgent reports whether an encoded message keeps a leader in office, elects one or confirms reads. Such messages are small, and
-// do not wait behind entries. Answers to appends could too, but then each turn under load would send two frames to a node.
+// isUrgent reports whether an encoded message keeps a leader in office, elects one or confirms
+// reads. Such messages are small, and do not wait behind entries. Answers to appends could too, but
+// then each turn under load would send two frames to a node.
 func isUrgent(b []byte) bool {
 	if isRound(b) {
 		return true
@@ -264,7 +277,8 @@ func isUrgent(b []byte) bool {
 	return true
 }
 
-// OnlyHeartbeats reports whether a frame has nothing but heartbeats and answers to them, and none that confirms reads.
+// OnlyHeartbeats reports whether a frame has nothing but heartbeats and answers to them, and none
+// that confirms reads.
 func OnlyHeartbeats(frame []byte) bool {
 	for len(frame) > 4 {
 		size := uint64(binary.LittleEndian.Uint32(frame))

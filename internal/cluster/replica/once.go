@@ -5,12 +5,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// An entry can hold the writes of several sessions (command.AppendOnce): scripts and transactions that were executed one after the other before
-// the entry was written. If one of them repeats an earlier write, the results of those after it are wrong, so nothing of the entry
-// is executed. The leader then asks for the result of the earlier write (Outcome), and writes a new entry without it.
+// An entry can hold the writes of several sessions (command.AppendOnce): scripts and transactions
+// that were executed one after the other before the entry was written. If one of them repeats an
+// earlier write, the results of those after it are wrong, so nothing of the entry is executed. The
+// leader then asks for the result of the earlier write (Outcome), and writes a new entry without it.
 
-// Outcome returns the result of a session's write if the group has executed it, or SessionExpired if it can no longer tell. isNew is true if the
-// write may be executed.
+// Outcome returns the result of a session's write if the group has executed it, or SessionExpired
+// if it can no longer tell. isNew is true if the write may be executed.
 func (g *Group) Outcome(id command.Session) (r command.Result, isNew bool) {
 	return g.sessions.look(id, g.appliedStamp)
 }

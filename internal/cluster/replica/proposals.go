@@ -156,7 +156,11 @@ func (r *Raft) proposeQueued() {
 			batch[i].Data = e
 			entries[i] = &batch[i]
 		}
-		err := r.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(r.c.Hard.Replica), Entries: entries})
+		err := r.rn.Step(&raftpb.Message{
+			Type:    raftpb.MsgProp.Enum(),
+			From:    proto.Uint64(r.c.Hard.Replica),
+			Entries: entries,
+		})
 		if err != nil { // too many uncommitted entries, or a leadership transfer: try again later
 			r.blocked = cmpZero(r.blocked, r.host.now)
 			return
@@ -202,5 +206,7 @@ func (r *Raft) failQueue(err error) {
 		r.fail(r.queue[i].w, err)
 	}
 	r.waitingBytes -= r.queueBytes
-	r.queue, r.queueBytes, r.blocked = nil, 0, 0
+	r.queue = nil
+	r.queueBytes = 0
+	r.blocked = 0
 }

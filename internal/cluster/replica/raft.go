@@ -41,12 +41,13 @@ type ReadWaiter interface {
 	Failed(error)
 }
 
-// Machine is the state that the group's committed entries change: a partition's table, or the meta state.
-// Apply, Fetch and Advance are called in the order of the log. Batch.Apply calls them and Refusal, maybe while the
-// host calls the other methods.
+// Machine is the state that the group's committed entries change: a partition's table, or the meta
+// state. Apply, Fetch and Advance are called in the order of the log. Batch.Apply calls them and
+// Refusal, maybe while the host calls the other methods.
 type Machine interface {
-	// Apply applies an entry of type RecordEntry. sink may be nil. ErrMoved means that the entry counts as applied, but was
-	// not executed. Any other error means that this version does not understand the entry; then the node must stop.
+	// Apply applies an entry of type RecordEntry. sink may be nil. ErrMoved means that the entry
+	// counts as applied, but was not executed. Any other error means that this version does not
+	// understand the entry; then the node must stop.
 	Apply(index, term uint64, entry []byte, sink command.Sink) error
 	// Fetch gets a few entries that Apply will get next, so that their memory can be prefetched together.
 	// It must not keep them.
@@ -99,7 +100,8 @@ type Raft struct {
 	queueBytes int64
 	blocked    int64
 	stepped    fifo[proposal] // accepted by Raft in this term, without an index yet
-	// splitAt is the index of the newest split in the log. The writes after it may be refused when it is applied.
+	// splitAt is the index of the newest split in the log. The writes after it may be refused when
+	// it is applied.
 	splitAt uint64
 	pending fifo[pending] // appended here as leader, by ascending index
 	// waitingBytes is the size of all entries in queue, stepped and pending.
@@ -172,7 +174,8 @@ type RaftConfig struct {
 	// Apart is set if the log after Applied belongs to a different history. Entries does not contain it.
 	// Before any other record, the replica records that the snapshot replaces the log.
 	Apart bool
-	// Campaign lets the replica start an election at once, and again with each tick until there is a leader: the other voters may not have begun yet.
+	// Campaign lets the replica start an election at once, and again with each tick until there is
+	// a leader: the other voters may not have begun yet.
 	Campaign bool
 }
 
@@ -204,7 +207,8 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 	}
 	r.log.append(entries)
 	if hard.Commit > r.log.last() {
-		return nil, fmt.Errorf("group %d: committed up to index %d, but the log ends at %d", c.Group, hard.Commit, r.log.last())
+		return nil, fmt.Errorf("group %d: committed up to index %d, but the log ends at %d",
+			c.Group, hard.Commit, r.log.last())
 	}
 	rn, err := raft.NewRawNode(h.raftConfig(r))
 	if err != nil {
@@ -335,7 +339,13 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 		fx.Installs = append(fx.Installs, Install{Group: group, Index: meta.GetIndex(), Term: meta.GetTerm()})
 	}
 	for _, e := range m.GetEntries() {
-		fx.Records = append(fx.Records, wal.Record{Group: group, Type: recordType(e), Term: e.GetTerm(), Index: e.GetIndex(), Payload: e.Data})
+		fx.Records = append(fx.Records, wal.Record{
+			Group:   group,
+			Type:    recordType(e),
+			Term:    e.GetTerm(),
+			Index:   e.GetIndex(),
+			Payload: e.Data,
+		})
 		// A policy may give up data in a power cut, but not members: without them, no leader can be elected.
 		fx.Sync = fx.Sync || group == 0 || e.GetType() == raftpb.EntryConfChangeV2
 		r.noteStamp(e)
@@ -348,7 +358,12 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 	switch {
 	case m.Term != nil:
 		r.commit = m.GetCommit()
-		r.hardState(HardState{Replica: r.c.Hard.Replica, Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}, worth, fx)
+		r.hardState(HardState{
+			Replica: r.c.Hard.Replica,
+			Term:    m.GetTerm(),
+			Vote:    m.GetVote(),
+			Commit:  m.GetCommit(),
+		}, worth, fx)
 	case worth && r.commit > r.written.Commit:
 		h := r.written
 		h.Commit = r.commit
@@ -400,9 +415,9 @@ func (r *Raft) noteStamp(e *raftpb.Entry) {
 	}
 }
 
-// follow updates the log time for an entry that is appended. Stamps that differ by less than the tolerance may arrive in any
-// order, from the clocks of two leaders or from concurrent requests: log time does not go back for them. A stamp that is far
-// behind means that a wrong clock was corrected.
+// follow updates the log time for an entry that is appended. Stamps that differ by less than the
+// tolerance may arrive in any order, from the clocks of two leaders or from concurrent requests:
+// log time does not go back for them. A stamp that is far behind means that a wrong clock was corrected.
 func (r *Raft) follow(entry []byte) {
 	if s := stampAt(entry, r.c.StampAt); s > r.stamp || r.stamp-s > monoclock.Tolerance {
 		r.stamp = s
@@ -416,7 +431,8 @@ func (r *Raft) index(e *raftpb.Entry) {
 	}
 	p := r.stepped.pop()
 	if invariants.Enabled {
-		invariants.Check(string(p.entry) == string(e.Data), "proposals are appended in the order in which they were made")
+		invariants.Check(string(p.entry) == string(e.Data),
+			"proposals are appended in the order in which they were made")
 	}
 	for n := r.pending.len(); n > 0 && r.pending.items()[n-1].index >= e.GetIndex(); n-- {
 		// Another leader has overwritten the entry here. Another replica may still have it, become leader,
@@ -432,7 +448,8 @@ func (r *Raft) index(e *raftpb.Entry) {
 
 // change applies a configuration change to Raft.
 func (r *Raft) change(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
-	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 { // wrong on purpose: single changes without a joint configuration
+	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
+		// wrong on purpose: single changes without a joint configuration
 		for _, one := range cc.Changes {
 			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{one}})
 		}
@@ -451,7 +468,8 @@ func (r *Raft) sealed() bool { return r.applied > r.sealAt && r.appliedTerm == r
 func (r *Raft) tick() {
 	r.rn.Tick()
 	r.mark()
-	if r.c.Campaign = r.c.Campaign && r.lead == 0; r.c.Campaign && r.rn.BasicStatus().RaftState != raft.StateCandidate {
+	r.c.Campaign = r.c.Campaign && r.lead == 0
+	if r.c.Campaign && r.rn.BasicStatus().RaftState != raft.StateCandidate {
 		_ = r.rn.Campaign() // an error means that it cannot be elected now
 	}
 	r.watchCommit()
@@ -493,13 +511,15 @@ func (r *Raft) compact() {
 			upTo = min(upTo, r.slowest())
 		}
 	}
-	// Always keep the newest ones. Only a large entry goes as soon as nobody needs it: one in each group would fill the memory for all.
+	// Always keep the newest ones. Only a large entry goes as soon as nobody needs it: one in each
+	// group would fill the memory for all.
 	keep := int64(0)
 	for at := r.log.last(); at > upTo && keep < r.host.o.KeepBytes; at-- {
 		keep += entryBytes(r.log.entries[at-r.log.offset-1])
 	}
 	for ; upTo > r.log.offset && keep < r.host.o.KeepBytes/2; upTo-- {
-		if keep += entryBytes(r.log.entries[upTo-r.log.offset-1]); keep > r.host.o.KeepBytes {
+		keep += entryBytes(r.log.entries[upTo-r.log.offset-1])
+		if keep > r.host.o.KeepBytes {
 			break
 		}
 	}

@@ -55,7 +55,8 @@ func (h *Host) Read(group uint32, w ReadWaiter, lease bool) bool {
 	if r == nil {
 		return false
 	}
-	if mutant.On(mutant.LocalRead) && r.role == raft.StateLeader { // wrong on purpose: the leader answers without asking
+	if mutant.On(mutant.LocalRead) && r.role == raft.StateLeader {
+		// wrong on purpose: the leader answers without asking
 		w.Done()
 		return true
 	}
@@ -220,7 +221,9 @@ func (q *readQueue) again() {
 	for i := range q.asked {
 		q.back(q.asked[i].readers, q.asked[i].since)
 	}
-	q.rounds, q.asked, q.answers = nil, nil, nil
+	q.rounds = nil
+	q.asked = nil
+	q.answers = nil
 }
 
 // back moves the reads of a round to the next one. since is when the oldest of them arrived.

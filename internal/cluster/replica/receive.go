@@ -40,7 +40,8 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 		// The follower has committed more than this leader has in its log. So this leader has lost entries
 		// that it had acknowledged before its election. Raft would count the follower as having entries
 		// that it does not have.
-		if !m.GetReject() && m.GetTerm() == r.term && r.leads() && m.GetIndex() > r.log.last() && r.conf.Has(m.GetFrom()) {
+		if !m.GetReject() && m.GetTerm() == r.term && r.leads() &&
+			m.GetIndex() > r.log.last() && r.conf.Has(m.GetFrom()) {
 			h.amnesia(r, m.GetIndex())
 			return false
 		}
@@ -81,7 +82,8 @@ func (r *Raft) noteAsked(m *raftpb.Message) {
 // asked reports whether an answer confirms only reads that this leader has asked about. Before a restart,
 // the same replica may have asked about more reads, or in another order.
 func (r *Raft) asked(m *raftpb.Message) bool {
-	return len(m.GetContext()) != 8 || m.GetTerm() == r.askedTerm && binary.LittleEndian.Uint64(m.GetContext()) <= r.askedUpTo
+	return len(m.GetContext()) != 8 ||
+		m.GetTerm() == r.askedTerm && binary.LittleEndian.Uint64(m.GetContext()) <= r.askedUpTo
 }
 
 // overwrites reports whether the message would replace entries of this log with other ones.
@@ -100,7 +102,8 @@ func (r *Raft) overwrites(m *raftpb.Message) bool {
 func (r *Raft) step(m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && r.host.failed == nil {
-			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v", r.c.Group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
+			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
+				r.c.Group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
 		}
 	}()
 	_ = r.rn.Step(m)
@@ -117,8 +120,9 @@ var ErrAmnesia = errors.New("the replica has lost writes that it had acknowledge
 // relies on acknowledged entries.
 func (h *Host) amnesia(r *Raft, index uint64) {
 	if h.failed == nil {
-		h.failed = fmt.Errorf("group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
-			"Start the node with a new data directory, as a new member", r.c.Group, ErrAmnesia, index, r.log.last())
+		h.failed = fmt.Errorf(
+			"group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
+				"Start the node with a new data directory, as a new member", r.c.Group, ErrAmnesia, index, r.log.last())
 	}
 }
 

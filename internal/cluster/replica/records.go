@@ -55,7 +55,8 @@ func StateRecord(group uint32, h HardState) wal.Record {
 
 func decodeHardState(rec *wal.Record) (HardState, error) {
 	if len(rec.Payload) != hardStateBytes {
-		return HardState{}, fmt.Errorf("group %d: hard state of %d bytes in the log, want %d", rec.Group, len(rec.Payload), hardStateBytes)
+		return HardState{}, fmt.Errorf("group %d: hard state of %d bytes in the log, want %d",
+			rec.Group, len(rec.Payload), hardStateBytes)
 	}
 	return HardState{
 		Replica: binary.LittleEndian.Uint64(rec.Payload),
@@ -71,7 +72,12 @@ const resetBytes = 8
 
 // ResetRecord returns the record of an installed snapshot with this index and term.
 func ResetRecord(group uint32, index, term uint64) wal.Record {
-	return wal.Record{Group: group, Type: RecordReset, Term: term, Payload: binary.LittleEndian.AppendUint64(nil, index)}
+	return wal.Record{
+		Group:   group,
+		Type:    RecordReset,
+		Term:    term,
+		Payload: binary.LittleEndian.AppendUint64(nil, index),
+	}
 }
 
 // GoneRecord returns the record of a removed replica.
@@ -81,7 +87,8 @@ func GoneRecord(group uint32, replica uint64) wal.Record {
 
 func decodeNumber(rec *wal.Record) (uint64, error) {
 	if len(rec.Payload) != resetBytes {
-		return 0, fmt.Errorf("group %d: log record of type %d has %d bytes, want %d", rec.Group, rec.Type, len(rec.Payload), resetBytes)
+		return 0, fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
+			rec.Group, rec.Type, len(rec.Payload), resetBytes)
 	}
 	return binary.LittleEndian.Uint64(rec.Payload), nil
 }

@@ -108,7 +108,9 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 }
 
 func unknown(rec *wal.Record) error {
-	return fmt.Errorf("group %d, index %d: log record of unknown type %d: written by a newer version? Start that version", rec.Group, rec.Index, rec.Type)
+	return fmt.Errorf(
+		"group %d, index %d: log record of unknown type %d: written by a newer version? Start that version",
+		rec.Group, rec.Index, rec.Type)
 }
 
 func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
@@ -121,18 +123,23 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	case r.otherHistory(rec):
 		return false, nil
 	case rec.Index <= r.handed:
-		return false, r.fault("the log goes from index %d to %d: a part of it is there twice or in the wrong place", r.last, rec.Index)
+		return false, r.fault("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
+			r.last, rec.Index)
 	case rec.Index > r.last+1:
-		return false, r.fault("%s reaches index %d and the log goes on at %d: the records between them are missing; %s", r.source(), r.last, rec.Index, advice)
+		return false, r.fault("%s reaches index %d and the log goes on at %d: the records between them are missing; %s",
+			r.source(), r.last, rec.Index, advice)
 	case !r.raft && rec.Index <= r.last:
-		return false, r.fault("the log goes from index %d to %d: a part of it is there twice or in the wrong place", r.last, rec.Index)
+		return false, r.fault("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
+			r.last, rec.Index)
 	}
 	r.seen = max(r.seen, rec.Index)
 	if !r.raft {
 		r.last, r.handed = rec.Index, rec.Index
 		return true, nil
 	}
-	r.tail = append(r.tail[:rec.Index-r.handed-1], Entry{rec.Type, rec.Term, rec.Index, append([]byte(nil), rec.Payload...)})
+	r.tail = append(r.tail[:rec.Index-r.handed-1], Entry{
+		rec.Type, rec.Term, rec.Index, append([]byte(nil), rec.Payload...),
+	})
 	r.last = rec.Index
 	return false, nil
 }
@@ -185,7 +192,8 @@ func (r *Recovery) reset(rec *wal.Record) error {
 		return err
 	}
 	if index > r.base.Index {
-		return r.fault("%s reaches index %d, but a snapshot at index %d was installed: it is missing; %s", r.source(), r.base.Index, index, advice)
+		return r.fault("%s reaches index %d, but a snapshot at index %d was installed: it is missing; %s",
+			r.source(), r.base.Index, index, advice)
 	}
 	r.tail = r.tail[:0]
 	r.last = r.handed
@@ -199,7 +207,9 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	if err != nil {
 		return err
 	}
-	gone, base, anyTerm := max(r.gone, id), r.base, r.anyTerm
+	gone := max(r.gone, id)
+	base := r.base
+	anyTerm := r.anyTerm
 	if r.Voids(rec) {
 		base = Base{}
 	}
@@ -235,14 +245,19 @@ func (r *Recovery) Finish() error {
 	// The snapshot may belong to a removed replica. Any other snapshot is newer than the replica's first
 	// hard state, and the log keeps a hard state as long as the replica exists.
 	if r.base.Raft && !r.base.Alone && r.hard.Replica == 0 && r.gone == 0 {
-		return StateLost(r.group, fmt.Sprintf("%s belongs to a group with several replicas, but the log has no term and vote of the replica here", r.source()))
+		return StateLost(r.group,
+			fmt.Sprintf(
+				"%s belongs to a group with several replicas, but the log has no term and vote of the replica here",
+				r.source()))
 	}
 	if r.seen < r.base.MustReach {
-		return r.fault("%s and the log reach index %d, but the group had reached at least %d: the newest writes are missing; %s",
+		return r.fault(
+			"%s and the log reach index %d, but the group had reached at least %d: the newest writes are missing; %s",
 			r.source(), r.seen, r.base.MustReach, advice)
 	}
 	if r.raft && r.hard.Replica != 0 && r.hard.Commit > max(r.last, r.base.Index) {
-		return r.fault("%s and the log reach index %d, but index %d was committed here: the newest writes are missing; %s",
+		return r.fault(
+			"%s and the log reach index %d, but index %d was committed here: the newest writes are missing; %s",
 			r.source(), r.last, r.hard.Commit, advice)
 	}
 	return nil
@@ -262,7 +277,8 @@ func Sideloads(rec *wal.Record) []command.Sideload {
 	return command.Sideloads(rec.Payload)
 }
 
-// Lacks records that the entry which Add has just returned cannot be applied, because its data is in a file that cannot be read. That is a gap.
+// Lacks records that the entry which Add has just returned cannot be applied, because its data is
+// in a file that cannot be read. That is a gap.
 func (r *Recovery) Lacks(err error) {
 	r.gap = r.fault("index %d needs a file: %v; %s", r.last, err, advice)
 }
@@ -286,13 +302,18 @@ func (r *Recovery) Applied() uint64 { return r.handed }
 // Tail returns the entries that are not known to be committed.
 func (r *Recovery) Tail() []Entry { return r.tail }
 
-const advice = "run 'vega-server check' on the data directory to see what is damaged, or restore a copy of the missing files"
+const advice = "run 'vega-server check' on the data directory to see what is damaged, " +
+	"or restore a copy of the missing files"
 
 // StateLost returns the error of a group whose replica has lost its hard state. why says how that was
 // found. It matches ErrStateLost.
 func StateLost(group uint32, why string) error {
-	return fmt.Errorf("group %d: %w: %s: a part of the log is gone; restore it from a copy that is no older than the node's last moment, "+
-		"or start the node with a new, empty data directory and --join: it gets a new identity, and its data from the others", group, ErrStateLost, why)
+	return fmt.Errorf(
+		"group %d: %w: %s: a part of the log is gone; "+
+			"restore it from a copy that is no older than the node's last moment, "+
+			"or start the node with a new, empty data directory and --join: "+
+			"it gets a new identity, and its data from the others",
+		group, ErrStateLost, why)
 }
 
 func (r *Recovery) source() string {

@@ -106,7 +106,11 @@ func (s *Sessions) book(ses *session, o *outcome, sign int64) {
 func (o *outcome) size() int64 { return o.bytes() + resultBytes*int64(max(o.n-1, 0)) }
 
 // forget drops the results of a write. A retry is still recognized, and gets UnknownOutcome.
-func (o *outcome) forget() { o.one, o.n, o.extra = result{cut: true}, 1, nil }
+func (o *outcome) forget() {
+	o.one = result{cut: true}
+	o.n = 1
+	o.extra = nil
+}
 
 // plenty reports whether there is room for every reply of a session. It is cheaper than admits.
 func (s *Sessions) plenty(ses *session) bool {
@@ -223,7 +227,9 @@ func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
 	}
 	// since is also reset if a wrong clock has moved log time, in either direction.
 	if term != s.term || command.Leaps(entry) || command.StepsBack(entry) {
-		s.term, s.since, s.reclaimedAt = term, stamp, stamp
+		s.term = term
+		s.since = stamp
+		s.reclaimedAt = stamp
 	}
 	s.purge(stamp)
 	if stamp-s.since < protectedMs {

@@ -148,7 +148,9 @@ func (h *Host) beginRound(fx *Effects) {
 	}
 	q.newest++
 	if h.now >= q.allAt+h.o.TickMs {
-		q.askedAll, q.allAt, q.places = q.newest, h.now, 0
+		q.askedAll = q.newest
+		q.allAt = h.now
+		q.places = 0
 		for i := range q.peers {
 			q.peers[i].place = 0
 		}
@@ -182,7 +184,8 @@ func (h *Host) Asked() bool { return !h.rounds.answered && h.now < h.rounds.bega
 
 // takePart adds a question for each voter of the group to the new round.
 func (r *Raft) takePart() {
-	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(), "a round begins only after all of Raft's messages were processed")
+	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(),
+		"a round begins only after all of Raft's messages were processed")
 	r.host.counters.ReadRounds++
 	r.reads.ask(r)
 	q := &r.host.rounds
@@ -284,7 +287,8 @@ func (h *Host) hearAnswer(from ring.NodeID, m *Round) {
 	for d := (decoder{b: m.body}); len(d.b) > 0; {
 		e := d.roundEntry()
 		r := h.rafts[e.group]
-		if r == nil || r.role != raft.StateLeader || r.c.Hard.Replica != e.to || r.term != e.term || !r.conf.votes(e.from) {
+		if r == nil || r.role != raft.StateLeader || r.c.Hard.Replica != e.to ||
+			r.term != e.term || !r.conf.votes(e.from) {
 			continue
 		}
 		r.reads.answer(e.from, m.Seq)
@@ -302,7 +306,9 @@ func (h *Host) sendAnswers(fx *Effects) {
 	}
 	q.answers, q.text = q.answers[:0], q.text[:0]
 	if cap(q.text) > keepAnswers {
-		q.answers, q.text, q.yes = nil, nil, nil
+		q.answers = nil
+		q.text = nil
+		q.yes = nil
 	}
 }
 
@@ -354,7 +360,8 @@ func (q *readQueue) answer(id, seq uint64) {
 func (r *Raft) agreed() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
-		if !r.majority(r.conf.Voters, q.asked[n-1].seq) || r.conf.Joint() && !r.majority(r.conf.Outgoing, q.asked[n-1].seq) {
+		if !r.majority(r.conf.Voters, q.asked[n-1].seq) ||
+			r.conf.Joint() && !r.majority(r.conf.Outgoing, q.asked[n-1].seq) {
 			continue
 		}
 		for i := range q.asked[:n] {
@@ -372,7 +379,8 @@ func (r *Raft) agreed() {
 func (r *Raft) majority(voters []uint64, seq uint64) bool {
 	yes := 0
 	for _, id := range voters {
-		if id == r.c.Hard.Replica || slices.ContainsFunc(r.reads.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= seq }) {
+		if id == r.c.Hard.Replica ||
+			slices.ContainsFunc(r.reads.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= seq }) {
 			yes++
 		}
 	}

@@ -101,7 +101,9 @@ func (s *Sessions) Len() int { return len(s.byID) }
 // begin checks a write of a session. stamp is the log time of its entry. If execute is true, the write is
 // new: apply it with the returned sink, then call end. Otherwise sink (which may be nil) has got the
 // earlier results, or SessionExpired.
-func (s *Sessions) begin(id command.Session, stamp int64, count int, sink command.Sink) (record command.Sink, execute bool) {
+func (s *Sessions) begin(
+	id command.Session, stamp int64, count int, sink command.Sink,
+) (record command.Sink, execute bool) {
 	s.purge(stamp)
 	created := id.CreatedAt()
 	if created > stamp+lifetimeMs || created+lifetimeMs <= stamp || id.Seq == 0 {
@@ -170,7 +172,8 @@ func (ses *session) search(seq uint64) (at int, known bool) {
 	if ses.head == n || ses.outcomes[n-1].seq < seq {
 		return n, false // the normal case: writes arrive in order
 	}
-	at, known = slices.BinarySearchFunc(ses.outcomes[ses.head:], seq, func(o outcome, seq uint64) int { return cmp.Compare(o.seq, seq) })
+	at, known = slices.BinarySearchFunc(ses.outcomes[ses.head:], seq,
+		func(o outcome, seq uint64) int { return cmp.Compare(o.seq, seq) })
 	return ses.head + at, known
 }
 
@@ -203,7 +206,9 @@ func (s *Sessions) Result(i int, r *command.Result) {
 // end completes the write that begin has started.
 func (s *Sessions) end() {
 	s.book(s.last, s.taking, 1)
-	s.taking, s.taken, s.sink = nil, 0, nil
+	s.taking = nil
+	s.taken = 0
+	s.sink = nil
 }
 
 // refuseTaken refuses the count operations of the write id that begin has started. After Busy the
@@ -214,7 +219,9 @@ func (s *Sessions) refuseTaken(id command.Session, count int, status wire.Status
 		s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
 		s.outcomes--
 	} else {
-		s.taking.one, s.taking.n, s.taking.extra = result{status: status, kind: command.ResultRefused}, 1, nil
+		s.taking.one = result{status: status, kind: command.ResultRefused}
+		s.taking.n = 1
+		s.taking.extra = nil
 	}
 	answerAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRefused})
 	s.taking, s.sink = nil, nil
@@ -237,7 +244,8 @@ func (s *Sessions) dropOldest() {
 		s.floor = max(s.floor, ses.created)
 		s.drop(ses)
 	}
-	for _, ses := range s.byID { // also remove sessions of the same age as a removed one, because floor cannot tell them apart
+	for _, ses := range s.byID {
+		// also remove sessions of the same age as a removed one, because floor cannot tell them apart
 		if ses.created <= s.floor {
 			s.drop(ses)
 		}
@@ -265,13 +273,14 @@ func (s *Sessions) sorted() []*session {
 	return all
 }
 
-// stepBack handles a log time that goes back to now. By the later time, purge may have forgotten sessions that are still valid by
-// the earlier time. So an unknown session that was created before now is refused: its write may be a retry. Known sessions
-// continue.
+// stepBack handles a log time that goes back to now. By the later time, purge may have forgotten
+// sessions that are still valid by the earlier time. So an unknown session that was created before
+// now is refused: its write may be a retry. Known sessions continue.
 func (s *Sessions) stepBack(now int64) { s.floor, s.purgedAt = now+monoclock.Tolerance, now }
 
-// leap postpones the next purge by a session's lifetime. The log time may have leapt because of a wrong clock, so clients may still repeat writes of
-// sessions that look expired. In a nearly idle group every entry is a leap: there, purges resume when leapSessions have gathered.
+// leap postpones the next purge by a session's lifetime. The log time may have leapt because of a
+// wrong clock, so clients may still repeat writes of sessions that look expired. In a nearly idle
+// group every entry is a leap: there, purges resume when leapSessions have gathered.
 func (s *Sessions) leap(from, to int64) {
 	if postponed := s.purgedAt > from; !postponed || len(s.byID) < leapSessions {
 		s.purgedAt = to + lifetimeMs
@@ -381,7 +390,14 @@ func (o *outcome) replay(sink command.Sink, count int) {
 		if mutant.On(mutant.ForgottenReply) {
 			value = nil // bug: an element that was popped is lost with the first reply
 		}
-		r := command.Result{Status: kept.status, Kind: kept.kind, Int: kept.int, Bytes: value, Version: kept.version, ExpireAt: kept.expireAt}
+		r := command.Result{
+			Status:   kept.status,
+			Kind:     kept.kind,
+			Int:      kept.int,
+			Bytes:    value,
+			Version:  kept.version,
+			ExpireAt: kept.expireAt,
+		}
 		if kept.cut {
 			r = command.Result{Status: wire.UnknownOutcome} // the write was executed, but its value is no longer stored
 		}

@@ -25,7 +25,13 @@ func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 // SnapshotArrived processes the message of a received snapshot, after the file is in place. If the snapshot
 // must be installed, the next Work returns an Install. It returns false if that is not possible now, or if
 // the sender no longer leads.
-func (h *Host) SnapshotArrived(from ring.NodeID, group uint32, to, sender, term uint64, index, snapTerm uint64, conf *Configuration) bool {
+func (h *Host) SnapshotArrived(
+	from ring.NodeID,
+	group uint32,
+	to, sender, term uint64,
+	index, snapTerm uint64,
+	conf *Configuration,
+) bool {
 	r := h.rafts[group]
 	if r == nil || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
 		return false
@@ -37,7 +43,9 @@ func (h *Host) SnapshotArrived(from ring.NodeID, group uint32, to, sender, term 
 	r.incoming = conf
 	r.step(&raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), To: &to, From: &sender, Term: &term,
-		Snapshot: &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &snapTerm, ConfState: conf.confState()}},
+		Snapshot: &raftpb.Snapshot{
+			Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &snapTerm, ConfState: conf.confState()},
+		},
 	})
 	r.mark()
 	return r.rn.BasicStatus().GetCommit() >= index

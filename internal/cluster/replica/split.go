@@ -9,11 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// ErrMoved refuses an entry with a key that the group has given away by a split. Nothing of the entry was executed.
+// ErrMoved refuses an entry with a key that the group has given away by a split. Nothing of the
+// entry was executed.
 var ErrMoved = errors.New("the key belongs to another partition now")
 
-// borders are the slots that a group has given away. Splits cut slots off at the end of a partition, so everything from end on belongs to others.
-// The slots before the partition's first one never get here: requests only come to a partition that has or had their slots.
+// borders are the slots that a group has given away. Splits cut slots off at the end of a
+// partition, so everything from end on belongs to others. The slots before the partition's first
+// one never get here: requests only come to a partition that has or had their slots.
 type borders struct {
 	end   uint16          // the first slot that is not the group's; 0: it has kept all that it began with
 	given []command.Split // by this group, oldest first
@@ -27,20 +29,25 @@ func (b *borders) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
 // Splits returns the splits of this group, oldest first.
 func (g *Group) Splits() []command.Split { return g.borders.given }
 
-// Moved returns a function that reports whether the group has given a key away by now. It can be called without a lock.
+// Moved returns a function that reports whether the group has given a key away by now. It can be
+// called without a lock.
 func (g *Group) Moved() func(key []byte) bool {
 	b := g.borders
 	return func(key []byte) bool { return b.end != 0 && b.beyond(key) }
 }
 
-// MaySplit reports whether an entry with this split would have an effect now. A group does not split while its replicas change.
+// MaySplit reports whether an entry with this split would have an effect now. A group does not
+// split while its replicas change.
 func (g *Group) MaySplit(s command.Split) bool {
-	return s.At > 0 && s.At < ring.Slots && (g.borders.end == 0 || s.At < g.borders.end) && s.Into >= 0 && s.Into < ring.Slots &&
-		!g.conf.Joint() && len(g.conf.Learners) == 0 && !slices.ContainsFunc(g.borders.given, func(o command.Split) bool { return o.Into == s.Into })
+	return s.At > 0 && s.At < ring.Slots && (g.borders.end == 0 || s.At < g.borders.end) &&
+		s.Into >= 0 && s.Into < ring.Slots &&
+		!g.conf.Joint() && len(g.conf.Learners) == 0 &&
+		!slices.ContainsFunc(g.borders.given, func(o command.Split) bool { return o.Into == s.Into })
 }
 
-// split gives slots to a new group, which begins with the members, the sessions and the watches of this one, and at the same index. So versions and
-// session tokens do not go back, and a repeated write is found.
+// split gives slots to a new group, which begins with the members, the sessions and the watches of
+// this one, and at the same index. So versions and session tokens do not go back, and a repeated
+// write is found.
 func (g *Group) split(s command.Split) error {
 	if !g.MaySplit(s) {
 		return nil
@@ -65,8 +72,8 @@ func (g *Group) split(s command.Split) error {
 	return nil
 }
 
-// Fork returns the group that began with the last applied entry; nil: none. Its table has the entries of this group's table at this moment that
-// belong to its slots.
+// Fork returns the group that began with the last applied entry; nil: none. Its table has the
+// entries of this group's table at this moment that belong to its slots.
 func (g *Group) Fork() *Group {
 	fork := g.fork
 	g.fork = nil

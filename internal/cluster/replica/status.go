@@ -56,9 +56,19 @@ func (h *Host) Status(group uint32) (Status, bool) {
 	}
 	b := r.rn.BasicStatus()
 	s := Status{
-		Group: group, Replica: r.c.Hard.Replica, Leader: r.lead, Leads: r.role == raft.StateLeader,
-		Term: b.GetTerm(), Commit: b.GetCommit(), Applied: r.applied, Last: r.log.last(),
-		Sealed: r.role == raft.StateLeader && r.sealed(), Transferring: r.transferring != 0, Installing: r.installing, Conf: r.conf, LogBytes: r.log.bytes,
+		Group:        group,
+		Replica:      r.c.Hard.Replica,
+		Leader:       r.lead,
+		Leads:        r.role == raft.StateLeader,
+		Term:         b.GetTerm(),
+		Commit:       b.GetCommit(),
+		Applied:      r.applied,
+		Last:         r.log.last(),
+		Sealed:       r.role == raft.StateLeader && r.sealed(),
+		Transferring: r.transferring != 0,
+		Installing:   r.installing,
+		Conf:         r.conf,
+		LogBytes:     r.log.bytes,
 	}
 	s.Applying = r.applying()
 	s.Queued = len(r.queue)+r.stepped.len() > 0

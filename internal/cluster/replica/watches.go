@@ -11,15 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// watches remembers the changes of the keys that clients watch. It is part of the group's replicated state: a log entry
-// (command.AppendWatch) begins a watch, every replica then remembers the same changes, and a snapshot contains them. So a client can continue
-// at any replica.
+// watches remembers the changes of the keys that clients watch. It is part of the group's
+// replicated state: a log entry (command.AppendWatch) begins a watch, every replica then remembers
+// the same changes, and a snapshot contains them. So a client can continue at any replica.
 //
-// A change is found by a look at the entry's keys before and after it is applied. So it does not depend on how a command works, and an entry that
-// changes a key several times counts once.
+// A change is found by a look at the entry's keys before and after it is applied. So it does not
+// depend on how a command works, and an entry that changes a key several times counts once.
 //
-// Expired keys are the exception to the rule that each replica removes them when it likes: the leader removes watched ones with an entry of
-// the log, see SweepLimit.Keep.
+// Expired keys are the exception to the rule that each replica removes them when it likes: the
+// leader removes watched ones with an entry of the log, see SweepLimit.Keep.
 type watches struct {
 	*watchIndex
 	ends     int64          // log time at which the first watch ends
@@ -73,7 +73,8 @@ type keyState struct {
 	cut         bool // the value was too long
 }
 
-// watchIndex finds the watches of a key. It never changes, because the sweeper uses it without the partition's lock.
+// watchIndex finds the watches of a key. It never changes, because the sweeper uses it without the
+// partition's lock.
 type watchIndex struct {
 	keys, prefixes map[string]*watched
 	lengths        []int // of the prefixes, ascending
@@ -150,7 +151,9 @@ func newWatchIndex(all []*watched) *watchIndex {
 
 // setAll replaces the watches.
 func (s *watches) setAll(all []*watched) {
-	s.watchIndex, s.ends, s.keyBytes = newWatchIndex(all), 0, 0
+	s.watchIndex = newWatchIndex(all)
+	s.ends = 0
+	s.keyBytes = 0
 	for _, w := range all {
 		s.keyBytes += len(w.Key) + watchOverhead
 		if s.ends == 0 || w.Until < s.ends {
@@ -159,7 +162,8 @@ func (s *watches) setAll(all []*watched) {
 	}
 }
 
-// add begins or extends a watch. If there are too many, it ends the one that was not extended for the longest time.
+// add begins or extends a watch. If there are too many, it ends the one that was not extended for
+// the longest time.
 func (s *watches) add(o command.Watch, index uint64, stamp int64) {
 	all := s.sorted()
 	if w := s.of(o.Key, o.Prefix); w != nil {
@@ -169,7 +173,9 @@ func (s *watches) add(o command.Watch, index uint64, stamp int64) {
 	}
 	s.setAll(all)
 	if len(all) > maxWatches {
-		first := slices.MinFunc(all, func(a, b *watched) int { return cmp.Or(cmp.Compare(a.Until, b.Until), a.compare(b)) })
+		first := slices.MinFunc(all, func(a, b *watched) int {
+			return cmp.Or(cmp.Compare(a.Until, b.Until), a.compare(b))
+		})
 		s.remove(func(w *watched) bool { return w == first })
 	}
 }
@@ -230,7 +236,8 @@ func (s *watches) before(commands *command.Table, t *store.Table, entry []byte, 
 		return
 	}
 	_ = commands.EachKey(entry, func(key []byte) { // Apply reports the error
-		if key != nil && s.has(key) && !slices.ContainsFunc(s.used, func(u usedKey) bool { return bytes.Equal(u.key, key) }) {
+		if key != nil && s.has(key) &&
+			!slices.ContainsFunc(s.used, func(u usedKey) bool { return bytes.Equal(u.key, key) }) {
 			key = bytes.Clone(key)
 			s.used = append(s.used, usedKey{key, look(t, key, stamp, maxOldValue, locked)})
 		}
@@ -253,16 +260,27 @@ func (s *watches) after(t *store.Table, entry []byte, index uint64, stamp int64,
 		}
 		c := wire.Change{Key: u.key}
 		if was.found && !was.live {
-			c.Type, c.Previous, c.Old, c.OldCut = wire.ChangeExpire, was.version, was.value, was.cut
+			c.Type = wire.ChangeExpire
+			c.Previous = was.version
+			c.Old = was.value
+			c.OldCut = was.cut
 			s.remember(&c, index, was.expireAt)
 		}
-		c.Previous, c.Old, c.OldCut = 0, nil, false
+		c.Previous = 0
+		c.Old = nil
+		c.OldCut = false
 		if was.live {
-			c.Previous, c.Old, c.OldCut = was.version, was.value, was.cut
+			c.Previous = was.version
+			c.Old = was.value
+			c.OldCut = was.cut
 		}
 		switch {
 		case now.found:
-			c.Type, c.Kind, c.ExpireAt, c.Value, c.ValueCut = wire.ChangePut, now.kind, uint64(now.expireAt), now.value, now.cut
+			c.Type = wire.ChangePut
+			c.Kind = now.kind
+			c.ExpireAt = uint64(now.expireAt)
+			c.Value = now.value
+			c.ValueCut = now.cut
 			s.remember(&c, index, 0)
 		case was.live:
 			c.Type = wire.ChangeDelete
@@ -271,7 +289,8 @@ func (s *watches) after(t *store.Table, entry []byte, index uint64, stamp int64,
 	}
 }
 
-// look returns the state of a key at a log time. Other replicas have the same, also if the key has expired: see SweepLimit.Keep.
+// look returns the state of a key at a log time. Other replicas have the same, also if the key has
+// expired: see SweepLimit.Keep.
 func look(t *store.Table, key []byte, stamp int64, most int, locked bool) (k keyState) {
 	h := t.Hash(key)
 	s := t.Stripe(h)
@@ -281,19 +300,24 @@ func look(t *store.Table, key []byte, stamp int64, most int, locked bool) (k key
 	}
 	var e store.Entry
 	k.live = s.Find(h, key, &e)
-	if k.found = k.live || e.ExpireAt != 0; !k.found {
+	k.found = k.live || e.ExpireAt != 0
+	if !k.found {
 		return k
 	}
 	k.live = k.live && !command.Expired(e.ExpireAt, stamp)
-	k.version, k.expireAt, k.kind = e.Version, e.ExpireAt, e.Kind
-	if k.cut = e.Kind == store.KindString && len(e.Value) > most; !k.cut && e.Kind == store.KindString {
+	k.version = e.Version
+	k.expireAt = e.ExpireAt
+	k.kind = e.Kind
+	k.cut = e.Kind == store.KindString && len(e.Value) > most
+	if !k.cut && e.Kind == store.KindString {
 		k.value = bytes.Clone(e.Value)
 	}
 	return k
 }
 
-// remember adds a change to all watches of its key. expired is the expiry time of a key that has expired: a replica may have removed it
-// already when a later watch began, so that watch does not get the change.
+// remember adds a change to all watches of its key. expired is the expiry time of a key that has
+// expired: a replica may have removed it already when a later watch began, so that watch does not
+// get the change.
 func (s *watches) remember(c *wire.Change, index uint64, expired int64) {
 	c.At = wire.Place{Index: index, Seen: s.seen}
 	var body []byte
@@ -319,7 +343,8 @@ func (s *watches) push(w *watched, c change) {
 	w.wake()
 }
 
-// forget drops the changes of some watches up to an entry that has changed too many keys. Their clients have to read the data anew.
+// forget drops the changes of some watches up to an entry that has changed too many keys. Their
+// clients have to read the data anew.
 func (s *watches) forget(these func(*watched) bool, index uint64) {
 	s.queue.remove(these)
 	for _, w := range s.sorted() {
@@ -362,8 +387,8 @@ type Changes struct {
 	Until  int64           // log time at which the watch ends, unix ms
 }
 
-// Changes returns the changes of a watched key or prefix behind a place, up to about most bytes. It returns false if it does not know all changes
-// since.
+// Changes returns the changes of a watched key or prefix behind a place, up to about most bytes. It
+// returns false if it does not know all changes since.
 func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
 	if g.watches == nil {
 		return c, false
@@ -400,7 +425,8 @@ func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c C
 	return c, true
 }
 
-// Watched returns a function that reports whether a key is watched, or nil if none is. It can be called without a lock.
+// Watched returns a function that reports whether a key is watched, or nil if none is. It can be
+// called without a lock.
 func (g *Group) Watched() func(key []byte) bool {
 	if g.watches == nil {
 		return nil

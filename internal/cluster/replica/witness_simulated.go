@@ -9,15 +9,18 @@ import (
 
 // Witness sees what the groups of all nodes in a simulation apply: see internal/verify/world.
 type Witness interface {
-	// Applies is called before a group applies an entry to t. The result gets the results of the entry, and passes them on to sink if that is not nil.
+	// Applies is called before a group applies an entry to t. The result gets the results of the
+	// entry, and passes them on to sink if that is not nil.
 	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
-	// Advances is called when a group has applied an entry, also one without data. conf is its new configuration, or nil.
+	// Advances is called when a group has applied an entry, also one without data. conf is its new
+	// configuration, or nil.
 	Advances(g *Group, index, term uint64, conf *Configuration)
 }
 
 const witnessed = true
 
-// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the first node starts.
+// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
+// first node starts.
 var TheWitness Witness
 
 func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {

@@ -1,11 +1,13 @@
 package ring
 
 // crc16 is CRC-16/XMODEM (polynomial 0x1021, initial value 0), the checksum of the Redis Cluster
-// specification. With eight tables it processes eight bytes per step ("slicing by 8"), because every request needs it.
+// specification. With eight tables it processes eight bytes per step ("slicing by 8"), because
+// every request needs it.
 func crc16(p []byte) uint16 {
 	var crc uint16
 	for t := &crcTable; len(p) >= 8; p = p[8:] {
-		crc = t[7][p[0]^byte(crc>>8)] ^ t[6][p[1]^byte(crc)] ^ (t[5][p[2]] ^ t[4][p[3]] ^ t[3][p[4]] ^ t[2][p[5]] ^ t[1][p[6]] ^ t[0][p[7]])
+		crc = t[7][p[0]^byte(crc>>8)] ^ t[6][p[1]^byte(crc)] ^
+			(t[5][p[2]] ^ t[4][p[3]] ^ t[3][p[4]] ^ t[2][p[5]] ^ t[1][p[6]] ^ t[0][p[7]])
 	}
 	for len(p) >= 2 {
 		crc ^= uint16(p[0])<<8 | uint16(p[1])

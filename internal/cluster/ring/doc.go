@@ -1,8 +1,8 @@
 // Package ring maps keys to slots, slots to partitions and partitions to nodes.
 //
-// A slot is crc16(hash tag of key) mod 16384, as in Redis Cluster, so Redis Cluster clients compute the
-// same slot for a key. A partition is a contiguous range of slots; a Table says which. The number of partitions is
-// chosen when the data directory (or the cluster) is created.
+// A slot is crc16(hash tag of key) mod 16384, as in Redis Cluster, so Redis Cluster clients compute
+// the same slot for a key. A partition is a contiguous range of slots; a Table says which. The
+// number of partitions is chosen when the data directory (or the cluster) is created.
 //
 // Example with 64 partitions: the key "user:{42}:name" has the hash tag "42", so
 //

@@ -10,10 +10,12 @@ import (
 
 // Table says which partition each slot belongs to. It never changes: a split makes a new one.
 //
-// Every partition is one range of slots, and keeps its first slot for ever, because a split gives the upper part of a partition to a new one. So a
-// table is described by the first slots, and it does not matter in which order a node hears of splits.
+// Every partition is one range of slots, and keeps its first slot for ever, because a split gives
+// the upper part of a partition to a new one. So a table is described by the first slots, and it
+// does not matter in which order a node hears of splits.
 type Table struct {
-	// blocks has the partition of each blockSlots slots, or mixed. Unlike of, it stays in the processor's first cache while a server works.
+	// blocks has the partition of each blockSlots slots, or mixed. Unlike of, it stays in the
+	// processor's first cache while a server works.
 	blocks [Slots / blockSlots]uint16
 	of     [Slots]uint16
 	ranges []slotRange // index: partition; empty ones have first > last
@@ -29,12 +31,13 @@ type slotRange struct{ first, last uint16 }
 // NoSlots is the first slot of a partition that has none, because this node has not heard of its split yet.
 const NoSlots = 1<<16 - 1
 
-// Room returns the most partitions that a cluster can ever have if it began with founding ones: 32, or the next power of two. The cursors of SCAN
-// depend on it: with more partitions, one would mean another place than before.
+// Room returns the most partitions that a cluster can ever have if it began with founding ones: 32,
+// or the next power of two. The cursors of SCAN depend on it: with more partitions, one would mean
+// another place than before.
 func Room(founding int) int { return max(32, 1<<bits.Len(uint(founding-1))) }
 
-// Even returns the table of n partitions of the same size in ascending order, 1 ≤ n ≤ Slots. Their sizes differ by at most one. Every cluster
-// begins with it.
+// Even returns the table of n partitions of the same size in ascending order, 1 ≤ n ≤ Slots. Their
+// sizes differ by at most one. Every cluster begins with it.
 func Even(n int) *Table {
 	t, err := tableOf(evenFirsts(n))
 	if err != nil {
@@ -52,7 +55,8 @@ func evenFirsts(n int) []uint16 {
 	return firsts
 }
 
-// FromFirsts returns the table of n partitions of which p begins at slot firsts[p], in any order. Without firsts it is Even(n).
+// FromFirsts returns the table of n partitions of which p begins at slot firsts[p], in any order.
+// Without firsts it is Even(n).
 func FromFirsts(n int, firsts []uint16) (*Table, error) {
 	switch {
 	case n < 1 || n > Slots:
@@ -71,8 +75,11 @@ func tableOf(firsts []uint16) (*Table, error) {
 	for p, first := range firsts {
 		if first < Slots {
 			order = append(order, p)
-		} else if t.ranges[p] = (slotRange{1, 0}); first != NoSlots {
-			return nil, fmt.Errorf("partition %d begins at slot %d", p, first)
+		} else {
+			t.ranges[p] = (slotRange{1, 0})
+			if first != NoSlots {
+				return nil, fmt.Errorf("partition %d begins at slot %d", p, first)
+			}
 		}
 	}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(firsts[a], firsts[b]) })
@@ -93,7 +100,8 @@ func tableOf(firsts []uint16) (*Table, error) {
 		}
 	}
 	for i := range t.blocks {
-		if t.blocks[i] = t.of[i*blockSlots]; t.blocks[i] != t.of[(i+1)*blockSlots-1] {
+		t.blocks[i] = t.of[i*blockSlots]
+		if t.blocks[i] != t.of[(i+1)*blockSlots-1] {
 			t.blocks[i] = mixed
 		}
 	}
@@ -135,15 +143,16 @@ func (t *Table) Firsts() []uint16 {
 func (t *Table) firsts() []uint16 {
 	firsts := make([]uint16, len(t.ranges))
 	for p, r := range t.ranges {
-		if firsts[p] = r.first; r.first > r.last {
+		firsts[p] = r.first
+		if r.first > r.last {
 			firsts[p] = NoSlots
 		}
 	}
 	return firsts
 }
 
-// Split returns the table after partition into was split off at slot at: it has the slots from there to the end of the partition that had them. A
-// table that has this split already is returned itself.
+// Split returns the table after partition into was split off at slot at: it has the slots from
+// there to the end of the partition that had them. A table that has this split already is returned itself.
 func (t *Table) Split(at uint16, into int) (*Table, error) {
 	firsts := t.firsts()
 	for len(firsts) <= into {

@@ -1,5 +1,6 @@
-// Package status evaluates the status of a cluster for people: whether it is whole, what differs between its nodes,
-// and what an administrator should know before a change. vega-client and the console share it.
+// Package status evaluates the status of a cluster for people: whether it is whole, what differs
+// between its nodes, and what an administrator should know before a change. vega-client and the
+// console share it.
 //
 //	v := status.New(st)       // st is the reply to the administrative operation status
 //	h := status.Judge(st)     // "degraded: node 3f2a11c0 (10.0.0.1:8342) is down"

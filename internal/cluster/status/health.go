@@ -59,7 +59,8 @@ func Judge(st *wire.ClusterStatus) Health {
 	h.judgePartitions(v)
 	h.judgeNodes(v)
 	if st.Meta.Leader == "" {
-		h.because(Degraded, "the meta group has no leader: reads and writes work, but members and settings cannot change")
+		h.because(Degraded,
+			"the meta group has no leader: reads and writes work, but members and settings cannot change")
 	}
 	h.notePlacement(v)
 	return h
@@ -82,16 +83,19 @@ func (h *Health) judgePartitions(v *View) {
 		}
 	}
 	if len(minority) > 0 {
-		h.because(Unavailable, "%s without a majority of replicas: %s", CountOf(len(minority), "partition"), Ranges(minority))
+		h.because(Unavailable, "%s without a majority of replicas: %s",
+			CountOf(len(minority), "partition"), Ranges(minority))
 	}
 	if len(leaderless) > 0 {
 		h.because(Unavailable, "%s without a leader: %s", CountOf(len(leaderless), "partition"), Ranges(leaderless))
 	}
 	if len(fewer) > 0 {
-		h.because(Degraded, "%s with fewer live replicas than wanted: %s", CountOf(len(fewer), "partition"), Ranges(fewer))
+		h.because(Degraded, "%s with fewer live replicas than wanted: %s",
+			CountOf(len(fewer), "partition"), Ranges(fewer))
 	}
 	if len(behind) > 0 {
-		h.because(Degraded, "%s with a replica that is catching up: %s", CountOf(len(behind), "partition"), Ranges(behind))
+		h.because(Degraded, "%s with a replica that is catching up: %s",
+			CountOf(len(behind), "partition"), Ranges(behind))
 	}
 }
 
@@ -109,10 +113,12 @@ func (h *Health) judgeNodes(v *View) {
 			h.note("node %s is joining", v.Name(n.ID))
 		}
 		if len(n.Damaged) > 0 {
-			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s %s", v.Name(n.ID), NounOf(len(n.Damaged), "partition"), Ranges(n.Damaged))
+			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s %s",
+				v.Name(n.ID), NounOf(len(n.Damaged), "partition"), Ranges(n.Damaged))
 		}
 		if n.ClockJumps > 0 {
-			h.note("the clock of node %s has jumped %s since the node started; its log says when", v.Name(n.ID), CountOf(int(n.ClockJumps), "time"))
+			h.note("the clock of node %s has jumped %s since the node started; its log says when",
+				v.Name(n.ID), CountOf(int(n.ClockJumps), "time"))
 		}
 		if n.Admission == wire.AdmitAnyone {
 			h.note("node %s accepts any other node without a proof: give the cluster a secret", v.Name(n.ID))
@@ -142,7 +148,8 @@ func (h *Health) noteEmptying(v *View, n *wire.NodeStatus) {
 func (h *Health) notePlacement(v *View) {
 	st := v.Status
 	if members := v.Members(); st.Replicas > members && members > 0 {
-		h.note("%s wanted of each partition, but the cluster has only %s", CountOf(st.Replicas, "replica"), CountOf(members, "node"))
+		h.note("%s wanted of each partition, but the cluster has only %s",
+			CountOf(st.Replicas, "replica"), CountOf(members, "node"))
 	}
 	if st.Paused {
 		h.note("placement is paused: no replica is moved until vega-client cluster resume")

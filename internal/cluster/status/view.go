@@ -29,7 +29,9 @@ func New(st *wire.ClusterStatus) *View {
 	}
 	for _, id := range ids {
 		n := min(ShortID, len(id))
-		for n < len(id) && slices.ContainsFunc(ids, func(other string) bool { return other != id && strings.HasPrefix(other, id[:n]) }) {
+		for n < len(id) && slices.ContainsFunc(ids, func(other string) bool {
+			return other != id && strings.HasPrefix(other, id[:n])
+		}) {
 			n++
 		}
 		v.short[id] = id[:n]

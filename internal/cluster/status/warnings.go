@@ -12,7 +12,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	leaves := r.Op == wire.AdminDrain || r.Op == wire.AdminRemove
 	if r.Force {
 		if lost := v.lostWith(r.Node); len(lost) > 0 {
-			warn("%s without a majority when %s is gone: %s", CountOf(len(lost), "partition"), v.Name(r.Node), Ranges(lost))
+			warn("%s without a majority when %s is gone: %s",
+				CountOf(len(lost), "partition"), v.Name(r.Node), Ranges(lost))
 		}
 	}
 	if n := v.Node(r.Node); leaves && n != nil {
@@ -21,7 +22,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 			left--
 		}
 		if left < v.Status.Replicas && left > 0 {
-			warn("without it there are %s: each partition will have %s instead of %d", CountOf(left, "node"), CountOf(left, "replica"), v.Status.Replicas)
+			warn("without it there are %s: each partition will have %s instead of %d",
+				CountOf(left, "node"), CountOf(left, "replica"), v.Status.Replicas)
 		}
 	}
 	// A pause does not delay a forced removal.

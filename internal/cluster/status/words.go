@@ -11,7 +11,8 @@ func CountOf(n int, noun string) string { return Thousands(int64(n)) + " " + Nou
 // NounOf returns the singular or plural of noun.
 func NounOf(n int, noun string) string {
 	if n != 1 {
-		if stem, isY := strings.CutSuffix(noun, "y"); isY && !strings.HasSuffix(stem, "e") { // copy → copies, but key → keys
+		if stem, isY := strings.CutSuffix(noun, "y"); isY && !strings.HasSuffix(stem, "e") {
+			// copy → copies, but key → keys
 			noun = stem + "ies"
 		} else {
 			noun += "s"

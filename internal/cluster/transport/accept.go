@@ -80,7 +80,8 @@ func (t *Transport) serve(c *conn) {
 		// Do not log connections that end without sending anything: port scanners and load balancers do
 		// that.
 		if err != io.EOF && t.ctx.Err() == nil && t.quiet.allow("handshake "+from) {
-			t.log.Warn("a connection to the peer port was closed before it was established", "from", c.RemoteAddr(), "error", err)
+			t.log.Warn("a connection to the peer port was closed before it was established",
+				"from", c.RemoteAddr(), "error", err)
 		}
 		return
 	}
@@ -94,7 +95,8 @@ func (t *Transport) serve(c *conn) {
 			if refusal.Code == CopyRunning || refusal.Code == DuplicateID {
 				level = slog.LevelError
 			}
-			t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(), "purpose", h.purpose, "reason", refusal.Code, "text", refusal.Text)
+			t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(),
+				"purpose", h.purpose, "reason", refusal.Code, "text", refusal.Text)
 		}
 		if refusal.Code == WrongCluster && t.options.Misled != nil && !h.to.IsZero() {
 			t.options.Misled(h.cluster, h.to)
@@ -117,7 +119,8 @@ func (t *Transport) serve(c *conn) {
 		err = t.receiveRequests(c, h)
 	}
 	if err != nil && t.ctx.Err() == nil && t.quiet.allow(h.purpose.String()+from) {
-		t.log.Warn("closed a peer's connection", "peer", h.from, "from", c.RemoteAddr(), "purpose", h.purpose, "error", err)
+		t.log.Warn("closed a peer's connection",
+			"peer", h.from, "from", c.RemoteAddr(), "purpose", h.purpose, "error", err)
 	}
 }
 
@@ -140,7 +143,10 @@ func (c *conn) greet(pause time.Duration) (hello, error) {
 		return hello{}, err
 	}
 	if err := c.upgrade(ctx, false); errors.As(err, new(tls.RecordHeaderError)) {
-		return hello{}, fmt.Errorf("the other side does not speak TLS, and this node's peer port does: give both the same peer TLS settings: %w", err)
+		return hello{}, fmt.Errorf(
+			"the other side does not speak TLS, and this node's peer port does: "+
+				"give both the same peer TLS settings: %w",
+			err)
 	} else if err != nil {
 		return hello{}, err
 	}
@@ -157,7 +163,12 @@ func (c *conn) greet(pause time.Duration) (hello, error) {
 
 // welcome does the second half. After that, the connection is used for its purpose.
 func (c *conn) welcome(h hello) error {
-	a := answer{version: min(c.t.newest(), h.highest), node: c.t.options.Node, cluster: c.t.clusterID(), boot: c.t.options.Boot}
+	a := answer{
+		version: min(c.t.newest(), h.highest),
+		node:    c.t.options.Node,
+		cluster: c.t.clusterID(),
+		boot:    c.t.options.Boot,
+	}
 	if err := c.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -174,21 +185,31 @@ func (t *Transport) judge(h hello) (*peer, *RefusedError) {
 	stranger := h.cluster.IsZero()
 	switch {
 	case h.highest < t.oldest():
-		return refuse(WrongVersion, "you speak versions %d to %d of the peer protocol, this cluster needs %d: start this node with a newer release", h.lowest, h.highest, t.oldest())
+		return refuse(WrongVersion,
+			"you speak versions %d to %d of the peer protocol, "+
+				"this cluster needs %d: start this node with a newer release",
+			h.lowest, h.highest, t.oldest())
 	case h.lowest > t.newest():
-		return refuse(WrongVersion, "you speak versions %d to %d of the peer protocol, this node only %d to %d: upgrade this node first, by way of a release between the two", h.lowest, h.highest, t.oldest(), t.newest())
-	case h.from.IsZero() || h.purpose < purposeFrames || h.purpose > purposeUrgent || h.purpose == purposeRequests && t.options.Requests == nil:
+		return refuse(WrongVersion,
+			"you speak versions %d to %d of the peer protocol, this node only %d to %d: "+
+				"upgrade this node first, by way of a release between the two",
+			h.lowest, h.highest, t.oldest(), t.newest())
+	case h.from.IsZero() || h.purpose < purposeFrames || h.purpose > purposeUrgent ||
+		h.purpose == purposeRequests && t.options.Requests == nil:
 		return refuse(BadRequest, "the hello lacks a node id or a known purpose")
 	case h.from == self && h.boot == t.options.Boot:
 		return refuse(OwnAddress, "this is your own address")
 	case h.from == self:
-		return refuse(CopyRunning, "this node has the same id, %s: a copy of its data directory is running; stop one of them, and start each node on a data directory of its own", self)
+		return refuse(CopyRunning,
+			"this node has the same id, %s: a copy of its data directory is running; "+
+				"stop one of them, and start each node on a data directory of its own", self)
 	case stranger && h.purpose != purposeCall:
 		return refuse(BadRequest, "only calls are taken without the id of the cluster")
 	case !stranger && cluster.IsZero():
 		return refuse(WrongCluster, "this node does not belong to a cluster yet")
 	case !stranger && h.cluster != cluster:
-		return refuse(WrongCluster, "this node belongs to cluster %.8s…, you to %.8s…: check the addresses of the peers", cluster, h.cluster)
+		return refuse(WrongCluster,
+			"this node belongs to cluster %.8s…, you to %.8s…: check the addresses of the peers", cluster, h.cluster)
 	case h.to.IsZero() && h.purpose != purposeCall:
 		return refuse(BadRequest, "the hello does not say who is expected here")
 	case !h.to.IsZero() && h.to != self:
@@ -206,7 +227,10 @@ func (t *Transport) judge(h hello) (*peer, *RefusedError) {
 		return refuse(Busy, "this node knows %d nodes already, its limit", t.limits.Peers)
 	}
 	if p.stalePeer(h.boot) {
-		return refuse(DuplicateID, "a newer process has connected with your node id %s: a copy of the data directory is running; stop one of them", h.from)
+		return refuse(DuplicateID,
+			"a newer process has connected with your node id %s: "+
+				"a copy of the data directory is running; stop one of them",
+			h.from)
 	}
 	return p, nil
 }
@@ -226,9 +250,16 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 	case t.established >= t.limits.Connections:
 		return &RefusedError{Code: Busy, Text: fmt.Sprintf("this node has %d connections, its limit", t.established)}
 	case h.purpose == purposeSnapshot && t.receiving >= t.limits.Snapshots:
-		return &RefusedError{Code: Busy, Text: fmt.Sprintf("this node receives %d snapshots, its limit; try again", t.receiving)}
+		return &RefusedError{
+			Code: Busy,
+			Text: fmt.Sprintf("this node receives %d snapshots, its limit; try again", t.receiving),
+		}
 	case stranger && t.strangers >= t.limits.Strangers:
-		return &RefusedError{Code: Busy, Text: fmt.Sprintf("this node answers %d nodes that are not of the cluster, its limit; try again", t.strangers)}
+		return &RefusedError{
+			Code: Busy,
+			Text: fmt.Sprintf("this node answers %d nodes that are not of the cluster, its limit; try again",
+				t.strangers),
+		}
 	}
 	t.established++
 	if stranger {

@@ -73,7 +73,8 @@ func (c *conn) introduce(ctx context.Context, addr string, to ring.NodeID, what 
 	}
 	var said bytes.Buffer
 	a, err := readAnswer(io.TeeReader(c, &said))
-	if err == nil && a.code != NotProved { // a node that refuses because of a missing proof need not prove anything itself
+	if err == nil && a.code != NotProved {
+		// a node that refuses because of a missing proof need not prove anything itself
 		err = c.proof.readTag(c, said.Bytes())
 	}
 	if err != nil {
@@ -87,7 +88,8 @@ func (c *conn) introduce(ctx context.Context, addr string, to ring.NodeID, what 
 		}
 		return answer{}, refused
 	case a.version < h.lowest || a.version > h.highest:
-		return answer{}, fmt.Errorf("%s: chose version %d of the peer protocol, versions %d to %d were offered", addr, a.version, h.lowest, h.highest)
+		return answer{}, fmt.Errorf("%s: chose version %d of the peer protocol, versions %d to %d were offered",
+			addr, a.version, h.lowest, h.highest)
 	case !to.IsZero() && a.node != to:
 		return answer{}, fmt.Errorf("%s: node %s answered, not %s", addr, a.node, to)
 	case !h.cluster.IsZero() && a.cluster != h.cluster:
@@ -131,7 +133,8 @@ func (c *conn) nudge(err error) error {
 		return err
 	}
 	var b [len(magic)]byte
-	if _, readErr := io.ReadFull(c, b[:]); readErr != nil || string(b[:]) == magic || string(b[:]) == proofMagic { // a node that was just slow
+	if _, readErr := io.ReadFull(c, b[:]); readErr != nil || string(b[:]) == magic || string(b[:]) == proofMagic {
+		// a node that was just slow
 		return err
 	}
 	return &notAnAnswerError{first: b}
@@ -140,10 +143,13 @@ func (c *conn) nudge(err error) error {
 // tlsAdvice adds to a TLS error what the operator can do.
 func tlsAdvice(addr string, err error) error {
 	if errors.As(err, new(tls.RecordHeaderError)) {
-		return fmt.Errorf("the peer port of %s does not use TLS, but this node does: use the same peer TLS settings on all nodes: %w", addr, err)
+		return fmt.Errorf(
+			"the peer port of %s does not use TLS, but this node does: use the same peer TLS settings on all nodes: %w",
+			addr, err)
 	}
 	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
 		return fmt.Errorf("%s: no answer to the TLS handshake: %w", addr, err)
 	}
-	return fmt.Errorf("%s: TLS: %w (the certificates of all nodes must be signed by the CA that all nodes have)", addr, err)
+	return fmt.Errorf("%s: TLS: %w (the certificates of all nodes must be signed by the CA that all nodes have)",
+		addr, err)
 }

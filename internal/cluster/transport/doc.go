@@ -36,9 +36,9 @@
 // are queued (Limits.OfflineBytes). After each failed attempt, the queue is emptied, because Raft repeats the
 // messages that still matter.
 //
-// Each snapshot and each call uses its own connection. Urgent frames, such as heartbeats, use one too, so that they
-// do not wait behind a large value ([Transport.SendUrgent]). They may overtake the other frames. Their connection
-// exists only while the peer's connection for the other frames exists.
+// Each snapshot and each call uses its own connection. Urgent frames, such as heartbeats, use one
+// too, so that they do not wait behind a large value ([Transport.SendUrgent]). They may overtake
+// the other frames. Their connection exists only while the peer's connection for the other frames exists.
 //
 // Both sides send at least one message per Limits.Keepalive, and close the connection after Limits.Idle
 // without one. So both sides notice the problem, even if only one direction is cut.
@@ -74,14 +74,15 @@
 //	        52  u32 CRC-32C of bytes 0 to 52 and of the text
 //	        56  text for people, in a refusal
 //
-// Both keep this layout in every version. After a welcome a connection for requests carries the native protocol of
-// clients (package wire). On the others everything is frames, in both directions:
+// Both keep this layout in every version. After a welcome a connection for requests carries the
+// native protocol of clients (package wire). On the others everything is frames, in both directions:
 //
 //	frame    0  u32 length of the payload; 0: a keepalive
 //	         4  u32 CRC-32C of the payload
 //	         8  payload
 //
-// A wrong checksum or a length beyond the limit closes the connection. What the payloads are depends on the purpose:
+// A wrong checksum or a length beyond the limit closes the connection. What the payloads are
+// depends on the purpose:
 //
 //	frames    → opaque                                         ← keepalives only
 //
@@ -98,9 +99,9 @@
 //
 // # Versions
 //
-// The version of the peer protocol covers everything that one node sends and another must understand: the layouts above, the frames
-// and calls of package node, the messages of package replica, and the entries that packages meta and command put into the groups'
-// logs.
+// The version of the peer protocol covers everything that one node sends and another must
+// understand: the layouts above, the frames and calls of package node, the messages of package
+// replica, and the entries that packages meta and command put into the groups' logs.
 //
 //	9  the oldest that this build speaks
 //	10 package command: entries with limits (AppendLimits);
@@ -110,17 +111,19 @@
 //	   within the limits of the node (SetRoom)
 //	11 package server: a proxy port sends a whole request as one native frame
 //
-// Two nodes speak the highest version that both know ([Transport.Version]). The meta group records the highest version that all
-// members speak (package node, agreed.go). From then on a node that does not speak it is refused, and told why.
+// Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
+// the highest version that all members speak (package node, agreed.go). From then on a node that
+// does not speak it is refused, and told why.
 //
 // To add or change a message:
 //
 //  1. Raise [NewestVersion], and add a line to the list above.
-//  2. Keep reading the old form. Send the new one only when node.agreedVersion() has reached the new version; until then do what the
-//     old version did. An entry in a group's log counts as sent to every member. A call may be sent earlier if its caller can go on
-//     without it: an older node answers it with an error.
-//  3. Record the messages: go test ./internal/verify/archtest -run MessagesBetweenNodes -update-messages. That test fails while the
-//     messages have changed and the version has not.
+//  2. Keep reading the old form. Send the new one only when node.agreedVersion() has reached the
+//     new version; until then do what the old version did. An entry in a group's log counts as sent
+//     to every member. A call may be sent earlier if its caller can go on without it: an older node
+//     answers it with an error.
+//  3. Record the messages: go test ./internal/verify/archtest -run MessagesBetweenNodes
+//     -update-messages. That test fails while the messages have changed and the version has not.
 //  4. Upgrade a cluster from the commit before: make test-upgrade.
 //
 // # Authentication

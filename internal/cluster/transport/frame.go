@@ -92,7 +92,9 @@ func (f *frameReader) next() ([]byte, error) {
 func (f *frameReader) fill(need int) error {
 	switch {
 	case f.r == f.w && (f.buf == nil || len(f.buf) > keepBuffer):
-		f.buf, f.r, f.w = make([]byte, min(readBuffer, f.max+frameHeader)), 0, 0
+		f.buf = make([]byte, min(readBuffer, f.max+frameHeader))
+		f.r = 0
+		f.w = 0
 	case f.r == f.w:
 		f.r, f.w = 0, 0
 	case f.r > 0 && f.r+need > len(f.buf):

@@ -101,7 +101,9 @@ func readHello(src io.Reader) (hello, error) {
 	if crc32.Checksum(b[:helloSize-4], castagnoli) != le.Uint32(b[helloSize-4:]) {
 		return h, errHello
 	}
-	h.lowest, h.highest, h.purpose = b[5], b[6], purpose(b[7])
+	h.lowest = b[5]
+	h.highest = b[6]
+	h.purpose = purpose(b[7])
 	copy(h.cluster[:], b[8:])
 	copy(h.from[:], b[24:])
 	copy(h.to[:], b[40:])
@@ -181,7 +183,8 @@ func (e *notAnAnswerError) guess(overTLS bool) string {
 	case first[0] == '-' || first[0] == '+' || first[0] >= 0x80:
 		return "a port for clients answers there, of a node, a router or a Redis server; peer ports are 8344 by default"
 	case (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 && !overTLS:
-		return "TLS answers there, and this node's peer port does not speak it: is it another port of a node (peer ports are 8344 by default)? If not, give both the same peer TLS settings"
+		return "TLS answers there, and this node's peer port does not speak it: is it another port " +
+			"of a node (peer ports are 8344 by default)? If not, give both the same peer TLS settings"
 	}
 	return fmt.Sprintf("something else answers there (%q)", printable(e.first[:]))
 }

@@ -12,10 +12,14 @@ type Limits struct {
 	StrangerBytes int // request of a node outside the cluster; default 64 KiB
 
 	Connections int // established incoming connections; default 1024
-	Handshakes  int // incoming connections before the end of the handshake; if there are more, the oldest is closed; default 128
-	Snapshots   int // incoming snapshots at the same time; default 64
-	Strangers   int // calls from nodes outside the cluster at the same time; default 8
-	Peers       int // nodes with a queue or a connection; default 1024
+
+	// incoming connections before the end of the handshake; if there are more, the oldest is
+	// closed; default 128
+	Handshakes int
+
+	Snapshots int // incoming snapshots at the same time; default 64
+	Strangers int // calls from nodes outside the cluster at the same time; default 8
+	Peers     int // nodes with a queue or a connection; default 1024
 
 	Dial      time.Duration // TCP connect; default 2 s
 	Handshake time.Duration // TLS and both hellos; also the time until the request of a call is complete; default 5 s

@@ -94,8 +94,8 @@ func (p *peer) run(ctx context.Context) {
 	}
 }
 
-// discard drops what is queued, and reports whether that was anything: raft sends anew what still matters, and old
-// frames would only be in its way.
+// discard drops what is queued, and reports whether that was anything: raft sends anew what still
+// matters, and old frames would only be in its way.
 func (p *peer) discard(q *queue) bool {
 	q.take()
 	frames, _ := q.done()
@@ -107,7 +107,11 @@ func (p *peer) discard(q *queue) bool {
 func (p *peer) up(addr string) {
 	p.queue.setLimit(p.t.limits.QueueBytes)
 	p.mu.Lock()
-	p.connected, p.addr, p.since, p.lastErr, p.logged = true, addr, p.t.now(), "", ""
+	p.connected = true
+	p.addr = addr
+	p.since = p.t.now()
+	p.lastErr = ""
+	p.logged = ""
 	p.mu.Unlock()
 	p.t.log.Info("connected to a peer", "peer", p.node, "addr", addr)
 }
@@ -125,7 +129,9 @@ func (p *peer) failed(addr string, err error) (was bool) {
 	if !known {
 		p.logged = text
 	}
-	p.addr, p.lastErr, p.lastErrAt = addr, text, p.t.now()
+	p.addr = addr
+	p.lastErr = text
+	p.lastErrAt = p.t.now()
 	p.mu.Unlock()
 	switch {
 	case known || err == ErrClosed:

@@ -44,7 +44,8 @@ type proof struct {
 }
 
 // errNotProved is the error if one side has another secret or none.
-var errNotProved = errors.New("the two nodes do not have the same cluster secret: use the same --cluster-secret-file on all nodes")
+var errNotProved = errors.New(
+	"the two nodes do not have the same cluster secret: use the same --cluster-secret-file on all nodes")
 
 // sum returns the tag of a message.
 func (p *proof) sum(d direction, parts ...[]byte) []byte {

@@ -15,11 +15,13 @@ const referredFactor = 4
 // chunk is a piece of the queued bytes.
 type chunk struct {
 	b []byte // a buffer of chunkSize
-	// large is the data of a large frame; nil: none. b is then the beginning of this frame, without its checksum.
+	// large is the data of a large frame; nil: none. b is then the beginning of this frame, without
+	// its checksum.
 	large []byte
 }
 
-// seal completes the header of a large frame. The sender does it, because a checksum of 64 MiB would hold up the caller of add.
+// seal completes the header of a large frame. The sender does it, because a checksum of 64 MiB
+// would hold up the caller of add.
 func (c *chunk) seal() {
 	if c.large != nil {
 		crc := crc32.Update(crc32.Checksum(c.b[frameHeader:], castagnoli), castagnoli, c.large)
@@ -58,8 +60,9 @@ const (
 	queueClosed
 )
 
-// add copies a frame made of parts, of size bytes in total, to the end. A queue of which less than half is used takes any frame:
-// otherwise small frames could keep a large one out for as long as they come.
+// add copies a frame made of parts, of size bytes in total, to the end. A queue of which less than
+// half is used takes any frame: otherwise small frames could keep a large one out for as long as
+// they come.
 func (q *queue) add(size int, parts [][]byte) addResult {
 	var header [frameHeader]byte
 	var crc uint32
@@ -144,7 +147,9 @@ func (q *queue) take() []chunk {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.taken, q.chunks = q.chunks, q.taken[:0]
-	q.takenBytes, q.takenReferred, q.takenFrames = q.bytes, q.referred, q.frames
+	q.takenBytes = q.bytes
+	q.takenReferred = q.referred
+	q.takenFrames = q.frames
 	q.frames = 0
 	return q.taken
 }
@@ -161,7 +166,10 @@ func (q *queue) done() (frames, bytes int) {
 	frames, bytes = q.takenFrames, q.takenBytes
 	q.bytes -= bytes
 	q.referred -= q.takenReferred
-	q.taken, q.takenBytes, q.takenReferred, q.takenFrames = q.taken[:0], 0, 0, 0
+	q.taken = q.taken[:0]
+	q.takenBytes = 0
+	q.takenReferred = 0
+	q.takenFrames = 0
 	return frames, bytes
 }
 

@@ -13,7 +13,10 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	defer p.leave(in)
 	if old != nil {
 		if old.boot != h.boot {
-			t.log.Warn("a peer has connected while another process with its node id was: the earlier connection is closed. A peer that was started anew explains it; if it happens again, a copy of its data directory is running",
+			t.log.Warn(
+				"a peer has connected while another process with its node id was: "+
+					"the earlier connection is closed. A peer that was started anew explains it; "+
+					"if it happens again, a copy of its data directory is running",
 				"peer", p.node, "from", c.RemoteAddr(), "earlier", old.c.RemoteAddr())
 		}
 		old.c.abort()

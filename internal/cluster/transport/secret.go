@@ -40,7 +40,8 @@ func ReadSecret(path string) ([]byte, error) {
 	}
 	secret, err := hex.DecodeString(string(bytes.TrimSpace(text)))
 	if err != nil || len(secret) != SecretBytes { // err would contain a part of the secret
-		return nil, fmt.Errorf("cluster secret %s: not %d hexadecimal digits, such as 'openssl rand -hex %d' prints", path, 2*SecretBytes, SecretBytes)
+		return nil, fmt.Errorf("cluster secret %s: not %d hexadecimal digits, such as 'openssl rand -hex %d' prints",
+			path, 2*SecretBytes, SecretBytes)
 	}
 	return secret, nil
 }

@@ -24,7 +24,9 @@ const (
 // messages. It returns when the receiver's Handler has accepted the whole snapshot, or with an error; a
 // *RemoteError is from the Handler. size is the length of body, or -1 if it is unknown. SendSnapshot calls
 // pace, if not nil, before it sends a piece of n bytes. pace may block to limit the speed.
-func (t *Transport) SendSnapshot(ctx context.Context, to ring.NodeID, header []byte, size int64, body io.Reader, pace func(n int)) error {
+func (t *Transport) SendSnapshot(
+	ctx context.Context, to ring.NodeID, header []byte, size int64, body io.Reader, pace func(n int),
+) error {
 	addr, ok := t.options.Resolve(to)
 	switch {
 	case !ok:

@@ -58,7 +58,11 @@ func (p *peer) stats() PeerStats {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.Addr, s.Connected, s.Since, s.Incoming, s.Boot = p.addr, p.connected, p.since, p.in != nil, p.boot
+	s.Addr = p.addr
+	s.Connected = p.connected
+	s.Since = p.since
+	s.Incoming = p.in != nil
+	s.Boot = p.boot
 	s.LastError, s.LastErrorAt = p.lastErr, p.lastErrAt
 	return s
 }

@@ -62,12 +62,12 @@ type Options struct {
 	Resolve func(node ring.NodeID) (addr string, ok bool)
 	Handler Handler
 
-	// Requests takes a connection on which a node forwards requests of its clients (see DialRequests), serves it on
-	// other goroutines and closes it. nil: such connections are refused.
+	// Requests takes a connection on which a node forwards requests of its clients (see
+	// DialRequests), serves it on other goroutines and closes it. nil: such connections are refused.
 	Requests func(conn net.Conn)
 
-	// Admit, if not nil, may turn away a node that knows the cluster's id, such as a removed member. The error's text
-	// goes to that node.
+	// Admit, if not nil, may turn away a node that knows the cluster's id, such as a removed
+	// member. The error's text goes to that node.
 	Admit func(node ring.NodeID, boot uint64) error
 	// Refused, if not nil, is called when another node has refused this one.
 	Refused func(err *RefusedError)
@@ -97,15 +97,18 @@ type Transport struct {
 	quiet    quiet
 	failures failures
 
-	mu          sync.RWMutex          // locked before a peer's mu, never after it
-	closed      bool                  // guarded by mu
-	cluster     ring.NodeID           // guarded by mu
-	peers       map[ring.NodeID]*peer // guarded by mu
-	conns       map[*conn]struct{}    // guarded by mu; all open connections
-	waiting     []*conn               // guarded by mu; incoming connections before the end of the handshake, oldest first
-	established int                   // guarded by mu; number of incoming connections after the handshake
-	receiving   int                   // guarded by mu; number of incoming snapshots
-	strangers   int                   // guarded by mu; number of calls from nodes outside the cluster
+	mu      sync.RWMutex          // locked before a peer's mu, never after it
+	closed  bool                  // guarded by mu
+	cluster ring.NodeID           // guarded by mu
+	peers   map[ring.NodeID]*peer // guarded by mu
+	conns   map[*conn]struct{}    // guarded by mu; all open connections
+
+	// Guarded by mu; incoming connections before the end of the handshake, oldest first.
+	waiting []*conn
+
+	established int // guarded by mu; number of incoming connections after the handshake
+	receiving   int // guarded by mu; number of incoming snapshots
+	strangers   int // guarded by mu; number of calls from nodes outside the cluster
 }
 
 // New opens the peer port, if there is one, and starts to accept connections.
@@ -154,7 +157,12 @@ func New(options Options) (*Transport, error) {
 // keepAlive returns settings with which the operating system detects lost connections, for connections that
 // wait without a deadline.
 func (t *Transport) keepAlive() net.KeepAliveConfig {
-	return net.KeepAliveConfig{Enable: true, Idle: t.limits.Idle, Interval: max(time.Second, t.limits.Keepalive), Count: 3}
+	return net.KeepAliveConfig{
+		Enable:   true,
+		Idle:     t.limits.Idle,
+		Interval: max(time.Second, t.limits.Keepalive),
+		Count:    3,
+	}
 }
 
 // Addr returns the address of the peer port, with the actual port if port 0 was requested; "" without a
@@ -189,7 +197,8 @@ func (t *Transport) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	return t.queueFrame(to, sizeOf(parts), func(q *queue) addResult { return q.add(sizeOf(parts), parts) })
 }
 
-// SendLarge is like SendParts, for a frame of a short head and much data. It does not copy data, which must not change any more.
+// SendLarge is like SendParts, for a frame of a short head and much data. It does not copy data,
+// which must not change any more.
 func (t *Transport) SendLarge(to ring.NodeID, head, data []byte) bool {
 	return t.queueFrame(to, len(head)+len(data), func(q *queue) addResult { return q.addLarge(head, data) })
 }

@@ -9,19 +9,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A heartbeat that waits behind a value of 64 MiB for five seconds, at 100 Mbit/s, costs an election. So urgent frames have a
-// connection of their own. It lives within the one for the other frames: that one alone decides who is connected and what is lost.
+// A heartbeat that waits behind a value of 64 MiB for five seconds, at 100 Mbit/s, costs an
+// election. So urgent frames have a connection of their own. It lives within the one for the other
+// frames: that one alone decides who is connected and what is lost.
 
-// urgentBytes bounds the urgent frames that wait for one peer. They are small, and Raft repeats those that are dropped.
+// urgentBytes bounds the urgent frames that wait for one peer. They are small, and Raft repeats
+// those that are dropped.
 const urgentBytes = 4 << 20
 
-// SendUrgent is SendParts for a small frame that must not wait behind others, and may overtake them. To a peer that has no connection
-// for urgent frames it goes with the others.
+// SendUrgent is SendParts for a small frame that must not wait behind others, and may overtake
+// them. To a peer that has no connection for urgent frames it goes with the others.
 func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	t.mu.RLock()
 	p := t.peers[to]
 	t.mu.RUnlock()
-	if size := sizeOf(parts); p != nil && size > 0 && size <= urgentBytes && !mutant.On(mutant.QueuedHeartbeats) && p.urgent.add(size, parts) == added {
+	size := sizeOf(parts)
+	if p != nil && size > 0 && size <= urgentBytes &&
+		!mutant.On(mutant.QueuedHeartbeats) && p.urgent.add(size, parts) == added {
 		return true
 	}
 	return t.SendParts(to, parts...)
@@ -53,7 +57,8 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 			p.discard(&p.urgent)
 		}
 		if ctx.Err() == nil && t.quiet.allow("urgent "+p.node.String()) {
-			t.log.Warn("no connection for urgent frames to a peer; they go with the others meanwhile", "peer", p.node, "addr", addr, "error", err)
+			t.log.Warn("no connection for urgent frames to a peer; they go with the others meanwhile",
+				"peer", p.node, "addr", addr, "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -62,7 +67,8 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 	}
 }
 
-// receiveUrgent hands a peer's urgent frames to the Handler, as long as the same process has a connection for the others.
+// receiveUrgent hands a peer's urgent frames to the Handler, as long as the same process has a
+// connection for the others.
 func (t *Transport) receiveUrgent(c *conn, p *peer, h hello) error {
 	if err := c.welcome(h); err != nil {
 		return err
@@ -102,7 +108,8 @@ func (p *peer) hear(boot uint64, frame []byte) {
 	}
 }
 
-// setUp says whether the Handler is between PeerUp and PeerDown. It waits for an urgent frame that is being handled.
+// setUp says whether the Handler is between PeerUp and PeerDown. It waits for an urgent frame that
+// is being handled.
 func (in *incoming) setUp(up bool) {
 	in.hearing.Lock()
 	defer in.hearing.Unlock()

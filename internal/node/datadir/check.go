@@ -50,7 +50,11 @@ func (in *inspection) add(f Finding, steps ...step) {
 
 // inspect checks the whole directory. fs must be read-only.
 func inspect(fs vfs.FS, dir string) (*inspection, error) {
-	in := &inspection{fs: fs, dir: dir, report: Report{Dir: dir, Snapshots: []SnapshotState{}, Groups: []GroupState{}, Findings: []Finding{}}}
+	in := &inspection{
+		fs:     fs,
+		dir:    dir,
+		report: Report{Dir: dir, Snapshots: []SnapshotState{}, Groups: []GroupState{}, Findings: []Finding{}},
+	}
 	if _, err := fs.List(dir); err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", dir, err)
 	}
@@ -92,7 +96,12 @@ func (in *inspection) judge() {
 func (in *inspection) identity() (known bool, err error) {
 	path := in.file(manifestFile)
 	if exists, err := holdsData(in.fs, in.dir); err != nil {
-		in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: "restore " + manifestFile + " from a copy of this directory, or name the right directory"})
+		in.add(Finding{
+			Severity: SevDamaged,
+			File:     path,
+			What:     err.Error(),
+			Advice:   "restore " + manifestFile + " from a copy of this directory, or name the right directory",
+		})
 		return false, nil
 	} else if !exists {
 		in.add(Finding{Severity: Note, What: "the directory has no data; a server would create a new node in it"})
@@ -101,16 +110,29 @@ func (in *inspection) identity() (known bool, err error) {
 	m, err := readManifest(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
-		in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: "use the version of VegaDB that wrote it, or a later one"})
+		in.add(Finding{
+			Severity: SevDamaged,
+			File:     path,
+			What:     err.Error(),
+			Advice:   "use the version of VegaDB that wrote it, or a later one",
+		})
 		return false, nil
 	case errors.Is(err, ErrDamaged):
-		in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: "restore " + manifestFile + " from a copy of this directory; the file never changes, so any copy is correct"})
+		in.add(Finding{
+			Severity: SevDamaged,
+			File:     path,
+			What:     err.Error(),
+			Advice: "restore " + manifestFile +
+				" from a copy of this directory; the file never changes, so any copy is correct",
+		})
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("data directory %s: %w", in.dir, err)
 	}
 	in.manifest = m
-	in.report.Node, in.report.Cluster, in.report.Partitions = m.Node.String(), m.Cluster.String(), m.Partitions
+	in.report.Node = m.Node.String()
+	in.report.Cluster = m.Cluster.String()
+	in.report.Partitions = m.Partitions
 	return true, nil
 }
 
@@ -119,7 +141,12 @@ func (in *inspection) readFloors() error {
 	floors, inUse, err := readFloors(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
-		in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: "use the version of VegaDB that wrote it, or a later one"})
+		in.add(Finding{
+			Severity: SevDamaged,
+			File:     path,
+			What:     err.Error(),
+			Advice:   "use the version of VegaDB that wrote it, or a later one",
+		})
 	case errors.Is(err, ErrDamaged):
 		in.add(Finding{
 			Severity: SevRepairable, File: path, What: err.Error(),
@@ -135,7 +162,8 @@ func (in *inspection) readFloors() error {
 // snapshots verifies every snapshot file and finds the newest of each group.
 func (in *inspection) snapshots() error {
 	dir := in.file(snapshotsDir)
-	ids := make([]uint32, 1+ring.Room(in.manifest.Partitions)) // splits may have made more than the directory began with
+	// splits may have made more than the directory began with
+	ids := make([]uint32, 1+ring.Room(in.manifest.Partitions))
 	for i := range ids {
 		ids[i] = uint32(i)
 	}
@@ -187,7 +215,9 @@ func (in *inspection) noteSnapshot(file, info snapshot.Info, err error) {
 	if err != nil {
 		s.Error = err.Error()
 	} else {
-		s.Bytes, s.Entries, s.Created = info.Bytes, info.Entries, time.UnixMilli(info.Created).UTC()
+		s.Bytes = info.Bytes
+		s.Entries = info.Entries
+		s.Created = time.UnixMilli(info.Created).UTC()
 	}
 	in.report.Snapshots = append(in.report.Snapshots, s)
 }
@@ -198,15 +228,23 @@ func (in *inspection) strangers() error {
 	if err != nil {
 		return err
 	}
-	ours := []string{manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir, damagedDir, manifestFile + ".tmp", floorsFile + ".tmp"}
+	ours := []string{
+		manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir,
+		damagedDir, manifestFile + ".tmp", floorsFile + ".tmp",
+	}
 	for _, name := range names {
 		if !slices.Contains(ours, name) {
 			in.add(Finding{Severity: Note, File: in.file(name), What: "not a file of VegaDB; ignored"})
 		}
 	}
 	if kept, err := in.fs.List(in.file(damagedDir)); err == nil && len(kept) > 0 {
-		in.add(Finding{Severity: Note, File: in.file(damagedDir), What: fmt.Sprintf("%d damaged files: %s; a server adds files until there are %d; remove them when you no longer need them",
-			len(kept), someOf(kept), MaxDamaged)})
+		in.add(Finding{
+			Severity: Note,
+			File:     in.file(damagedDir),
+			What: fmt.Sprintf("%d damaged files: %s; a server adds files until there are %d; "+
+				"remove them when you no longer need them",
+				len(kept), someOf(kept), MaxDamaged),
+		})
 	}
 	for _, sub := range []string{logDir, snapshotsDir} {
 		names, err := in.fs.List(in.file(sub))
@@ -216,9 +254,17 @@ func (in *inspection) strangers() error {
 		for _, name := range names {
 			switch {
 			case strings.Contains(name, ".bad"), strings.HasSuffix(name, ".cut"):
-				in.add(Finding{Severity: Note, File: in.file(sub, name), What: "moved aside earlier because it was damaged; remove it when you no longer need it"})
+				in.add(Finding{
+					Severity: Note,
+					File:     in.file(sub, name),
+					What:     "moved aside earlier because it was damaged; remove it when you no longer need it",
+				})
 			case strings.HasSuffix(name, ".tmp"):
-				in.add(Finding{Severity: Note, File: in.file(sub, name), What: "unfinished; a server removes it at start"})
+				in.add(Finding{
+					Severity: Note,
+					File:     in.file(sub, name),
+					What:     "unfinished; a server removes it at start",
+				})
 			}
 		}
 	}

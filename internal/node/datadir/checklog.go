@@ -18,12 +18,15 @@ const metaGroup = 0
 type groupCheck struct {
 	loaded   snapshot.Loaded   // the newest valid snapshot
 	recovery *replica.Recovery // replay from that snapshot; nil if the log has an unknown version
-	damage   *replica.Damage   // decides about damage if the replay is incomplete; nil: no snapshot of the group is damaged
-	term     uint64            // term of its last entry in the log
-	last     uint64            // index of its last entry in the log
-	records  uint64            // number of its records in the log
-	gapAt    uint64            // index of the first entry that cannot be applied
-	unusable int               // number of entries that cannot be applied
+
+	// decides about damage if the replay is incomplete; nil: no snapshot of the group is damaged
+	damage *replica.Damage
+
+	term     uint64 // term of its last entry in the log
+	last     uint64 // index of its last entry in the log
+	records  uint64 // number of its records in the log
+	gapAt    uint64 // index of the first entry that cannot be applied
+	unusable int    // number of entries that cannot be applied
 	// unreadable is the error of a record that this program does not know.
 	unreadable error
 	// replica is true if the log says that the node had a replica of the group, even if some records are
@@ -63,7 +66,12 @@ func (in *inspection) log() error {
 	}
 	rep, err := wal.Check(in.fs, dir)
 	if errors.Is(err, wal.ErrVersion) {
-		in.add(Finding{Severity: SevDamaged, File: dir, What: err.Error(), Advice: "use the version of VegaDB that wrote it, or a later one"})
+		in.add(Finding{
+			Severity: SevDamaged,
+			File:     dir,
+			What:     err.Error(),
+			Advice:   "use the version of VegaDB that wrote it, or a later one",
+		})
 		return nil
 	}
 	if err != nil {
@@ -74,7 +82,13 @@ func (in *inspection) log() error {
 		in.report.Log.Bytes += s.Bytes
 	}
 	if rep.TornBytes > 0 {
-		in.add(Finding{Severity: Note, File: dir, What: fmt.Sprintf("%d bytes after the last complete batch: an incomplete write from a crash, never acknowledged as durable; the next start removes them", rep.TornBytes)})
+		in.add(Finding{
+			Severity: Note,
+			File:     dir,
+			What: fmt.Sprintf(
+				"%d bytes after the last complete batch: an incomplete write from a crash, "+
+					"never acknowledged as durable; the next start removes them", rep.TornBytes),
+		})
 	}
 	// Replay the records up to the damage: what can be repaired depends on the groups that are affected.
 	in.startRecovery()
@@ -86,14 +100,20 @@ func (in *inspection) log() error {
 
 // startAnew is the advice for a cluster node that has lost acknowledged writes or votes. If it continued
 // with its old identity, it could vote or acknowledge twice.
-const startAnew = "start the node with a new, empty --data-dir and --join: it gets a new identity and copies its data from the other nodes; then remove the old node from the cluster"
+const startAnew = "start the node with a new, empty --data-dir and --join: it gets a new " +
+	"identity and copies its data from the other nodes; then remove the old node from the cluster"
 
 // letOthersReplace is the advice for a replica of which only snapshots are damaged.
-const letOthersReplace = "start the node with its peers: they replace this replica if a majority of its group is healthy; until then none of its data is deleted"
+const letOthersReplace = "start the node with its peers: they replace this replica " +
+	"if a majority of its group is healthy; until then none of its data is deleted"
 
 // noLog handles a log without segments. This is normal only for a new directory.
 func (in *inspection) noLog(dir string) {
-	f := Finding{Severity: SevDamaged, File: dir, What: "the log is missing: " + floorsFile + " or a snapshot proves that there was one"}
+	f := Finding{
+		Severity: SevDamaged,
+		File:     dir,
+		What:     "the log is missing: " + floorsFile + " or a snapshot proves that there was one",
+	}
 	switch {
 	case !in.inUse:
 		in.add(Finding{Severity: Note, File: dir, What: "there is no log yet; a server would create one"})
@@ -122,7 +142,12 @@ func (in *inspection) beginLog(dir string) step {
 }
 
 func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
-	f := Finding{Severity: SevDamaged, File: damage.File, Offset: damage.Offset, What: "the log is damaged: " + damage.Reason}
+	f := Finding{
+		Severity: SevDamaged,
+		File:     damage.File,
+		Offset:   damage.Offset,
+		What:     "the log is damaged: " + damage.Reason,
+	}
 	if in.clustered() {
 		f.Advice = startAnew
 		in.add(f)
@@ -146,9 +171,10 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 // this. If FLOORS is damaged, a partition with peers proves it too. The meta group proves nothing, because
 // also a node without peers may have it.
 func (in *inspection) clustered() bool {
-	return in.floors.clustered || !in.manifest.Joined.IsZero() || slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
-		return g.id() != metaGroup && !g.lone()
-	})
+	return in.floors.clustered || !in.manifest.Joined.IsZero() ||
+		slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
+			return g.id() != metaGroup && !g.lone()
+		})
 }
 
 // markClustered is the step after FLOORS was moved aside: it saves the information that the node was a
@@ -172,7 +198,12 @@ func (in *inspection) startRecovery() {
 	for _, g := range in.groups {
 		m := &g.loaded.Meta
 		g.recovery = replica.NewRecovery(g.id(), replica.Base{
-			Index: m.Index, Term: m.Term, Raft: m.Raft, Alone: g.id() == metaGroup && alone, Source: g.loaded.Path, MustReach: in.mustReach(g),
+			Index:     m.Index,
+			Term:      m.Term,
+			Raft:      m.Raft,
+			Alone:     g.id() == metaGroup && alone,
+			Source:    g.loaded.Path,
+			MustReach: in.mustReach(g),
 		})
 		if g.loaded.Bad > m.Index && g.id() != metaGroup {
 			g.damage = replica.NewDamage(g.id(), g.loaded.Bad, in.mustReach(g))
@@ -194,7 +225,8 @@ func (in *inspection) feed(dir string) error {
 	})
 	for _, group := range sortedGroups(strays) {
 		in.add(Finding{Severity: SevDamaged, File: dir, Group: group,
-			What:   fmt.Sprintf("%d records of group %d, which a directory of %d partitions does not have", strays[group], group, in.manifest.Partitions),
+			What: fmt.Sprintf("%d records of group %d, which a directory of %d partitions does not have",
+				strays[group], group, in.manifest.Partitions),
 			Advice: "check whether the log, or " + manifestFile + ", came here from another directory"})
 	}
 	if err == nil {
@@ -206,12 +238,14 @@ func (in *inspection) feed(dir string) error {
 	return err
 }
 
-// sideloads returns an error if an entry takes a value that no earlier entry has lent, and that has no valid file.
+// sideloads returns an error if an entry takes a value that no earlier entry has lent, and that has
+// no valid file.
 func (in *inspection) sideloads(r *wal.Record, lent map[uint64]bool) error {
 	for _, op := range replica.Sideloads(r) {
 		if op.Lend || lent[op.Number] {
 			lent[op.Number] = true
-		} else if _, err := snapshot.Verify(in.fs, in.file(sideloadDir, snapshot.FileName(r.Group, op.Number))); err != nil {
+		} else if _, err := snapshot.Verify(in.fs,
+			in.file(sideloadDir, snapshot.FileName(r.Group, op.Number))); err != nil {
 			return err
 		}
 	}
@@ -229,7 +263,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 		g.damage.Add(r)
 	}
 	var applied bool
-	if applied, g.unreadable = g.recovery.Add(r); g.unreadable != nil {
+	applied, g.unreadable = g.recovery.Add(r)
+	if g.unreadable != nil {
 		return
 	}
 	if applied {
@@ -247,7 +282,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 		g.unusable = 0 // also if the earlier entries belong to a removed replica
 		return
 	}
-	if g.unusable++; g.unusable == 1 {
+	g.unusable++
+	if g.unusable == 1 {
 		g.gapAt = r.Index
 	}
 }

@@ -30,7 +30,9 @@ func (d *Dir) MakeDamagedDir(more int) error {
 		return err
 	}
 	if len(names)+more > MaxDamaged {
-		return fmt.Errorf("%s contains %d files, and %d more are damaged: %w; replace the disk, or move the files elsewhere", d.DamagedDir(), len(names), more, ErrManyDamaged)
+		return fmt.Errorf(
+			"%s contains %d files, and %d more are damaged: %w; replace the disk, or move the files elsewhere",
+			d.DamagedDir(), len(names), more, ErrManyDamaged)
 	}
 	return nil
 }

@@ -105,15 +105,20 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 	if exists, err = holdsData(d.fs, d.path); !exists || err != nil {
 		return exists, err
 	}
-	if d.Manifest, err = readManifest(d.fs, d.file(manifestFile)); err != nil {
+	d.Manifest, err = readManifest(d.fs, d.file(manifestFile))
+	if err != nil {
 		return true, fmt.Errorf("data directory %s: %w", d.path, err)
 	}
 	if want.Partitions != 0 && want.Partitions != d.Partitions {
-		return true, fmt.Errorf("data directory %s has %d partitions, but --partitions is %d: %w; remove --partitions, or use another --data-dir",
+		return true, fmt.Errorf(
+			"data directory %s has %d partitions, but --partitions is %d: "+
+				"%w; remove --partitions, or use another --data-dir",
 			d.path, d.Partitions, want.Partitions, ErrPartitions)
 	}
 	if want.Cluster != (ID{}) && want.Cluster != d.Cluster {
-		return true, fmt.Errorf("data directory %s belongs to cluster %s, but --join leads to cluster %s: %w; use an empty --data-dir, or remove --join",
+		return true, fmt.Errorf(
+			"data directory %s belongs to cluster %s, but --join leads to cluster %s: "+
+				"%w; use an empty --data-dir, or remove --join",
 			d.path, d.Cluster, want.Cluster, ErrCluster)
 	}
 	if interrupted, err := d.judgeImport(want); interrupted || err != nil {
@@ -124,9 +129,11 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 		return true, fmt.Errorf("data directory %s: %w", d.path, err)
 	}
 	if lost {
-		return true, fmt.Errorf("data directory %s: %w: %s or a snapshot proves that there was one, but %s contains no segment; "+
-			"if the node belongs to a cluster, start it with a new, empty --data-dir and --join: it gets a new identity and copies its data from the other nodes; "+
-			"if it is a single node, restore %s from a copy, or try 'vega-server repair'",
+		return true, fmt.Errorf(
+			"data directory %s: %w: %s or a snapshot proves that there was one, but %s contains no segment; "+
+				"if the node belongs to a cluster, start it with a new, empty --data-dir and --join: "+
+				"it gets a new identity and copies its data from the other nodes; "+
+				"if it is a single node, restore %s from a copy, or try 'vega-server repair'",
 			d.path, ErrLogLost, floorsFile, logDir, logDir)
 	}
 	return true, nil
@@ -176,7 +183,8 @@ func holdsData(fs vfs.FS, path string) (exists bool, err error) {
 		return true, nil
 	}
 	lost := func(held string) error {
-		return fmt.Errorf("data directory %s: %s is missing, but %s exists: without its manifest the directory has no identity; restore %s from a copy, or use another --data-dir",
+		return fmt.Errorf("data directory %s: %s is missing, but %s exists: without its manifest "+
+			"the directory has no identity; restore %s from a copy, or use another --data-dir",
 			path, manifestFile, held, manifestFile)
 	}
 	// These files remain after an interrupted creation; they contain no data.
@@ -194,7 +202,9 @@ func holdsData(fs vfs.FS, path string) (exists bool, err error) {
 		case floorsFile, damagedDir:
 			return false, lost(name)
 		default:
-			return false, fmt.Errorf("data directory %s: %w: it contains %q; nothing was changed; use an empty --data-dir", path, ErrForeign, name)
+			return false, fmt.Errorf(
+				"data directory %s: %w: it contains %q; nothing was changed; use an empty --data-dir",
+				path, ErrForeign, name)
 		}
 	}
 	return false, nil
@@ -251,7 +261,8 @@ func (d *Dir) openLocked(want Want) error {
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return fmt.Errorf("data directory %s: %w", d.path, err)
 	}
-	if d.floors, d.marked, err = readFloors(d.fs, d.file(floorsFile)); err != nil {
+	d.floors, d.marked, err = readFloors(d.fs, d.file(floorsFile))
+	if err != nil {
 		return fmt.Errorf("data directory %s: %w", d.path, err)
 	}
 	// Both exist since before the manifest, unless an operator has removed an empty directory.
@@ -269,7 +280,8 @@ func (d *Dir) create(want Want) error {
 		partitions = DefaultPartitions(want.CPUs)
 	}
 	var err error
-	if d.Manifest, err = newManifest(partitions, want.Cluster, want.Rand, want.Now()); err != nil {
+	d.Manifest, err = newManifest(partitions, want.Cluster, want.Rand, want.Now())
+	if err != nil {
 		return fmt.Errorf("create data directory %s: %w", d.path, err)
 	}
 	d.Former = want.Former

@@ -63,12 +63,13 @@
 //	group 2 47950
 //	crc32c 5e6f7a8b
 //
-// The number in the first line is the format version. It is checked after the checksum, so a flipped bit in
-// it is reported as damage and not as a newer version. A manifest has version 2 if, and only if, it has the
-// time when the node joined a cluster. It has version 3 if, and only if, 'vega-server recover' made the directory
-// from the last copy of another cluster, which "former" names. So an old program without cluster support opens only the directories
-// of single nodes. FLOORS has version 2 and the line "clustered yes" after a node that was created as a
-// single node has become a member of a larger cluster ([Dir.MarkClustered]).
+// The number in the first line is the format version. It is checked after the checksum, so a
+// flipped bit in it is reported as damage and not as a newer version. A manifest has version 2 if,
+// and only if, it has the time when the node joined a cluster. It has version 3 if, and only if,
+// 'vega-server recover' made the directory from the last copy of another cluster, which "former"
+// names. So an old program without cluster support opens only the directories of single nodes.
+// FLOORS has version 2 and the line "clustered yes" after a node that was created as a single node
+// has become a member of a larger cluster ([Dir.MarkClustered]).
 //
 // # Use
 //

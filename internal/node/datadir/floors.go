@@ -60,7 +60,8 @@ func decodeFloors(path, text string) (floors, error) {
 		i, err2 := strconv.ParseUint(index, 10, 64)
 		_, double := f.byGroup[uint32(g)]
 		if err := errors.Join(err1, err2); l.key != "group" || err != nil || double {
-			return floors{}, fmt.Errorf("%s: %w at offset %d: not a group's floor: %q", path, ErrDamaged, l.off, l.key+" "+l.value)
+			return floors{}, fmt.Errorf("%s: %w at offset %d: not a group's floor: %q",
+				path, ErrDamaged, l.off, l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i
 	}

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// importFile exists while a node fills a new directory with the data of another program. Until it is removed, the directory has a part of
-// the data or all of it, and nobody has been promised anything.
+// importFile exists while a node fills a new directory with the data of another program. Until it
+// is removed, the directory has a part of the data or all of it, and nobody has been promised anything.
 const importFile = "IMPORT"
 
 var (
@@ -18,12 +18,14 @@ var (
 	ErrNotNew = errors.New("an import needs a new data directory")
 )
 
-// judgeImport returns whether an import was interrupted, and an error if that, or the use of the directory, does not match want.
+// judgeImport returns whether an import was interrupted, and an error if that, or the use of the
+// directory, does not match want.
 func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	_, err = d.fs.Stat(d.file(importFile))
 	switch {
 	case err == nil && !want.Import:
-		return true, fmt.Errorf("data directory %s: %w: start again with --import, or delete the directory", d.path, ErrImport)
+		return true, fmt.Errorf("data directory %s: %w: start again with --import, or delete the directory",
+			d.path, ErrImport)
 	case err == nil:
 		return true, nil
 	case !errors.Is(err, os.ErrNotExist):
@@ -33,7 +35,9 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	}
 	used, err := logUsed(d.fs, d.path)
 	if err == nil && used {
-		err = fmt.Errorf("%w, and a server has used this one; nothing was changed; use another --data-dir, or start without --import", ErrNotNew)
+		err = fmt.Errorf("%w, and a server has used this one; "+
+			"nothing was changed; use another --data-dir, or start without --import",
+			ErrNotNew)
 	}
 	if err != nil {
 		return false, fmt.Errorf("data directory %s: %w", d.path, err)
@@ -63,7 +67,8 @@ func (d *Dir) clearImport() error {
 	return nil
 }
 
-// BeginImport durably notes that the directory is being filled. Until EndImport, it can only be opened for another import.
+// BeginImport durably notes that the directory is being filled. Until EndImport, it can only be
+// opened for another import.
 func (d *Dir) BeginImport() error {
 	f, err := d.fs.Create(d.file(importFile))
 	if err == nil {
@@ -72,7 +77,8 @@ func (d *Dir) BeginImport() error {
 	return err
 }
 
-// EndImport durably notes that the directory is complete. Call it when all data is durable, and after MarkInUse.
+// EndImport durably notes that the directory is complete. Call it when all data is durable, and
+// after MarkInUse.
 func (d *Dir) EndImport() error {
 	if err := d.fs.Remove(d.file(importFile)); err != nil {
 		return err

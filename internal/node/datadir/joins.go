@@ -53,7 +53,10 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 		Term: max(g.term, g.loaded.Meta.Term), Commit: r.Applied(), Applied: r.Applied(), Last: r.Last(),
 	}
 	if hard, raft := r.Raft(); raft {
-		s.Kind, s.Replica, s.Term, s.Commit = Raft, hard.Replica, hard.Term, max(hard.Commit, s.Applied)
+		s.Kind = Raft
+		s.Replica = hard.Replica
+		s.Term = hard.Term
+		s.Commit = max(hard.Commit, s.Applied)
 	} else if !g.lone() {
 		s.Kind = None
 		if r.Gone() == 0 { // its data came as a snapshot, and it has not voted yet
@@ -127,8 +130,13 @@ func (in *inspection) asideEarlier(group uint32) error {
 	for _, name := range names {
 		if strings.HasPrefix(name, prefix) && strings.Contains(name, ".bad") {
 			path := in.file(snapshotsDir, name)
-			in.add(Finding{Severity: SevDamaged, File: path, Group: group, What: "moved aside earlier because it was damaged, and no later snapshot replaces it",
-				Repair: []string{"move it to " + damagedDir + "/"}}, in.moveAside(path))
+			in.add(Finding{
+				Severity: SevDamaged,
+				File:     path,
+				Group:    group,
+				What:     "moved aside earlier because it was damaged, and no later snapshot replaces it",
+				Repair:   []string{"move it to " + damagedDir + "/"},
+			}, in.moveAside(path))
 		}
 	}
 	return nil
@@ -137,24 +145,34 @@ func (in *inspection) asideEarlier(group uint32) error {
 // gap reports that records of the group are missing between its state and the log. Only a server can apply
 // records, so the repair cannot use those before the gap: it returns to the snapshot.
 func (in *inspection) gap(g *groupCheck) {
-	id, from, to := g.id(), g.loaded.Meta.Index, max(g.last, in.mustReach(g))
+	id := g.id()
+	from := g.loaded.Meta.Index
+	to := max(g.last, in.mustReach(g))
 	in.add(Finding{
 		Severity: SevDamaged, File: in.file(logDir), Group: id, What: g.recovery.Gap().Error(),
-		Repair: []string{fmt.Sprintf("write a snapshot of group %d with the state as of index %d, and declare it index %d, so that a server skips the records that it cannot apply",
-			id, from, to)},
-		Lost: fmt.Sprintf("group %d: writes %d to %d; %d records from index %d on stay in the log until it is truncated",
+		Repair: []string{
+			fmt.Sprintf("write a snapshot of group %d with the state as of index %d, "+
+				"and declare it index %d, so that a server skips the records that it cannot apply",
+				id, from, to),
+		},
+		Lost: fmt.Sprintf(
+			"group %d: writes %d to %d; %d records from index %d on stay in the log until it is truncated",
 			id, from+1, to, g.unusable, g.gapAt),
-		Advice: "restore the missing snapshots or log segments from a copy, if there is one, and nothing is lost; otherwise first make a copy of the directory",
+		Advice: "restore the missing snapshots or log segments from a copy, if there is one, " +
+			"and nothing is lost; otherwise first make a copy of the directory",
 	}, in.rebase(g, to))
 }
 
 // behind reports that snapshots and log join up, but end before an index that the group is known to have
 // reached.
 func (in *inspection) behind(g *groupCheck) {
-	id, reached, must := g.id(), g.recovery.Applied(), in.mustReach(g)
+	id := g.id()
+	reached := g.recovery.Applied()
+	must := in.mustReach(g)
 	in.add(Finding{
 		Severity: SevDamaged, Group: id,
-		What:   fmt.Sprintf("group %d: snapshots and log reach index %d; it is known to have reached %d", id, reached, must),
+		What: fmt.Sprintf("group %d: snapshots and log reach index %d; it is known to have reached %d",
+			id, reached, must),
 		Repair: []string{fmt.Sprintf("declare the state at index %d to be the newest", reached)},
 		Lost:   fmt.Sprintf("group %d: writes %d to at least %d", id, reached+1, must),
 		Advice: "restore the missing snapshots or log segments from a copy, if there is one, and nothing is lost",

@@ -26,9 +26,10 @@ const (
 	MaxPartitions = 16384
 )
 
-// DefaultPartitions returns the number of partitions in a new directory on a machine with so many CPUs, unless the caller chooses
-// another. Each partition is a Raft group, and few groups write larger batches. Many CPUs need more of them, because each write
-// locks its partition. See docs/decisions/0028-number-of-partitions.md.
+// DefaultPartitions returns the number of partitions in a new directory on a machine with so many
+// CPUs, unless the caller chooses another. Each partition is a Raft group, and few groups write
+// larger batches. Many CPUs need more of them, because each write locks its partition. See
+// docs/decisions/0028-number-of-partitions.md.
 func DefaultPartitions(cpus int) int {
 	switch {
 	case cpus <= 8:
@@ -65,7 +66,8 @@ type Manifest struct {
 	// Joined is the time of creation if the directory was created for a node that joins a cluster. It is
 	// zero if the node was created as a single node, even if other nodes have joined it later.
 	Joined time.Time
-	// Former is the cluster whose last copy this directory was made from; zero: none. Its nodes are strangers here.
+	// Former is the cluster whose last copy this directory was made from; zero: none. Its nodes are
+	// strangers here.
 	Former ID
 }
 

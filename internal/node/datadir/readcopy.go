@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// OpenCopy opens a data directory for reading. No server can start on it until Close. The returned file system refuses all
-// changes with an error for which IsReadOnly is true; the log's own recovery ends with that error after the last record.
+// OpenCopy opens a data directory for reading. No server can start on it until Close. The returned
+// file system refuses all changes with an error for which IsReadOnly is true; the log's own
+// recovery ends with that error after the last record.
 func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	lock, err := lockIfThere(fs, path)
 	if err != nil {

@@ -36,7 +36,10 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 		return in.report, nil
 	}
 	if in.stuck {
-		return in.report, fmt.Errorf("data directory %s: nothing was changed, because some problems cannot be repaired automatically: see the advice above", dir)
+		return in.report, fmt.Errorf(
+			"data directory %s: nothing was changed, "+
+				"because some problems cannot be repaired automatically: see the advice above",
+			dir)
 	}
 	for _, change := range in.plan {
 		if err := change(fs); err != nil {
@@ -50,7 +53,8 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 	}
 	if after.report.Verdict != OK {
 		in.report.Startable = false
-		return in.report, fmt.Errorf("data directory %s: the repair is complete, but a new check still reports: %s", dir, after.report.Verdict)
+		return in.report, fmt.Errorf("data directory %s: the repair is complete, but a new check still reports: %s",
+			dir, after.report.Verdict)
 	}
 	return in.report, nil
 }

@@ -173,7 +173,8 @@ func (r *Report) summary() string {
 	case r.Verdict == Repairable:
 		return "repairable: 'vega-server repair --apply' restores everything"
 	case r.Startable:
-		return "damaged: 'vega-server repair --apply' makes it start again, without the data listed as lost; make a copy of the directory first"
+		return "damaged: 'vega-server repair --apply' makes it start again, " +
+			"without the data listed as lost; make a copy of the directory first"
 	}
 	return "damaged: it cannot be repaired automatically; see the advice above"
 }

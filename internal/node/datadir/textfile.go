@@ -69,7 +69,9 @@ func openText(path, text, name string, newest uint64) (version uint64, lines []t
 		return 0, nil, damaged(0, "version %q is not a number from 1 on", lines[0].value)
 	}
 	if version > newest {
-		return 0, nil, fmt.Errorf("%s: %w: version %d; this program knows versions up to %d: use the version of VegaDB that wrote it, or a later one",
+		return 0, nil, fmt.Errorf(
+			"%s: %w: version %d; this program knows versions up to %d: "+
+				"use the version of VegaDB that wrote it, or a later one",
 			path, ErrNewerFormat, version, newest)
 	}
 	return version, lines[1:], nil
@@ -87,7 +89,8 @@ func readText(fs vfs.FS, path string) (string, error) {
 		return "", err
 	}
 	if size > maxTextBytes {
-		return "", fmt.Errorf("%s: %w at offset %d: it has %d bytes, at most %d are expected", path, ErrDamaged, maxTextBytes, size, maxTextBytes)
+		return "", fmt.Errorf("%s: %w at offset %d: it has %d bytes, at most %d are expected",
+			path, ErrDamaged, maxTextBytes, size, maxTextBytes)
 	}
 	b := make([]byte, size)
 	if n, err := f.ReadAt(b, 0); n != len(b) && err != nil && !errors.Is(err, io.EOF) {

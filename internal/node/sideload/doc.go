@@ -1,20 +1,25 @@
-// Package sideload keeps large collections that move between the partitions of a single node out of its log. RENAME a b then takes the same time for any
-// number of elements: b shares the nodes of a in memory, and the log gets a number instead of the elements.
+// Package sideload keeps large collections that move between the partitions of a single node out of
+// its log. RENAME a b then takes the same time for any number of elements: b shares the nodes of a
+// in memory, and the log gets a number instead of the elements.
 //
 //	partition of a    lend a as 7      delete a    ┐ one atomic
 //	partition of b                     take 7 as b ┘ append
 //	afterwards        sideloaded/p…-7.snap is written in the background, in the format of a snapshot
 //
-// Recovery finds value 7 by replaying the partition of a up to "lend". If the snapshot of that partition is newer, recovery reads the file. A value that no
-// key had before the write, such as a large result of SUNIONSTORE, has no "lend": its file is written first.
+// Recovery finds value 7 by replaying the partition of a up to "lend". If the snapshot of that
+// partition is newer, recovery reads the file. A value that no key had before the write, such as a
+// large result of SUNIONSTORE, has no "lend": its file is written first.
 //
 // # Invariants
 //
-//  1. No snapshot is published before the values of all earlier entries are in durable files ([Files.Flush]). So each partition can start from any of its
-//     snapshots, whichever the others start from.
-//  2. No partition gets peers while a file is missing ([Files.Unwritten]), because its replica could then be replaced or removed. A node with peers
-//     sideloads nothing. Peers get the entries of a single node only as a snapshot, so they never see these ops.
-//  3. A file is removed only when the floor of its partition has passed the entry, when the replica is gone, or when the log has no such entry.
+//  1. No snapshot is published before the values of all earlier entries are in durable files
+//     ([Files.Flush]). So each partition can start from any of its snapshots, whichever the others
+//     start from.
+//  2. No partition gets peers while a file is missing ([Files.Unwritten]), because its replica
+//     could then be replaced or removed. A node with peers sideloads nothing. Peers get the entries
+//     of a single node only as a snapshot, so they never see these ops.
+//  3. A file is removed only when the floor of its partition has passed the entry, when the replica
+//     is gone, or when the log has no such entry.
 //  4. No number is used again while the log or the directory contains it.
 //  5. A write waits while maxUnwritten values have no file (backpressure).
 //

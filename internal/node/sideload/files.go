@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// maxUnwritten limits the values that wait for their files. Each keeps its nodes in memory, also if its key is deleted.
+// maxUnwritten limits the values that wait for their files. Each keeps its nodes in memory, also if
+// its key is deleted.
 const maxUnwritten = 16
 
 // Value is a collection that an entry of a group takes.
@@ -79,8 +80,8 @@ func (f *Files) path(v *Value) string {
 	return filepath.Join(f.Dir, snapshot.FileName(v.Group, v.Number))
 }
 
-// Commit calls submit, which appends the entries that lend and take the values to the log, and sets their Index. If submit returns an error, no entry
-// takes them.
+// Commit calls submit, which appends the entries that lend and take the values to the log, and sets
+// their Index. If submit returns an error, no entry takes them.
 func (f *Files) Commit(ctx context.Context, values []*Value, submit func() error) (err error) {
 	if f.unwritten.Load() >= maxUnwritten {
 		err = f.Flush(ctx)

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Replay finds the values that the entries of the log take, at a start. One goroutine calls it for all entries with such ops, in the order of the log:
+// Replay finds the values that the entries of the log take, at a start. One goroutine calls it for
+// all entries with such ops, in the order of the log:
 //
 //	err := r.Before(group, table, ops) // only if the entry is applied
 //	…                                  // apply it
@@ -23,7 +24,8 @@ type Replay struct {
 // Replay begins a replay. Nothing else may use f before its Close.
 func (f *Files) Replay() *Replay { return &Replay{f, map[uint64]*store.Held{}} }
 
-// Before holds the values that an entry lends, and offers t those that it takes. The error means that a value is lost.
+// Before holds the values that an entry lends, and offers t those that it takes. The error means
+// that a value is lost.
 func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) error {
 	for _, op := range ops {
 		if op.Lend {
@@ -33,7 +35,9 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 		if r.held[op.Number] == nil {
 			v := t.NewHeld()
 			path := r.files.path(&Value{Group: group, Number: op.Number})
-			if _, err := snapshot.Load(r.files.FS, path, func(snapshot.Meta) (snapshot.Sink, error) { return snapshot.Each(v.Load), nil }); err != nil {
+			_, err := snapshot.Load(r.files.FS, path,
+				func(snapshot.Meta) (snapshot.Sink, error) { return snapshot.Each(v.Load), nil })
+			if err != nil {
 				v.Close()
 				return err
 			}
@@ -59,7 +63,8 @@ func (r *Replay) lend(t *store.Table, op command.Sideload) {
 func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command.Sideload) {
 	f := r.files
 	for _, op := range ops {
-		if f.last.Store(max(f.last.Load(), op.Number)); op.Lend {
+		f.last.Store(max(f.last.Load(), op.Number))
+		if op.Lend {
 			continue
 		}
 		t.Withdraw(op.Number)
@@ -81,7 +86,8 @@ func (r *Replay) Close() {
 	clear(r.held)
 }
 
-// Clean removes the files that no entry takes, after the whole log was replayed. It syncs the directory, because a killed process may not have.
+// Clean removes the files that no entry takes, after the whole log was replayed. It syncs the
+// directory, because a killed process may not have.
 func (f *Files) Clean() error {
 	names, err := f.FS.List(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -9,7 +9,8 @@ import (
 // maxText is the longest string that is accepted, in bytes: that of Redis.
 const maxText = 512 << 20
 
-// decoder reads from b. After the first error, everything that it returns is zero. What it returns are views of b, or of room.
+// decoder reads from b. After the first error, everything that it returns is zero. What it returns
+// are views of b, or of room.
 type decoder struct {
 	b      []byte
 	more   func(n uint64) error // makes b at least n bytes long, and may move it; nil: b is everything
@@ -187,8 +188,8 @@ func (d *decoder) expand(b []byte, size uint64) []byte {
 	return out
 }
 
-// expandLZF fills out with what was compressed to b (Marc Lehmann's LibLZF): runs of literal bytes, and references to earlier output. It returns
-// false if b is damaged or has another length.
+// expandLZF fills out with what was compressed to b (Marc Lehmann's LibLZF): runs of literal bytes,
+// and references to earlier output. It returns false if b is damaged or has another length.
 func expandLZF(out, b []byte) bool {
 	at := 0 // in out
 	for len(b) > 0 {

@@ -10,8 +10,8 @@ import (
 // checksums is the table of the CRC-64 by Jones, which Redis uses.
 var checksums = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
 
-// longSums has the checksum of each byte with 0 to 7 zero bytes after it, for eight bytes at a time ("slicing by 8", Kounavis and Berry, 2005).
-// Package crc64 does that only for long texts.
+// longSums has the checksum of each byte with 0 to 7 zero bytes after it, for eight bytes at a time
+// ("slicing by 8", Kounavis and Berry, 2005). Package crc64 does that only for long texts.
 var longSums = func() (t [8]crc64.Table) {
 	t[0] = *checksums
 	for i := range 256 {
@@ -28,7 +28,8 @@ var longSums = func() (t [8]crc64.Table) {
 func checksum(sum uint64, b []byte) uint64 {
 	for ; len(b) >= 8; b = b[8:] {
 		sum ^= binary.LittleEndian.Uint64(b)
-		sum = longSums[7][byte(sum)] ^ longSums[6][byte(sum>>8)] ^ longSums[5][byte(sum>>16)] ^ longSums[4][byte(sum>>24)] ^
+		sum = longSums[7][byte(sum)] ^ longSums[6][byte(sum>>8)] ^
+			longSums[5][byte(sum>>16)] ^ longSums[4][byte(sum>>24)] ^
 			longSums[3][byte(sum>>32)] ^ longSums[2][byte(sum>>40)] ^ longSums[1][byte(sum>>48)] ^ longSums[0][sum>>56]
 	}
 	for _, c := range b {
@@ -69,7 +70,8 @@ func Restore(payload []byte) (*Value, error) { return new(Restorer).Restore(payl
 
 // FieldsExpire reports whether a payload of DUMP has the type of a hash whose fields expire.
 func FieldsExpire(payload []byte) bool {
-	return len(payload) > 0 && (payload[0] == codeHashValkey || payload[0] == codeHashTimes || payload[0] == codeHashPackTime)
+	return len(payload) > 0 &&
+		(payload[0] == codeHashValkey || payload[0] == codeHashTimes || payload[0] == codeHashPackTime)
 }
 
 // Restorer decodes payloads and uses its memory again.
@@ -105,7 +107,8 @@ func (r *Restorer) RestoreAtMost(payload []byte, parts int) (*Value, error) {
 func (r *Restorer) Value(raw []byte) (*Value, error) { return r.decode(raw[0], raw[1:], 0) }
 
 func (r *Restorer) decode(code uint8, b []byte, mostParts int) (*Value, error) {
-	if max(cap(r.v.Elements), cap(r.d.parts), cap(r.d.fields), cap(r.stream.Entries)) > keptElements || cap(r.d.room) > keptRoom {
+	if max(cap(r.v.Elements), cap(r.d.parts), cap(r.d.fields), cap(r.stream.Entries)) > keptElements ||
+		cap(r.d.room) > keptRoom {
 		*r = Restorer{}
 	}
 	r.d = decoder{b: b, room: r.d.room[:0], parts: r.d.parts[:0], fields: r.d.fields[:0], spare: &r.stream}

@@ -59,7 +59,8 @@ type Reader struct {
 	Keys uint64
 	// Libraries are the sources of the functions that were read so far.
 	Libraries [][]byte
-	// LeftOut describes the data of modules outside of keys that was skipped so far, such as the definitions of a search index.
+	// LeftOut describes the data of modules outside of keys that was skipped so far, such as the
+	// definitions of a search index.
 	LeftOut []string
 	// Facts are what the file says about itself, such as "redis-ver".
 	Facts map[string]string
@@ -98,7 +99,9 @@ func NewReader(in io.Reader) (*Reader, error) {
 	case !redis && !valkey || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
 	case version > newest:
-		return nil, fmt.Errorf("the file has version %d of the format, and this program knows them up to %d: use a newer VegaDB", version, newest)
+		return nil, fmt.Errorf(
+			"the file has version %d of the format, and this program knows them up to %d: use a newer VegaDB",
+			version, newest)
 	}
 	r.Version, r.Valkey = version, valkey
 	return r, nil
@@ -120,7 +123,8 @@ func (r *Reader) more(n uint64) error {
 			r.buf = slices.Grow(r.buf, max(len(r.buf), readBytes))
 		}
 		got, err := r.in.Read(r.buf[len(r.buf):min(cap(r.buf), len(r.buf)+readBytes)])
-		if r.buf = r.buf[:len(r.buf)+got]; err != nil && uint64(len(r.buf)-at) < n {
+		r.buf = r.buf[:len(r.buf)+got]
+		if err != nil && uint64(len(r.buf)-at) < n {
 			r.d.b = r.buf[at:]
 			if err != io.EOF {
 				return err
@@ -211,16 +215,19 @@ func (r *Reader) entry(code uint8) bool {
 	r.d.skipText()
 	value := len(r.buf) - len(r.d.b) - r.begin
 	shape := shapeOf(code)
-	if code >= codeHashValkey && r.Valkey != (code == codeHashValkey) { // from here on, each program has its own meanings
+	if code >= codeHashValkey && r.Valkey != (code == codeHashValkey) {
+		// from here on, each program has its own meanings
 		shape = ""
 	}
-	if r.d.skip(shape); r.d.err == nil && shape == "" {
+	r.d.skip(shape)
+	if r.d.err == nil && shape == "" {
 		r.d.err = UnsupportedError{code}
 	}
 	all := r.buf[r.begin:]
 	key := decoder{b: all[1:max(value, 1)], room: r.d.room[:0]}
 	r.Key = append(r.Key[:0], key.text()...)
-	if r.d.room = key.room; r.d.err != nil {
+	r.d.room = key.room
+	if r.d.err != nil {
 		r.err = r.damaged(r.d.err)
 		return false
 	}
@@ -236,13 +243,15 @@ func (r *Reader) IsString() bool { return r.Raw[0] == codeString }
 func (r *Reader) Text() ([]byte, error) {
 	d := decoder{b: r.Raw[1:], room: r.d.room[:0]}
 	text := d.text()
-	if r.d.room = d.room; d.err != nil {
+	r.d.room = d.room
+	if d.err != nil {
 		return nil, r.damaged(d.err)
 	}
 	return text, nil
 }
 
-// Soonest returns when the present key, or the first field of it, expires, in unix ms; 0: never, or the value is damaged.
+// Soonest returns when the present key, or the first field of it, expires, in unix ms; 0: never, or
+// the value is damaged.
 func (r *Reader) Soonest() int64 {
 	if FieldsExpire(r.Raw) {
 		if v, err := r.Value(); err == nil {
@@ -297,7 +306,8 @@ func (r *Reader) between(code uint8) error {
 		d.skip("m")
 	case opSlotImport:
 		if r.Valkey {
-			return errors.New("the server was importing slots, so the file has only some of their keys: save again when the slots have moved")
+			return errors.New("the server was importing slots, " +
+				"so the file has only some of their keys: save again when the slots have moved")
 		}
 		r.leaveOut("metadata that modules have added to keys")
 		d.skip("(4m)")

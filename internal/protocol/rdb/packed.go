@@ -109,9 +109,13 @@ func (l *listpack) entry() (text []byte, n int64) {
 	return nil, 0
 }
 
-// packedEntry decodes an entry of a listpack, which is a number if text is nil. size is that of its encoding and data, or 0 if it is damaged.
+// packedEntry decodes an entry of a listpack, which is a number if text is nil. size is that of its
+// encoding and data, or 0 if it is damaged.
 func packedEntry(b []byte) (text []byte, n int64, size int) {
-	head, length, width := 1, 0, 0 // of a text; of a number
+	// of a text; of a number
+	head := 1
+	length := 0
+	width := 0
 	switch first := int(b[0]); {
 	case first < 0x80:
 		return nil, int64(first), 1
@@ -232,7 +236,8 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 	dst = append(dst, 0, 0, 0, 0, 0, 0)
 	for _, p := range parts {
 		at := len(dst)
-		if n, err := strconv.ParseInt(string(p), 10, 64); err == nil && len(p) < 21 && string(strconv.AppendInt(nil, n, 10)) == string(p) {
+		n, err := strconv.ParseInt(string(p), 10, 64)
+		if err == nil && len(p) < 21 && string(strconv.AppendInt(nil, n, 10)) == string(p) {
 			dst = appendPackedInt(dst, n)
 		} else {
 			dst = appendPackedText(dst, p)
@@ -241,7 +246,8 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 	}
 	dst = append(dst, 0xff)
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start))
-	binary.LittleEndian.PutUint16(dst[start+4:], uint16(min(len(parts), 1<<16-1))) // the greatest number means: count them
+	// The greatest number means: count them.
+	binary.LittleEndian.PutUint16(dst[start+4:], uint16(min(len(parts), 1<<16-1)))
 	return dst
 }
 
@@ -273,7 +279,8 @@ func appendPackedText(dst, p []byte) []byte {
 	return append(dst, p...)
 }
 
-// backBytes returns how many bytes the length of an entry takes behind it: 7 bits in each. Redis counts one more from one below each border on.
+// backBytes returns how many bytes the length of an entry takes behind it: 7 bits in each. Redis
+// counts one more from one below each border on.
 func backBytes(size int) int {
 	switch {
 	case size < 1<<7:
@@ -288,7 +295,8 @@ func backBytes(size int) int {
 	return 5
 }
 
-// appendBack appends the length of an entry, for reading backwards: the lowest bits last, and the upper bit set in all bytes but the first.
+// appendBack appends the length of an entry, for reading backwards: the lowest bits last, and the
+// upper bit set in all bytes but the first.
 func appendBack(dst []byte, size int) []byte {
 	for i := backBytes(size) - 1; i >= 0; i-- {
 		b := byte(size>>(7*i)) & 0x7f

@@ -39,8 +39,11 @@ type Group struct {
 
 // Consumer is a consumer of a group.
 type Consumer struct {
-	Name         []byte
-	Seen, Active int64 // unix ms; Active is -1 if it has never read anything. Only Redis 7.2 and later store Active, and Dump does not
+	Name []byte
+
+	// unix ms; Active is -1 if it has never read anything. Only Redis 7.2 and later store Active,
+	// and Dump does not
+	Seen, Active int64
 }
 
 // Pending is an entry that a consumer has got and not acknowledged.
@@ -69,8 +72,11 @@ func (d *decoder) stream(code uint8) *Stream {
 	}
 	size := d.length()
 	s.Last = d.id()
-	if s.Added = size; code != codeStream {
-		s.First, s.MaxDeleted, s.Added = d.id(), d.id(), d.length()
+	s.Added = size
+	if code != codeStream {
+		s.First = d.id()
+		s.MaxDeleted = d.id()
+		s.Added = d.length()
 	} else if len(s.Entries) > 0 {
 		s.First = s.Entries[0].ID
 	}
@@ -93,8 +99,9 @@ func (d *decoder) stream(code uint8) *Stream {
 	return s
 }
 
-// skipProducers reads what Redis 8.6 and later know of the latest requests of XADD, to recognize repeated ones: two settings, the IDs of the
-// requests of each producer with those of their entries, and two counters.
+// skipProducers reads what Redis 8.6 and later know of the latest requests of XADD, to recognize
+// repeated ones: two settings, the IDs of the requests of each producer with those of their
+// entries, and two counters.
 func (d *decoder) skipProducers() {
 	d.length()
 	d.length()
@@ -120,8 +127,9 @@ func (d *decoder) rawID(b []byte) (id StreamID) {
 
 func (d *decoder) id() StreamID { return StreamID{d.length(), d.length()} }
 
-// streamBlock reads the entries of one listpack. It begins with the number of entries, that of deleted ones, and the names of fields that most
-// entries have. The IDs are differences to the first one.
+// streamBlock reads the entries of one listpack. It begins with the number of entries, that of
+// deleted ones, and the names of fields that most entries have. The IDs are differences to the
+// first one.
 func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	l := d.listpack(b)
 	count := l.number() + l.number()
@@ -157,16 +165,24 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 }
 
 func (d *decoder) group(code uint8) (g Group) {
-	g.Name, g.Last, g.Read = d.text(), d.id(), -1
+	g.Name = d.text()
+	g.Last = d.id()
+	g.Read = -1
 	if code != codeStream {
 		g.Read = int64(d.length())
 	}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
-		g.Pending = append(g.Pending, Pending{ID: d.rawID(d.take(16)), Consumer: -1, Delivered: int64(d.u64()), Count: d.length()})
+		g.Pending = append(g.Pending, Pending{
+			ID:        d.rawID(d.take(16)),
+			Consumer:  -1,
+			Delivered: int64(d.u64()),
+			Count:     d.length(),
+		})
 	}
 	for n := d.length(); n > 0 && d.err == nil; n-- {
 		c := Consumer{Name: d.text(), Seen: int64(d.u64())}
-		if c.Active = c.Seen; code >= codeStream3 {
+		c.Active = c.Seen
+		if code >= codeStream3 {
 			c.Active = int64(d.u64())
 		}
 		for n := d.length(); n > 0 && d.err == nil; n-- {
@@ -185,8 +201,8 @@ func (d *decoder) group(code uint8) (g Group) {
 	return g
 }
 
-// released reads the entries that consumers have given back with XNACK (Redis 8.8). They get a consumer with an empty name, from which others can
-// claim them.
+// released reads the entries that consumers have given back with XNACK (Redis 8.8). They get a
+// consumer with an empty name, from which others can claim them.
 func (d *decoder) released(g *Group) {
 	n := d.length()
 	if n > 0 {

@@ -8,10 +8,11 @@ import (
 	"io"
 )
 
-// Writer writes a snapshot file for Redis 7 and later, and for Valkey. Hashes whose fields expire need Redis 7.4, or a file for Valkey 9.
+// Writer writes a snapshot file for Redis 7 and later, and for Valkey. Hashes whose fields expire
+// need Redis 7.4, or a file for Valkey 9.
 //
-// Servers refuse a file that has a key twice, and a scan of VegaDB can return a key twice. So the writer remembers the keys, by 128 bits of hash: about
-// 30 bytes for each.
+// Servers refuse a file that has a key twice, and a scan of VegaDB can return a key twice. So the
+// writer remembers the keys, by 128 bits of hash: about 30 bytes for each.
 type Writer struct {
 	// NeedsNewRedis says that a file for Redis has a hash whose fields expire.
 	NeedsNewRedis bool
@@ -39,7 +40,12 @@ func NewValkeyWriter(w io.Writer) *Writer {
 }
 
 func newWriter(w io.Writer, signature string) *Writer {
-	out := &Writer{w: bufio.NewWriterSize(w, 256<<10), database: -1, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, seen: map[[2]uint64]struct{}{}}
+	out := &Writer{
+		w:        bufio.NewWriterSize(w, 256<<10),
+		database: -1,
+		seeds:    [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		seen:     map[[2]uint64]struct{}{},
+	}
 	out.write([]byte(signature))
 	return out
 }

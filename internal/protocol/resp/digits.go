@@ -10,9 +10,11 @@ import (
 // maxDigits is the most digits that a float64 needs.
 const maxDigits = 17
 
-// digitsOf returns the n digits of v, which must be positive and finite, and the power of ten of the last one: 1.25 gives "125" and -2. The
-// algorithm is Grisu2 (Loitsch, Printing Floating-Point Numbers Quickly and Accurately with Integers, 2010), because Redis uses it: the digits always identify v, but for
-// one number in a thousand there are fewer that do, and package strconv would find them.
+// digitsOf returns the n digits of v, which must be positive and finite, and the power of ten of
+// the last one: 1.25 gives "125" and -2. The algorithm is Grisu2 (Loitsch, Printing Floating-Point
+// Numbers Quickly and Accurately with Integers, 2010), because Redis uses it: the digits always
+// identify v, but for one number in a thousand there are fewer that do, and package strconv would
+// find them.
 func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	const hidden = 1 << 52
 	fraction, e := math.Float64bits(v)&(hidden-1), int(math.Float64bits(v)>>52)
@@ -35,7 +37,8 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	return g.digits, g.n, exp
 }
 
-// grisu writes the digits of a number between two limits, the upper one first. All numbers have point bits after the binary point.
+// grisu writes the digits of a number between two limits, the upper one first. All numbers have
+// point bits after the binary point.
 type grisu struct {
 	digits [maxDigits]byte
 	n      int
@@ -59,9 +62,12 @@ func (g *grisu) generate(high uint64) (exp int) {
 		exp--
 	}
 	for ; ; exp-- {
-		rest, g.delta, g.offset = rest*10, g.delta*10, g.offset*10
+		rest = rest * 10
+		g.delta = g.delta * 10
+		g.offset = g.offset * 10
 		g.add(rest >> g.point)
-		if rest &= one - 1; rest < g.delta {
+		rest &= one - 1
+		if rest < g.delta {
 			g.round(rest, one)
 			return exp
 		}
@@ -75,7 +81,8 @@ func (g *grisu) add(digit uint64) {
 	}
 }
 
-// round lowers the last digit as long as that leads closer to the number. rest is the distance to the upper limit, and unit the value of the digit.
+// round lowers the last digit as long as that leads closer to the number. rest is the distance to
+// the upper limit, and unit the value of the digit.
 func (g *grisu) round(rest, unit uint64) {
 	last := &g.digits[g.n-1]
 	for rest < g.offset && g.delta-rest >= unit && (rest+unit < g.offset || g.offset-rest > rest+unit-g.offset) {
@@ -121,8 +128,9 @@ func fillPowers() {
 	}
 }
 
-// powerFor returns a power of ten that leaves 32 to 60 bits after the binary point of a number with the exponent e. The first guess is Redis's: often two
-// powers would do, and the digits depend on the choice.
+// powerFor returns a power of ten that leaves 32 to 60 bits after the binary point of a number with
+// the exponent e. The first guess is Redis's: often two powers would do, and the digits depend on
+// the choice.
 func powerFor(e int) *power {
 	powers.once.Do(fillPowers)
 	table := &powers.table

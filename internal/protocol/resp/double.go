@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// ParseDouble reads a floating-point number as Redis reads scores and increments: as C's strtod, in full, without white space. It refuses "nan" and
-// numbers beyond the range of a float64. Examples: "1.5", "1e3", "-inf", "0x10".
+// ParseDouble reads a floating-point number as Redis reads scores and increments: as C's strtod, in
+// full, without white space. It refuses "nan" and numbers beyond the range of a float64. Examples:
+// "1.5", "1e3", "-inf", "0x10".
 func ParseDouble(s []byte) (v float64, ok bool) {
 	if i, ok := ParseInt(s); ok {
 		return float64(i), true
@@ -26,8 +27,8 @@ func ParseDouble(s []byte) (v float64, ok bool) {
 	return v, true
 }
 
-// ScanDouble reads the longest number at the start of s, as C's strtod without leading white space, and returns its length: 0 if there is none. Numbers
-// out of range become infinite or 0.
+// ScanDouble reads the longest number at the start of s, as C's strtod without leading white space,
+// and returns its length: 0 if there is none. Numbers out of range become infinite or 0.
 func ScanDouble(s string) (v float64, n int) {
 	if n = doubleLength(s); n == 0 {
 		return 0, 0
@@ -57,7 +58,8 @@ func doubleLength(s string) int {
 		}
 	}
 	figures, exponent := decimal, byte('e')
-	if len(s) > i+2 && s[i] == '0' && s[i+1]|32 == 'x' && (leading(s[i+2:], hexadecimal) > 0 || s[i+2] == '.' && leading(s[i+3:], hexadecimal) > 0) {
+	if len(s) > i+2 && s[i] == '0' && s[i+1]|32 == 'x' &&
+		(leading(s[i+2:], hexadecimal) > 0 || s[i+2] == '.' && leading(s[i+3:], hexadecimal) > 0) {
 		figures, exponent = hexadecimal, 'p'
 		i += 2
 	}

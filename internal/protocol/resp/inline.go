@@ -16,7 +16,9 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 		if len(buf) > p.Limits.MaxInline {
 			return args, 0, protocolError("too big inline request")
 		}
-		p.pending, p.inline, p.pos = true, true, len(buf)
+		p.pending = true
+		p.inline = true
+		p.pos = len(buf)
 		return args, 0, nil
 	}
 	end := from + i
@@ -44,7 +46,8 @@ func foreign(buf []byte) error {
 	const node = "VPEER" // start of a node's hello (package transport); a protocol version follows
 	switch {
 	case len(buf) > len(node) && string(buf[:len(node)]) == node && buf[len(node)] < '\t':
-		return protocolError("this port is for clients, and a node has come: --join and --advertise-peer-addr want peer ports (8344 by default)")
+		return protocolError("this port is for clients, and a node has come: " +
+			"--join and --advertise-peer-addr want peer ports (8344 by default)")
 	case len(buf) > 2 && buf[0] == 0x16 && buf[1] == 3 && buf[2] <= 4: // TLS handshake record
 		return protocolError("this port does not speak TLS")
 	}

@@ -70,7 +70,9 @@ func (p *Parser) Reset() { p.finish() }
 
 func (p *Parser) begin() {
 	p.pending, p.inline = true, false
-	p.pos, p.left, p.bulk = 0, -1, -1
+	p.pos = 0
+	p.left = -1
+	p.bulk = -1
 	p.complete = p.complete[:0]
 }
 

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Readable returns bytes as text for people. Text that could be misread is quoted, so that an inline command and
-// the shell of vega-client can read it back.
+// Readable returns bytes as text for people. Text that could be misread is quoted, so that an
+// inline command and the shell of vega-client can read it back.
 func Readable(b []byte) string {
 	if plain(b) {
 		return string(b)

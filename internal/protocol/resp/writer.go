@@ -118,7 +118,8 @@ func (w *Writer) Double(v float64) {
 	w.double(AppendDouble(room[:0], v))
 }
 
-// Decimal writes a floating-point number without exponent and with up to 17 decimals, which Redis has for coordinates. RESP2: a string.
+// Decimal writes a floating-point number without exponent and with up to 17 decimals, which Redis
+// has for coordinates. RESP2: a string.
 func (w *Writer) Decimal(v float64) {
 	var room [32]byte
 	digits := strconv.AppendFloat(room[:0], v, 'f', 17, 64)
@@ -138,8 +139,8 @@ func (w *Writer) double(digits []byte) {
 	w.crlf()
 }
 
-// AppendDouble appends v as Redis writes it: whole numbers up to 2^62 in full, others with few digits that identify them, as in "1.5",
-// "1e-7" and "1e+20".
+// AppendDouble appends v as Redis writes it: whole numbers up to 2^62 in full, others with few
+// digits that identify them, as in "1.5", "1e-7" and "1e+20".
 func AppendDouble(dst []byte, v float64) []byte {
 	switch {
 	case math.IsInf(v, 1):

@@ -52,7 +52,8 @@ type AdminRequest struct {
 	Key      string `json:"key,omitempty"`      // name of a setting
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
 	Document string `json:"document,omitempty"` // a users file (TOML)
-	// Seen is UsersMark of the users that Document is to replace. If the cluster has others, nothing changes. "": it replaces any.
+	// Seen is UsersMark of the users that Document is to replace. If the cluster has others,
+	// nothing changes. "": it replaces any.
 	Seen string `json:"seen,omitempty"`
 }
 
@@ -120,7 +121,8 @@ func (r *AdminRequest) check() error {
 	case AdminRemove:
 		may.Node, may.Force = r.Node, r.Force
 	case AdminTransfer, AdminSplit:
-		if may.Partition, may.Force = r.Partition, r.Force; r.Op == AdminTransfer {
+		may.Partition, may.Force = r.Partition, r.Force
+		if r.Op == AdminTransfer {
 			may.Node, may.Force = r.Node, false
 		}
 		if r.Partition == nil || *r.Partition < 0 || *r.Partition >= maxPartitions {
@@ -203,20 +205,26 @@ type NodeStatus struct {
 	Version   string `json:"version,omitempty"`    // of the program
 	// Settings are those that should have the same values on all nodes. Absent if the node does not answer.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Admission is how other nodes prove to it that they belong to the cluster: AdmitSecret … Absent if the node does not answer.
-	Admission     string `json:"admission,omitempty"`
-	ClockJumps    uint64 `json:"clock_jumps,omitempty"` // jumps of its system clock since its process started
-	Joined        int64  `json:"joined_ms,omitempty"`   // unix ms at which it became a member
-	Meta          string `json:"meta,omitempty"`        // ReplicaVoter or ReplicaLearner of the meta group
-	Leads         int    `json:"leads"`                 // partitions that it leads
-	Replicas      int    `json:"replicas"`              // partitions of which it has a replica
-	Keys          int64  `json:"keys"`                  // in all its replicas
-	Bytes         int64  `json:"bytes"`                 // memory of these keys
-	AppliedLag    uint64 `json:"applied_lag"`           // entries committed but not yet applied, over all its replicas
-	Since         int64  `json:"since_ms"`              // unix ms at which the state began; for NodeDown: when it was last heard from; 0: unknown
-	LastSeenMsAgo int64  `json:"last_seen_ms_ago"`      // 0: the node that answers; -1: never since that node started
-	Target        int    `json:"target_replicas"`       // number of replicas that it should have
-	Damaged       []int  `json:"damaged,omitempty"`     // partitions whose replica on this node is damaged and will be replaced
+	// Admission is how other nodes prove to it that they belong to the cluster: AdmitSecret …
+	// Absent if the node does not answer.
+	Admission  string `json:"admission,omitempty"`
+	ClockJumps uint64 `json:"clock_jumps,omitempty"` // jumps of its system clock since its process started
+	Joined     int64  `json:"joined_ms,omitempty"`   // unix ms at which it became a member
+	Meta       string `json:"meta,omitempty"`        // ReplicaVoter or ReplicaLearner of the meta group
+	Leads      int    `json:"leads"`                 // partitions that it leads
+	Replicas   int    `json:"replicas"`              // partitions of which it has a replica
+	Keys       int64  `json:"keys"`                  // in all its replicas
+	Bytes      int64  `json:"bytes"`                 // memory of these keys
+	AppliedLag uint64 `json:"applied_lag"`           // entries committed but not yet applied, over all its replicas
+
+	// unix ms at which the state began; for NodeDown: when it was last heard from; 0: unknown
+	Since int64 `json:"since_ms"`
+
+	LastSeenMsAgo int64 `json:"last_seen_ms_ago"` // 0: the node that answers; -1: never since that node started
+	Target        int   `json:"target_replicas"`  // number of replicas that it should have
+
+	// partitions whose replica on this node is damaged and will be replaced
+	Damaged []int `json:"damaged,omitempty"`
 }
 
 // Roles of a replica in its group.
@@ -233,7 +241,9 @@ type ReplicaStatus struct {
 	ID    uint64 `json:"id"`    // unique among all replicas that the group has ever had
 	Role  string `json:"role"`  // ReplicaVoter …
 	Match uint64 `json:"match"` // highest log index known to be in its log; 0: unknown
-	State string `json:"state"` // how the leader replicates to it: replicate, probe, snapshot; "" for the leader, or if unknown
+
+	// How the leader replicates to it: replicate, probe, snapshot; "" for the leader, or if unknown.
+	State string `json:"state"`
 }
 
 // PartitionStatus describes one partition.
@@ -250,7 +260,8 @@ type PartitionStatus struct {
 	Moving   bool            `json:"moving"` // target and replicas differ
 	// Splitting is the number of the partition that is getting the upper half of the slots; 0: none.
 	Splitting int `json:"splitting,omitempty"`
-	// Slots is the first and the last slot; empty: from a node of an older version. Partition p of n then has the slots s with s*n/16384 == p.
+	// Slots is the first and the last slot; empty: from a node of an older version. Partition p of
+	// n then has the slots s with s*n/16384 == p.
 	Slots []int `json:"slots,omitempty"`
 }
 
@@ -290,7 +301,8 @@ type ClusterStatus struct {
 	Epoch     uint64 `json:"epoch"`
 	Paused    bool   `json:"paused"`   // no replicas are moved
 	Replicas  int    `json:"replicas"` // desired replicas of each partition
-	// PeerProtocol is the newest version of the protocol between nodes that all nodes know; 0: the node that answers is too old to tell.
+	// PeerProtocol is the newest version of the protocol between nodes that all nodes know; 0: the
+	// node that answers is too old to tell.
 	PeerProtocol int               `json:"peer_protocol"`
 	Meta         MetaStatus        `json:"meta"`
 	Nodes        []NodeStatus      `json:"nodes"`

@@ -3,9 +3,12 @@ package wire
 // BackupBody is the body of BACKUP: u32 partition, u64 token, u64 offset, u32 most.
 type BackupBody struct {
 	Partition uint32 `json:"partition,omitempty"`
-	Token     uint64 `json:"token,omitempty"`  // 0 starts a backup of the partition; later requests repeat the token of the first reply
-	Offset    uint64 `json:"offset,omitempty"` // in the snapshot file; only with a token
-	Most      uint32 `json:"most,omitempty"`   // maximum number of bytes; 0: the server decides
+
+	// 0 starts a backup of the partition; later requests repeat the token of the first reply
+	Token uint64 `json:"token,omitempty"`
+
+	Offset uint64 `json:"offset,omitempty"` // in the snapshot file; only with a token
+	Most   uint32 `json:"most,omitempty"`   // maximum number of bytes; 0: the server decides
 }
 
 const backupBodySize = 4 + 8 + 8 + 4
@@ -26,7 +29,12 @@ func (b *BackupBody) Decode(flags uint8, body []byte) error {
 	if len(body) > backupBodySize {
 		return ErrTrailing
 	}
-	*b = BackupBody{Partition: le.Uint32(body), Token: le.Uint64(body[4:]), Offset: le.Uint64(body[12:]), Most: le.Uint32(body[20:])}
+	*b = BackupBody{
+		Partition: le.Uint32(body),
+		Token:     le.Uint64(body[4:]),
+		Offset:    le.Uint64(body[12:]),
+		Most:      le.Uint32(body[20:]),
+	}
 	switch {
 	case b.Partition >= maxPartitions, b.Offset > 1<<62:
 		return ErrBackup
@@ -64,8 +72,13 @@ func (p *BackupPiece) Decode(body []byte) error {
 	if len(body) < backupPieceHeader {
 		return ErrTruncated
 	}
-	*p = BackupPiece{Token: le.Uint64(body), Size: le.Uint64(body[8:]), Index: le.Uint64(body[16:]), Entries: le.Uint64(body[24:]),
-		Data: body[backupPieceHeader:]}
+	*p = BackupPiece{
+		Token:   le.Uint64(body),
+		Size:    le.Uint64(body[8:]),
+		Index:   le.Uint64(body[16:]),
+		Entries: le.Uint64(body[24:]),
+		Data:    body[backupPieceHeader:],
+	}
 	if p.Size > 1<<62 || uint64(len(p.Data)) > p.Size {
 		return ErrBackup
 	}

@@ -5,7 +5,8 @@ import "github.com/prakashpandey/vegadb/internal/base/database"
 // Bytes is the type constraint for keys and values.
 type Bytes interface{ ~string | ~[]byte }
 
-// maxTTL is the longest time to live, in ms: 146 million years. So its sum with the present time cannot overflow.
+// maxTTL is the longest time to live, in ms: 146 million years. So its sum with the present time
+// cannot overflow.
 const maxTTL = 1<<62 - 1
 
 // CheckKey returns ErrKeyTooLarge if key is above the limit. The bodies of GET and PERSIST consist only of
@@ -83,10 +84,12 @@ func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 		return ErrKeyTooLarge
 	}
 	var err error
-	if p.Expiry, body, err = takeExpiry(flags, body); err != nil {
+	p.Expiry, body, err = takeExpiry(flags, body)
+	if err != nil {
 		return err
 	}
-	if p.IfVersion, body, err = takeIf(flags&WriteIfVersion != 0, body); err != nil {
+	p.IfVersion, body, err = takeIf(flags&WriteIfVersion != 0, body)
+	if err != nil {
 		return err
 	}
 	if uint64(len(body)) < uint64(keyLen) {
@@ -115,7 +118,8 @@ func AppendDelete[K Bytes](dst []byte, flags uint8, key K, ifVersion uint64) []b
 
 // Decode reads and validates the body. Key is a view into it.
 func (d *DeleteBody) Decode(flags uint8, body []byte, lim *Limits) (err error) {
-	if d.IfVersion, body, err = takeIf(flags&WriteIfVersion != 0, body); err != nil {
+	d.IfVersion, body, err = takeIf(flags&WriteIfVersion != 0, body)
+	if err != nil {
 		return err
 	}
 	d.Key = body
@@ -148,7 +152,8 @@ func (i *IncrementBody) Decode(flags uint8, body []byte, lim *Limits) error {
 		return err
 	}
 	i.Delta = int64(delta)
-	if i.Expiry, body, err = takeExpiry(flags, body); err != nil {
+	i.Expiry, body, err = takeExpiry(flags, body)
+	if err != nil {
 		return err
 	}
 	i.Key = body
@@ -178,7 +183,8 @@ func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 		return ErrConflict
 	}
 	var err error
-	if e.Expiry, body, err = takeExpiry(flags, body); err != nil {
+	e.Expiry, body, err = takeExpiry(flags, body)
+	if err != nil {
 		return err
 	}
 	e.Key = body
@@ -280,7 +286,8 @@ func takeExpiry(flags uint8, b []byte) (uint64, []byte, error) {
 // severalBits reports whether more than one bit is set.
 func severalBits(b uint8) bool { return b&(b-1) != 0 }
 
-// DecodeDatabase decodes the body of COUNT and FLUSH: the number of a database, or nothing for all (database.All).
+// DecodeDatabase decodes the body of COUNT and FLUSH: the number of a database, or nothing for all
+// (database.All).
 func DecodeDatabase(body []byte) (db int, err error) {
 	switch {
 	case len(body) == 0:

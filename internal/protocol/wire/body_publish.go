@@ -1,6 +1,7 @@
 package wire
 
-// PublishBody is the body of PUBLISH: a message for the clients that are connected to the node and have subscribed to its channel.
+// PublishBody is the body of PUBLISH: a message for the clients that are connected to the node and
+// have subscribed to its channel.
 //
 //	0  u32 length of the channel's name
 //	4  the name

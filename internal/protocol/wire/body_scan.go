@@ -103,7 +103,9 @@ func (p *ScanPage) Decode(flags uint8, body []byte) error {
 	if err != nil {
 		return err
 	}
-	p.left, p.total, p.rest = n, n, rest
+	p.left = n
+	p.total = n
+	p.rest = rest
 	return nil
 }
 

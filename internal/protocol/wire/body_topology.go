@@ -35,10 +35,13 @@ func (s NodeState) String() string {
 
 // TopologyNode is one node of a topology.
 type TopologyNode struct {
-	ID      string    `json:"id"`
-	Address string    `json:"address"` // host:port of the data port; empty: the address to which the client has connected
-	Zone    string    `json:"zone"`
-	State   NodeState `json:"state,omitempty"`
+	ID string `json:"id"`
+
+	// host:port of the data port; empty: the address to which the client has connected
+	Address string `json:"address"`
+
+	Zone  string    `json:"zone"`
+	State NodeState `json:"state,omitempty"`
 }
 
 // TopologyPartition lists the nodes of one partition, as indexes into Topology.Nodes.
@@ -48,14 +51,15 @@ type TopologyPartition struct {
 	Term     uint64   `json:"term,omitempty"` // Raft term of Leader; 0 if unknown
 }
 
-// Topology is the reply to TOPOLOGY: the nodes of the cluster, the placement of the partitions, and their slots.
+// Topology is the reply to TOPOLOGY: the nodes of the cluster, the placement of the partitions, and
+// their slots.
 type Topology struct {
 	Epoch      uint64              `json:"epoch"`
 	ClusterID  string              `json:"cluster_id"`
 	Nodes      []TopologyNode      `json:"nodes"`
 	Partitions []TopologyPartition `json:"partitions"`
-	// Firsts is the first slot of each partition. Without it, partition p contains the slots s with s*len(Partitions)/16384 == p. A client
-	// that announces FeatureSlots must understand it.
+	// Firsts is the first slot of each partition. Without it, partition p contains the slots s with
+	// s*len(Partitions)/16384 == p. A client that announces FeatureSlots must understand it.
 	Firsts []uint16 `json:"firsts,omitempty"`
 }
 
@@ -81,8 +85,8 @@ func (t *Topology) Append(dst []byte) []byte {
 	return t.appendLater(dst)
 }
 
-// appendLater appends the fields that later versions of the protocol added: states, terms and first slots. It leaves out
-// trailing fields that contain only zeros.
+// appendLater appends the fields that later versions of the protocol added: states, terms and first
+// slots. It leaves out trailing fields that contain only zeros.
 func (t *Topology) appendLater(dst []byte) []byte {
 	states, terms := false, false
 	for i := range t.Nodes {

@@ -1,7 +1,8 @@
 package wire
 
-// Place is a place between two changes of a partition: behind all changes of the log entries before Index, and behind
-// the first Seen changes of entry Index. Example: entry 7 is a batch that sets a and b. {7, 1} is between the two.
+// Place is a place between two changes of a partition: behind all changes of the log entries before
+// Index, and behind the first Seen changes of entry Index. Example: entry 7 is a batch that sets a
+// and b. {7, 1} is between the two.
 type Place struct {
 	Index uint64
 	Seen  uint32
@@ -12,7 +13,8 @@ func (p Place) Before(q Place) bool {
 	return p.Index < q.Index || p.Index == q.Index && p.Seen < q.Seen
 }
 
-// WatchBody is the body of WATCH: a request for the changes of a key, or of a prefix in one partition, behind a place.
+// WatchBody is the body of WATCH: a request for the changes of a key, or of a prefix in one
+// partition, behind a place.
 //
 //	 0  u32 partition; only with WatchPrefix
 //	 4  u32 how long to wait for the first change, in ms
@@ -51,7 +53,9 @@ func (w *WatchBody) Decode(body []byte, lim *Limits) error {
 	if len(body) < watchBodyFixed {
 		return ErrTruncated
 	}
-	w.Partition, w.WaitMs, w.From = le.Uint32(body), le.Uint32(body[4:]), placeAt(body[8:])
+	w.Partition = le.Uint32(body)
+	w.WaitMs = le.Uint32(body[4:])
+	w.From = placeAt(body[8:])
 	w.Key = body[watchBodyFixed:]
 	return CheckKey(w.Key, lim)
 }
@@ -125,7 +129,9 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 		Type: ChangeType(b[0]), Kind: b[1], ValueCut: b[2]&changeValueCut != 0, OldCut: b[2]&changeOldCut != 0,
 		At: placeAt(b[3:]), Previous: le.Uint64(b[15:]), ExpireAt: le.Uint64(b[23:]),
 	}
-	key, value, old := uint64(le.Uint32(b[31:])), uint64(le.Uint32(b[35:])), uint64(le.Uint32(b[39:]))
+	key := uint64(le.Uint32(b[31:]))
+	value := uint64(le.Uint32(b[35:]))
+	old := uint64(le.Uint32(b[39:]))
 	if b = b[changeBytes:]; key+value+old > uint64(len(b)) {
 		return nil, ErrTruncated
 	}

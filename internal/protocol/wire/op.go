@@ -109,7 +109,10 @@ const (
 const (
 	WriteIfAbsent  uint8 = 1 << 0 // PUT: only if the key is absent; otherwise AlreadyExists
 	WriteIfPresent uint8 = 1 << 1 // PUT: only if the key exists; otherwise NotFound
-	WriteIfVersion uint8 = 1 << 2 // PUT, DELETE: only if the entry has this version; otherwise VersionMismatch; version 0 means "no entry"
+
+	// PUT, DELETE: only if the entry has this version; otherwise VersionMismatch; version 0 means "no entry".
+	WriteIfVersion uint8 = 1 << 2
+
 	WriteTTL       uint8 = 1 << 3 // PUT, INCREMENT, EXPIRE: time to live in ms, counted from execution
 	WriteExpireAt  uint8 = 1 << 4 // PUT, INCREMENT, EXPIRE: expiry time in unix ms
 	WriteKeepTTL   uint8 = 1 << 5 // PUT: keep the present expiry time
@@ -134,14 +137,17 @@ const (
 	ScanOneDatabase uint8 = 1 << 3 // SCAN: only keys of the prefix's database; database 0 without a prefix
 	scanKind        uint8 = 15 << scanKindShift
 	WatchPrefix     uint8 = 1 << 0 // WATCH: all keys that begin with the key
-	WatchBegin      uint8 = 1 << 1 // WATCH: remember the changes from now on; the reply's version is the log index of the beginning
-	WatchEvents     uint8 = 1 << 2 // WATCH: the keyspace events of a partition at this node, see Events
-	SnapshotWait    uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
-	CommandReads    uint8 = 1 << 0 // COMMAND: the command only reads
-	CommandAwait    uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
-	BackupEnd       uint8 = 1 << 0 // BACKUP: the client no longer needs the token
-	PublishShard    uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
-	PublishCount    uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
+
+	// WATCH: remember the changes from now on; the reply's version is the log index of the beginning.
+	WatchBegin uint8 = 1 << 1
+
+	WatchEvents  uint8 = 1 << 2 // WATCH: the keyspace events of a partition at this node, see Events
+	SnapshotWait uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
+	CommandReads uint8 = 1 << 0 // COMMAND: the command only reads
+	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
+	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the token
+	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
+	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
 )
 
 const scanKindShift = 4
@@ -160,7 +166,8 @@ func (o Op) flagMask() int {
 	case OpGet:
 		return int(GetMeta | GetNoValue)
 	case OpPut:
-		return int(WriteIfAbsent | WriteIfPresent | WriteIfVersion | WriteTTL | WriteExpireAt | WriteKeepTTL | WriteReturnOld | WriteDumped)
+		return int(WriteIfAbsent | WriteIfPresent | WriteIfVersion | WriteTTL |
+			WriteExpireAt | WriteKeepTTL | WriteReturnOld | WriteDumped)
 	case OpDelete:
 		return int(WriteIfVersion | WriteReturnOld)
 	case OpIncrement:

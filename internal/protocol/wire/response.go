@@ -12,7 +12,8 @@ const (
 	ReplyLeader     ReplyFlags = 1 << 5 // u16 length and text: host:port of the partition's leader
 	ReplyIndex      ReplyFlags = 1 << 6 // u64: the partition's applied log index
 
-	knownReplyFlags = ReplyVersion | ReplyReceipt | ReplyTiming | ReplyRetryAfter | ReplyEpoch | ReplyLeader | ReplyIndex
+	knownReplyFlags = ReplyVersion | ReplyReceipt | ReplyTiming |
+		ReplyRetryAfter | ReplyEpoch | ReplyLeader | ReplyIndex
 )
 
 // Kinds of frames that a server sends. A client ignores unknown kinds.
@@ -240,11 +241,15 @@ func (r *Response) Decode(frame []byte) error {
 func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 	if r.Flags&ReplyReceipt != 0 {
 		r.Term = le.Uint64(b)
-		r.Consistency, r.Acks, r.Durability = Consistency(b[8]), Acks(b[9]), Durability(b[10])
+		r.Consistency = Consistency(b[8])
+		r.Acks = Acks(b[9])
+		r.Durability = Durability(b[10])
 		b = b[12:]
 	}
 	if r.Flags&ReplyTiming != 0 {
-		r.QueueNs, r.ApplyNs, r.SyncNs = le.Uint64(b), le.Uint64(b[8:]), le.Uint64(b[16:])
+		r.QueueNs = le.Uint64(b)
+		r.ApplyNs = le.Uint64(b[8:])
+		r.SyncNs = le.Uint64(b[16:])
 		b = b[24:]
 	}
 	if r.Flags&ReplyRetryAfter != 0 {

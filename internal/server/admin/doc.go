@@ -7,21 +7,21 @@
 //	/api/v1/stats     Facts as JSON
 //	/debug/pprof/     profiles, if a setting enables them
 //
-// The package gets all its data from a Source. Its Facts are the JSON of /api/v1/stats, so fields may be added, but
-// never renamed. A router implements Program instead.
+// The package gets all its data from a Source. Its Facts are the JSON of /api/v1/stats, so fields
+// may be added, but never renamed. A router implements Program instead.
 //
 // Invariants:
 //
 //   - All requests are GET or HEAD and change nothing. Only the console can change the cluster; see its package
 //     comment.
-//   - If there are users, all paths except /healthz and /readyz require one (HTTP basic authentication, any role).
-//     Profiles require the role admin, because they show memory. Failed logins count towards the same limit as on the
-//     data port.
-//   - All paths except /healthz and /readyz refuse host names that are not configured. Otherwise a web page could read
-//     them by DNS rebinding.
+//   - If there are users, all paths except /healthz and /readyz require one (HTTP basic
+//     authentication, any role). Profiles require the role admin, because they show memory. Failed
+//     logins count towards the same limit as on the data port.
+//   - All paths except /healthz and /readyz refuse host names that are not configured. Otherwise a
+//     web page could read them by DNS rebinding.
 //   - No response contains a key, a value or a password, except for the console and profiles.
 //   - Slow and idle connections are closed. There are at most maxConnections.
 //
-// /healthz does not depend on the disk or the memory limit. Otherwise a supervisor would restart a node with a full
-// disk again and again.
+// /healthz does not depend on the disk or the memory limit. Otherwise a supervisor would restart a
+// node with a full disk again and again.
 package admin

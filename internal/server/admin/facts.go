@@ -147,7 +147,8 @@ func (h Histogram) Count() (n uint64) {
 func (h Histogram) Quantile(q float64) float64 {
 	rank, seen := uint64(q*float64(h.Count())), uint64(0)
 	for i, c := range h.Counts {
-		if seen += c; seen > rank || seen == rank && c > 0 {
+		seen += c
+		if seen > rank || seen == rank && c > 0 {
 			return h.BoundsSeconds[min(i, len(h.BoundsSeconds)-1)]
 		}
 	}

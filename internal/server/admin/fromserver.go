@@ -7,10 +7,21 @@ import (
 // ServerOf converts a server's statistics.
 func ServerOf(st *metrics.Stats) Server {
 	return Server{
-		Connections: st.Connections, Accepted: st.Accepted, Closed: st.Closed,
-		ReceivedBytes: st.BytesIn, SentBytes: st.BytesOut, OutputBytes: st.OutputHeld, InFlight: st.InFlight, Blocked: st.Blocked,
-		Watching: st.Watching, ChangesSent: st.ChangesSent, Compacted: st.Compacted,
-		AuthFailures: st.AuthFailures, SlowCommands: st.Slow, Hits: st.Hits, Misses: st.Misses,
+		Connections:   st.Connections,
+		Accepted:      st.Accepted,
+		Closed:        st.Closed,
+		ReceivedBytes: st.BytesIn,
+		SentBytes:     st.BytesOut,
+		OutputBytes:   st.OutputHeld,
+		InFlight:      st.InFlight,
+		Blocked:       st.Blocked,
+		Watching:      st.Watching,
+		ChangesSent:   st.ChangesSent,
+		Compacted:     st.Compacted,
+		AuthFailures:  st.AuthFailures,
+		SlowCommands:  st.Slow,
+		Hits:          st.Hits,
+		Misses:        st.Misses,
 	}
 }
 

@@ -29,7 +29,8 @@ type handler struct {
 func newHandler(o Options) *handler {
 	h := &handler{opts: o, mux: http.NewServeMux()}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if o.Program != nil {
 		registry.MustRegister(o.Program.Metrics...)
 	} else {
@@ -76,7 +77,11 @@ func (h *handler) guarded(role auth.Role, next http.HandlerFunc) http.Handler {
 func (h *handler) guardedFor(role auth.Role, next func(http.ResponseWriter, *http.Request, *auth.User)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !h.knows(r.Host) {
-			http.Error(w, fmt.Sprintf("the host name in the request is not known here: use an IP address, or add the name to the setting admin-hosts (%.100q)", r.Host), http.StatusForbidden)
+			http.Error(w,
+				fmt.Sprintf("the host name in the request is not known here: "+
+					"use an IP address, or add the name to the setting admin-hosts (%.100q)",
+					r.Host),
+				http.StatusForbidden)
 			return
 		}
 		if h.opts.Users == nil {
@@ -109,10 +114,12 @@ func (h *handler) knows(host string) bool {
 		host = name
 	}
 	host = strings.TrimSuffix(strings.Trim(host, "[]"), ".")
-	if _, err := netip.ParseAddr(host); err == nil || host == "" { // only HTTP/1.0 clients, which are no browsers, send none
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		// only HTTP/1.0 clients, which are no browsers, send none
 		return true
 	}
-	return strings.EqualFold(host, "localhost") || slices.ContainsFunc(h.opts.Hosts, func(name string) bool { return strings.EqualFold(name, host) })
+	return strings.EqualFold(host, "localhost") ||
+		slices.ContainsFunc(h.opts.Hosts, func(name string) bool { return strings.EqualFold(name, host) })
 }
 
 func (h *handler) login(r *http.Request) (*auth.User, error) {

@@ -75,7 +75,8 @@ func About(f Facts, now time.Time) (rows [][2]string) {
 	row("data port", f.Node.Addr)
 	row("up for", now.Sub(f.Node.StartedAt).Round(time.Second).String())
 	row("a write is acknowledged", promiseOf(&f))
-	row("keys", fmt.Sprintf("%s (%s with an expiry)", thousands(uint64(f.Node.Keys)), thousands(uint64(f.Node.Expiring))))
+	row("keys", fmt.Sprintf("%s (%s with an expiry)",
+		thousands(uint64(f.Node.Keys)), thousands(uint64(f.Node.Expiring))))
 	memory := humanBytes(f.Memory.UsedBytes)
 	if f.Memory.LimitBytes > 0 {
 		memory += " of " + humanBytes(f.Memory.LimitBytes)
@@ -83,7 +84,8 @@ func About(f Facts, now time.Time) (rows [][2]string) {
 	row("memory of the data", memory)
 	if f.Node.Durability != "in-memory" {
 		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), countOf(uint64(f.Log.Segments), "file")))
-		row("fsync, p50 and p99 at most", fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
+		row("fsync, p50 and p99 at most",
+			fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
 		row("last snapshot", lastSnapshot(f.Snapshot, now))
 		if f.Log.NoSpace {
 			row("disk", "full: writes are refused until there is space")
@@ -114,7 +116,8 @@ func promiseOf(f *Facts) string {
 }
 
 func groupsText(r *Raft) string {
-	text := fmt.Sprintf("leads %d of its %s, the meta group among them; follows in %d", r.Leaders, countOf(uint64(r.Leaders+r.Followers+r.Learners), "group"), r.Followers)
+	text := fmt.Sprintf("leads %d of its %s, the meta group among them; follows in %d",
+		r.Leaders, countOf(uint64(r.Leaders+r.Followers+r.Learners), "group"), r.Followers)
 	if r.Learners > 0 {
 		text += fmt.Sprintf(", learns in %d", r.Learners)
 	}

@@ -74,7 +74,8 @@ func Serve(ln net.Listener, o Options) *HTTP {
 	}
 	go func() {
 		defer close(h.done)
-		if err := h.server.Serve(&limitListener{Listener: ln, max: maxConnections}); !errors.Is(err, http.ErrServerClosed) {
+		err := h.server.Serve(&limitListener{Listener: ln, max: maxConnections})
+		if !errors.Is(err, http.ErrServerClosed) {
 			h.err = err
 			o.Logger.Error("the admin server has ended", "error", err)
 		}

@@ -46,7 +46,12 @@ func (c *Console) activity(w http.ResponseWriter, r *http.Request) {
 	if c.rights(user).Read {
 		for _, k := range c.opts.HotKeys() {
 			if user.AllowsKey(k.Key) && len(out.Hot) < hotMost {
-				out.Hot = append(out.Hot, HotKey{Key: k.Key, Name: nameOf(k.Key), Reads: round(k.Reads), Writes: round(k.Writes)})
+				out.Hot = append(out.Hot, HotKey{
+					Key:    k.Key,
+					Name:   nameOf(k.Key),
+					Reads:  round(k.Reads),
+					Writes: round(k.Writes),
+				})
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // pieceWithin is the time in which the browser must take each part of a backup.
 const pieceWithin = time.Minute
 
-// backup sends a backup of all partitions as a tar archive, which the browser stores. It is a form of the page and no
-// script's request, so that the browser need not keep it in memory.
+// backup sends a backup of all partitions as a tar archive, which the browser stores. It is a form
+// of the page and no script's request, so that the browser need not keep it in memory.
 func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
 	if !user.MayAdmin() || c.opts.Access() == config.ConsoleNone {

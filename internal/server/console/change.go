@@ -15,7 +15,8 @@ import (
 )
 
 // errNoChanges refuses a change of the cluster.
-var errNoChanges = errors.New("the console only reads: CONFIG SET console write on this node, or --console write, allows changes")
+var errNoChanges = errors.New(
+	"the console only reads: CONFIG SET console write on this node, or --console write, allows changes")
 
 // permitAdmin returns why the console does not execute an administrative request.
 func (c *Console) permitAdmin(user *auth.User, r *wire.AdminRequest) error {
@@ -49,7 +50,8 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 		reply, err = c.opts.Admin(r.Context(), body) // a second execution has no further effect
 	}
 	if !request.Reads() {
-		c.opts.Logger.Info("a user has changed the cluster in the console", "operation", string(request.Op), "node", request.Node, "user", user.Name,
+		c.opts.Logger.Info("a user has changed the cluster in the console",
+			"operation", string(request.Op), "node", request.Node, "user", user.Name,
 			"remote", r.RemoteAddr, "error", err)
 	}
 	if err != nil {
@@ -100,14 +102,17 @@ func (c *Console) explain(ctx context.Context, r *wire.AdminRequest) (*Consequen
 
 // explain returns the texts for a request, or nil for one that changes nothing.
 func explain(v *status.View, r *wire.AdminRequest) *Consequences {
-	name, replicas, leads := v.Name(r.Node), 0, 0
+	name := v.Name(r.Node)
+	replicas := 0
+	leads := 0
 	if n := v.Node(r.Node); n != nil {
 		replicas, leads = n.Replicas, n.Leads
 	}
 	switch r.Op {
 	case wire.AdminDrain:
 		return &Consequences{Question: "Drain " + name + "?", Button: "Drain",
-			Text: fmt.Sprintf("%s and %s move to other nodes. The node stays a member, and clients are not interrupted. You can cancel the drain at any time.",
+			Text: fmt.Sprintf("%s and %s move to other nodes. The node stays a member, "+
+				"and clients are not interrupted. You can cancel the drain at any time.",
 				status.CountOf(replicas, "replica"), status.CountOf(leads, "leadership"))}
 	case wire.AdminUndrain:
 		return &Consequences{Question: "Cancel the drain of " + name + "?", Button: "Cancel the drain",
@@ -115,31 +120,46 @@ func explain(v *status.View, r *wire.AdminRequest) *Consequences {
 	case wire.AdminRemove:
 		if r.Force {
 			return &Consequences{Question: "Remove " + name + " at once?", Button: "Remove at once",
-				Text: "Do this only if the node is down and will not come back, for example because its disk is lost. Other nodes create its replicas again from the remaining copies. Its id can never be used again."}
+				Text: "Do this only if the node is down and will not come back, " +
+					"for example because its disk is lost. Other nodes create its replicas " +
+					"again from the remaining copies. Its id can never be used again."}
 		}
 		return &Consequences{Question: "Remove " + name + " for good?", Button: "Remove",
-			Text: fmt.Sprintf("%s move to other nodes. Then the node stops being a member, and its id can never be used again: to come back, its machine needs an empty data directory.",
+			Text: fmt.Sprintf("%s move to other nodes. Then the node stops being a member, "+
+				"and its id can never be used again: to come back, its machine needs an empty data directory.",
 				status.CountOf(replicas, "replica"))}
 	case wire.AdminRebalance:
 		return &Consequences{Question: "Balance the nodes now?", Button: "Rebalance",
-			Text: "The cluster compares the placement of replicas and leaders with the ideal one, and starts the necessary moves. It also does this by itself at regular intervals."}
+			Text: "The cluster compares the placement of replicas and leaders with the ideal one, " +
+				"and starts the necessary moves. It also does this by itself at regular intervals."}
 	case wire.AdminPause:
 		return &Consequences{Question: "Pause all moves?", Button: "Pause",
-			Text: "No replicas move until you resume, not even for drains. Leaders still change when nodes come and go, so reads and writes work."}
+			Text: "No replicas move until you resume, not even for drains. " +
+				"Leaders still change when nodes come and go, so reads and writes work."}
 	case wire.AdminResume:
-		return &Consequences{Question: "Continue the moves?", Button: "Resume", Text: "The cluster moves replicas again where that is necessary."}
+		return &Consequences{
+			Question: "Continue the moves?",
+			Button:   "Resume",
+			Text:     "The cluster moves replicas again where that is necessary.",
+		}
 	case wire.AdminTransfer:
-		return &Consequences{Question: fmt.Sprintf("Make %s the leader of partition %d?", name, *r.Partition), Button: "Transfer",
-			Text: "Writes to the partition wait for a moment. Later, the cluster may move the leadership again to balance the nodes."}
+		return &Consequences{
+			Question: fmt.Sprintf("Make %s the leader of partition %d?", name, *r.Partition),
+			Button:   "Transfer",
+			Text: "Writes to the partition wait for a moment. Later, " +
+				"the cluster may move the leadership again to balance the nodes.",
+		}
 	case wire.AdminSplit:
 		return &Consequences{Question: fmt.Sprintf("Split partition %d?", *r.Partition), Button: "Split",
-			Text: "A new partition gets the upper half of its slots. Requests for these keys wait until their nodes have copied them. A split cannot be undone."}
+			Text: "A new partition gets the upper half of its slots. Requests for these " +
+				"keys wait until their nodes have copied them. A split cannot be undone."}
 	case wire.AdminSettings:
 		return &Consequences{Question: fmt.Sprintf("Set %s to %q on all nodes?", r.Key, r.Value), Button: "Set",
 			Text: "The setting applies at once to all nodes, and to those that join later."}
 	case wire.AdminUsers:
 		return &Consequences{Question: "Replace the users of all nodes?", Button: "Replace",
-			Text: "The users in the file replace those of the cluster and of the nodes' own files. Users who are not in it must log in again, and cannot."}
+			Text: "The users in the file replace those of the cluster and of the nodes' own files. " +
+				"Users who are not in it must log in again, and cannot."}
 	case wire.AdminToken:
 		return &Consequences{Question: "Show the cluster's secret?", Button: "Show",
 			Text: "A new node needs it to join. A person who has it can add nodes, and so read and write everything."}

@@ -16,8 +16,8 @@ import (
 const (
 	// statusFor is how long open pages share one status, because a node asks all others for it.
 	statusFor = time.Second
-	// partitionsMost and movesMost are the largest numbers that a reply lists. With more partitions, those with a
-	// problem come first.
+	// partitionsMost and movesMost are the largest numbers that a reply lists. With more
+	// partitions, those with a problem come first.
 	partitionsMost = 4096
 	movesMost      = 100
 )
@@ -105,8 +105,17 @@ func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 func describe(v *status.View) *Cluster {
 	st, h := v.Status, status.Judge(v.Status)
 	out := &Cluster{
-		Verdict: h.Verdict.String(), Notes: h.Notes, Now: st.TimeMs, ID: st.ClusterID, Epoch: st.Epoch, Paused: st.Paused, Replicas: st.Replicas, Total: len(st.Partitions),
-		Moves: st.Moves[:min(len(st.Moves), movesMost)], MovesMore: max(0, len(st.Moves)-movesMost) + st.MovesWaiting, Differences: v.Differences(),
+		Verdict:     h.Verdict.String(),
+		Notes:       h.Notes,
+		Now:         st.TimeMs,
+		ID:          st.ClusterID,
+		Epoch:       st.Epoch,
+		Paused:      st.Paused,
+		Replicas:    st.Replicas,
+		Total:       len(st.Partitions),
+		Moves:       st.Moves[:min(len(st.Moves), movesMost)],
+		MovesMore:   max(0, len(st.Moves)-movesMost) + st.MovesWaiting,
+		Differences: v.Differences(),
 	}
 	for _, reason := range h.Reasons {
 		out.Reasons = append(out.Reasons, reason.Text)
@@ -118,7 +127,14 @@ func describe(v *status.View) *Cluster {
 			continue
 		}
 		place[n.ID] = len(out.Nodes)
-		out.Nodes = append(out.Nodes, Node{NodeStatus: *n, Short: v.ID(n.ID), Name: v.Name(n.ID), Self: n.ID == st.Node, Leads: n.ID == st.Meta.Leader, Link: link(n)})
+		out.Nodes = append(out.Nodes, Node{
+			NodeStatus: *n,
+			Short:      v.ID(n.ID),
+			Name:       v.Name(n.ID),
+			Self:       n.ID == st.Node,
+			Leads:      n.ID == st.Meta.Leader,
+			Link:       link(n),
+		})
 	}
 	rest := []Partition{} // without a problem
 	for i := range st.Partitions {

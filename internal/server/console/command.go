@@ -14,13 +14,17 @@ import (
 
 var (
 	errStatisticsOnly = errors.New("the console shows statistics only: see the setting console")
-	errReadOnly       = errors.New("the console only reads: CONFIG SET console write allows this command until the next start")
-	errIncomplete     = errors.New("the command is not complete")
-	errNeedsSession   = errors.New("each command here has a connection of its own: use redis-cli for transactions and subscriptions")
-	errNoSelect       = errors.New("the commands here always use database 0: the page Keys shows the others, and redis-cli -n 1 uses database 1")
+	errReadOnly       = errors.New(
+		"the console only reads: CONFIG SET console write allows this command until the next start")
+	errIncomplete   = errors.New("the command is not complete")
+	errNeedsSession = errors.New(
+		"each command here has a connection of its own: use redis-cli for transactions and subscriptions")
+	errNoSelect = errors.New(
+		"the commands here always use database 0: the page Keys shows the others, and redis-cli -n 1 uses database 1")
 )
 
-// needsSession reports whether a command has an effect only on later ones of the same connection, or on messages that follow.
+// needsSession reports whether a command has an effect only on later ones of the same connection,
+// or on messages that follow.
 func needsSession(spec *command.Spec) bool {
 	return spec.Group == "transactions" || strings.HasSuffix(spec.Name, "subscribe")
 }

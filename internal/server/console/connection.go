@@ -26,7 +26,8 @@ var errLate = fmt.Errorf("no reply within %s: the command may still be executed"
 // errBusy means that commandsAtOnce requests are being executed.
 var errBusy = errors.New("the console is executing other commands: try again in a moment")
 
-// connection executes commands on this node with the rights of a user. It reaches the keys of the whole cluster.
+// connection executes commands on this node with the rights of a user. It reaches the keys of the
+// whole cluster.
 type connection struct {
 	console *Console
 	conn    net.Conn
@@ -89,7 +90,8 @@ func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 	replies := make([]reply, len(commands))
 	for i := range replies {
 		var err error
-		if replies[i], err = readReply(cn.reader); err != nil {
+		replies[i], err = readReply(cn.reader)
+		if err != nil {
 			cn.conn.Close() // ends the writer
 			<-sent
 			if errors.Is(err, os.ErrDeadlineExceeded) {

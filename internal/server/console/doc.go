@@ -27,12 +27,13 @@
 //   - the user's role and key prefixes, which are those of the data port: the console executes commands on a
 //     connection to this node, as that user;
 //   - the setting console: by default the console only reads, also for administrators;
-//   - the browser: a request that changes something must come from the console's own page. Browsers send the
-//     saved password with requests of any web page (cross-site request forgery), so the password proves nothing.
+//   - the browser: a request that changes something must come from the console's own page. Browsers
+//     send the saved password with requests of any web page (cross-site request forgery), so the
+//     password proves nothing.
 //
 // # Cost
 //
-// A Recorder samples the node's statistics for all open pages together: once per second while a page is open, and
-// every 5 s otherwise, so that the charts show the past at once. Everything else is done on request. Requests per
-// address, rows, bytes and waiting times are limited; see the constants.
+// A Recorder samples the node's statistics for all open pages together: once per second while a
+// page is open, and every 5 s otherwise, so that the charts show the past at once. Everything else
+// is done on request. Requests per address, rows, bytes and waiting times are limited; see the constants.
 package console

@@ -28,17 +28,20 @@ const Others = "others"
 
 // Sample is the state of the node at one moment, and its rates since the previous sample.
 type Sample struct {
-	At          int64              `json:"t"`           // unix ms
-	Operations  map[string]float64 `json:"operations"`  // calls per second, by command
-	Latency     [2]float64         `json:"latency"`     // p50 and p99 of all commands in seconds; 0: none
-	Memory      int64              `json:"memory"`      // bytes
-	Fsync       [2]float64         `json:"fsync"`       // p50 and p99 in seconds; 0: none
-	Lag         [2]uint64          `json:"lag"`         // entries that the slowest follower lacks, and that this node has not applied yet
-	Evicted     float64            `json:"evicted"`     // keys per second that the memory limit removed
-	Expired     float64            `json:"expired"`     // keys per second
-	Refused     float64            `json:"refused"`     // writes per second that the memory limit refused
-	Connections map[string]int64   `json:"connections"` // by protocol
-	Network     [2]float64         `json:"network"`     // bytes per second received and sent
+	At         int64              `json:"t"`          // unix ms
+	Operations map[string]float64 `json:"operations"` // calls per second, by command
+	Latency    [2]float64         `json:"latency"`    // p50 and p99 of all commands in seconds; 0: none
+	Memory     int64              `json:"memory"`     // bytes
+	Fsync      [2]float64         `json:"fsync"`      // p50 and p99 in seconds; 0: none
+
+	// entries that the slowest follower lacks, and that this node has not applied yet
+	Lag [2]uint64 `json:"lag"`
+
+	Evicted     float64          `json:"evicted"`     // keys per second that the memory limit removed
+	Expired     float64          `json:"expired"`     // keys per second
+	Refused     float64          `json:"refused"`     // writes per second that the memory limit refused
+	Connections map[string]int64 `json:"connections"` // by protocol
+	Network     [2]float64       `json:"network"`     // bytes per second received and sent
 }
 
 // Command is the work of one command during the last seconds.
@@ -153,10 +156,16 @@ func compare(old, now *admin.Facts, seconds float64) (Sample, []Command) {
 	// CONFIG RESETSTAT sets counters back to zero.
 	rate := func(old, now uint64) float64 { return round(float64(now-min(old, now)) / seconds) }
 	s := Sample{
-		Operations: map[string]float64{}, Memory: now.Memory.UsedBytes, Connections: now.Server.Connections,
-		Evicted: rate(old.Node.Evicted, now.Node.Evicted), Expired: rate(old.Node.Expired, now.Node.Expired), Refused: rate(old.Memory.RefusedWrites, now.Memory.RefusedWrites),
-		Network: [2]float64{rate(old.Server.ReceivedBytes, now.Server.ReceivedBytes), rate(old.Server.SentBytes, now.Server.SentBytes)},
-		Fsync:   quantiles(difference(old.Log.Fsync, now.Log.Fsync)),
+		Operations:  map[string]float64{},
+		Memory:      now.Memory.UsedBytes,
+		Connections: now.Server.Connections,
+		Evicted:     rate(old.Node.Evicted, now.Node.Evicted),
+		Expired:     rate(old.Node.Expired, now.Node.Expired),
+		Refused:     rate(old.Memory.RefusedWrites, now.Memory.RefusedWrites),
+		Network: [2]float64{
+			rate(old.Server.ReceivedBytes, now.Server.ReceivedBytes), rate(old.Server.SentBytes, now.Server.SentBytes),
+		},
+		Fsync: quantiles(difference(old.Log.Fsync, now.Log.Fsync)),
 	}
 	if now.Cluster != nil {
 		s.Lag = [2]uint64{now.Cluster.Raft.MostLag, now.Cluster.Raft.ApplyLag}
@@ -175,7 +184,14 @@ func compare(old, now *admin.Facts, seconds float64) (Sample, []Command) {
 		}
 		d := difference(was.Latency, c.Latency)
 		q := quantiles(d)
-		command := Command{Name: c.Name, Rate: round(float64(d.Count()) / seconds), Errors: rate(was.Errors, c.Errors), P50: q[0], P99: q[1], Calls: c.Latency.Count()}
+		command := Command{
+			Name:   c.Name,
+			Rate:   round(float64(d.Count()) / seconds),
+			Errors: rate(was.Errors, c.Errors),
+			P50:    q[0],
+			P99:    q[1],
+			Calls:  c.Latency.Count(),
+		}
 		commands = append(commands, command)
 		if command.Rate > 0 {
 			all = sum(all, d)
@@ -217,8 +233,9 @@ func sum(a, b admin.Histogram) admin.Histogram {
 
 func quantiles(h admin.Histogram) [2]float64 { return [2]float64{estimate(h, .5), estimate(h, .99)} }
 
-// estimate returns the q-quantile in seconds, or 0 for an empty histogram. The buckets are wide, so it assumes that
-// the logarithms of the durations are spread evenly within a bucket. Otherwise a chart would only show steps.
+// estimate returns the q-quantile in seconds, or 0 for an empty histogram. The buckets are wide, so
+// it assumes that the logarithms of the durations are spread evenly within a bucket. Otherwise a
+// chart would only show steps.
 func estimate(h admin.Histogram, q float64) float64 {
 	rank, seen := q*float64(h.Count()), 0.0
 	if rank == 0 {

@@ -68,7 +68,9 @@ func replyOf(v *resp.Value) reply {
 
 // String returns the reply as redis-cli shows it, but text of several lines as it is.
 func (r *reply) String() string {
-	if text := strings.ReplaceAll(string(r.text), "\r\n", "\n"); r.kind == '$' && strings.Contains(text, "\n") && resp.Readable([]byte(strings.TrimSpace(text))) == strings.TrimSpace(text) {
+	text := strings.ReplaceAll(string(r.text), "\r\n", "\n")
+	if r.kind == '$' && strings.Contains(text, "\n") &&
+		resp.Readable([]byte(strings.TrimSpace(text))) == strings.TrimSpace(text) {
 		return text // a report such as INFO or CLIENT LIST
 	}
 	var out strings.Builder

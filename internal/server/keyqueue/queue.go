@@ -12,7 +12,8 @@ import (
 // All is the number of elements of a key that does not lose them when they are read.
 const All = math.MaxInt
 
-// Queues has one queue for each key with waiting requests. The zero value is ready to use. It is safe for concurrent use.
+// Queues has one queue for each key with waiting requests. The zero value is ready to use. It is
+// safe for concurrent use.
 type Queues struct {
 	// filled counts the queues by the hash of their keys, so that most changes need no lock.
 	filled [4096]atomic.Int32
@@ -55,7 +56,8 @@ func (q *Queues) slot(key string) *atomic.Int32 {
 	return &q.filled[maphash.String(seed, key)%uint64(len(q.filled))]
 }
 
-// Wait lets a ticket wait for any of its keys. If it already has its places, it keeps them. The keys are locked, and have nothing for it.
+// Wait lets a ticket wait for any of its keys. If it already has its places, it keeps them. The
+// keys are locked, and have nothing for it.
 func (q *Queues) Wait(t *Ticket, kind uint8, keys [][]byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -92,15 +94,17 @@ func (q *Queues) Keys(kind uint8) (all, ofKind int) {
 	defer q.mu.Unlock()
 	keys := make(map[string]struct{}, len(q.queues))
 	for n := range q.queues {
-		if keys[n.key] = struct{}{}; n.kind == kind {
+		keys[n.key] = struct{}{}
+		if n.kind == kind {
 			ofKind++
 		}
 	}
 	return len(keys), ofKind
 }
 
-// Take must be called before a ticket's request removes an element of a key, which is locked and has n of them. It wakes others for the
-// rest. It returns false if the ticket is new, and earlier ones need all n: then call Wait.
+// Take must be called before a ticket's request removes an element of a key, which is locked and
+// has n of them. It wakes others for the rest. It returns false if the ticket is new, and earlier
+// ones need all n: then call Wait.
 func (q *Queues) Take(t *Ticket, kind uint8, key []byte, n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -113,17 +117,20 @@ func (q *Queues) Take(t *Ticket, kind uint8, key []byte, n int) bool {
 			t.stopTrying()
 			was.wake(was.trying + 1)
 		}
-		if t.trying = of; of != nil {
+		t.trying = of
+		if of != nil {
 			of.trying++
 		}
 	}
-	if t.waiting = false; of != nil {
+	t.waiting = false
+	if of != nil {
 		of.wake(n)
 	}
 	return true
 }
 
-// Leave ends a ticket. If left is set, the key may still have the element for which the ticket was woken, and the next one is woken.
+// Leave ends a ticket. If left is set, the key may still have the element for which the ticket was
+// woken, and the next one is woken.
 func (q *Queues) Leave(t *Ticket, left bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -139,8 +146,9 @@ func (q *Queues) Leave(t *Ticket, left bool) {
 	}
 }
 
-// Hold takes a ticket out of the queues, but keeps its element from other tickets until Leave is called. It is for a client that must come back
-// to fetch the element. It returns false if there are no others.
+// Hold takes a ticket out of the queues, but keeps its element from other tickets until Leave is
+// called. It is for a client that must come back to fetch the element. It returns false if there
+// are no others.
 func (q *Queues) Hold(t *Ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -169,8 +177,8 @@ func (q *Queues) remove(p *place) {
 	}
 }
 
-// Changed must be called after a key was changed, and before it is unlocked. kind is that of its value, which has n elements (0: unknown); gone
-// says that it was removed.
+// Changed must be called after a key was changed, and before it is unlocked. kind is that of its
+// value, which has n elements (0: unknown); gone says that it was removed.
 func (q *Queues) Changed(kind uint8, key []byte, n int, gone bool) {
 	if q.filled[maphash.Bytes(seed, key)%uint64(len(q.filled))].Load() == 0 {
 		return

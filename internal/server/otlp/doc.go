@@ -9,6 +9,6 @@
 //   - Add never waits. If the collector is slow or gone, spans are dropped and counted; commands do not notice.
 //   - At most queueLength spans are in memory.
 //
-// It is written by hand, because OpenTelemetry's own packages would add 7 MB to the program: docs/decisions/0035-traces.md. Metrics are not
-// sent: collectors read /metrics.
+// It is written by hand, because OpenTelemetry's own packages would add 7 MB to the program:
+// docs/decisions/0035-traces.md. Metrics are not sent: collectors read /metrics.
 package otlp

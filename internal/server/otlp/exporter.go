@@ -52,7 +52,8 @@ type Exporter struct {
 func New(o Options) (*Exporter, error) {
 	u, err := url.Parse(o.Endpoint)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("%q is not the address of an OpenTelemetry collector, such as http://127.0.0.1:4318", o.Endpoint)
+		return nil, fmt.Errorf("%q is not the address of an OpenTelemetry collector, such as http://127.0.0.1:4318",
+			o.Endpoint)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Exporter{
@@ -97,7 +98,8 @@ func (e *Exporter) run(ctx context.Context) {
 			e.dropped.Add(uint64(len(spans)))
 			if time.Since(complained) > complainEvery {
 				complained = time.Now()
-				e.o.Logger.Warn("the OpenTelemetry collector does not take traces", "endpoint", e.endpoint.Redacted(), "error", err, "spans_lost", e.dropped.Swap(0))
+				e.o.Logger.Warn("the OpenTelemetry collector does not take traces",
+					"endpoint", e.endpoint.Redacted(), "error", err, "spans_lost", e.dropped.Swap(0))
 			}
 		}
 		spans = spans[:0]
@@ -123,7 +125,8 @@ func (e *Exporter) run(ctx context.Context) {
 }
 
 func (e *Exporter) send(ctx context.Context, spans []Span) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, e.endpoint.String(), bytes.NewReader(encode(&e.o, spans)))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		e.endpoint.String(), bytes.NewReader(encode(&e.o, spans)))
 	if err != nil {
 		return err
 	}

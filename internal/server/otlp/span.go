@@ -32,9 +32,11 @@ type Parent struct {
 // errTraceparent is the error for a trace context that cannot be read.
 var errTraceparent = errors.New("not a trace context, such as 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 
-// ParseParent reads a trace context: the value of the header traceparent (https://www.w3.org/TR/trace-context/, version 00).
+// ParseParent reads a trace context: the value of the header traceparent
+// (https://www.w3.org/TR/trace-context/, version 00).
 func ParseParent(text string) (*Parent, error) {
-	if len(text) < 55 || text[2] != '-' || text[35] != '-' || text[52] != '-' || text[:2] == "ff" || len(text) > 55 && (text[:2] == "00" || text[55] != '-') {
+	if len(text) < 55 || text[2] != '-' || text[35] != '-' || text[52] != '-' ||
+		text[:2] == "ff" || len(text) > 55 && (text[:2] == "00" || text[55] != '-') {
 		return nil, errTraceparent
 	}
 	var p Parent
@@ -106,19 +108,30 @@ func encode(o *Options, spans []Span) []byte {
 	out := make([]span, len(spans))
 	for i := range spans {
 		s := &spans[i]
-		trace, parent := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, rand.Uint64()|1), rand.Uint64()), ""
+		trace := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, rand.Uint64()|1), rand.Uint64())
+		parent := ""
 		if s.Parent != nil {
 			trace, parent = s.Parent.Trace[:], hex.EncodeToString(s.Parent.Span[:])
 		}
 		out[i] = span{
-			TraceID: hex.EncodeToString(trace), SpanID: hex.EncodeToString(binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)), ParentID: parent,
-			Name: s.Name, Kind: kindServer, Start: strconv.FormatInt(s.Start.UnixNano(), 10), End: strconv.FormatInt(s.End.UnixNano(), 10), Attributes: keyValues(s.Attributes),
+			TraceID:    hex.EncodeToString(trace),
+			SpanID:     hex.EncodeToString(binary.BigEndian.AppendUint64(nil, rand.Uint64()|1)),
+			ParentID:   parent,
+			Name:       s.Name,
+			Kind:       kindServer,
+			Start:      strconv.FormatInt(s.Start.UnixNano(), 10),
+			End:        strconv.FormatInt(s.End.UnixNano(), 10),
+			Attributes: keyValues(s.Attributes),
 		}
 		if s.Error != "" {
 			out[i].Status = &status{statusError, s.Error}
 		}
 	}
-	service := keyValues([]Attribute{{"service.name", o.Service}, {"service.version", o.Version}, {"service.instance.id", o.Instance}})
+	service := keyValues([]Attribute{
+		{"service.name", o.Service},
+		{"service.version", o.Version},
+		{"service.instance.id", o.Instance},
+	})
 	text, err := json.Marshal(request{[]resourceSpans{{resource{service}, []scopeSpans{{scope{"vegadb"}, out}}}}})
 	if err != nil {
 		panic(err) // there are only strings and numbers

@@ -52,7 +52,14 @@ func (r *Router) Facts() Facts {
 		Commands: admin.CommandsOf(&st),
 	}
 	if v := r.cluster.View(); v != nil {
-		f.Cluster = &Cluster{ID: v.ClusterID, Epoch: v.Epoch, Nodes: v.Nodes, NodesDown: v.NodesDown, Partitions: v.Slots.Len(), WithoutLeader: v.Leaderless}
+		f.Cluster = &Cluster{
+			ID:            v.ClusterID,
+			Epoch:         v.Epoch,
+			Nodes:         v.Nodes,
+			NodesDown:     v.NodesDown,
+			Partitions:    v.Slots.Len(),
+			WithoutLeader: v.Leaderless,
+		}
 		if err := r.cluster.Err(); err != nil {
 			f.Cluster.LastError = firstLine(err)
 		}

@@ -81,7 +81,8 @@ func Start(o Options) (*Router, error) {
 func (r *Router) load() (err error) {
 	s, front := &r.opts.Settings, &r.opts.Settings.Front
 	if front.UsersFile != "" {
-		if r.users, err = auth.Load(vfs.OS(), front.UsersFile); err != nil {
+		r.users, err = auth.Load(vfs.OS(), front.UsersFile)
+		if err != nil {
 			return err
 		}
 	}
@@ -114,11 +115,21 @@ func (r *Router) listen() error {
 		}
 	}
 	r.cluster = remote.New(remote.Options{
-		Open: r.opts.open, Poll: r.opts.poll, RequestTimeout: s.RequestTimeout, MaxRequests: s.MaxRequests, Logger: r.opts.Logger,
+		Open:           r.opts.open,
+		Poll:           r.opts.poll,
+		RequestTimeout: s.RequestTimeout,
+		MaxRequests:    s.MaxRequests,
+		Logger:         r.opts.Logger,
 	})
 	r.cluster.Connect()
 	o := server.Options{
-		Commands: types.Table(), Cluster: r.cluster, Live: config.NewLive(s.Front), Users: r.users, Logger: r.opts.Logger, Clock: r.opts.Clock, Version: r.opts.Version,
+		Commands:   types.Table(),
+		Cluster:    r.cluster,
+		Live:       config.NewLive(s.Front),
+		Users:      r.users,
+		Logger:     r.opts.Logger,
+		Clock:      r.opts.Clock,
+		Version:    r.opts.Version,
 		Facts:      func() any { return r.Facts() },
 		Parameters: func(match func(string) bool) []config.Pair { return config.RouterParameters(s, match) },
 	}

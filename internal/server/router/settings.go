@@ -30,13 +30,15 @@ func clientOptions(s *config.Router) (client.Options, error) {
 			return o, fmt.Errorf("cluster-password-file: the password in %s is too long", s.ClusterPasswordFile)
 		}
 		o.Password, _, _ = strings.Cut(string(text), "\n")
-		if o.Password = strings.TrimSuffix(o.Password, "\r"); o.Password == "" {
+		o.Password = strings.TrimSuffix(o.Password, "\r")
+		if o.Password == "" {
 			return o, fmt.Errorf("cluster-password-file: the first line of %s is empty", s.ClusterPasswordFile)
 		}
 	}
 	if s.UsesTLS() {
 		var err error
-		if o.TLS, err = clientTLS(s); err != nil {
+		o.TLS, err = clientTLS(s)
+		if err != nil {
 			return o, err
 		}
 	}
@@ -60,7 +62,8 @@ func clientTLS(s *config.Router) (*tls.Config, error) {
 		load := func() (*tls.Certificate, error) {
 			pair, err := tls.LoadX509KeyPair(s.ClusterTLSCert, s.ClusterTLSKey)
 			if err != nil {
-				return nil, fmt.Errorf("cluster-tls-cert %s with cluster-tls-key %s: %w", s.ClusterTLSCert, s.ClusterTLSKey, err)
+				return nil, fmt.Errorf("cluster-tls-cert %s with cluster-tls-key %s: %w",
+					s.ClusterTLSCert, s.ClusterTLSKey, err)
 			}
 			return &pair, nil
 		}

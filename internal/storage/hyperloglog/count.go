@@ -82,7 +82,8 @@ func newSparse(all *ranks) []byte {
 	return v
 }
 
-// fourAt returns the registers i to i+3 of a dense value, the first one in the lowest bits. i is a multiple of 4.
+// fourAt returns the registers i to i+3 of a dense value, the first one in the lowest bits. i is a
+// multiple of 4.
 func fourAt(v []byte, i int) uint32 {
 	b := v[header+i/4*3:][:3]
 	return uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16
@@ -144,8 +145,8 @@ func (h *histogram) count(v []byte) error {
 	return nil
 }
 
-// estimate is algorithm 6 of Ertl's paper. The conversions to float64 keep processors from fusing two operations into one, which would give
-// other results.
+// estimate is algorithm 6 of Ertl's paper. The conversions to float64 keep processors from fusing
+// two operations into one, which would give other results.
 func (h *histogram) estimate() uint64 {
 	const m = registers
 	z := m * tau(float64(m-h[rankBits+1])/m)

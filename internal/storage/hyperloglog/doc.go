@@ -1,11 +1,13 @@
-// Package hyperloglog estimates how many different elements were added to a value of at most 12 KiB. The standard error is 0.81 %.
+// Package hyperloglog estimates how many different elements were added to a value of at most
+// 12 KiB. The standard error is 0.81 %.
 //
 //	v := hyperloglog.New()
 //	v, changed, err := hyperloglog.Add(v, []byte("user 1"))
 //	n, err := hyperloglog.Count(v)
 //
-// The algorithm is HyperLogLog (Flajolet et al., 2007) with 2^14 registers. The estimate is that of Ertl, New cardinality estimation algorithms
-// for HyperLogLog sketches (2017), algorithm 6: it needs no correction for small numbers.
+// The algorithm is HyperLogLog (Flajolet et al., 2007) with 2^14 registers. The estimate is that of
+// Ertl, New cardinality estimation algorithms for HyperLogLog sketches (2017), algorithm 6: it
+// needs no correction for small numbers.
 //
 // # Layout
 //
@@ -24,7 +26,8 @@
 //	        01nnnnnn nnnnnnnn   n+1 registers are 0
 //	        1vvvvvnn            n+1 registers are v+1
 //
-// A sparse value becomes dense when a register exceeds 32, or when its registers need more than about 3000 bytes.
+// A sparse value becomes dense when a register exceeds 32, or when its registers need more than
+// about 3000 bytes.
 //
 // # Left out
 //

@@ -50,9 +50,12 @@ func appendRun(v []byte, n int, rank uint8) []byte {
 	return append(v, 0x80|(rank-1)<<2|byte(n-1))
 }
 
-// setSparse sets a register of a sparse value to rank if it is lower. It returns a new value, which may be dense, or nil if nothing changes.
+// setSparse sets a register of a sparse value to rank if it is lower. It returns a new value, which
+// may be dense, or nil if nothing changes.
 func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
-	before, r, first := header, runAt(v, header), 0
+	before := header
+	r := runAt(v, header)
+	first := 0
 	for ; first+r.n <= index; r = runAt(v, r.at+r.size) {
 		if r.n == 0 {
 			return nil, ErrDamaged
@@ -87,7 +90,8 @@ func setInDense(v []byte, index int, rank uint8) ([]byte, error) {
 	return newDense(all), nil
 }
 
-// joinRuns joins neighbours with the same rank from offset at to the run at offset end, if together they are short enough for one.
+// joinRuns joins neighbours with the same rank from offset at to the run at offset end, if together
+// they are short enough for one.
 func joinRuns(v []byte, at, end int) []byte {
 	for at < end {
 		a := runAt(v, at)

@@ -41,13 +41,15 @@ func New() []byte {
 
 // Check reports whether v can be a HyperLogLog. A sparse value may still be damaged.
 func Check(v []byte) error {
-	if len(v) < header || string(v[:4]) != "HYLL" || v[offEncoding] > sparse || v[offEncoding] == dense && len(v) != denseBytes {
+	if len(v) < header || string(v[:4]) != "HYLL" || v[offEncoding] > sparse ||
+		v[offEncoding] == dense && len(v) != denseBytes {
 		return ErrFormat
 	}
 	return nil
 }
 
-// place returns the register of an element, and its rank: the number of trailing zeros in the rest of the hash, plus 1.
+// place returns the register of an element, and its rank: the number of trailing zeros in the rest
+// of the hash, plus 1.
 func place(element []byte) (index int, rank uint8) {
 	h := hash(element)
 	return int(h % registers), uint8(bits.TrailingZeros64(h>>indexBits|1<<rankBits)) + 1
@@ -70,7 +72,8 @@ func hash(b []byte) uint64 {
 	return h ^ h>>47
 }
 
-// Add adds elements to a value, which Check accepts. If a register changes, the result is a new value; v never changes.
+// Add adds elements to a value, which Check accepts. If a register changes, the result is a new
+// value; v never changes.
 func Add(v []byte, elements ...[]byte) (result []byte, changed bool, err error) {
 	for _, element := range elements {
 		index, rank := place(element)

@@ -60,7 +60,13 @@ func (s *sums) block(b []byte, number uint64) uint32 {
 // but the checksum is not yet verified.
 func decodeBlockHeader(b []byte) (blockHeader, error) {
 	le := binary.LittleEndian
-	h := blockHeader{kind: b[4], codec: b[5], stored: le.Uint32(b[8:]), decoded: le.Uint32(b[12:]), entries: le.Uint32(b[16:])}
+	h := blockHeader{
+		kind:    b[4],
+		codec:   b[5],
+		stored:  le.Uint32(b[8:]),
+		decoded: le.Uint32(b[12:]),
+		entries: le.Uint32(b[16:]),
+	}
 	switch {
 	case h.kind < kindEntries || h.kind > kindState:
 		return h, fmt.Errorf("unknown block kind %d", h.kind)

@@ -49,10 +49,10 @@
 // The first 16 bytes and the CRC at 124 keep their places in every future version, so that a file of a
 // newer version can be told from a damaged one.
 //
-// Version 1 had no flags, no state, and no state length at 72. Version 2 had no collections (kinds other than 0
-// in entries, and their parts). Version 3 had no compact streams (package command, stream_entry.go). All can still be
-// read. A program that knows only older versions refuses a file as newer. So the image of a table without streams
-// still gets version 3.
+// Version 1 had no flags, no state, and no state length at 72. Version 2 had no collections (kinds
+// other than 0 in entries, and their parts). Version 3 had no compact streams (package command,
+// stream_entry.go). All can still be read. A program that knows only older versions refuses a file
+// as newer. So the image of a table without streams still gets version 3.
 //
 // Block:
 //
@@ -79,11 +79,11 @@
 //	flags 1 │ key length varint │ value length varint │ age varint
 //	        │ [expiry 8] │ [kind 1] │ key │ value
 //
-// flags: 1 has an expiry (unix ms), 2 has a kind other than zero, 4 first part of a large collection, 8 a further
-// part; other bits are zero. The parts of a collection follow each other directly, and each has the key again. The
-// values of collections are described in package store: see store.Whole and store.FirstPart. age is the
-// snapshot's index minus the entry's version. It is never negative, and usually takes fewer bytes than the
-// version.
+// flags: 1 has an expiry (unix ms), 2 has a kind other than zero, 4 first part of a large
+// collection, 8 a further part; other bits are zero. The parts of a collection follow each other
+// directly, and each has the key again. The values of collections are described in package store:
+// see store.Whole and store.FirstPart. age is the snapshot's index minus the entry's version. It is
+// never negative, and usually takes fewer bytes than the version.
 //
 // An entry whose encoding is longer than MaxBlockBytes is cut into pieces, one a block (kinds 2, 3, 3,
 // …), all but the last of them MaxBlockBytes long.

@@ -50,8 +50,8 @@ func (d *Duty) Rest(ctx context.Context) error {
 	return nil
 }
 
-// yield gives the processor away for a moment. That time is no work. If it was long, the machine is saturated: then there is no yield for a while, or the work
-// would hardly advance.
+// yield gives the processor away for a moment. That time is no work. If it was long, the machine is
+// saturated: then there is no yield for a while, or the work would hardly advance.
 func (d *Duty) yield() {
 	before := d.clock()
 	if before.Before(d.busy) {
@@ -59,7 +59,8 @@ func (d *Duty) yield() {
 	}
 	scheduler.Yield()
 	away := d.clock().Sub(before)
-	if d.begun = d.begun.Add(away); away > dutySlice {
+	d.begun = d.begun.Add(away)
+	if away > dutySlice {
 		d.busy = before.Add(4 * away)
 	}
 }
@@ -85,7 +86,8 @@ func (d *Duty) Sink(ctx context.Context, sink Sink) Sink {
 	}
 	n := 0
 	return func(entries []store.Entry) error {
-		if n += len(entries); n >= sinkEntries {
+		n += len(entries)
+		if n >= sinkEntries {
 			n = 0
 			if err := d.Rest(ctx); err != nil {
 				return err

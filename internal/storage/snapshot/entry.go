@@ -123,7 +123,8 @@ func decodePrefix(b []byte, index uint64, p *prefix) error {
 		if len(b)-pos < 8 {
 			return errEntryShort
 		}
-		if p.expireAt = int64(binary.LittleEndian.Uint64(b[pos:])); p.expireAt == 0 {
+		p.expireAt = int64(binary.LittleEndian.Uint64(b[pos:]))
+		if p.expireAt == 0 {
 			return errEntryExpiry
 		}
 		pos += 8
@@ -155,6 +156,9 @@ func decodeEntry(b []byte, index uint64, e *store.Entry) (int, error) {
 	}
 	k, v := p.size+int(p.klen), int(n)
 	e.Key, e.Value = b[p.size:k:k], b[k:v:v]
-	e.Version, e.ExpireAt, e.Kind, e.Part = p.version, p.expireAt, p.kind, p.part()
+	e.Version = p.version
+	e.ExpireAt = p.expireAt
+	e.Kind = p.kind
+	e.Part = p.part()
 	return v, nil
 }

@@ -112,9 +112,12 @@ func decodeHeader(path string, b []byte) (header, error) {
 	if got := le.Uint32(b[headerCRCOff:]); got != h.crc {
 		return h, corrupt(path, headerCRCOff, "header checksum is %08x, computed %08x", got, h.crc)
 	}
-	if h.version = le.Uint32(b[8:]); h.version < versionNoState || h.version > formatVersion {
+	h.version = le.Uint32(b[8:])
+	if h.version < versionNoState || h.version > formatVersion {
 		return h, &FileError{Path: path, Offset: 8, Kind: ErrVersion,
-			Reason: fmt.Sprintf("version %d; this program reads versions %d to %d: use the version of VegaDB that wrote the file, or a later one",
+			Reason: fmt.Sprintf(
+				"version %d; this program reads versions %d to %d: "+
+					"use the version of VegaDB that wrote the file, or a later one",
 				h.version, versionNoState, formatVersion)}
 	}
 	h.Group = le.Uint32(b[12:])
@@ -128,10 +131,12 @@ func decodeHeader(path string, b []byte) (header, error) {
 		return h, nil
 	}
 	flags := le.Uint32(b[44:])
-	if h.Raft = flags&metaRaft != 0; flags&^metaRaft != 0 {
+	h.Raft = flags&metaRaft != 0
+	if flags&^metaRaft != 0 {
 		return h, corrupt(path, 44, "the header has unknown flags %#x", flags)
 	}
-	if h.stateBytes = le.Uint32(b[72:]); h.stateBytes > MaxStateBytes {
+	h.stateBytes = le.Uint32(b[72:])
+	if h.stateBytes > MaxStateBytes {
 		return h, corrupt(path, 72, "the header says %d bytes of state, the limit is %d", h.stateBytes, MaxStateBytes)
 	}
 	return h, nil
@@ -195,7 +200,8 @@ func decodeFooter(path string, b []byte, size int64, h *header) (footer, error) 
 	case f.bodyBytes < uint64(h.stateBytes):
 		return f, corrupt(path, off+40, "%d bytes of state cannot fit in %d bytes", h.stateBytes, f.bodyBytes)
 	case f.entries > (f.bodyBytes-uint64(h.stateBytes))/minEntryBytes:
-		return f, corrupt(path, off+16, "%d entries cannot fit in %d bytes, %d of them state", f.entries, f.bodyBytes, h.stateBytes)
+		return f, corrupt(path, off+16, "%d entries cannot fit in %d bytes, %d of them state",
+			f.entries, f.bodyBytes, h.stateBytes)
 	}
 	return f, nil
 }

@@ -75,7 +75,8 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int) error {
 		if info.Err != nil {
 			continue
 		}
-		if keep--; keep >= 0 {
+		keep--
+		if keep >= 0 {
 			continue
 		}
 		if err := fs.Remove(info.Path); err != nil {
@@ -163,7 +164,8 @@ func JoinIndex(infos []Info, group uint32, keep int) uint64 {
 		if info.Group != group || info.Err != nil {
 			continue
 		}
-		if good++; good >= keep {
+		good++
+		if good >= keep {
 			return info.Index
 		}
 	}

@@ -7,9 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Sink receives the entries of one snapshot, each once, in no particular order. A large collection comes in several
-// parts, one directly after the other: see store.Table.Load. A call has between 1 and sinkEntries entries, so that a table can prefetch
-// their places. They and their slices are valid until the call returns.
+// Sink receives the entries of one snapshot, each once, in no particular order. A large collection
+// comes in several parts, one directly after the other: see store.Table.Load. A call has between 1
+// and sinkEntries entries, so that a table can prefetch their places. They and their slices are
+// valid until the call returns.
 type Sink = func([]store.Entry) error
 
 const sinkEntries = 64

@@ -182,7 +182,8 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 		case ctx.Err() != nil:
 			return err
 		case errors.Is(err, ErrCorrupt):
-			if problem.Aside, err = SetAside(l.fs, c.Path); err != nil {
+			problem.Aside, err = SetAside(l.fs, c.Path)
+			if err != nil {
 				return errors.Join(problem.Err, err)
 			}
 		case !errors.As(err, &unreadable):
@@ -201,10 +202,13 @@ func (l *loader) check(path string, m Meta) error {
 	switch {
 	case l.o.Cluster != zero && m.Cluster != l.o.Cluster:
 		return &FileError{Path: path, Offset: 48, Kind: ErrForeign,
-			Reason: fmt.Sprintf("it is of cluster %x, this is cluster %x: move the file out of the directory", m.Cluster, l.o.Cluster)}
+			Reason: fmt.Sprintf("it is of cluster %x, this is cluster %x: move the file out of the directory",
+				m.Cluster, l.o.Cluster)}
 	case l.o.Partitions != 0 && m.Partitions != l.o.Partitions:
 		return &FileError{Path: path, Offset: 40, Kind: ErrForeign,
-			Reason: fmt.Sprintf("it is of a directory with %d partitions, this one has %d: move the file out of the directory", m.Partitions, l.o.Partitions)}
+			Reason: fmt.Sprintf(
+				"it is of a directory with %d partitions, this one has %d: move the file out of the directory",
+				m.Partitions, l.o.Partitions)}
 	}
 	return nil
 }

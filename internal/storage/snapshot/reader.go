@@ -71,22 +71,26 @@ func (r *fileReader) readEnds() error {
 	}
 	r.size = size
 	if size < headerBytes+footerBytes {
-		return corrupt(r.path, size, "the file has %d bytes; header and footer alone take %d", size, headerBytes+footerBytes)
+		return corrupt(r.path, size, "the file has %d bytes; header and footer alone take %d",
+			size, headerBytes+footerBytes)
 	}
 	var b [headerBytes]byte
 	if err := r.readAt(b[:], 0); err != nil {
 		return err
 	}
-	if r.h, err = decodeHeader(r.path, b[:]); err != nil {
+	r.h, err = decodeHeader(r.path, b[:])
+	if err != nil {
 		return err
 	}
 	if g, i, ok := parseName(filepath.Base(r.path)); ok && (g != r.h.Group || i != r.h.Index) {
-		return corrupt(r.path, 12, "the file holds group %d at index %d: it has another snapshot's name", r.h.Group, r.h.Index)
+		return corrupt(r.path, 12, "the file holds group %d at index %d: it has another snapshot's name",
+			r.h.Group, r.h.Index)
 	}
 	if err := r.readAt(b[:footerBytes], size-footerBytes); err != nil {
 		return err
 	}
-	if r.foot, err = decodeFooter(r.path, b[:footerBytes], size, &r.h); err != nil {
+	r.foot, err = decodeFooter(r.path, b[:footerBytes], size, &r.h)
+	if err != nil {
 		return err
 	}
 	r.h.Entries = r.foot.entries
@@ -158,7 +162,8 @@ func (r *fileReader) readState(ctx context.Context) error {
 		case err != nil:
 			return err
 		case bh.kind != kindState || bh.entries != 0:
-			return corrupt(r.path, at, "%d of the %d bytes of state are missing before this block", want-len(r.h.State), want)
+			return corrupt(r.path, at, "%d of the %d bytes of state are missing before this block",
+				want-len(r.h.State), want)
 		case len(r.h.State)+len(body) > want:
 			return corrupt(r.path, at, "there is more state than the %d bytes that the header says", want)
 		}
@@ -286,8 +291,8 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, room []store
 	return nil
 }
 
-// piece adds a block to a large entry, and passes the entry to sink when it is complete. The buffer grows with the
-// pieces.
+// piece adds a block to a large entry, and passes the entry to sink when it is complete. The buffer
+// grows with the pieces.
 func (r *fileReader) piece(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
 	first := bh.kind == kindFirst
 	if first != (r.large == nil) || first != (bh.entries == 1) || bh.entries > 1 {

@@ -36,7 +36,9 @@ type outgoing struct {
 // WriteForSend writes img as a snapshot for another node only. It works like [Write], but the file keeps
 // its temporary name and is never synced, so that it delays neither the log nor other users of the disk.
 // Closing f removes the file; after a crash [Clean] does.
-func WriteForSend(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (f io.ReadCloser, size int64, err error) {
+func WriteForSend(
+	ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions,
+) (f io.ReadCloser, size int64, err error) {
 	fail := func(err error) (io.ReadCloser, int64, error) {
 		return nil, 0, fmt.Errorf("snapshot: write group %d at index %d to send it: %w", m.Group, m.Index, err)
 	}
@@ -100,14 +102,23 @@ type ReceiveOptions struct {
 // is damaged or is not a snapshot, the error matches ErrCorrupt or ErrVersion.
 //
 // Receive checks ctx between reads. The caller that cancels ctx must also make a pending Read of r return.
-func Receive(ctx context.Context, fs vfs.FS, dir string, r io.Reader, size int64, check func(Meta) error, o ReceiveOptions) (Info, error) {
+func Receive(
+	ctx context.Context,
+	fs vfs.FS,
+	dir string,
+	r io.Reader,
+	size int64,
+	check func(Meta) error,
+	o ReceiveOptions,
+) (Info, error) {
 	in := &incoming{fs: fs, dir: dir, r: r, size: size, o: &o}
 	if err := in.begin(check); err != nil {
 		return Info{}, fmt.Errorf("snapshot: receive into %s: %w", dir, err)
 	}
 	info, err := in.finish(ctx)
 	if err != nil {
-		return Info{}, discard(fs, in.tmp, fmt.Errorf("snapshot: receive group %d at index %d into %s: %w", in.h.Group, in.h.Index, dir, err))
+		return Info{}, discard(fs, in.tmp,
+			fmt.Errorf("snapshot: receive group %d at index %d into %s: %w", in.h.Group, in.h.Index, dir, err))
 	}
 	if err := fs.SyncDir(dir); err != nil {
 		return Info{}, fmt.Errorf("snapshot: publish %s: %w", info.Path, err)
@@ -140,7 +151,8 @@ func (in *incoming) begin(check func(Meta) error) error {
 		return err
 	}
 	var err error
-	if in.h, err = decodeHeader("the snapshot from the other node", in.front[:]); err != nil {
+	in.h, err = decodeHeader("the snapshot from the other node", in.front[:])
+	if err != nil {
 		return err
 	}
 	if check != nil {
@@ -219,7 +231,8 @@ func (in *incoming) copyTo(ctx context.Context, f vfs.File) error {
 			return err
 		}
 		off += int64(n)
-		if unsynced += n; unsynced >= syncEveryBytes && off < in.size {
+		unsynced += n
+		if unsynced >= syncEveryBytes && off < in.size {
 			unsynced = 0
 			if err := f.Sync(); err != nil {
 				return err

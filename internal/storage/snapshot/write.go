@@ -54,9 +54,9 @@ type Progress struct {
 // not exist, with one exception: if only syncing the directory failed, the complete file may exist, which
 // does no harm. After any error the caller must keep the log.
 //
-// Write leaves out entries that had expired at m.Stamp, unless m.KeepExpired is set. No later command can see them, because log time
-// never goes back. Write does not close the image; a nil image has no entries. m.State must not change
-// during the call.
+// Write leaves out entries that had expired at m.Stamp, unless m.KeepExpired is set. No later
+// command can see them, because log time never goes back. Write does not close the image; a nil
+// image has no entries. m.State must not change during the call.
 func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o WriteOptions) (Info, error) {
 	path := filepath.Join(dir, FileName(m.Group, m.Index))
 	tmp := path + tmpSuffix
@@ -68,7 +68,8 @@ func Write(ctx context.Context, fs vfs.FS, dir string, m Meta, img Source, o Wri
 		err = fs.Rename(tmp, path)
 	}
 	if err != nil {
-		return Info{}, discard(fs, tmp, fmt.Errorf("snapshot: write group %d at index %d to %s: %w", m.Group, m.Index, dir, err))
+		return Info{}, discard(fs, tmp,
+			fmt.Errorf("snapshot: write group %d at index %d to %s: %w", m.Group, m.Index, dir, err))
 	}
 	if err := fs.SyncDir(dir); err != nil {
 		return Info{}, fmt.Errorf("snapshot: publish %s: %w", path, err)
@@ -100,7 +101,15 @@ func discard(fs vfs.FS, tmp string, err error) error {
 
 // writeFile writes the whole file under its temporary name and syncs it, also in between after every
 // syncEvery bytes. If syncEvery is 0, it never syncs.
-func writeFile(ctx context.Context, fs vfs.FS, tmp string, h header, img Source, o *WriteOptions, syncEvery int64) (Info, error) {
+func writeFile(
+	ctx context.Context,
+	fs vfs.FS,
+	tmp string,
+	h header,
+	img Source,
+	o *WriteOptions,
+	syncEvery int64,
+) (Info, error) {
 	if h.stateBytes > MaxStateBytes {
 		return Info{}, fmt.Errorf("the group's state takes %d bytes, the limit is %d", len(h.State), MaxStateBytes)
 	}
@@ -124,7 +133,13 @@ func writeFile(ctx context.Context, fs vfs.FS, tmp string, h header, img Source,
 	if err != nil {
 		return Info{}, err
 	}
-	info := Info{Meta: h.Meta, Bytes: int64(w.foot.fileBytes), Created: h.created, Expired: w.foot.expired, MaxKind: w.maxKind}
+	info := Info{
+		Meta:    h.Meta,
+		Bytes:   int64(w.foot.fileBytes),
+		Created: h.created,
+		Expired: w.foot.expired,
+		MaxKind: w.maxKind,
+	}
 	info.Entries = w.foot.entries
 	return info, nil
 }

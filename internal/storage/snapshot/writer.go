@@ -162,7 +162,8 @@ func (w *fileWriter) write(b []byte) error {
 		return err
 	}
 	w.foot.fileBytes += uint64(len(b))
-	if w.unsynced += int64(len(b)); w.syncEvery > 0 && w.unsynced >= w.syncEvery {
+	w.unsynced += int64(len(b))
+	if w.syncEvery > 0 && w.unsynced >= w.syncEvery {
 		w.unsynced = 0
 		return w.f.Sync()
 	}

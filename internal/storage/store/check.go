@@ -10,7 +10,8 @@ func (h *heap) checkSpan(r spanRef) {
 	n := h.freeBlocks(r, &marks)
 	invariants.Check(s.pages == shape.pages && s.fresh <= shape.blocks && s.live <= s.fresh,
 		"span %#x: %d pages, %d live, %d fresh", uint32(r), s.pages, s.live, s.fresh)
-	invariants.Check(n == int(s.fresh-s.live), "span %#x: %d blocks on the free list, %d fresh, %d live", uint32(r), n, s.fresh, s.live)
+	invariants.Check(n == int(s.fresh-s.live), "span %#x: %d blocks on the free list, %d fresh, %d live",
+		uint32(r), n, s.fresh, s.live)
 }
 
 // isFree reports whether a block of a span is free.

@@ -6,9 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// PutCopy sets key to the value of an entry of any kind, which may be in another stripe or table. from is from Find, and its
-// stripe is locked, too. A large collection shares its nodes with the copy, but Memory.Data
-// counts them again.
+// PutCopy sets key to the value of an entry of any kind, which may be in another stripe or table.
+// from is from Find, and its stripe is locked, too. A large collection shares its nodes with the
+// copy, but Memory.Data counts them again.
 func (s *Stripe) PutCopy(h uint64, key []byte, from *Entry, m Meta) {
 	m.Kind = from.Kind
 	s.noteExpiring(from)

@@ -121,7 +121,14 @@ func (s *Stripe) removeIf(g segment, at place, fn func(ref uint32) bool) {
 			if ref == 0 || !fn(ref) {
 				continue
 			}
-			f := found{g: g, at: at, home: homeOf(cellOf(d.hashOf(ref)), at.shift, d.homes), bucket: i, slot: slot, ref: ref}
+			f := found{
+				g:      g,
+				at:     at,
+				home:   homeOf(cellOf(d.hashOf(ref)), at.shift, d.homes),
+				bucket: i,
+				slot:   slot,
+				ref:    ref,
+			}
 			if s.newest != 0 {
 				s.save(g, at, f.home)
 			}

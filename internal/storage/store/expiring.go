@@ -6,8 +6,9 @@ import "encoding/binary"
 //
 //	254 │ expires at u64, unix ms │ field length, field, value
 //
-// A large hash with such fields has a second tree in which they are ordered by time: members, with elements like those of a
-// sorted set. Expired fields stay until RemoveExpired; the caller must treat them as absent.
+// A large hash with such fields has a second tree in which they are ordered by time: members, with
+// elements like those of a sorted set. Expired fields stay until RemoveExpired; the caller must
+// treat them as absent.
 const (
 	expiring     = 254
 	expiringHead = 9 // bytes
@@ -21,8 +22,8 @@ func expiryOf(e []byte) int64 {
 	return int64(binary.LittleEndian.Uint64(e[1:]))
 }
 
-// SetExpiry sets when a field of a hash expires, in unix ms; 0: never. It returns false if the field is absent. Set removes the
-// expiry.
+// SetExpiry sets when a field of a hash expires, in unix ms; 0: never. It returns false if the
+// field is absent. Set removes the expiry.
 func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	e, ok := c.Get(field)
 	if ok && e.ExpireAt != at {
@@ -32,7 +33,8 @@ func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	return ok
 }
 
-// mayExpire is a quick look whether a collection can have fields that expire. c.stripe is nil in a view of an entry.
+// mayExpire is a quick look whether a collection can have fields that expire. c.stripe is nil in a
+// view of an entry.
 func (c *Collection) mayExpire() bool {
 	return c.kind == KindHash && (c.stripe == nil || c.stripe.table.fields.used.Load())
 }

@@ -5,11 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// fieldScan finds hashes with expired fields. A table in which no fields expire does not pay for those that could.
+// fieldScan finds hashes with expired fields. A table in which no fields expire does not pay for
+// those that could.
 type fieldScan struct {
 	used atomic.Bool // a field that expires has been in the table
-	// again is set whenever a field that expires comes into the table. Each round begins by clearing it, and sets it again if there is
-	// such a field.
+	// again is set whenever a field that expires comes into the table. Each round begins by
+	// clearing it, and sets it again if there is such a field.
 	again  atomic.Bool
 	cursor uint64 // 0: a round begins. Guarded by Table.sweepMu
 }
@@ -22,9 +23,10 @@ func (s *fieldScan) note() {
 	}
 }
 
-// ExpiredFields looks at about budget entries for a hash with fields that have expired at time now. It returns its key, or nil, and the
-// number of these fields. The next call continues, and looks at the same entries again if there was one. Expired fields stay until a
-// command removes them, because all replicas must do that in the same order with other writes.
+// ExpiredFields looks at about budget entries for a hash with fields that have expired at time now.
+// It returns its key, or nil, and the number of these fields. The next call continues, and looks at
+// the same entries again if there was one. Expired fields stay until a command removes them,
+// because all replicas must do that in the same order with other writes.
 func (t *Table) ExpiredFields(now int64, budget int) (key []byte, n int) {
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
@@ -53,7 +55,8 @@ func (e *Entry) hasExpiring(c *Collection) bool {
 	if e.Kind != KindHash {
 		return false
 	}
-	if c.view(e); c.large {
+	c.view(e)
+	if c.large {
 		return c.members.root != 0
 	}
 	for i := range c.packed.len() {

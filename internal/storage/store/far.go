@@ -1,8 +1,8 @@
 package store
 
-// A table can have large collections whose nodes lie in the node heaps of other tables. So a copy of
-// an entry of another table takes the same short time, however large it is. Both tables can change their collection: each
-// copies the nodes that it changes, as beside an image.
+// A table can have large collections whose nodes lie in the node heaps of other tables. So a copy
+// of an entry of another table takes the same short time, however large it is. Both tables can
+// change their collection: each copies the nodes that it changes, as beside an image.
 
 // farHeap is a node heap of another table.
 type farHeap struct {
@@ -48,14 +48,16 @@ func (s *shard) leaveFar(far uint16) {
 		return
 	}
 	f := &s.far[far-1]
-	if f.uses--; f.uses == 0 {
+	f.uses--
+	if f.uses == 0 {
 		f.nodes.takeBack()
 		s.borrowed.Add(-1)
 		*f = farHeap{}
 	}
 }
 
-// retired is a shard without users, whose trees lie in node heaps that stay. Sweep gives up these trees one by one, so that Clear need not.
+// retired is a shard without users, whose trees lie in node heaps that stay. Sweep gives up these
+// trees one by one, so that Clear need not.
 type retired struct {
 	*shard
 	cell uint64 // the trees before it are given up
@@ -99,7 +101,8 @@ func (r *retired) empty(budget *int) (done bool) {
 	_, end := r.stripeRange(0)
 	for ; r.cell < end && *budget > 0; *budget-- {
 		g, at, ok := r.segmentAt(r.cell)
-		if r.cell = at.end(); ok && g.header().trees != 0 {
+		r.cell = at.end()
+		if ok && g.header().trees != 0 {
 			*budget -= int(g.header().count)
 			r.eachRef(g, func(ref uint32) bool {
 				r.dropTrees(ref)

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Fill stores n elements in an empty collection that is not a stream (see FillStream). The result is that of Set, SetScore or Insert for one after the other, but
-// Fill takes less time. at returns element i; its slices must not be views into the collection.
+// Fill stores n elements in an empty collection that is not a stream (see FillStream). The result
+// is that of Set, SetScore or Insert for one after the other, but Fill takes less time. at returns
+// element i; its slices must not be views into the collection.
 func (c *Collection) Fill(n int, at func(i int) Element) {
 	for i := 0; i < n && c.kind == KindHash; i++ {
 		if at(i).ExpireAt != 0 {
@@ -45,8 +46,8 @@ func (c *Collection) store1(e Element) {
 	}
 }
 
-// fillPacked is Fill for a packed value. small reports whether the elements fit. Even then, done is false if they are not in order or if one of them
-// replaces another.
+// fillPacked is Fill for a packed value. small reports whether the elements fit. Even then, done is
+// false if they are not in order or if one of them replaces another.
 func (c *Collection) fillPacked(n int, at func(i int) Element) (small, done bool) {
 	if n == 0 || n > packedCount {
 		return n == 0, n == 0
@@ -98,8 +99,8 @@ func (f *keyFilter) add(key []byte) bool {
 	return was
 }
 
-// fillTrees is Fill for trees. It adds the elements in the order of the trees, which is faster and leaves full nodes. It returns false if an
-// element replaces another.
+// fillTrees is Fill for trees. It adds the elements in the order of the trees, which is faster and
+// leaves full nodes. It returns false if an element replaces another.
 func (c *Collection) fillTrees(n int, at func(i int) Element) bool {
 	places, different := inOrder(c.main.order, n, at)
 	var members []placed
@@ -163,7 +164,8 @@ func (l *StreamElements) Reset() {
 	l.bytes, l.list = l.bytes[:0], l.list[:0]
 }
 
-// FillStream stores all elements in an empty stream. The result is that of Set for one after the other, but FillStream takes less time.
+// FillStream stores all elements in an empty stream. The result is that of Set for one after the
+// other, but FillStream takes less time.
 func (c *Collection) FillStream(l *StreamElements) {
 	keyOf := func(e streamElement) []byte { return l.bytes[e.key:e.value] }
 	compare := func(a, b streamElement) int { return bytes.Compare(keyOf(a), keyOf(b)) }
@@ -193,7 +195,8 @@ type placed struct {
 func inOrder(o order, n int, at func(i int) Element) (places []placed, different bool) {
 	places = make([]placed, n)
 	for i := range places {
-		if places[i].i = i; o != byPlace {
+		places[i].i = i
+		if o != byPlace {
 			element := at(i)
 			places[i].key = o.targetOf(element.Key, scoreBits(element.Score)).key
 		}

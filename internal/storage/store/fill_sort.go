@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// sortPlaces returns the places in the order of compare, which must order them by key first. It is a bucket sort: hashes are spread evenly, so most
-// buckets have at most one place, and few comparisons are left.
+// sortPlaces returns the places in the order of compare, which must order them by key first. It is
+// a bucket sort: hashes are spread evenly, so most buckets have at most one place, and few
+// comparisons are left.
 func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
 	if slices.IsSortedFunc(places, compare) {
 		return places

@@ -59,9 +59,9 @@ func (r *roots) each(fn func(ref uint32)) {
 	}
 }
 
-// A collection changes its form only by the number and size of its elements, because the order of hashes and sets depends
-// on the form, and must be the same on all replicas. It becomes a tree when it has no room in a packed value, and a packed
-// value in Close when it has become small enough.
+// A collection changes its form only by the number and size of its elements, because the order of
+// hashes and sets depends on the form, and must be the same on all replicas. It becomes a tree when
+// it has no room in a packed value, and a packed value in Close when it has become small enough.
 
 const packCount = 32 // most elements of trees that become a packed value; it may then be packedMost/2 long
 
@@ -123,5 +123,7 @@ func (c *Collection) drop() {
 	r.each(c.main.nodes.drop)
 	c.setRoots(roots{})
 	c.release()
-	c.large, c.owns, c.packed = false, false, nil
+	c.large = false
+	c.owns = false
+	c.packed = nil
 }

@@ -1,6 +1,7 @@
 package store
 
-// Held is a large collection on its way into a table. It has no key, and does not change when its original does. Example:
+// Held is a large collection on its way into a table. It has no key, and does not change when its
+// original does. Example:
 //
 //	v := store.Hold(&e)             // e's stripe is locked
 //	t.Offer(7, v)
@@ -32,8 +33,8 @@ func (t *Table) NewHeld() *Held {
 	return v
 }
 
-// HoldFor is Hold for a large collection that t will keep. If the nodes do not count for t's Memory, as those that a script has made, it copies all
-// elements. No stripe of t may be locked.
+// HoldFor is Hold for a large collection that t will keep. If the nodes do not count for t's
+// Memory, as those that a script has made, it copies all elements. No stripe of t may be locked.
 func (t *Table) HoldFor(e *Entry) *Held {
 	if e.nodes.mem == t.mem {
 		return Hold(e)
@@ -86,7 +87,8 @@ func (t *Table) Offer(number uint64, v *Held) { t.offered.Store(number, v) }
 // Withdraw ends an Offer.
 func (t *Table) Withdraw(number uint64) { t.offered.Delete(number) }
 
-// PutOffered sets key to the value that the table was offered with this number. It returns false if there is none of the kind in m.
+// PutOffered sets key to the value that the table was offered with this number. It returns false if
+// there is none of the kind in m.
 func (s *Stripe) PutOffered(h uint64, key []byte, number uint64, m Meta) bool {
 	var e Entry
 	if v, ok := s.table.offered.Load(number); !ok || !v.(*Held).entry(&e) || e.Kind != m.Kind {
@@ -99,7 +101,8 @@ func (s *Stripe) PutOffered(h uint64, key []byte, number uint64, m Meta) bool {
 // Large reports whether the value is a collection with trees.
 func (e *Entry) Large() bool { return e.nodes != nil }
 
-// Shares reports whether one large collection is an unchanged copy of the other. Both entries must still be valid.
+// Shares reports whether one large collection is an unchanged copy of the other. Both entries must
+// still be valid.
 func (e *Entry) Shares(other *Entry) bool {
 	if e.nodes == nil || e.nodes != other.nodes {
 		return false
@@ -114,7 +117,8 @@ func (e *Entry) Exceeds(elements, bytes int) bool {
 		return false
 	}
 	var c Collection
-	if c.view(e); c.total() > elements {
+	c.view(e)
+	if c.total() > elements {
 		return true
 	}
 	for i := range c.total() {

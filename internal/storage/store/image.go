@@ -83,7 +83,16 @@ func (t *Table) Image() *Image {
 		s := &t.stripes[n]
 		unit := uint64(1) << (cellBits - s.shard.bits)
 		v := &i.views[n]
-		*v = view{image: i, stripe: s, shard: s.shard, bit: 1 << n, number: t.images, layout: s.shard.layout, pos: uint64(n) * unit, end: uint64(n+1) * unit}
+		*v = view{
+			image:  i,
+			stripe: s,
+			shard:  s.shard,
+			bit:    1 << n,
+			number: t.images,
+			layout: s.shard.layout,
+			pos:    uint64(n) * unit,
+			end:    uint64(n+1) * unit,
+		}
 		s.shard.holds++
 		i.len += s.shard.count
 		i.streams += s.shard.kinds[KindStream]
@@ -147,7 +156,10 @@ func (i *Image) Close() {
 		i.table.drop(v.shard)
 		v.stripe.Unlock()
 	}
-	i.views, i.ready, i.at, i.large = nil, nil, 0, flattener{}
+	i.views = nil
+	i.ready = nil
+	i.at = 0
+	i.large = flattener{}
 	i.queued.Store(0)
 	i.table.buryIfClosed()
 }
@@ -191,7 +203,9 @@ func (i *Image) fetch() bool {
 			}
 		}
 		i.queued.And(^v.bit)
-		i.from, i.ready, v.queue = v, v.queue, nil
+		i.from = v
+		i.ready = v.queue
+		v.queue = nil
 		v.stripe.Unlock()
 	}
 	return true
@@ -301,7 +315,8 @@ func (v *view) decode(b saved, dst []Entry, large *flattener) []Entry {
 		e := &dst[len(dst)-1]
 		if n := int(ref.n); n > 0 {
 			v.decodeCopy(block{unsafe.Add(b.p, at-n)}, e)
-			if v.layout.show(e); e.nodes != nil {
+			v.layout.show(e)
+			if e.nodes != nil {
 				large.add(e)
 				dst = dst[:len(dst)-1]
 			}
@@ -312,7 +327,8 @@ func (v *view) decode(b saved, dst []Entry, large *flattener) []Entry {
 	return dst
 }
 
-// decodeCopy fills e from the copy of a block. It needs the lock only to find the node heap of a large collection.
+// decodeCopy fills e from the copy of a block. It needs the lock only to find the node heap of a
+// large collection.
 func (v *view) decodeCopy(b block, e *Entry) {
 	if b.u8(0)&flagTree != 0 {
 		v.stripe.Lock()

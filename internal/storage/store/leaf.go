@@ -5,9 +5,9 @@ import (
 	"math/bits"
 )
 
-// A leaf contains elements in order, one after the other. starts are their offsets. tags are the low bytes of their
-// hashes, in hashed orders only: a search for a key compares eight tags at once, and then usually one element. The leaves of
-// lists have lengths as tags, and no starts: see leaf_list.go.
+// A leaf contains elements in order, one after the other. starts are their offsets. tags are the
+// low bytes of their hashes, in hashed orders only: a search for a key compares eight tags at once,
+// and then usually one element. The leaves of lists have lengths as tags, and no starts: see leaf_list.go.
 
 // perElement returns the bytes that a leaf needs for each element besides the element itself.
 func (o order) perElement() int {
@@ -25,8 +25,8 @@ func (o order) tags() int {
 	return 0
 }
 
-// dataAt returns the offset of the elements in a leaf that has n of them. It is a multiple of 16, so that most insertions and
-// removals do not move the elements before their place.
+// dataAt returns the offset of the elements in a leaf that has n of them. It is a multiple of 16,
+// so that most insertions and removals do not move the elements before their place.
 func (o order) dataAt(n int) int { return (leafHead + o.perElement()*n + 15) &^ 15 }
 
 // leafSize returns the size of a leaf with n elements of together used bytes.
@@ -111,8 +111,8 @@ func (n node) search(o order, t *target) (pos int, found bool) {
 	return lo, false
 }
 
-// near is search for a leaf of a hashed order, whose hashes are between lo and hi: it begins at the place where the
-// target should be, and usually ends there.
+// near is search for a leaf of a hashed order, whose hashes are between lo and hi: it begins at the
+// place where the target should be, and usually ends there.
 func (n node) near(o order, t *target, lo, hi uint64) int {
 	l := n.len()
 	pos := guess(t.key, lo, hi, l)
@@ -147,10 +147,13 @@ func guess(key, lo, hi uint64, l int) int {
 	return min(int(float64(key-lo)/float64(hi-lo)*float64(l)), l-1)
 }
 
-// insertInto writes the elements of n and one more, at pos, to dst. dst may be n. tag is the low byte of the element's
-// hash.
+// insertInto writes the elements of n and one more, at pos, to dst. dst may be n. tag is the low
+// byte of the element's hash.
 func (n node) insertInto(dst node, o order, pos int, e []byte, tag uint8) {
-	l, used, size, tags := n.len(), n.used(), o.sizeOf(e), o.tags()
+	l := n.len()
+	used := n.used()
+	size := o.sizeOf(e)
+	tags := o.tags()
 	at := used
 	if pos < l {
 		at, _ = n.bounds(o, pos, l)
@@ -194,7 +197,9 @@ func (n node) copyTo(dst node, o order, from, to int) {
 
 // remove removes the elements from … to-1.
 func (n node) remove(o order, from, to int) {
-	l, used, tags := n.len(), n.used(), o.tags()
+	l := n.len()
+	used := n.used()
+	tags := o.tags()
 	m := l - (to - from)
 	a, b := n.bounds(o, from, to)
 	// Everything moves to lower addresses, so the first bytes are copied first.
@@ -215,7 +220,10 @@ func (n node) remove(o order, from, to int) {
 
 // join appends the elements of another leaf to n, which has room for them.
 func (n node) join(other node, o order) {
-	l, m, used, tags := n.len(), other.len(), n.used(), o.tags()
+	l := n.len()
+	m := other.len()
+	used := n.used()
+	tags := o.tags()
 	copy(n.at(o.dataAt(l+m), used), n.at(o.dataAt(l), used))
 	copy(n.at(o.dataAt(l+m)+used, other.used()), other.at(o.dataAt(m), other.used()))
 	if o != byPlace {
@@ -231,8 +239,9 @@ func (n node) join(other node, o order) {
 	n.setUsed(used + other.used())
 }
 
-// moveStarts copies m starts from one offset to another in dst, which may be n, and adds by to each. It moves four at a
-// time. Starts that move to a higher offset are copied from the last to the first.
+// moveStarts copies m starts from one offset to another in dst, which may be n, and adds by to
+// each. It moves four at a time. Starts that move to a higher offset are copied from the last to
+// the first.
 func (n node) moveStarts(dst node, from, to, m, by int) {
 	const each = 0x0001_0001_0001_0001
 	le := binary.LittleEndian

@@ -2,14 +2,16 @@ package store
 
 import "encoding/binary"
 
-// Nobody searches in the leaf of a list, so the leaf needs no starts. The tag of an element is its length, and its offset is the sum of the
-// tags before it. A long element has the tag longElement, and begins with its length:
+// Nobody searches in the leaf of a list, so the leaf needs no starts. The tag of an element is its
+// length, and its offset is the sum of the tags before it. A long element has the tag longElement,
+// and begins with its length:
 //
 //	elements  "ab", 300 bytes, "c"
 //	tags      2 │ 255 │ 1
 //	data      ab │ 300 u16, the 300 bytes │ c
 //
-// The last element ends where the data ends. So the length of an element above 64 KiB, which is alone in its leaf, is never read.
+// The last element ends where the data ends. So the length of an element above 64 KiB, which is
+// alone in its leaf, is never read.
 const (
 	longElement = 255
 	longHead    = 2 // bytes
@@ -45,8 +47,8 @@ func (n node) listElem(i, start int) (e []byte, next int) {
 	return data[start:next:next], next
 }
 
-// listStart returns the offset of element i, or the end of the data if i is the number of elements. It adds up the lengths from the nearer end,
-// unless a long element is among them.
+// listStart returns the offset of element i, or the end of the data if i is the number of elements.
+// It adds up the lengths from the nearer end, unless a long element is among them.
 func (n node) listStart(i int) (start int) {
 	tags := n.at(leafHead, n.len())
 	if i <= len(tags)/2 {

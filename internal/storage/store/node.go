@@ -40,7 +40,8 @@ func (n node) poison() {
 	}
 }
 
-// room returns the size of the block. It is 0 for a block with a mapping of its own, which is never changed in place.
+// room returns the size of the block. It is 0 for a block with a mapping of its own, which is never
+// changed in place.
 func (n node) room() int {
 	if c := n.class(); c != classBig {
 		return int(classSize(c))
@@ -75,8 +76,9 @@ func (n node) total() int {
 	return sumOf(n.kids()[:l])
 }
 
-// childAt returns the child of an inner node with the element at a place, or the last child if the place is total, and the number of
-// elements before the child. total is the number of elements below the node. It begins at the nearer end.
+// childAt returns the child of an inner node with the element at a place, or the last child if the
+// place is total, and the number of elements before the child. total is the number of elements
+// below the node. It begins at the nearer end.
 func (n node) childAt(place, total int) (i, before int) {
 	kids := n.kids()
 	if place < total/2 {

@@ -9,16 +9,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// nodeHeap holds the nodes of a table's large collections. All stripes share it, so that a collection can move to a
-// key of another stripe by its root alone. Its lock is innermost and guards only the allocator.
+// nodeHeap holds the nodes of a table's large collections. All stripes share it, so that a
+// collection can move to a key of another stripe by its root alone. Its lock is innermost and
+// guards only the allocator.
 //
-// A node is guarded by the lock of the stripe whose key leads to it. A node with several references never changes, so
-// readers that hold one need no lock.
+// A node is guarded by the lock of the stripe whose key leads to it. A node with several references
+// never changes, so readers that hold one need no lock.
 type nodeHeap struct {
 	table *Table                     // whose Sweep frees the heap when it has no users
 	bases *[maxChunks]unsafe.Pointer // addresses of the chunks; a reader got its ref after the address was written
-	holds atomic.Int32               // users: shards, also of other tables, and collections that are read without a lock
-	lent  atomic.Int32               // the users that belong to other tables
+
+	// users: shards, also of other tables, and collections that are read without a lock
+	holds atomic.Int32
+
+	lent atomic.Int32 // the users that belong to other tables
 
 	mu       sync.Mutex
 	heap              // guarded by mu, like all below
@@ -39,7 +43,8 @@ func (h *nodeHeap) node(ref uint32) node {
 	return node{unsafe.Add(h.bases[ref>>offBits], uintptr(ref&offMask)<<unitShift)}
 }
 
-// newNode returns a block of at least size bytes for a node. Its reference count is 1, its level and length are 0.
+// newNode returns a block of at least size bytes for a node. Its reference count is 1, its level
+// and length are 0.
 func (h *nodeHeap) newNode(size int) (uint32, node) {
 	class := classOf(uint64(size))
 	h.mu.Lock()
@@ -84,8 +89,9 @@ func (h *nodeHeap) book(n int64) {
 // retain adds a reference to a node.
 func (h *nodeHeap) retain(ref uint32) { atomic.AddUint32(h.node(ref).refs(), 1) }
 
-// shared reports whether a node has several references. If it has one, and so have all nodes above it, then this stays
-// so while the stripe is locked: only somebody who reaches the node can add a reference.
+// shared reports whether a node has several references. If it has one, and so have all nodes above
+// it, then this stays so while the stripe is locked: only somebody who reaches the node can add a
+// reference.
 func (h *nodeHeap) shared(ref uint32) bool { return atomic.LoadUint32(h.node(ref).refs()) > 1 }
 
 // drop removes a reference to a node. A leaf without references is freed at once, an inner node by sweep.

@@ -1,13 +1,15 @@
 package store
 
-// Leaves have many size classes, and images leave copies behind. So deletions make spans of the node heap sparse. A node
-// does not know its parent, so it cannot be moved alone as entries are. Instead, Sweep marks sparse spans as leaving: nothing
-// is allocated there any more. Then it walks all trees, and moves the nodes that lie in such spans.
+// Leaves have many size classes, and images leave copies behind. So deletions make spans of the
+// node heap sparse. A node does not know its parent, so it cannot be moved alone as entries are.
+// Instead, Sweep marks sparse spans as leaving: nothing is allocated there any more. Then it walks
+// all trees, and moves the nodes that lie in such spans.
 
 // leaving is the value of span.refs in a span of small blocks from which nothing is allocated.
 const leaving = 1 << 31
 
-// tidy returns free pages of some chunks to the system and marks sparse spans. It reports whether nodes should be moved.
+// tidy returns free pages of some chunks to the system and marks sparse spans. It reports whether
+// nodes should be moved.
 func (h *nodeHeap) tidy() (move bool) {
 	for range chunkLooks {
 		move = h.tidyChunk()
@@ -28,11 +30,13 @@ func (h *nodeHeap) tidyAll() (move bool) {
 	return h.leaves > 0 && h.spanned-h.filled > max(sparseLeast, h.spanned/4)
 }
 
-// tidyChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk, so it takes the lock for only one.
+// tidyChunk is tidy for the next chunk. Writers of all collections wait while it unmaps the chunk,
+// so it takes the lock for only one.
 func (h *nodeHeap) tidyChunk() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.tidied++; int(h.tidied) >= len(h.chunks) {
+	h.tidied++
+	if int(h.tidied) >= len(h.chunks) {
 		h.tidied = 1
 	}
 	if int(h.tidied) < len(h.chunks) && h.chunks[h.tidied].meta != nil {
@@ -75,9 +79,9 @@ func (h *nodeHeap) isLeaving(ref uint32) bool {
 // movesPerLock is the number of leaves that are moved while a stripe is locked: takes about 50 µs.
 const movesPerLock = 64
 
-// evacuate moves nodes out of spans that are left: the nodes above the element at a place, and the leaves from there on that
-// have the same parent. It returns the place to continue from, or the number of elements at the end. Nodes with several
-// references stay.
+// evacuate moves nodes out of spans that are left: the nodes above the element at a place, and the
+// leaves from there on that have the same parent. It returns the place to continue from, or the
+// number of elements at the end. Nodes with several references stay.
 func (t *tree) evacuate(place int) (next int) {
 	var p path
 	t.seek(place, &p)
@@ -159,7 +163,8 @@ func (s *Stripe) leaveSpans(at *treeSpot) {
 	}
 }
 
-// nextTree returns the entry of a segment with a large collection that has the lowest cell from from on, or 0 and end.
+// nextTree returns the entry of a segment with a large collection that has the lowest cell from
+// from on, or 0 and end.
 func (s *shard) nextTree(g segment, from, end uint64) (found uint32, cell uint64) {
 	cell = end
 	s.eachRef(g, func(ref uint32) bool {
@@ -173,8 +178,8 @@ func (s *shard) nextTree(g segment, from, end uint64) (found uint32, cell uint64
 	return found, cell
 }
 
-// moveNodes moves some nodes of an entry's trees. It returns false at their end. The form and the version of the collection
-// stay as they are, so replicas need not do the same.
+// moveNodes moves some nodes of an entry's trees. It returns false at their end. The form and the
+// version of the collection stay as they are, so replicas need not do the same.
 func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	b := s.block(ref)
 	h := b.header()

@@ -7,8 +7,8 @@ import (
 	"math/bits"
 )
 
-// order says what the elements of a tree or packed value are, and how a tree sorts them. All replicas must have the
-// same order, so it is part of the format of data on disk and of the log.
+// order says what the elements of a tree or packed value are, and how a tree sorts them. All
+// replicas must have the same order, so it is part of the format of data on disk and of the log.
 type order uint8
 
 const (
@@ -19,11 +19,12 @@ const (
 	byKey                 // stream: key and value, by the key's bytes
 )
 
-// hashed reports whether the order is that of hashes, which are spread evenly. Equal hashes are in the order of their
-// bytes.
+// hashed reports whether the order is that of hashes, which are spread evenly. Equal hashes are in
+// the order of their bytes.
 func (o order) hashed() bool { return o <= byMember }
 
-// An element with a key and a value begins with the key's length: one byte, or 255 and four bytes. See also expiring.
+// An element with a key and a value begins with the key's length: one byte, or 255 and four bytes.
+// See also expiring.
 
 func appendKey(dst, key []byte) []byte {
 	if len(key) < expiring {
@@ -58,8 +59,8 @@ func (o order) keyOf(e []byte) []byte {
 	return e
 }
 
-// target is what a search looks for: a number that decides nearly always, and the bytes that decide between equal
-// numbers. Inner nodes contain only the numbers.
+// target is what a search looks for: a number that decides nearly always, and the bytes that decide
+// between equal numbers. Inner nodes contain only the numbers.
 type target struct {
 	key  uint64
 	rest []byte
@@ -130,9 +131,9 @@ func scoreOf(b uint64) float64 {
 	return math.Float64frombits(^b)
 }
 
-// elementHash orders the elements of hashes and sets. Replicas must agree on the order for ever, so it has no seed and
-// must never change: see TestElementHash_IsPartOfTheFormat. It need not resist attackers, because many elements with the same
-// hash cost little: they are in the order of their bytes.
+// elementHash orders the elements of hashes and sets. Replicas must agree on the order for ever, so
+// it has no seed and must never change: see TestElementHash_IsPartOfTheFormat. It need not resist
+// attackers, because many elements with the same hash cost little: they are in the order of their bytes.
 //
 // It multiplies 16 bytes at a time and folds the 128 bits of the product, as wyhash does.
 func elementHash(b []byte) uint64 {

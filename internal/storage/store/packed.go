@@ -6,14 +6,15 @@ import "encoding/binary"
 //
 //	len: 7 bits, wide: 1 bit │ starts: u8 or, if wide, u16 × (len - 1) │ elements
 //
-// Sorted sets, lists and streams are in their order. Hashes and sets keep the order in which the elements came, as in Redis.
-// No bytes are an empty collection. Snapshots contain packed values as they are, so this is part of their format.
+// Sorted sets, lists and streams are in their order. Hashes and sets keep the order in which the
+// elements came, as in Redis. No bytes are an empty collection. Snapshots contain packed values as
+// they are, so this is part of their format.
 type packed []byte
 
 const packedCount = 127 // most elements of a packed value
 
-// packedMost is the greatest length of a packed value in bytes. It is a variable only for tests: all replicas must agree when
-// a collection becomes a tree.
+// packedMost is the greatest length of a packed value in bytes. It is a variable only for tests:
+// all replicas must agree when a collection becomes a tree.
 var packedMost = 1024
 
 func (v packed) len() int {
@@ -80,7 +81,8 @@ func (v packed) find(o order, key []byte) (pos int, ok bool) {
 			to = data + v.offset(i+1)
 		}
 		// Keys with a common prefix are frequent, so the last byte is compared first.
-		if k, last := o.keyOf(v[from:to]), len(key)-1; len(k) == len(key) && (last < 0 || k[last] == key[last] && string(k) == string(key)) {
+		k, last := o.keyOf(v[from:to]), len(key)-1
+		if len(k) == len(key) && (last < 0 || k[last] == key[last] && string(k) == string(key)) {
 			return i, true
 		}
 		from = to
@@ -88,7 +90,8 @@ func (v packed) find(o order, key []byte) (pos int, ok bool) {
 	return n, false
 }
 
-// findField is find for a field whose length takes one byte. Nearly always, two bytes of an element show that it has another field.
+// findField is find for a field whose length takes one byte. Nearly always, two bytes of an element
+// show that it has another field.
 func (v packed) findField(key []byte) (pos int, ok bool) {
 	n, data := v.len(), v.data()
 	length, last := uint8(len(key)), key[len(key)-1]
@@ -125,7 +128,8 @@ func (v packed) place(o order, x *target) (pos int, ok bool) {
 	return lo, false
 }
 
-// sizeWith returns the number of elements after those from … to-1 are replaced by e, and how many bytes they have together.
+// sizeWith returns the number of elements after those from … to-1 are replaced by e, and how many
+// bytes they have together.
 func (v packed) sizeWith(from, to int, e ...[]byte) (n, size int) {
 	n = v.len() - (to - from) + len(e)
 	size = len(v) - v.data()

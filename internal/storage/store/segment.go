@@ -51,9 +51,10 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint16, ne
 
 // due reports whether a segment should split although it may still have room.
 //
-// Hashes are even, so all segments of a node fill up at the same time. If each split only when full, their splits would come in
-// a wave whenever the number of keys has doubled, and requests would queue up behind them. So each segment has a limit of
-// its own, which follows from its place: for example 530 entries for one, and 700 for another.
+// Hashes are even, so all segments of a node fill up at the same time. If each split only when
+// full, their splits would come in a wave whenever the number of keys has doubled, and requests
+// would queue up behind them. So each segment has a limit of its own, which follows from its place:
+// for example 530 entries for one, and 700 for another.
 func (s *shard) due(g segment, at place) bool {
 	const goldenRatio = 0x9E3779B97F4A7C15 // Fibonacci hashing (Knuth, TAOCP 6.4) spreads the places evenly
 	number := at.start >> (cellBits - at.shift)

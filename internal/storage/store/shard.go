@@ -66,7 +66,8 @@ func (p shape) slots() int { return (p.homes + p.stash) * bucketSlots }
 
 // next returns the bucket that takes the overflow of a home's own bucket.
 func (p shape) next(home int) int {
-	if home++; home < p.homes {
+	home++
+	if home < p.homes {
 		return home
 	}
 	return 0

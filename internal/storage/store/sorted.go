@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// A large sorted set has two trees: main has its elements by score, members has the scores by member. A score in members lacks the zero
-// bytes at its end, which are most of an integer's. That tree is only in memory, so it is no part of a format.
+// A large sorted set has two trees: main has its elements by score, members has the scores by
+// member. A score in members lacks the zero bytes at its end, which are most of an integer's. That
+// tree is only in memory, so it is no part of a format.
 
 // SetScore adds a member to a sorted set, or changes its score. score must be a number.
 func (c *Collection) SetScore(member []byte, score float64) (created bool) {

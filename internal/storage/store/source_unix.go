@@ -18,7 +18,8 @@ func defaultSource() source { return mapSource{} }
 func (mapSource) alloc(n uintptr) unsafe.Pointer {
 	p, err := unix.MmapPtr(-1, 0, nil, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		panic(fmt.Sprintf("store: out of memory: cannot map %d bytes: %v; set a memory limit below what the machine has", n, err))
+		panic(fmt.Sprintf(
+			"store: out of memory: cannot map %d bytes: %v; set a memory limit below what the machine has", n, err))
 	}
 	adviseSmallPages(p, n)
 	return p

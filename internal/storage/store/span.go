@@ -18,9 +18,12 @@ type span struct {
 	live  uint16 // blocks in use
 	fresh uint16
 	free  uint16 // first block of the free list, plus 1; each free block holds the number of the next
-	refs  uint32 // class ≥ firstRun: number of readers, the table and each image that reads the block; others: 0 or leaving
-	next  spanRef
-	prev  spanRef
+
+	// class ≥ firstRun: number of readers, the table and each image that reads the block; others: 0 or leaving
+	refs uint32
+
+	next spanRef
+	prev spanRef
 }
 
 // spanRef is chunk<<8 | first page; 0 is none.
@@ -121,7 +124,8 @@ func (h *heap) sizeOf(ref uint32) int64 {
 func (h *heap) release(ref uint32) int64 {
 	c := &h.chunks[ref>>offBits]
 	if c.meta == nil {
-		if c.refs--; c.refs > 0 {
+		c.refs--
+		if c.refs > 0 {
 			return 0
 		}
 		used := int64(c.used)
@@ -131,7 +135,8 @@ func (h *heap) release(ref uint32) int64 {
 	}
 	r, s := h.spanOf(ref)
 	if s.class >= firstRun {
-		if s.refs--; s.refs > 0 {
+		s.refs--
+		if s.refs > 0 {
 			return 0
 		}
 		n := int(s.pages)
@@ -155,7 +160,8 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	h.free[s.class]++
 	if s.refs == leaving {
 		h.free[s.class]--
-		if s.live--; s.live == 0 {
+		s.live--
+		if s.live == 0 {
 			h.leaves--
 			h.dropSpan(r, s)
 		}
@@ -164,7 +170,8 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	if s.live == shape.blocks {
 		h.link(r, s)
 	}
-	if s.live--; s.live == 0 {
+	s.live--
+	if s.live == 0 {
 		h.unlink(r, s)
 		h.free[s.class] -= uint32(shape.blocks)
 		h.dropSpan(r, s)

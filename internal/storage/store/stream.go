@@ -1,7 +1,7 @@
 package store
 
-// A stream and its Side are one collection. In the key of an element, the first byte says to which of them it belongs, so
-// all elements of the Side come after those of the stream.
+// A stream and its Side are one collection. In the key of an element, the first byte says to which
+// of them it belongs, so all elements of the Side come after those of the stream.
 const (
 	streamKey = 0
 	sideKey   = 1
@@ -25,8 +25,9 @@ func (c *Collection) openStream() {
 	}
 }
 
-// Side returns a second ordered map that a stream has: its own numbers, groups, consumers and pending entries. It is
-// stored with the stream. It has the methods Get, Set, Delete, Cut, BelowKey, At, From, Back and Len.
+// Side returns a second ordered map that a stream has: its own numbers, groups, consumers and
+// pending entries. It is stored with the stream. It has the methods Get, Set, Delete, Cut,
+// BelowKey, At, From, Back and Len.
 func (c *Collection) Side() *Collection {
 	if c.kind != KindStream {
 		return nil

@@ -6,21 +6,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// layout says under which prefix the entries of each database lie, after SWAPDB. Without one, each database has its own prefix.
+// layout says under which prefix the entries of each database lie, after SWAPDB. Without one, each
+// database has its own prefix.
 //
 //	SWAPDB 0 3   key of the caller    user:1          \x00db3user:1
 //	             key in the table     \x00db3user:1   user:1
 //
-// So no entry has to move. Callers of the table never see its keys: find and create translate the keys that come in, show those that go out.
-// Images have the callers' keys too, so no layout is ever stored. A layout never changes.
+// So no entry has to move. Callers of the table never see its keys: find and create translate the
+// keys that come in, show those that go out. Images have the callers' keys too, so no layout is
+// ever stored. A layout never changes.
 type layout struct {
 	lies  [database.Count]uint8  // prefix by database
 	owner [database.Count]uint8  // database by prefix
 	since [database.Count]uint64 // by prefix: version of the last swap
 }
 
-// SwapLocked exchanges the entries of two databases, in a time that does not depend on their number. All of them get this version. The
-// caller holds the locks of all stripes.
+// SwapLocked exchanges the entries of two databases, in a time that does not depend on their
+// number. All of them get this version. The caller holds the locks of all stripes.
 func (t *Table) SwapLocked(a, b int, version uint64) {
 	var next layout
 	if was := t.stripes[0].shard.layout; was != nil {
@@ -43,7 +45,8 @@ func (t *Table) SwapLocked(a, b int, version uint64) {
 	}
 }
 
-// own returns the hash and the key under which the table has the caller's key. The key is valid until the next call.
+// own returns the hash and the key under which the table has the caller's key. The key is valid
+// until the next call.
 func (s *shard) own(h uint64, key []byte) (uint64, []byte) {
 	if s.layout == nil {
 		return h, key
@@ -89,8 +92,9 @@ func (l *layout) liesAt(db int) int {
 	return int(l.lies[db])
 }
 
-// hashKey returns the hash of a key. Equal keys of two databases differ only in their salts, and have the same stripe. So the hash of a key after
-// SWAPDB follows from the one before it, and a caller that hashes a key before SWAPDB and locks its stripe afterwards has locked the right one.
+// hashKey returns the hash of a key. Equal keys of two databases differ only in their salts, and
+// have the same stripe. So the hash of a key after SWAPDB follows from the one before it, and a
+// caller that hashes a key before SWAPDB and locks its stripe afterwards has locked the right one.
 func hashKey(seed maphash.Seed, hash func(key []byte) uint64, key []byte) (h uint64) {
 	salt := uint64(0)
 	if !database.Plain(key) {

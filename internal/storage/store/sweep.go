@@ -27,9 +27,10 @@ type sweeper struct {
 	trees treeSpot // of moving nodes
 }
 
-// SetTime sets the time of the replicated log, in unix ms. Find and Scan do not return entries that expire at this
-// time or before. If the time goes back, SetTime first removes the entries that had expired. Some replicas may have
-// swept them already; after SetTime all replicas hold the same entries again, and no expired entry reappears.
+// SetTime sets the time of the replicated log, in unix ms. Find and Scan do not return entries that
+// expire at this time or before. If the time goes back, SetTime first removes the entries that had
+// expired. Some replicas may have swept them already; after SetTime all replicas hold the same
+// entries again, and no expired entry reappears.
 //
 // The caller must not write to the table at the same time.
 func (t *Table) SetTime(ms int64) {
@@ -46,7 +47,8 @@ func (t *Table) SetTime(ms int64) {
 		s := t.Stripe(cell << hashRest)
 		s.Lock()
 		budget := math.MaxInt
-		cell = s.sweep(cell, SweepLimit{Version: math.MaxUint64, Time: expired}, expired, expired, &budget, new(SweepResult))
+		cell = s.sweep(cell, SweepLimit{Version: math.MaxUint64, Time: expired},
+			expired, expired, &budget, new(SweepResult))
 		s.Unlock()
 	}
 	t.time.Store(ms)
@@ -68,12 +70,13 @@ func (t *Table) Sweep(wall int64, budget int) (r SweepResult) {
 type SweepLimit struct {
 	Version uint64 // remove only entries up to this version
 	Time    int64  // remove only entries that expired before this log time, in unix ms
-	// Keep reports whether a key must be removed by an entry of the log, because somebody wants to know when. nil: none.
+	// Keep reports whether a key must be removed by an entry of the log, because somebody wants to
+	// know when. nil: none.
 	Keep func(key []byte) bool
 }
 
-// SweepUntil is Sweep for a table whose newest entries may still be lost in a power cut, together with the log's
-// time. It keeps the entries above the limit.
+// SweepUntil is Sweep for a table whose newest entries may still be lost in a power cut, together
+// with the log's time. It keeps the entries above the limit.
 func (t *Table) SweepUntil(limit SweepLimit, wall int64, budget int) (r SweepResult) {
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
@@ -156,12 +159,24 @@ func (s *Stripe) sweepSegment(g segment, at place, limit SweepLimit, stamp, wall
 			switch {
 			case t == 0:
 			case expired && !kept:
-				f := found{g: g, at: at, home: homeOf(cellOf(d.hashOf(ref)), at.shift, d.homes), bucket: i, slot: slot, ref: ref}
+				f := found{
+					g:      g,
+					at:     at,
+					home:   homeOf(cellOf(d.hashOf(ref)), at.shift, d.homes),
+					bucket: i,
+					slot:   slot,
+					ref:    ref,
+				}
 				if s.newest != 0 {
 					s.save(g, at, f.home)
 				}
 				if o := s.table.Observer(); o != nil {
-					o.KeyChanged(&Change{Key: d.layout.shown(d.block(ref).key()), Event: "expired", Class: 'x', Gone: true})
+					o.KeyChanged(&Change{
+						Key:   d.layout.shown(d.block(ref).key()),
+						Event: "expired",
+						Class: 'x',
+						Gone:  true,
+					})
 				}
 				s.delete(&f)
 				r.Removed++

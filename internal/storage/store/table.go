@@ -55,7 +55,9 @@ type Table struct {
 	// time is the time of the replicated log, in unix ms; see SetTime. It goes back only while sweepMu is held.
 	time atomic.Int64
 
-	buryMu  sync.Mutex // one goroutine unmaps at a time, without graveMu, for which Clear may wait; taken before graveMu
+	// One goroutine unmaps at a time, without graveMu, for which Clear may wait; taken before graveMu.
+	buryMu sync.Mutex
+
 	graveMu sync.Mutex // innermost
 	grave   []*heap    // memory without readers, for Sweep to unmap; guarded by graveMu
 	retired []retired  // guarded by graveMu
@@ -83,8 +85,14 @@ func New(o Options) *Table {
 		panic(fmt.Sprintf("store: %d stripes: want a power of two from 1 to 64", n))
 	}
 	t := &Table{
-		seed: maphash.MakeSeed(), hash: o.Hash, shift: 64 - uint(bits.TrailingZeros(uint(n))), stripes: make([]Stripe, n),
-		mem: o.Memory, src: o.source, shape: o.shape, images: o.images,
+		seed:        maphash.MakeSeed(),
+		hash:        o.Hash,
+		shift:       64 - uint(bits.TrailingZeros(uint(n))),
+		stripes:     make([]Stripe, n),
+		mem:         o.Memory,
+		src:         o.source,
+		shape:       o.shape,
+		images:      o.images,
 		observation: o.Observation,
 	}
 	t.time.Store(math.MinInt64)
@@ -213,9 +221,9 @@ func (t *Table) Expiring() int { return t.Stats().Expiring }
 // Bytes returns the number of bytes in use, as counted by Memory.
 func (t *Table) Bytes() int64 { return t.Stats().Bytes }
 
-// Full reports whether a stripe, or the large collections of the table together, have used 31/32 of their
-// addresses (32 GiB; a value above 512 KiB takes at least 1 MiB of them). A write that runs out of addresses panics, so the caller must refuse writes while a
-// table is Full.
+// Full reports whether a stripe, or the large collections of the table together, have used 31/32 of
+// their addresses (32 GiB; a value above 512 KiB takes at least 1 MiB of them). A write that runs
+// out of addresses panics, so the caller must refuse writes while a table is Full.
 func (t *Table) Full() bool {
 	for i := range t.stripes {
 		s := &t.stripes[i]
@@ -289,7 +297,8 @@ func (t *Table) buryIfClosed() {
 
 // drop removes one user of a shard. The caller holds the lock of its stripe.
 func (t *Table) drop(s *shard) {
-	if s.holds--; s.holds > 0 {
+	s.holds--
+	if s.holds > 0 {
 		return
 	}
 	t.mem.add(s.unbooked - s.bytes)

@@ -38,7 +38,8 @@ func (s *Stripe) tidy(n int, at *spot, budget int) {
 	s.Unlock()
 	for range chunkLooks {
 		s.Lock()
-		if at.chunk++; int(at.chunk) >= len(s.shard.chunks) {
+		at.chunk++
+		if int(at.chunk) >= len(s.shard.chunks) {
 			at.chunk = 1
 		}
 		budget -= s.shard.tidyChunk(at.chunk, min(budget, moveMost))
@@ -106,15 +107,16 @@ func (s *shard) evacuateChunk(c uint32, budget int) (moved int) {
 			break
 		}
 		if p := &m.spans[i]; p.pages != 0 && p.class < firstRun && s.sparse(p) {
-			first := m.owner[i*4+3] // a span has ≥ 4 pages and starts in this group of 4, so it covers the group's last page
+			// A span has ≥ 4 pages and starts in this group of 4, so it covers the group's last page.
+			first := m.owner[i*4+3]
 			moved += s.evacuate(spanRef(c<<8 | uint32(first)))
 		}
 	}
 	return moved
 }
 
-// sparse reports whether a span is at most three quarters full and the other spans of its class have room for its
-// entries.
+// sparse reports whether a span is at most three quarters full and the other spans of its class
+// have room for its entries.
 func (h *heap) sparse(p *span) bool {
 	blocks := int(spanShapes[p.class].blocks)
 	live := int(p.live)

@@ -2,13 +2,14 @@ package store
 
 import "unsafe"
 
-// tree is a counted B+tree: inner nodes contain the number of elements below each child, so elements can be found by
-// their place, too. A node with several references (an image, a copy, a long read) is copied before it changes.
+// tree is a counted B+tree: inner nodes contain the number of elements below each child, so
+// elements can be found by their place, too. A node with several references (an image, a copy, a
+// long read) is copied before it changes.
 //
 // Invariants:
 //
-//  1. For a child i ≥ 1 of an inner node, no element below it has a number (order.numberOf) smaller than key[i], and no
-//     element before it a larger one. key[0] means nothing.
+//  1. For a child i ≥ 1 of an inner node, no element below it has a number (order.numberOf) smaller
+//     than key[i], and no element before it a larger one. key[0] means nothing.
 //  2. Counts are exact. All leaves are at level 0. No node is empty.
 //  3. A leaf is at most leafMost long, unless it has a single element.
 //  4. A node may be changed only if it has one reference, and so have all nodes above it (see own).
@@ -52,8 +53,8 @@ func (p *path) add(ref uint32, i int) {
 	p.depth++
 }
 
-// find searches for the target and reports whether it exists. p then leads to it. If place is true, p leads otherwise to
-// the place where it belongs.
+// find searches for the target and reports whether it exists. p then leads to it. If place is true,
+// p leads otherwise to the place where it belongs.
 func (t *tree) find(x *target, p *path, place bool) bool {
 	t.descend(x, p)
 	return t.findInLeaf(x, p, place)
@@ -61,7 +62,9 @@ func (t *tree) find(x *target, p *path, place bool) bool {
 
 // descend makes p lead to the leaf for the target, and begins to load the leaf into the cache.
 func (t *tree) descend(x *target, p *path) {
-	p.depth, p.leaf, p.pos = 0, t.root, 0
+	p.depth = 0
+	p.leaf = t.root
+	p.pos = 0
 	if t.root == 0 {
 		return
 	}
@@ -100,7 +103,8 @@ func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
 		p.pos, found = n.search(t.order, x)
 		return found
 	}
-	if p.pos = n.findTag(t.order, x); p.pos >= 0 {
+	p.pos = n.findTag(t.order, x)
+	if p.pos >= 0 {
 		return true
 	}
 	p.pos = 0
@@ -156,7 +160,8 @@ func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
 	return lo - 1
 }
 
-// narrow compares about 16 keys that it loads into the cache at the same time, and returns the part between two of them.
+// narrow compares about 16 keys that it loads into the cache at the same time, and returns the part
+// between two of them.
 func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	width := (l + 15) / 16
 	for i := width; i < l; i += width {
@@ -171,8 +176,9 @@ func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	return lo, hi
 }
 
-// childAmongEquals chooses among children whose key equals the target's number, by their first elements. i is the last of
-// these children. Even if many keys are chosen to be equal, a search stays short.
+// childAmongEquals chooses among children whose key equals the target's number, by their first
+// elements. i is the last of these children. Even if many keys are chosen to be equal, a search
+// stays short.
 func (t *tree) childAmongEquals(n node, i int, x *target) int {
 	kids := n.kids()
 	lo, hi := i, i+1
@@ -201,7 +207,9 @@ func (t *tree) first(ref uint32) []byte {
 
 // seek makes p lead to the element at a place, or behind the last one if there is none.
 func (t *tree) seek(place int, p *path) {
-	p.depth, p.leaf, p.pos = 0, t.root, 0
+	p.depth = 0
+	p.leaf = t.root
+	p.pos = 0
 	if t.root == 0 {
 		return
 	}
@@ -238,8 +246,8 @@ func (t *tree) place(p *path) int {
 // elem returns the element at p, which must not be behind the last one of its leaf.
 func (t *tree) elem(p *path) []byte { return t.nodes.node(p.leaf).elem(t.order, p.pos) }
 
-// settle moves a path that is behind the last element of a leaf to the next leaf. It returns false at the end of the
-// tree.
+// settle moves a path that is behind the last element of a leaf to the next leaf. It returns false
+// at the end of the tree.
 func (t *tree) settle(p *path) bool {
 	if p.leaf == 0 {
 		return false

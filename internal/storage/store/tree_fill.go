@@ -41,7 +41,9 @@ func (f *filler) endLeaf() {
 	copy(n.at(o.dataAt(l), len(f.data)), f.data)
 	f.row = append(f.row, child{f.key, ref, uint32(l)})
 	f.count += uint32(l)
-	f.data, f.starts, f.tags = f.data[:0], f.starts[:0], f.tags[:0]
+	f.data = f.data[:0]
+	f.starts = f.starts[:0]
+	f.tags = f.tags[:0]
 }
 
 // end completes the tree, which was empty before the first element.

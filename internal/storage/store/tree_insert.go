@@ -1,6 +1,7 @@
 package store
 
-// own copies those nodes of a path that have other references, from the root down. Then the path's nodes may be changed.
+// own copies those nodes of a path that have other references, from the root down. Then the path's
+// nodes may be changed.
 func (t *tree) own(p *path) {
 	for d := range p.depth {
 		if s := &p.inner[d]; t.nodes.shared(s.ref) {
@@ -34,8 +35,8 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	return to
 }
 
-// newInner returns an empty inner node. It first frees dead nodes with twice as many children: writers can make those much faster than Sweep
-// frees them, for example if each write meets a long read.
+// newInner returns an empty inner node. It first frees dead nodes with twice as many children:
+// writers can make those much faster than Sweep frees them, for example if each write meets a long read.
 func (t *tree) newInner(children, level int) (uint32, node) {
 	t.nodes.sweep(2 * children)
 	ref, n := t.newNode(innerSize(children))
@@ -66,8 +67,8 @@ func (t *tree) add(p *path, by int) {
 	t.count += uint32(by)
 }
 
-// insert inserts an element at p, which is not valid afterwards. tag is the low byte of the element's number. The element
-// must not be a view into the tree.
+// insert inserts an element at p, which is not valid afterwards. tag is the low byte of the
+// element's number. The element must not be a view into the tree.
 func (t *tree) insert(p *path, e []byte, tag uint8) {
 	if t.root == 0 {
 		ref, n := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
@@ -98,13 +99,14 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	}
 }
 
-// split inserts an element into a leaf that has no room for it. The leaf becomes two, or three if the element is large
-// and needs a leaf for itself.
+// split inserts an element into a leaf that has no room for it. The leaf becomes two, or three if
+// the element is large and needs a leaf for itself.
 func (t *tree) split(p *path, e []byte, tag uint8) {
 	n := t.nodes.node(p.leaf)
 	l := n.len()
-	alone := len(e) > leafMost/2-leafLeast || l == 1 || t.inOrder(p, e) // elements that come in order leave full leaves behind
-	from, to := p.pos, p.pos                                            // old elements in the leaf of the new one
+	// elements that come in order leave full leaves behind
+	alone := len(e) > leafMost/2-leafLeast || l == 1 || t.inOrder(p, e)
+	from, to := p.pos, p.pos // old elements in the leaf of the new one
 	if !alone {
 		if m := t.middle(n, p.pos, t.order.sizeOf(e)); p.pos < m {
 			from, to = 0, m-1
@@ -128,8 +130,8 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	t.spread(p, p.depth, parts)
 }
 
-// newLeaf returns a leaf with the elements from … to-1 of n and room for more elements of together moreBytes. If it will grow,
-// it has some room to spare.
+// newLeaf returns a leaf with the elements from … to-1 of n and room for more elements of together
+// moreBytes. If it will grow, it has some room to spare.
 func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32 {
 	a, b := n.bounds(t.order, from, to)
 	size := t.order.leafSize(to-from+more, b-a+moreBytes)
@@ -141,8 +143,8 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 	return ref
 }
 
-// middle divides the elements of n, and a new one of size bytes at pos, into two parts that are about equally long. It
-// returns the number of elements in the first part.
+// middle divides the elements of n, and a new one of size bytes at pos, into two parts that are
+// about equally long. It returns the number of elements in the first part.
 func (t *tree) middle(n node, pos, size int) int {
 	per, l := t.order.perElement(), n.len()
 	total, sum := n.used()+size+per*(l+1), 0
@@ -163,8 +165,9 @@ func (t *tree) middle(n node, pos, size int) int {
 	return l
 }
 
-// inOrder reports whether more elements will probably come directly after a new one at p, or directly before it. In a stream, the newest entry
-// is not at the edge of the tree, because the elements of the Side follow.
+// inOrder reports whether more elements will probably come directly after a new one at p, or
+// directly before it. In a stream, the newest entry is not at the edge of the tree, because the
+// elements of the Side follow.
 func (t *tree) inOrder(p *path, e []byte) bool {
 	if t.order != byKey {
 		return t.atEdge(p)
@@ -183,8 +186,8 @@ func (t *tree) atEdge(p *path) bool {
 	return first || last
 }
 
-// spread puts one or more nodes in the place of the path's node at a depth, which has been freed. The nodes above have one
-// reference. The path is not valid afterwards.
+// spread puts one or more nodes in the place of the path's node at a depth, which has been freed.
+// The nodes above have one reference. The path is not valid afterwards.
 func (t *tree) spread(p *path, depth int, parts []uint32) {
 	if depth == 0 {
 		t.setRoot(parts)

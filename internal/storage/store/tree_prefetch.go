@@ -17,8 +17,9 @@ type descent struct {
 	hash, lo, hi uint64 // see path
 }
 
-// PrefetchElements loads the memory that searches for these fields or members in the collection at key will read. A single search waits for memory
-// on each level of the tree; here, the waits of all overlap. It takes the lock itself and changes nothing.
+// PrefetchElements loads the memory that searches for these fields or members in the collection at
+// key will read. A single search waits for memory on each level of the tree; here, the waits of all
+// overlap. It takes the lock itself and changes nothing.
 func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 	s := t.Stripe(h)
 	s.Lock()
@@ -32,7 +33,8 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 	s.shard.nodesOf(&r).prefetchElements(r, orderOf(b.u8(1)&kindMask), elements, 1)
 }
 
-// Prefetch is PrefetchElements for the arguments of one command. It looks at every step-th argument, and at PrefetchAtOnce of them at most.
+// Prefetch is PrefetchElements for the arguments of one command. It looks at every step-th
+// argument, and at PrefetchAtOnce of them at most.
 func (c *Collection) Prefetch(args [][]byte, step int) {
 	if c.large && len(args) > 2*step {
 		c.main.nodes.prefetchElements(c.roots(), c.main.order, args, step)
@@ -65,7 +67,8 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	}
 }
 
-// inLeaf loads the element. If the leaf does not have it, inLeaf loads the neighbours with which an insertion compares it.
+// inLeaf loads the element. If the leaf does not have it, inLeaf loads the neighbours with which an
+// insertion compares it.
 func (d *descent) inLeaf(o order) {
 	n, lines := d.at, 2
 	pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(d.hash))

@@ -14,8 +14,8 @@ func (t *tree) remove(p *path) {
 	t.fit(p)
 }
 
-// fit makes the path's leaf smaller if it has much free room: it joins the leaf with a neighbour, or moves it to a smaller
-// block. The nodes of the path have one reference.
+// fit makes the path's leaf smaller if it has much free room: it joins the leaf with a neighbour,
+// or moves it to a smaller block. The nodes of the path have one reference.
 func (t *tree) fit(p *path) {
 	n := t.nodes.node(p.leaf)
 	size := n.size(t.order)
@@ -31,8 +31,8 @@ func (t *tree) fit(p *path) {
 	t.point(p, p.depth, ref)
 }
 
-// merge joins the path's leaf with a neighbour that has the same parent. It returns false if they do not fit in three
-// quarters of a leaf.
+// merge joins the path's leaf with a neighbour that has the same parent. It returns false if they
+// do not fit in three quarters of a leaf.
 func (t *tree) merge(p *path) bool {
 	if p.depth == 0 {
 		return false
@@ -148,7 +148,8 @@ func (t *tree) shorten() {
 // their nodes.
 func (t *tree) cut(from, to int) {
 	var p path
-	if t.seek(from, &p); from >= to || t.cutLeaf(&p, from, to) {
+	t.seek(from, &p)
+	if from >= to || t.cutLeaf(&p, from, to) {
 		return
 	}
 	t.root = t.prune(t.root, from, to)
@@ -172,7 +173,8 @@ func (t *tree) cutLeaf(p *path, from, to int) bool {
 	t.own(p)
 	t.add(p, from-to)
 	t.nodes.node(p.leaf).remove(t.order, p.pos, p.pos+to-from)
-	if atEnd := from == 0 || from == int(t.count); !atEnd || p.depth == 0 { // the leaf at the end of a queue is soon empty
+	if atEnd := from == 0 || from == int(t.count); !atEnd || p.depth == 0 {
+		// the leaf at the end of a queue is soon empty
 		t.fit(p)
 	}
 	return true

@@ -43,8 +43,9 @@ func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 	return e
 }
 
-// At returns the element at place i, from 0. Lists begin with their head, sorted sets with the lowest score (equal
-// scores in the order of the members' bytes), and streams with the lowest ID. Hashes and sets have a fixed order.
+// At returns the element at place i, from 0. Lists begin with their head, sorted sets with the
+// lowest score (equal scores in the order of the members' bytes), and streams with the lowest ID.
+// Hashes and sets have a fixed order.
 func (c *Collection) At(i int) Element {
 	o := c.owner()
 	from, _ := c.places()
@@ -73,14 +74,15 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 // cursorRest is how many low bits of a hash a cursor of Scan leaves out, so that it stays below 2^48.
 const cursorRest = 16
 
-// Scan calls fn for about count elements of a hash, set or sorted set, from cursor on, and returns the next cursor. Cursor
-// 0 begins, and 0 ends. An element that exists during the whole scan is seen exactly once. A small collection is returned
-// by one call. fn must not change the collection.
+// Scan calls fn for about count elements of a hash, set or sorted set, from cursor on, and returns
+// the next cursor. Cursor 0 begins, and 0 ends. An element that exists during the whole scan is
+// seen exactly once. A small collection is returned by one call. fn must not change the collection.
 func (c *Collection) Scan(cursor uint64, count int, fn func(Element)) (next uint64) {
 	if !c.large {
 		for i := range c.packed.len() {
 			e := c.packed.elem(i)
-			if cursor == 0 || elementHash(c.main.order.keyOf(e))>>cursorRest >= cursor { // it was large when the scan began
+			if cursor == 0 || elementHash(c.main.order.keyOf(e))>>cursorRest >= cursor {
+				// it was large when the scan began
 				fn(read(c.kind, e))
 			}
 		}

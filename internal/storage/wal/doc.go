@@ -47,8 +47,8 @@
 // can distinguish an unknown version from damage. The header is never rewritten, and shares no disk sector
 // with batches.
 //
-// Segment files may differ in size. A record that does not fit into the prepared segments gets a larger one after
-// them; each of the segments that it skips holds one empty batch.
+// Segment files may differ in size. A record that does not fit into the prepared segments gets a
+// larger one after them; each of the segments that it skips holds one empty batch.
 //
 // A batch is a sequence of records (possibly empty), closed by a commit record:
 //

@@ -114,7 +114,11 @@ func decodeCommit(b []byte, id identity, off int64) (commit, bool) {
 	if le.Uint32(b[commitOffHeadCRC:]) != crc32.Update(id.seed(off), castagnoli, b[:commitOffHeadCRC]) {
 		return commit{}, false
 	}
-	c := commit{bytes: le.Uint32(b[commitOffBytes:]), seq: le.Uint64(b[commitOffSeq:]), synced: le.Uint64(b[commitOffSynced:])}
+	c := commit{
+		bytes:  le.Uint32(b[commitOffBytes:]),
+		seq:    le.Uint64(b[commitOffSeq:]),
+		synced: le.Uint64(b[commitOffSynced:]),
+	}
 	return c, c.seq > 0 && c.synced < c.seq
 }
 
@@ -159,7 +163,8 @@ func decodeHeader(b []byte, file string, number uint64) (header, error) {
 		return bad("the header's checksum does not match")
 	}
 	if v := le.Uint32(b[headerOffVersion:]); v != formatVersion {
-		return header{}, fmt.Errorf("%s: %w %d, this program knows version %d: use the program that wrote it or a newer one",
+		return header{}, fmt.Errorf(
+			"%s: %w %d, this program knows version %d: use the program that wrote it or a newer one",
 			file, ErrVersion, v, formatVersion)
 	}
 	h := header{

@@ -11,9 +11,9 @@ import (
 
 // Log is an open log. All methods are safe for concurrent use.
 //
-// Goroutines: run writes (policy Always), syncs log data and reports durability. SyncHere does the same in the
-// caller's goroutine; syncMu keeps the two apart. prepare allocates segments in advance. Open starts run and prepare,
-// and Close waits for both.
+// Goroutines: run writes (policy Always), syncs log data and reports durability. SyncHere does the
+// same in the caller's goroutine; syncMu keeps the two apart. prepare allocates segments in
+// advance. Open starts run and prepare, and Close waits for both.
 //
 // Locks, in the order in which they are taken: truncateMu, syncMu, writeMu, mu or indexMu (never both).
 type Log struct {
@@ -259,7 +259,9 @@ func (l *Log) Stats() Stats {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.AppendedPos, s.Records, s.RecordBytes = l.pos, l.records, l.recordBytes
+	s.AppendedPos = l.pos
+	s.Records = l.records
+	s.RecordBytes = l.recordBytes
 	s.QueueBytes, s.Busy = l.queued, l.busy
 	s.NoSpace, s.NoSpaceRefused = l.noSpace, l.refused
 	s.Segments = len(l.segments)

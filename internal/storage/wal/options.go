@@ -47,10 +47,11 @@ type Record struct {
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// SegmentBytes is the size of a new segment file. Default 64 MiB; at least two records of maximum size. A record
-	// that needs more gets a larger file.
+	// SegmentBytes is the size of a new segment file. Default 64 MiB; at least two records of
+	// maximum size. A record that needs more gets a larger file.
 	SegmentBytes int64
-	// MaxRecordBytes is the largest payload that [Log.Append] accepts. Default 16 MiB, at most [FormatRecordBytes].
+	// MaxRecordBytes is the largest payload that [Log.Append] accepts. Default 16 MiB, at most
+	// [FormatRecordBytes].
 	MaxRecordBytes int64
 	// QueueBytes limits the records that are appended but not yet passed to the operating system. Default
 	// 64 MiB; at least one record of maximum size.
@@ -78,8 +79,9 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// FormatRecordBytes is the largest payload that the log format allows. [Log.AppendReserved] and [Open] accept records
-// up to this size whatever the options are, because a leader with other settings may have proposed them.
+// FormatRecordBytes is the largest payload that the log format allows. [Log.AppendReserved] and
+// [Open] accept records up to this size whatever the options are, because a leader with other
+// settings may have proposed them.
 const FormatRecordBytes = 1 << 30 // keeps every length far below the commit marker
 
 const (
@@ -101,7 +103,8 @@ func (o Options) withDefaults() (Options, error) {
 	setDefault(&o.MaxRecordBytes, min(defaultMaxRecordBytes, o.SegmentBytes/2))
 	setDefault(&o.QueueBytes, defaultQueueBytes)
 	if o.MaxRecordBytes > FormatRecordBytes {
-		return o, fmt.Errorf("wal: MaxRecordBytes %d exceeds the format's limit of %d", o.MaxRecordBytes, FormatRecordBytes)
+		return o, fmt.Errorf("wal: MaxRecordBytes %d exceeds the format's limit of %d",
+			o.MaxRecordBytes, FormatRecordBytes)
 	}
 	frame := recordSize(int(o.MaxRecordBytes)) + commitBytes
 	o.SegmentBytes = alignUp(max(o.SegmentBytes, headerBytes+2*frame), headerBytes)

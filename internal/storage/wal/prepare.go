@@ -154,13 +154,16 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	changed := l.noSpace != full
 	l.noSpace = full
 	if !full {
-		l.wantBytes, l.wantMore, l.modest = 0, false, false
+		l.wantBytes = 0
+		l.wantMore = false
+		l.modest = false
 		l.segments = append(l.segments, s)
 	}
 	l.mu.Unlock()
 	switch {
 	case changed && full:
-		l.o.Logger.Warn("no space for another log segment: unless a snapshot makes room, writes will be refused when the present one is full",
+		l.o.Logger.Warn("no space for another log segment: unless a snapshot makes room, "+
+			"writes will be refused when the present one is full",
 			"segmentBytes", size, "error", err)
 		if l.o.OnNoSpace != nil {
 			l.o.OnNoSpace()
@@ -171,8 +174,9 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	return !full, nil
 }
 
-// bypassCache chooses direct I/O for a segment's file under policy Always (docs/decisions/0043). Each write is synced at once
-// then, so the page cache would only cost CPU time and memory. Under the other policies, a write must not wait for the disk.
+// bypassCache chooses direct I/O for a segment's file under policy Always (docs/decisions/0043).
+// Each write is synced at once then, so the page cache would only cost CPU time and memory. Under
+// the other policies, a write must not wait for the disk.
 func (l *Log) bypassCache(f vfs.File) {
 	if l.o.Policy == Always {
 		f.BypassCache()
@@ -189,7 +193,8 @@ func (l *Log) spare(size int64) error {
 	l.mu.Unlock()
 	spare := l.o.SpareBytes(appended)
 	free, err := l.o.FS.Free(l.o.Dir)
-	if err != nil || free >= uint64(size+spare) { // if the free space is unknown, creating the segment will show whether there is enough
+	if err != nil || free >= uint64(size+spare) {
+		// if the free space is unknown, creating the segment will show whether there is enough
 		return nil
 	}
 	return fmt.Errorf("%d bytes are free, %d of which are kept for snapshots: %w", free, spare, syscall.ENOSPC)
@@ -199,8 +204,9 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// zerosHelp reports whether zeros make the log faster. They save one commit of the file system's journal for each sync, and cost a second write of
-// each byte. For large batches that is a loss. Requires mu.
+// zerosHelp reports whether zeros make the log faster. They save one commit of the file system's
+// journal for each sync, and cost a second write of each byte. For large batches that is a loss.
+// Requires mu.
 func (l *Log) zerosHelp() bool { return l.o.Policy == Always && l.batchBytes <= zeroBatchMax }
 
 // wantsZeros reports whether there are too few zeros ahead of the tail. Requires mu.
@@ -265,7 +271,8 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	err = writeZeros(f, next.from, next.to, l.zeros)
 	l.mu.Lock()
 	next.seg.zeroed = next.to
-	l.zeroing = zeroRange{seg: next.seg} // the zeros are written: no writer needs to wait, but the sync is still to come
+	// The zeros are written: no writer needs to wait, but the sync is still to come.
+	l.zeroing = zeroRange{seg: next.seg}
 	l.zeroed.Broadcast()
 	l.mu.Unlock()
 	if err == nil {

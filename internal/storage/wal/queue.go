@@ -33,10 +33,11 @@ func (l *Log) Append(recs ...*Record) (pos uint64, err error) {
 	return l.append(l.o.MaxRecordBytes, l.o.ReserveBytes, l.o.QueueBytes, recs)
 }
 
-// AppendReserved is Append for records that must still be written when the disk is full, such as Raft terms
-// and votes, and for records that were accepted before, by this node or by the leader. It may use the reserved
-// room (Options.ReserveBytes). Options.MaxRecordBytes does not apply, only [FormatRecordBytes] does. The queue takes some of the
-// largest records more: a caller that runs many groups and waits here for the disk would lose their leaderships.
+// AppendReserved is Append for records that must still be written when the disk is full, such as
+// Raft terms and votes, and for records that were accepted before, by this node or by the leader.
+// It may use the reserved room (Options.ReserveBytes). Options.MaxRecordBytes does not apply, only
+// [FormatRecordBytes] does. The queue takes some of the largest records more: a caller that runs
+// many groups and waits here for the disk would lose their leaderships.
 func (l *Log) AppendReserved(recs ...*Record) (pos uint64, err error) {
 	largest := int64(FormatRecordBytes)
 	if mutant.On(mutant.FollowerLimit) {
@@ -48,8 +49,8 @@ func (l *Log) AppendReserved(recs ...*Record) (pos uint64, err error) {
 // extraRecords is how many records of maximum size the queue takes beyond its limit from AppendReserved.
 const extraRecords = 3
 
-// append adds records with payloads of at most maxRecord bytes to a queue of at most queue bytes, and leaves at least reserve bytes
-// of room after them.
+// append adds records with payloads of at most maxRecord bytes to a queue of at most queue bytes,
+// and leaves at least reserve bytes of room after them.
 func (l *Log) append(maxRecord, reserve, queue int64, recs []*Record) (pos uint64, err error) {
 	size := int64(0)
 	for _, r := range recs {
@@ -84,12 +85,13 @@ func (l *Log) append(maxRecord, reserve, queue int64, recs []*Record) (pos uint6
 
 // badRecord is a separate function so that Append does not pay for formatting.
 func badRecord(r *Record) error {
-	return fmt.Errorf("wal: record of group %d, index %d has type %d and term %d: type must not be 0, term must be below 1<<56",
+	return fmt.Errorf(
+		"wal: record of group %d, index %d has type %d and term %d: type must not be 0, term must be below 1<<56",
 		r.Group, r.Index, r.Type, r.Term)
 }
 
-// admit finds room for size bytes of records, in a queue of at most queue bytes, and for reserve bytes after them. It leaves l.open
-// as the batch for the records. Requires mu.
+// admit finds room for size bytes of records, in a queue of at most queue bytes, and for reserve
+// bytes after them. It leaves l.open as the batch for the records. Requires mu.
 func (l *Log) admit(size, reserve, queue int64) error {
 	switch {
 	case l.failure != nil:
@@ -108,7 +110,8 @@ func (l *Log) admit(size, reserve, queue int64) error {
 	if l.open == nil {
 		need += commitBytes
 	}
-	if left := l.tail().capacity - l.tailEnd; left < need+reserve && l.room() < need+reserve || left < need && !l.roll(size) {
+	left := l.tail().capacity - l.tailEnd
+	if left < need+reserve && l.room() < need+reserve || left < need && !l.roll(size) {
 		return l.refuseForRoom(size)
 	}
 	if l.open == nil {
@@ -128,7 +131,10 @@ func (l *Log) openBatch() {
 	} else {
 		b = new(batch)
 	}
-	b.seg, b.off, b.buf, b.lastPos = l.tail(), l.tailEnd, b.buf[:0], l.pos
+	b.seg = l.tail()
+	b.off = l.tailEnd
+	b.buf = b.buf[:0]
+	b.lastPos = l.pos
 	l.tailEnd += commitBytes
 	l.open = b
 }
@@ -150,8 +156,9 @@ func (l *Log) room() int64 {
 	return room
 }
 
-// Room returns how many bytes of records fit into the existing segments: free by Append, and reserve in addition
-// by AppendReserved. limited is false while the disk has room for another segment, or while this is unknown.
+// Room returns how many bytes of records fit into the existing segments: free by Append, and
+// reserve in addition by AppendReserved. limited is false while the disk has room for another
+// segment, or while this is unknown.
 func (l *Log) Room() (free, reserve int64, limited bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -186,7 +193,8 @@ func (l *Log) holds(size, largest int64) bool {
 		if i == 0 {
 			left = s.capacity - l.tailEnd
 		}
-		if found = found || left >= largest+commitBytes; found { // a record that does not fit leaves the end of a segment unused
+		if found = found || left >= largest+commitBytes; found {
+			// a record that does not fit leaves the end of a segment unused
 			room += left
 		}
 	}

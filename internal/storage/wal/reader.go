@@ -22,7 +22,10 @@ const readerWindow = 1 << 20
 
 // reset points the reader at another file.
 func (r *reader) reset(f vfs.File, size int64) {
-	r.f, r.size, r.base, r.n = f, size, 0, 0
+	r.f = f
+	r.size = size
+	r.base = 0
+	r.n = 0
 	if r.buf == nil {
 		r.buf = make([]byte, min(readerWindow, max(size, headerBytes)))
 	}

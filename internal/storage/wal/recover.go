@@ -105,7 +105,8 @@ func (l *Log) adopt(w *walk) error {
 			continue
 		}
 		var err error
-		if s.f, err = l.o.FS.OpenReadWrite(s.name); err != nil {
+		s.f, err = l.o.FS.OpenReadWrite(s.name)
+		if err != nil {
 			return fmt.Errorf("open log segment: %w", err)
 		}
 		if err := s.f.Sync(); err != nil {
@@ -123,7 +124,9 @@ func (l *Log) adopt(w *walk) error {
 	}
 	l.tailAt = len(w.kept) - 1
 	l.tailEnd = w.kept[l.tailAt].end
-	l.writtenSeq, l.syncedSeq, l.marked = w.next-1, w.next-1, w.marked
+	l.writtenSeq = w.next - 1
+	l.syncedSeq = w.next - 1
+	l.marked = w.marked
 	return nil
 }
 

@@ -54,9 +54,12 @@ func (h *histogram) read() Histogram {
 
 // Stats describe a log at one moment.
 type Stats struct {
-	Segments       int    // files, including those prepared for later
-	DiskBytes      int64  // allocated for the segments
-	LiveBytes      int64  // part of DiskBytes up to the end of the appended records: the most that truncation could free
+	Segments  int   // files, including those prepared for later
+	DiskBytes int64 // allocated for the segments
+
+	// part of DiskBytes up to the end of the appended records: the most that truncation could free
+	LiveBytes int64
+
 	AppendedPos    uint64 // the newest position handed out
 	DurablePos     uint64 // everything up to this position is durable
 	Records        uint64 // appended since Open

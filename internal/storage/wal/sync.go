@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// sync makes the written records durable and reports it. If everything is false, it skips the newest
-// segment. It requires syncMu, except in Open. started is when the round began to write: with direct I/O, the write
-// waits for the disk too, so it counts as part of the sync.
+// sync makes the written records durable and reports it. If everything is false, it skips the
+// newest segment. It requires syncMu, except in Open. started is when the round began to write:
+// with direct I/O, the write waits for the disk too, so it counts as part of the sync.
 func (l *Log) sync(everything bool, started time.Time) error {
 	l.mu.Lock()
 	n := len(l.dirty)
@@ -82,7 +82,8 @@ func (l *Log) guardStall() (end func()) {
 		stalled := l.stalled
 		l.mu.Unlock()
 		if stalled {
-			l.o.Logger.Warn("the disk is slow to sync the log: writes are refused until the sync ends", "limit", stallLimit)
+			l.o.Logger.Warn("the disk is slow to sync the log: writes are refused until the sync ends",
+				"limit", stallLimit)
 		}
 	})
 	return func() {

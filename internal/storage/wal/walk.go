@@ -136,7 +136,8 @@ func (w *walk) readSegment(number uint64, ended bool, visit func(Record) error) 
 		return nil, fmt.Errorf("open log segment: %w", err)
 	}
 	defer f.Close()
-	if s.size, err = f.Size(); err != nil {
+	s.size, err = f.Size()
+	if err != nil {
 		return nil, fmt.Errorf("open log segment: %w", err)
 	}
 	w.r.reset(f, s.size)
@@ -144,7 +145,8 @@ func (w *walk) readSegment(number uint64, ended bool, visit func(Record) error) 
 	if err != nil {
 		return nil, fmt.Errorf("read log segment %s: %w", s.name, err)
 	}
-	if s.header, err = decodeHeader(block, s.name, number); err != nil {
+	s.header, err = decodeHeader(block, s.name, number)
+	if err != nil {
 		return nil, err
 	}
 	if ended {
@@ -173,7 +175,9 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 		s.batches++
 		s.lastSeq = c.seq
 		s.end += int64(len(b))
-		w.next, w.synced, w.marked = c.seq+1, c.synced, c.bytes == 0
+		w.next = c.seq + 1
+		w.synced = c.synced
+		w.marked = c.bytes == 0
 	}
 }
 
@@ -182,7 +186,8 @@ func (s *found) add(records []byte, visit func(Record) error) error {
 	for len(records) > 0 {
 		r, size := decodeRecord(records)
 		if err := visit(r); err != nil {
-			return fmt.Errorf("replay of log segment %s, batch at offset %d, group %d, index %d: %w", s.name, s.end, r.Group, r.Index, err)
+			return fmt.Errorf("replay of log segment %s, batch at offset %d, group %d, index %d: %w",
+				s.name, s.end, r.Group, r.Index, err)
 		}
 		s.indexes.raise(r.Group, r.Index)
 		s.records++
@@ -229,13 +234,15 @@ func (w *walk) judge() {
 	}
 	switch {
 	case promised >= w.next:
-		at.Reason = fmt.Sprintf("batch %d does not verify, and later commit records say that everything up to batch %d was durable",
+		at.Reason = fmt.Sprintf(
+			"batch %d does not verify, and later commit records say that everything up to batch %d was durable",
 			w.next, promised)
 		w.damage = at
 	case w.kept[0].batches == 0 && w.kept[0].number > 1:
 		// Truncation keeps a segment until the first batch of the next one is durable.
 		at.File, at.Offset = w.kept[0].name, headerBytes
-		at.Reason = "the first batch of the oldest segment does not verify, though it was durable when the segment before was removed"
+		at.Reason = "the first batch of the oldest segment does not verify, " +
+			"though it was durable when the segment before was removed"
 		w.damage = at
 	}
 }

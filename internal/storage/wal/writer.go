@@ -58,9 +58,9 @@ func (l *Log) turn(ticked bool) (last bool) {
 	return err != nil || r.closing
 }
 
-// SyncHere makes everything appended durable, in the caller's goroutine: without the time and the work of waking
-// another one. It returns false at once if the log's own goroutine is at work, or if the log is closing; then use
-// Kick. It also returns false if the log has failed. It is for policy Always.
+// SyncHere makes everything appended durable, in the caller's goroutine: without the time and the
+// work of waking another one. It returns false at once if the log's own goroutine is at work, or if
+// the log is closing; then use Kick. It also returns false if the log has failed. It is for policy Always.
 func (l *Log) SyncHere() bool {
 	if !l.syncMu.TryLock() {
 		return false

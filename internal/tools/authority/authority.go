@@ -22,7 +22,8 @@ import (
 const (
 	day        = 24 * time.Hour
 	caLifetime = 3650 * day
-	// Some systems refuse certificates of servers that are valid longer (Apple: 825 days for a CA of one's own).
+	// Some systems refuse certificates of servers that are valid longer (Apple: 825 days for a CA
+	// of one's own).
 	lifetime = 825 * day
 )
 
@@ -81,8 +82,8 @@ func Open(dir string, now time.Time) (*Authority, error) {
 // names are those that can be folders and files everywhere.
 var names = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// Node creates the files of a node: a certificate for clients, which connect to one of its hosts or from its own machine, and one for peers. Files that
-// exist are kept, if they are for the same hosts.
+// Node creates the files of a node: a certificate for clients, which connect to one of its hosts or
+// from its own machine, and one for peers. Files that exist are kept, if they are for the same hosts.
 func (a *Authority) Node(name string, hosts []string) error {
 	if !names.MatchString(name) || name == "clients" {
 		return fmt.Errorf("%q cannot be the name of a node's folder: use letters, digits, dots and hyphens", name)
@@ -90,7 +91,8 @@ func (a *Authority) Node(name string, hosts []string) error {
 	if err := os.MkdirAll(filepath.Join(a.dir, name), 0o700); err != nil {
 		return err
 	}
-	if err := a.ensure(filepath.Join(name, "server"), clientsCA, name, append(slices.Clone(hosts), local...), server); err != nil {
+	err := a.ensure(filepath.Join(name, "server"), clientsCA, name, append(slices.Clone(hosts), local...), server)
+	if err != nil {
 		return err
 	}
 	if err := a.ensure(filepath.Join(name, "peer"), peersCA, name, hosts, both); err != nil {
@@ -119,8 +121,8 @@ func (a *Authority) Client(name string) error {
 	return a.ensure(filepath.Join("clients", name), clientsCA, name, nil, client)
 }
 
-// Renew replaces the certificates that expire within a time, and returns all of them, CAs first. CAs are not renewed: that
-// needs new files on every node and client.
+// Renew replaces the certificates that expire within a time, and returns all of them, CAs first.
+// CAs are not renewed: that needs new files on every node and client.
 func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 	var found []Certificate
 	err := filepath.WalkDir(a.dir, func(path string, entry fs.DirEntry, err error) error {
@@ -132,7 +134,8 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 			return err
 		}
 		file = file[:len(file)-len(".crt")]
-		if inFolder := filepath.Dir(file) != "."; inFolder && (filepath.Base(file) == "peers-ca" || filepath.Base(file) == "clients-ca") {
+		inFolder := filepath.Dir(file) != "."
+		if inFolder && (filepath.Base(file) == "peers-ca" || filepath.Base(file) == "clients-ca") {
 			return nil // a node's copy
 		}
 		cert, err := parse(path)
@@ -145,7 +148,12 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 				return err
 			}
 		}
-		found = append(found, Certificate{File: file + ".crt", Hosts: hostsOf(cert), Expires: cert.NotAfter, New: cert.NotBefore.Equal(a.begin())})
+		found = append(found, Certificate{
+			File:    file + ".crt",
+			Hosts:   hostsOf(cert),
+			Expires: cert.NotAfter,
+			New:     cert.NotBefore.Equal(a.begin()),
+		})
 		return nil
 	})
 	slices.SortStableFunc(found, func(a, b Certificate) int { return isCA(b.File) - isCA(a.File) })
@@ -251,7 +259,9 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 		}
 		parent, signer = signedBy.Leaf, signedBy.PrivateKey
 		if parent.NotAfter.Before(a.now) {
-			return fmt.Errorf("the CA %s has expired on %s: create a new folder, and give its files to all nodes and clients", a.path(ca+".crt"), parent.NotAfter.Format(time.DateOnly))
+			return fmt.Errorf(
+				"the CA %s has expired on %s: create a new folder, and give its files to all nodes and clients",
+				a.path(ca+".crt"), parent.NotAfter.Format(time.DateOnly))
 		}
 		if cert.NotAfter.After(parent.NotAfter) {
 			cert.NotAfter = parent.NotAfter
@@ -266,7 +276,8 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	if err := write(a.path(file+".key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600); err != nil {
+	if err := write(a.path(file+".key"),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600); err != nil {
 		return err
 	}
 	return write(a.path(file+".crt"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644)

@@ -17,8 +17,9 @@
 //
 // Invariants:
 //
-//   - A key never leaves the file that it was created in, which only its owner can read. A new certificate has a new key.
+//   - A key never leaves the file that it was created in, which only its owner can read. A new
+//     certificate has a new key.
 //   - No certificate is valid longer than its CA.
-//   - Files appear whole or not at all. A crash between a key and its certificate leaves a pair that does not match; the next run
-//     finds and replaces it.
+//   - Files appear whole or not at all. A crash between a key and its certificate leaves a pair
+//     that does not match; the next run finds and replaces it.
 package authority

@@ -71,7 +71,8 @@ var (
 	// ErrComplete means that the directory already contains a complete backup.
 	ErrComplete = errors.New("already contains a complete backup")
 	// ErrSplit means that a partition was split during the backup.
-	ErrSplit = errors.New("a partition was split during the backup, which therefore lacks entries: delete it and begin again")
+	ErrSplit = errors.New(
+		"a partition was split during the backup, which therefore lacks entries: delete it and begin again")
 	// ErrNotEmpty means that the directory contains other files.
 	ErrNotEmpty = errors.New("is not empty")
 	// ErrDamaged means that a part of the backup is missing or has changed.
@@ -127,14 +128,16 @@ func parseManifest(text []byte) (*Manifest, error) {
 	if id, err := hex.DecodeString(m.ClusterID); err != nil || len(id) != 16 {
 		return nil, damaged("%.40q is not a cluster id", m.ClusterID)
 	}
-	if _, err := rdb.RestoreLibraries(m.Functions); err != nil && (m.Functions != nil || m.Version == versionFunctions) {
+	_, err := rdb.RestoreLibraries(m.Functions)
+	if err != nil && (m.Functions != nil || m.Version == versionFunctions) {
 		return nil, damaged("its function libraries are invalid: %v", err)
 	}
 	last := -1
 	for i := range m.Files {
 		f := &m.Files[i]
 		sum, err := hex.DecodeString(f.SHA256)
-		if f.Partition <= last || f.Partition >= m.Partitions || f.Name != fileName(f.Partition) || f.Bytes < 0 || err != nil || len(sum) != 32 {
+		if f.Partition <= last || f.Partition >= m.Partitions ||
+			f.Name != fileName(f.Partition) || f.Bytes < 0 || err != nil || len(sum) != 32 {
 			return nil, damaged("entry %d of its files is invalid: partition %d, %.40q", i, f.Partition, f.Name)
 		}
 		last = f.Partition
@@ -244,7 +247,8 @@ func look(fs vfs.FS, dir string) (state, error) {
 			return complete, nil
 		case name == partialName:
 			found = incomplete
-		case name == partialName+tmpSuffix || strings.HasPrefix(name, "."): // an unfinished manifest; hidden files of the operating system
+		case name == partialName+tmpSuffix || strings.HasPrefix(name, "."):
+			// an unfinished manifest; hidden files of the operating system
 		case found != incomplete:
 			found = strange
 		}
@@ -270,7 +274,8 @@ func Open(fs vfs.FS, dir string) (*Backup, error) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, fmt.Errorf("%s %w of %s: %d of %d partitions", dir, ErrIncomplete, m.Begun.Format(time.DateTime), len(m.Files), m.Partitions)
+		return nil, fmt.Errorf("%s %w of %s: %d of %d partitions",
+			dir, ErrIncomplete, m.Begun.Format(time.DateTime), len(m.Files), m.Partitions)
 	case st != complete:
 		return nil, fmt.Errorf("%s %w: there is no %s", dir, ErrNoBackup, manifestName)
 	}
@@ -280,7 +285,8 @@ func Open(fs vfs.FS, dir string) (*Backup, error) {
 		return nil, err
 	}
 	if len(m.Files) != m.Partitions {
-		return nil, fmt.Errorf("%s is %w: it lists %d files for %d partitions", path, ErrDamaged, len(m.Files), m.Partitions)
+		return nil, fmt.Errorf("%s is %w: it lists %d files for %d partitions",
+			path, ErrDamaged, len(m.Files), m.Partitions)
 	}
 	return &Backup{Manifest: *m, fs: fs, dir: dir}, nil
 }

@@ -105,13 +105,15 @@ func (r *reception) run(ctx context.Context) error {
 		}
 		switch {
 		case r.off == 0:
-		case piece.Token != r.piece.Token || piece.Size != r.piece.Size || piece.Index != r.piece.Index || piece.Entries != r.piece.Entries:
+		case piece.Token != r.piece.Token || piece.Size != r.piece.Size ||
+			piece.Index != r.piece.Index || piece.Entries != r.piece.Entries:
 			return errors.New("the node has changed the backup during the transfer")
 		case len(piece.Data) == 0:
 			return fmt.Errorf("the node stopped after %d of %d bytes", r.off, piece.Size)
 		}
 		if uint64(r.off)+uint64(len(piece.Data)) > piece.Size || piece.Size == 0 {
-			return fmt.Errorf("the node sent %d bytes, but the file has %d", uint64(r.off)+uint64(len(piece.Data)), piece.Size)
+			return fmt.Errorf("the node sent %d bytes, but the file has %d",
+				uint64(r.off)+uint64(len(piece.Data)), piece.Size)
 		}
 		r.piece = piece
 		if err := r.write(piece.Data); err != nil {
@@ -131,7 +133,8 @@ func (r *reception) write(data []byte) error {
 	r.sum.Write(data)
 	r.off += int64(len(data))
 	r.t.received(int64(len(data)))
-	if r.unsynced += len(data); r.unsynced >= syncEvery {
+	r.unsynced += len(data)
+	if r.unsynced >= syncEvery {
 		r.unsynced = 0
 		return r.out.Sync()
 	}
@@ -152,7 +155,8 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 	pause, begun := pauseFirst, r.t.o.Now()
 	for {
 		piece, again, err := r.askOnce(ctx, within, &req)
-		if err == nil || !again || flags&wire.BackupEnd != 0 || r.t.o.Now().Sub(begun) > r.t.o.Patience || ctx.Err() != nil {
+		if err == nil || !again || flags&wire.BackupEnd != 0 ||
+			r.t.o.Now().Sub(begun) > r.t.o.Patience || ctx.Err() != nil {
 			return piece, err
 		}
 		if !timeutil.Sleep(ctx, pause) {
@@ -163,7 +167,9 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 }
 
 // askOnce sends one request. It also reports whether a retry may have another result.
-func (r *reception) askOnce(ctx context.Context, within time.Duration, req *wire.Request) (piece wire.BackupPiece, again bool, err error) {
+func (r *reception) askOnce(
+	ctx context.Context, within time.Duration, req *wire.Request,
+) (piece wire.BackupPiece, again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	var reply wire.Response

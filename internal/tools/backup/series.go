@@ -22,13 +22,16 @@ const (
 // ErrRunning means that another process is writing a backup into the same series.
 var ErrRunning = errors.New("another backup into this directory is running")
 
-// TakeNext writes a backup into a new directory below dir, which is named after the present time. After that it removes the
-// oldest complete backups of the same cluster, so that keep of them are left; keep is at least 1. If the backup fails, all
-// complete backups stay. Incomplete ones, which earlier calls left behind, are removed first: they use space and are of no use.
-// TakeNext never changes other files in dir.
+// TakeNext writes a backup into a new directory below dir, which is named after the present time.
+// After that it removes the oldest complete backups of the same cluster, so that keep of them are
+// left; keep is at least 1. If the backup fails, all complete backups stay. Incomplete ones, which
+// earlier calls left behind, are removed first: they use space and are of no use. TakeNext never
+// changes other files in dir.
 //
 // If only the removal fails, TakeNext returns the new backup and an error.
-func TakeNext(ctx context.Context, db Cluster, fs vfs.FS, dir string, keep int, o Options) (path string, m *Manifest, err error) {
+func TakeNext(
+	ctx context.Context, db Cluster, fs vfs.FS, dir string, keep int, o Options,
+) (path string, m *Manifest, err error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -90,8 +93,8 @@ func removeIncomplete(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// removeOld removes all complete backups of a cluster except the newest ones. A backup that it cannot read stays: it may
-// be damaged or of a newer version, and a person should decide.
+// removeOld removes all complete backups of a cluster except the newest ones. A backup that it
+// cannot read stays: it may be damaged or of a newer version, and a person should decide.
 func removeOld(fs vfs.FS, dir, clusterID string, keep int) error {
 	paths, err := series(fs, dir)
 	if err != nil {
@@ -113,9 +116,9 @@ func removeOld(fs vfs.FS, dir, clusterID string, keep int) error {
 	return nil
 }
 
-// remove removes a backup, or returns ErrNotEmpty if there are other files in its directory. First it marks the backup as
-// incomplete, and it removes the mark last. So after a crash in between, nobody takes the rest for a backup, and the next call
-// of removeIncomplete finds it.
+// remove removes a backup, or returns ErrNotEmpty if there are other files in its directory. First
+// it marks the backup as incomplete, and it removes the mark last. So after a crash in between,
+// nobody takes the rest for a backup, and the next call of removeIncomplete finds it.
 func remove(fs vfs.FS, path string) error {
 	names, err := fs.List(path)
 	if err != nil {
@@ -158,5 +161,6 @@ func remove(fs vfs.FS, path string) error {
 // ours reports whether Take creates files of this name.
 func ours(name string) bool {
 	name = strings.TrimSuffix(name, tmpSuffix)
-	return name == manifestName || name == partialName || strings.HasPrefix(name, "partition-") && strings.HasSuffix(name, ".snap")
+	return name == manifestName || name == partialName ||
+		strings.HasPrefix(name, "partition-") && strings.HasSuffix(name, ".snap")
 }

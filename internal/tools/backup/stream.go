@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Stream writes a backup to out as a tar archive of the files that Take writes. It needs no disk. After `tar x` the
-// directory is a complete backup: BACKUP.json is the last file of the archive, so it is missing if the archive was cut
-// off. Nothing was verified yet: Backup.Verify does that.
+// Stream writes a backup to out as a tar archive of the files that Take writes. It needs no disk.
+// After `tar x` the directory is a complete backup: BACKUP.json is the last file of the archive, so
+// it is missing if the archive was cut off. Nothing was verified yet: Backup.Verify does that.
 //
 // If the leader of a partition changes, its file is sent again under the same name, and tar keeps the last one.
 // Options.Parallel and Options.Resume have no effect.
@@ -46,7 +46,12 @@ func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifes
 	t.m.sum()
 	text, err := json.MarshalIndent(t.m, "", "  ")
 	if err == nil {
-		err = archive.WriteHeader(&tar.Header{Name: manifestName, Mode: 0o600, Size: int64(len(text) + 1), ModTime: t.m.Completed})
+		err = archive.WriteHeader(&tar.Header{
+			Name:    manifestName,
+			Mode:    0o600,
+			Size:    int64(len(text) + 1),
+			ModTime: t.m.Completed,
+		})
 	}
 	if err == nil {
 		_, err = archive.Write(append(text, '\n'))

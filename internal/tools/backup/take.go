@@ -67,7 +67,8 @@ func Take(ctx context.Context, db Cluster, fs vfs.FS, dir string, o Options) (*M
 	return t.finish()
 }
 
-// checkSplits returns an error if a partition was split meanwhile. Its file may lack the entries that the new partition has now, which the backup does not contain.
+// checkSplits returns an error if a partition was split meanwhile. Its file may lack the entries
+// that the new partition has now, which the backup does not contain.
 func (t *taker) checkSplits(ctx context.Context) error {
 	topology, err := t.db.Topology(ctx)
 	if err == nil && len(topology.Partitions) != t.m.Partitions {
@@ -159,7 +160,8 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 		return fmt.Errorf("%s: %w", t.dir, ErrSplit)
 	}
 	if m.ClusterID != topology.ClusterID || m.Partitions != len(topology.Partitions) {
-		return fmt.Errorf("%s contains a backup of cluster %s with %d partitions, but this is cluster %s with %d: choose another directory",
+		return fmt.Errorf("%s contains a backup of cluster %s with %d partitions, "+
+			"but this is cluster %s with %d: choose another directory",
 			t.dir, m.ClusterID, m.Partitions, topology.ClusterID, len(topology.Partitions))
 	}
 	for _, f := range append([]File(nil), m.Files...) {
@@ -220,9 +222,9 @@ func (t *taker) all(ctx context.Context) error {
 	return err
 }
 
-// undo reverts the changes of begin. If another file of the backup is left, it leaves the partial manifest too:
-// without one, nobody could tell to what the file belongs. This also applies to a file whose removal a power cut
-// would revert, hence SyncDir.
+// undo reverts the changes of begin. If another file of the backup is left, it leaves the partial
+// manifest too: without one, nobody could tell to what the file belongs. This also applies to a
+// file whose removal a power cut would revert, hence SyncDir.
 func (t *taker) undo() error {
 	if err := t.fs.SyncDir(t.dir); err != nil {
 		return err

@@ -128,7 +128,8 @@ func (r *Result) judge(o Options) {
 // clean deletes the keys of a legal history.
 func (r *Result) clean(ctx context.Context, c *client.Client, o Options) {
 	keys := r.History.ByKey()
-	if r.Left = len(keys); o.Keep || r.Promised.Verdict != history.Legal {
+	r.Left = len(keys)
+	if o.Keep || r.Promised.Verdict != history.Legal {
 		return
 	}
 	o.OnPhase(Cleaning)

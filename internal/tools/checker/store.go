@@ -26,7 +26,8 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 		var r client.Receipt
 		found, err := s.c.Delete(ctx, op.Key, client.WithReceipt(&r))
 		reply := written(r, err)
-		if reply.Found = found && err == nil; !found {
+		reply.Found = found && err == nil
+		if !found {
 			reply.Version = 0
 		}
 		return reply

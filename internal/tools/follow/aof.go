@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// AppendOnlyFiles returns the files of an append-only directory in the order in which they must be loaded. Its manifest has a line for each:
+// AppendOnlyFiles returns the files of an append-only directory in the order in which they must be
+// loaded. Its manifest has a line for each:
 //
 //	file appendonly.aof.1.base.rdb seq 1 type b        b: a snapshot; i: the commands since; h: no longer needed
 //	file appendonly.aof.1.incr.aof seq 1 type i startoffset 0        Redis 8 has more fields
@@ -27,7 +28,8 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 		}
 	}
 	if len(manifests) != 1 {
-		return nil, fmt.Errorf("%s is no append-only directory: it has %d files with the ending .manifest, not one", dir, len(manifests))
+		return nil, fmt.Errorf("%s is no append-only directory: it has %d files with the ending .manifest, not one",
+			dir, len(manifests))
 	}
 	text, err := os.ReadFile(manifests[0])
 	if err != nil {
@@ -57,7 +59,8 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 		case "h":
 			history = append(history, name)
 		default:
-			return nil, fmt.Errorf("%s: the type of file in the line %.100q is unknown to this version", manifests[0], line)
+			return nil, fmt.Errorf("%s: the type of file in the line %.100q is unknown to this version",
+				manifests[0], line)
 		}
 	}
 	if len(base)+len(later) == 0 {
@@ -66,7 +69,8 @@ func AppendOnlyFiles(dir string) (files []string, err error) {
 	for _, name := range names {
 		path := filepath.Join(dir, name)
 		if len(later) == 0 && strings.HasSuffix(name, ".incr.aof") && !slices.Contains(history, path) {
-			return nil, fmt.Errorf("%s does not name %s, and may be cut off: copy the directory again", manifests[0], name)
+			return nil, fmt.Errorf("%s does not name %s, and may be cut off: copy the directory again",
+				manifests[0], name)
 		}
 	}
 	for _, path := range base { // an empty file of commands is valid, but an empty snapshot is not

@@ -70,8 +70,8 @@ type unit struct {
 	partial  bool  // more parts of the same transaction follow, so end is not reached yet
 }
 
-// commands reads units from the old server's stream. They are views into blocks of memory that are never written again, because a unit may be
-// needed after its reply.
+// commands reads units from the old server's stream. They are views into blocks of memory that are
+// never written again, because a unit may be needed after its reply.
 type commands struct {
 	in       input
 	parser   resp.Parser
@@ -108,7 +108,8 @@ func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 		}
 		switch {
 		case len(c.open) > 0:
-			if c.open = append(c.open, r); r.is("exec") {
+			c.open = append(c.open, r)
+			if r.is("exec") {
 				u = unit{requests: c.open, end: c.offset, after: c.database}
 				c.open = nil
 				return u, true, nil
@@ -138,7 +139,8 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 			continue
 		}
 		r = request{args: args[before:len(args):len(args)], raw: c.block[:n:n], db: c.database}
-		if c.slab = args; len(args) > 4096 {
+		c.slab = args
+		if len(args) > 4096 {
 			c.slab = make([][]byte, 0, 8192)
 		}
 		c.block, c.offset = c.block[n:], c.offset+int64(n)
@@ -163,7 +165,8 @@ var errNoCommand = errors.New("the file is damaged, or compressed, or no append-
 type errDatabase struct{ name string }
 
 func (e errDatabase) Error() string {
-	return fmt.Sprintf("the old server has keys in database %s, and VegaDB has the databases 0 to %d", e.name, database.Count-1)
+	return fmt.Sprintf("the old server has keys in database %s, and VegaDB has the databases 0 to %d",
+		e.name, database.Count-1)
 }
 
 // receive adds data to the block.

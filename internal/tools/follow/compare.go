@@ -56,12 +56,15 @@ type comparison struct {
 	withoutReadCounts bool // see omitsReadCounts
 }
 
-// Compare compares values and expiry on both sides: up to sample keys of each old server, or all keys of both sides if it is 0. tell receives the
-// number of keys so far.
-func Compare(ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64)) (Compared, error) {
+// Compare compares values and expiry on both sides: up to sample keys of each old server, or all
+// keys of both sides if it is 0. tell receives the number of keys so far.
+func Compare(
+	ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64),
+) (Compared, error) {
 	c := &comparison{ctx: ctx, shards: shards, tell: tell}
 	var err error
-	if c.vega, err = target.Dial(ctx); err != nil {
+	c.vega, err = target.Dial(ctx)
+	if err != nil {
 		return c.result, err
 	}
 	defer c.vega.Close()
@@ -95,8 +98,9 @@ func Compare(ctx context.Context, shards []Shard, target redis.Server, sample in
 	return c.result, err
 }
 
-// omitsReadCounts reports whether a server does not send the counter entries-read of consumer groups to its replicas. Redis 7.0 and 7.2 send XREADGROUP
-// as XCLAIM, which does not change the counter. Later versions of Valkey call themselves Redis 7.2, too.
+// omitsReadCounts reports whether a server does not send the counter entries-read of consumer
+// groups to its replicas. Redis 7.0 and 7.2 send XREADGROUP as XCLAIM, which does not change the
+// counter. Later versions of Valkey call themselves Redis 7.2, too.
 func omitsReadCounts(info []byte) bool {
 	version := cmp.Or(infoField(info, "valkey_version"), infoField(info, "redis_version"))
 	return strings.HasPrefix(version, "7.0.") || strings.HasPrefix(version, "7.2.")
@@ -316,7 +320,8 @@ func (c *comparison) batch(db int, keys []string, shard func(string) int) (diffe
 	for _, key := range keys {
 		for i, conn := range []*redis.Conn{c.old[shard(key)], c.vega} {
 			for j := range got[i] {
-				if got[i][j], err = conn.Answer(); err != nil {
+				got[i][j], err = conn.Answer()
+				if err != nil {
 					return nil, err
 				}
 			}
@@ -332,7 +337,8 @@ func (c *comparison) batch(db int, keys []string, shard func(string) int) (diffe
 	return different, nil
 }
 
-// differs says what is different between the old server's and VegaDB's value and time to live, which were read within a time.
+// differs says what is different between the old server's and VegaDB's value and time to live,
+// which were read within a time.
 func (c *comparison) differs(old, vega *[2]resp.Value, within time.Duration) string {
 	switch {
 	case old[0].Null && vega[0].Null:

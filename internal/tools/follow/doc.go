@@ -1,4 +1,5 @@
-// Package follow keeps a VegaDB equal to a running Redis or Valkey: it copies everything, and then repeats each write in the same order.
+// Package follow keeps a VegaDB equal to a running Redis or Valkey: it copies everything, and then
+// repeats each write in the same order.
 //
 //	shards, err := follow.Shards(ctx, old)
 //	m := follow.Migration{Options: follow.Options{Source: old, Target: vega, Client: db, Load: …, Tell: log}}
@@ -11,19 +12,22 @@
 //	                                     ▲           │ replies
 //	                                     └─ repairs ◀┘ errors, lost replies, keys that may have expired
 //
-// The old server sees a replica (package redis). Its commands are passed on as they are: transactions stay transactions, expiry is absolute, and a
-// script arrives as the commands that it has executed. So most commands are never understood here; only their keys are.
+// The old server sees a replica (package redis). Its commands are passed on as they are:
+// transactions stay transactions, expiry is absolute, and a script arrives as the commands that it
+// has executed. So most commands are never understood here; only their keys are.
 //
-// A command can fail or get lost on the way. Then its keys are wrong, and so is what later commands make of them. All these cases have one remedy: the
-// keys are fetched from the old server with their offset in the stream, and take their place in it (repairs).
+// A command can fail or get lost on the way. Then its keys are wrong, and so is what later commands
+// make of them. All these cases have one remedy: the keys are fetched from the old server with
+// their offset in the stream, and take their place in it (repairs).
 //
 // # Invariants
 //
 //   - When everything up to an offset is applied and no repair is left, VegaDB has the same data as
 //     the old server had at that offset,
 //     except for the omissions.
-//   - The state in VegaDB never has an offset behind which something is missing (state.go). A new Follower fetches the keys of all commands after it,
-//     because an earlier one may have executed them already.
+//   - The state in VegaDB never has an offset behind which something is missing (state.go). A new
+//     Follower fetches the keys of all commands after it, because an earlier one may have executed
+//     them already.
 //   - A transaction is atomic in VegaDB if all its keys are in one partition, or on a single node.
 //   - A key that VegaDB cannot store, and a command without keys that it cannot repeat, is an
 //     [Omission]. The state names or counts all omissions up to
@@ -31,13 +35,14 @@
 //
 // # Append-only files
 //
-// A [Replay] executes the same stream of commands from files. It also keeps its state in a key of VegaDB. But no old server can repair a key, so each
-// command must be executed exactly once: the commands and the new state are written in one transaction (replay_state.go).
+// A [Replay] executes the same stream of commands from files. It also keeps its state in a key of
+// VegaDB. But no old server can repair a key, so each command must be executed exactly once: the
+// commands and the new state are written in one transaction (replay_state.go).
 //
 // # Goroutines
 //
-// Run has its own, which owns the Follower. Beside it, one reads from the old server (spool.fill), one acknowledges, and one reads VegaDB's replies
-// (target.receive).
+// Run has its own, which owns the Follower. Beside it, one reads from the old server (spool.fill),
+// one acknowledges, and one reads VegaDB's replies (target.receive).
 //
 // # Left out
 //

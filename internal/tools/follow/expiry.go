@@ -14,8 +14,9 @@ import (
 // errExpired is why a key is fetched again: VegaDB may have deleted it too early.
 var errExpired = errors.New("the key may have expired before the command arrived")
 
-// expiries knows when VegaDB deletes which key, because it deletes keys by its own clock. A replica does not do that, but waits for the old server's
-// DEL. So a key is lost if its time to live is extended, and the command arrives after the old time. For example during the first copy:
+// expiries knows when VegaDB deletes which key, because it deletes keys by its own clock. A replica
+// does not do that, but waits for the old server's DEL. So a key is lost if its time to live is
+// extended, and the command arrives after the old time. For example during the first copy:
 //
 //	10:00:00  the snapshot has the key s, which expires at 10:00:30
 //	10:00:20  EXPIRE s 30
@@ -104,8 +105,9 @@ func (e *expiries) note(r *request, places []place) (before int64) {
 // keepExpiry is returned by expiryOf for commands that do not change when a key expires.
 const keepExpiry = math.MinInt64
 
-// expiryOf returns when the first key of a command expires afterwards: 0 for never, keepExpiry, or a negative time if fields of it expire.
-// replaces says that the result does not depend on what was there before.
+// expiryOf returns when the first key of a command expires afterwards: 0 for never, keepExpiry, or
+// a negative time if fields of it expire. replaces says that the result does not depend on what was
+// there before.
 func expiryOf(r *request) (at int64, replaces bool) {
 	number := func(i int) int64 {
 		if i >= len(r.args) {

@@ -29,7 +29,9 @@ const (
 
 // findPrimary connects to a server or, if that is a replica, to the primary whose writes it gets.
 func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
-	f, followed, history := &Fence{}, s.Address, ""
+	f := &Fence{}
+	followed := s.Address
+	history := ""
 	for range maxChain {
 		c, err := s.Dial(ctx)
 		if err != nil && history != "" {
@@ -43,7 +45,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 		field := func(name string) string { return infoField(info.Bulk, name) }
 		// The address is the one that the replica uses. From here it may lead to another server.
 		if err == nil && history != "" && history != field("master_replid") {
-			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary", followed,
+			err = fmt.Errorf("%s is a replica, but %s has other data: nothing was changed; follow the primary",
+				followed,
 				s.Address)
 		}
 		if err == nil && field("role") == "master" {
@@ -103,7 +106,8 @@ func (f *Fence) set(name, value string) error {
 func (f *Fence) lift() error {
 	for _, setting := range f.Undo {
 		if _, err := f.conn.Do("CONFIG", "SET", setting[0], setting[1]); err != nil {
-			return fmt.Errorf("%s may refuse writes now: send it CONFIG SET %s %s: %w", f.Address, setting[0], setting[1], err)
+			return fmt.Errorf("%s may refuse writes now: send it CONFIG SET %s %s: %w",
+				f.Address, setting[0], setting[1], err)
 		}
 	}
 	return nil

@@ -76,8 +76,9 @@ func New(o Options) *Follower {
 	}
 }
 
-// Run follows until the context ends, after a switch-over (ErrSwitched), or until an error that does not go away by itself. It connects
-// again to both servers whenever that is necessary. It also ends when slots move: see Migration.
+// Run follows until the context ends, after a switch-over (ErrSwitched), or until an error that
+// does not go away by itself. It connects again to both servers whenever that is necessary. It also
+// ends when slots move: see Migration.
 func (f *Follower) Run(ctx context.Context) error {
 	f.ctx = ctx
 	if err := f.open(); err != nil {
@@ -150,7 +151,9 @@ func (f *Follower) follow() error {
 			f.o.Tell("the old server no longer has all writes since the interruption: copying everything anew")
 		}
 		f.id = "" // an interrupted copy must not be continued at this offset
-		f.offset, f.database, f.selects = link.Offset, 0, []selected{{}}
+		f.offset = link.Offset
+		f.database = 0
+		f.selects = []selected{{}}
 		f.target.applied.Store(link.Offset)
 		go f.acknowledge(link, stop)
 		if rest, err = f.copySnapshot(link, in); err != nil {
@@ -167,8 +170,8 @@ func (f *Follower) follow() error {
 	return f.stream(newCommands(in, rest, f.offset, f.database))
 }
 
-// acknowledge tells the old server all the time which writes VegaDB has, so that its WAIT command means VegaDB. The server sends nothing after a snapshot
-// until it gets such a message.
+// acknowledge tells the old server all the time which writes VegaDB has, so that its WAIT command
+// means VegaDB. The server sends nothing after a snapshot until it gets such a message.
 func (f *Follower) acknowledge(link *redis.Link, stop chan struct{}) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()

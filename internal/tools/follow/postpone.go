@@ -19,13 +19,16 @@ import (
 //	SET s 1 PXAT yesterday
 //	PEXPIREAT s tomorrow       must find s
 //
-// A Replay adds a constant to each expiry, and subtracts it at the end. Meanwhile the server keeps the expiries, with all its rules: RENAME and
-// MOVE take them along, and a list that becomes empty loses its own.
+// A Replay adds a constant to each expiry, and subtracts it at the end. Meanwhile the server keeps
+// the expiries, with all its rules: RENAME and MOVE take them along, and a list that becomes empty
+// loses its own.
 
-// postponement is that constant, in ms: 1,115 years. Twice as much is the latest expiry that a hash's field can have.
+// postponement is that constant, in ms: 1,115 years. Twice as much is the latest expiry that a
+// hash's field can have.
 const postponement = 1 << 45
 
-var errFarExpiry = errors.New("an expiry between the years 3084 and 4199 cannot be loaded from an append-only file: load a snapshot (BGSAVE) instead")
+var errFarExpiry = errors.New("an expiry between the years 3084 and 4199 " +
+	"cannot be loaded from an append-only file: load a snapshot (BGSAVE) instead")
 
 func isPostponed(at int64) bool { return at > postponement && at <= 2*postponement }
 
@@ -40,7 +43,8 @@ func postpone(at int64) (int64, error) {
 	return at, nil
 }
 
-// expiryArgument returns the index of the argument that is an expiry in unix ms, or 0. Servers convert all other forms before they log a command.
+// expiryArgument returns the index of the argument that is an expiry in unix ms, or 0. Servers
+// convert all other forms before they log a command.
 func expiryArgument(q *request) int {
 	option := func(name string, from int) int { // the index behind it
 		for i := from; i < len(q.args) && !resp.EqualFold(q.args[i], "fields"); i++ {
@@ -91,7 +95,8 @@ func postponeFields(payload []byte) ([]byte, error) {
 		return nil, err
 	}
 	for i := range v.Elements {
-		if v.Elements[i].ExpireAt, err = postpone(v.Elements[i].ExpireAt); err != nil {
+		v.Elements[i].ExpireAt, err = postpone(v.Elements[i].ExpireAt)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -105,7 +110,8 @@ func (p *postponing) Read(out *loader.Record) (err error) {
 	if err := p.RDBReader.Read(out); err != nil {
 		return err
 	}
-	if out.ExpireAt, err = postpone(out.ExpireAt); err == nil && out.Typed {
+	out.ExpireAt, err = postpone(out.ExpireAt)
+	if err == nil && out.Typed {
 		out.Value, err = postponeFields(out.Value)
 	}
 	if err != nil {
@@ -114,7 +120,8 @@ func (p *postponing) Read(out *loader.Record) (err error) {
 	return nil
 }
 
-// restoreAllExpiries gives all keys and fields their true expiry. It is idempotent: a true expiry never looks like a postponed one.
+// restoreAllExpiries gives all keys and fields their true expiry. It is idempotent: a true expiry
+// never looks like a postponed one.
 func (r *Replay) restoreAllExpiries(ctx context.Context) error {
 	for e, err := range loader.Entries(ctx, r.Client) {
 		if err == nil {

@@ -37,9 +37,11 @@ type restored struct {
 	expireAt int64  // unix ms; 0: never
 }
 
-// repairs fetches keys whose commands could not be repeated in VegaDB: after a lost connection or a restart, if VegaDB does not know the command, if a
-// cluster has the command's keys in several partitions, or if the key may have expired. In one transaction, the old server returns the value and its
-// offset in the stream. VegaDB gets the value when everything before that offset was sent. So the key is right again from there on:
+// repairs fetches keys whose commands could not be repeated in VegaDB: after a lost connection or a
+// restart, if VegaDB does not know the command, if a cluster has the command's keys in several
+// partitions, or if the key may have expired. In one transaction, the old server returns the value
+// and its offset in the stream. VegaDB gets the value when everything before that offset was sent.
+// So the key is right again from there on:
 //
 //	offset   stream                 VegaDB
 //	100      INCR a                 the connection breaks: was it executed?
@@ -167,7 +169,9 @@ func (r *repairs) fetch(dial func() (*redis.Conn, error)) error {
 
 // ask reads keys in one transaction.
 func (r *repairs) ask(keys []place) (values []restored, offset int64, err error) {
-	c, db, asked := r.conn, -1, []int{}
+	c := r.conn
+	db := -1
+	asked := []int{}
 	expiry := "PEXPIRETIME"
 	if r.relative {
 		expiry = "PTTL"
@@ -217,7 +221,8 @@ func (r *repairs) ask(keys []place) (values []restored, offset int64, err error)
 		if payload.Null {
 			v.payload = nil
 		}
-		if v.expireAt = max(expiry.N, 0); r.relative && expiry.N >= 0 {
+		v.expireAt = max(expiry.N, 0)
+		if r.relative && expiry.N >= 0 {
 			v.expireAt += nowMs()
 		}
 		values = append(values, v)
@@ -255,5 +260,6 @@ func (v *restored) write(c *redis.Conn) {
 		c.Send("DEL", v.key)
 		return
 	}
-	c.SendBytes([]byte("RESTORE"), []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10), v.payload, []byte("REPLACE"), []byte("ABSTTL"))
+	c.SendBytes([]byte("RESTORE"), []byte(v.key), strconv.AppendInt(nil, v.expireAt, 10),
+		v.payload, []byte("REPLACE"), []byte("ABSTTL"))
 }

@@ -37,7 +37,8 @@ type Replay struct {
 	warned bool // about request.inexact
 }
 
-// Run loads the files in this order. VegaDB must be empty, or have the state of an interrupted Run with the same files. Then Run continues there.
+// Run loads the files in this order. VegaDB must be empty, or have the state of an interrupted Run
+// with the same files. Then Run continues there.
 func (r *Replay) Run(ctx context.Context, files []string) error {
 	id, err := fingerprint(files)
 	if err != nil {
@@ -67,7 +68,9 @@ func (r *Replay) begin(ctx context.Context, id string) error {
 	case found && at.files != id:
 		return fmt.Errorf("VegaDB has a part of other append-only files, or the files have changed: %s", beginAnew)
 	case found && at.unsure:
-		return fmt.Errorf("an earlier load has ended among its commands, and a cluster with several partitions cannot tell which of them it has executed: %s", beginAnew)
+		return fmt.Errorf("an earlier load has ended among its commands, "+
+			"and a cluster with several partitions cannot tell which of them it has executed: %s",
+			beginAnew)
 	case found:
 		r.Tell("continuing an interrupted load in file %d, after %d records and commands", at.file+1, at.steps)
 		return nil
@@ -138,7 +141,8 @@ func (r *Replay) loadFile(ctx context.Context, index int, name string) error {
 	return r.loadCommands(ctx, snapshot.Rest())
 }
 
-// loadSnapshot stores the records and the functions. A record may be stored twice, as long as no command has changed its key.
+// loadSnapshot stores the records and the functions. A record may be stored twice, as long as no
+// command has changed its key.
 func (r *Replay) loadSnapshot(ctx context.Context, snapshot *loader.RDBReader) error {
 	o := r.Load
 	o.Name, o.Skip = r.name, r.state.at.steps
@@ -154,7 +158,8 @@ func (r *Replay) loadSnapshot(ctx context.Context, snapshot *loader.RDBReader) e
 		}
 	}
 	for _, library := range snapshot.Libraries() {
-		if err := r.add(&request{args: [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library}}, 0); err != nil {
+		err := r.add(&request{args: [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library}}, 0)
+		if err != nil {
 			return err
 		}
 	}
@@ -175,11 +180,13 @@ func (s *savingReader) Read(out *loader.Record) error {
 		return err
 	}
 	r := s.r
-	if r.steps++; r.steps%saveRecords != 0 {
+	r.steps++
+	if r.steps%saveRecords != 0 {
 		return nil
 	}
 	next := r.state.at
-	if next.steps = r.Progress.Sure(); next.steps <= r.state.at.steps {
+	next.steps = r.Progress.Sure()
+	if next.steps <= r.state.at.steps {
 		return nil
 	}
 	return r.state.save(next)

@@ -32,13 +32,14 @@ const (
 	batchBytes = 1 << 20
 )
 
-// add adds the next command of the file to the batch, unless an earlier Run has executed it. The transactions of the file need not be atomic, because
-// nobody uses the data yet.
+// add adds the next command of the file to the batch, unless an earlier Run has executed it. The
+// transactions of the file need not be atomic, because nobody uses the data yet.
 func (r *Replay) add(q *request, end int64) error {
 	if len(q.args[0]) > 0 && q.args[0][0] == '#' || q.is("select") || q.is("multi") || q.is("exec") { // #: a time stamp
 		return nil
 	}
-	if r.steps++; r.steps <= r.state.at.steps {
+	r.steps++
+	if r.steps <= r.state.at.steps {
 		return nil
 	}
 	args, err := postponeCommand(q)
@@ -70,10 +71,12 @@ func (r *Replay) executeBatch() error {
 	return r.execute(steps)
 }
 
-// errGaps means that a load cannot continue. The reason for a refusal may pass, such as full memory, but the command cannot be repeated in its place.
+// errGaps means that a load cannot continue. The reason for a refusal may pass, such as full
+// memory, but the command cannot be repeated in its place.
 var errGaps = errors.New("later commands were executed")
 
-// execute executes steps and moves the position behind them. If VegaDB refuses the transaction, execute splits it in halves until it has found the reason.
+// execute executes steps and moves the position behind them. If VegaDB refuses the transaction,
+// execute splits it in halves until it has found the reason.
 func (r *Replay) execute(steps []step) error {
 	if len(steps) == 0 {
 		return nil
@@ -104,7 +107,8 @@ func (r *Replay) execute(steps []step) error {
 	return r.state.save(next)
 }
 
-// executeAlone executes a command that cannot be in a transaction with the state. Such a command is idempotent, except SWAPDB.
+// executeAlone executes a command that cannot be in a transaction with the state. Such a command is
+// idempotent, except SWAPDB.
 func (r *Replay) executeAlone(q *request, s step) (err error) {
 	switch {
 	case q.is("swapdb") && len(s.args) == 3:
@@ -140,7 +144,8 @@ func (r *Replay) flush(db int) error {
 	return r.state.do(db, []byte("FLUSHDB"))
 }
 
-// swap executes SWAPDB with the state in one of the databases. So the place of the state shows whether the command was executed.
+// swap executes SWAPDB with the state in one of the databases. So the place of the state shows
+// whether the command was executed.
 func (r *Replay) swap(s step) error {
 	a, _ := strconv.Atoi(string(s.args[1])) // VegaDB refuses the command if they are no numbers
 	b, _ := strconv.Atoi(string(s.args[2]))
@@ -160,9 +165,11 @@ func isRefusal(err error) bool {
 	return refused
 }
 
-// isRepetition reports whether a FUNCTION command has failed only because an interrupted Run has executed it already.
+// isRepetition reports whether a FUNCTION command has failed only because an interrupted Run has
+// executed it already.
 func isRepetition(err error) bool {
-	return isRefusal(err) && slices.ContainsFunc([]string{"already exists", "Library not found"}, func(text string) bool { return strings.Contains(err.Error(), text) })
+	return isRefusal(err) && slices.ContainsFunc([]string{"already exists", "Library not found"},
+		func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 // failedStep is a command that VegaDB has refused.
@@ -184,7 +191,8 @@ func (r *Replay) report(failed []failedStep) error {
 		return fmt.Errorf("%w (--on-error skip goes on after such commands)", r.describe(failed[0]))
 	}
 	for _, f := range failed {
-		if r.Progress.Bad.Add(1); r.Load.OnBad != nil {
+		r.Progress.Bad.Add(1)
+		if r.Load.OnBad != nil {
 			r.Load.OnBad(r.describe(f))
 		}
 	}

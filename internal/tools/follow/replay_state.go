@@ -14,11 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// The state of a Replay is a key of VegaDB, like that of a Follower (state.go). It exists until everything is loaded:
+// The state of a Replay is a key of VegaDB, like that of a Follower (state.go). It exists until
+// everything is loaded:
 //
 //	vegadb:load      9f86d081884c7d65 1 250000 0 false
 //
-// A batch of commands and the position behind it are written in one transaction, so each command is executed exactly once:
+// A batch of commands and the position behind it are written in one transaction, so each command is
+// executed exactly once:
 //
 //	WATCH vegadb:load
 //	GET vegadb:load          must be the last state that this Replay knows
@@ -27,10 +29,11 @@ import (
 //	SET vegadb:load …
 //	EXEC
 //
-// The last transaction of a killed client can arrive after a new client has read the state. Then WATCH lets only one of the two write.
+// The last transaction of a killed client can arrive after a new client has read the state. Then
+// WATCH lets only one of the two write.
 //
-// A cluster with several partitions has no such transactions. There the state is marked as unsure before the first command, and the mark is removed
-// when the Replay ends in an orderly way.
+// A cluster with several partitions has no such transactions. There the state is marked as unsure
+// before the first command, and the mark is removed when the Replay ends in an orderly way.
 
 const replayKey = "vegadb:load"
 
@@ -119,7 +122,8 @@ func (s *replayState) adopt(text string, db int) error {
 	if _, err := fmt.Sscanf(text, positionFormat, &p.files, &p.file, &p.steps, &p.home, &p.unsure); err != nil {
 		return fmt.Errorf("the key %s has the value %.80q, which is no position in append-only files", replayKey, text)
 	}
-	if s.text = text; p.home != db { // the next step is a SWAPDB, and it was executed
+	s.text = text
+	if p.home != db { // the next step is a SWAPDB, and it was executed
 		p.home = db
 		p.steps++
 	}
@@ -157,12 +161,14 @@ func (s *replayState) do(db int, args ...[]byte) error {
 	return err
 }
 
-// execute executes steps, and returns those that VegaDB has refused. If the error is a refusal, none was executed.
+// execute executes steps, and returns those that VegaDB has refused. If the error is a refusal,
+// none was executed.
 func (s *replayState) execute(steps []step, next position) (failed []failedStep, err error) {
 	if s.atomic {
 		return s.transact(steps, next)
 	}
-	if next.unsure = true; !s.at.unsure {
+	next.unsure = true
+	if !s.at.unsure {
 		before := s.at
 		before.unsure = true
 		if err := s.save(before); err != nil {
@@ -252,7 +258,8 @@ func (s *replayState) replies() (all []resp.Value, err error) {
 		return nil, errLost
 	}
 	for i := range all {
-		if all[i], err = s.conn.Answer(); err != nil && !isRefusal(err) {
+		all[i], err = s.conn.Answer()
+		if err != nil && !isRefusal(err) {
 			s.lost = true
 			return nil, fmt.Errorf("%w: %w", errLost, err)
 		}

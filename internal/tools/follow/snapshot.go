@@ -21,7 +21,9 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 	f.status.phase.Store(Copying)
 	f.status.size.Store(link.Size)
 	f.status.read.Store(0)
-	f.gap, f.resumed, f.expiries = 0, false, newExpiries()
+	f.gap = 0
+	f.resumed = false
+	f.expiries = newExpiries()
 	f.repairs.reset()
 	f.omitted = newOmissions()
 	f.target.takeFailed() // the snapshot replaces their keys
@@ -61,7 +63,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in io.Reader) (rest []byte, er
 	return rest, nil
 }
 
-// finishSnapshot handles the parts of a snapshot that are not keys: it sends the functions, and reports the data of modules.
+// finishSnapshot handles the parts of a snapshot that are not keys: it sends the functions, and
+// reports the data of modules.
 func (f *Follower) finishSnapshot(snapshot *loader.RDBReader) error {
 	for _, library := range snapshot.Libraries() {
 		var load request
@@ -122,7 +125,8 @@ func (f *Follower) deleteSlots(db int) error {
 		if p := placeOf([]byte(e.Key)); f.foreign(p) || isState(e.Key) || db != database.All && db != p.db {
 			continue
 		}
-		if b.Delete(e.Key); b.Len() >= 512 {
+		b.Delete(e.Key)
+		if b.Len() >= 512 {
 			if err := flush(); err != nil {
 				return err
 			}

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// spool holds what the old server has sent and VegaDB has not got yet. The old server ends the connection of a replica that reads too slowly, so
-// the link's goroutine always writes at once. Up to memoryBytes wait in memory, and the rest in a temporary file.
+// spool holds what the old server has sent and VegaDB has not got yet. The old server ends the
+// connection of a replica that reads too slowly, so the link's goroutine always writes at once. Up
+// to memoryBytes wait in memory, and the rest in a temporary file.
 type spool struct {
 	mu       sync.Mutex
 	memory   [][]byte // before the content of file
@@ -42,7 +43,8 @@ func (s *spool) write(p []byte) (err error) {
 		return nil
 	}
 	if s.file == nil {
-		if s.file, err = os.CreateTemp("", "vega-follow-*.tmp"); err != nil {
+		s.file, err = os.CreateTemp("", "vega-follow-*.tmp")
+		if err != nil {
 			return err
 		}
 		_ = os.Remove(s.file.Name()) // it needs no name; where that is impossible, close removes it
@@ -80,14 +82,16 @@ func (s *spool) take(p []byte) (n int, err error) {
 	switch {
 	case len(s.memory) > 0:
 		n = copy(p, s.memory[0])
-		if s.memory[0] = s.memory[0][n:]; len(s.memory[0]) == 0 {
+		s.memory[0] = s.memory[0][n:]
+		if len(s.memory[0]) == 0 {
 			s.memory = s.memory[1:]
 		}
 		s.size -= n
 		return n, nil
 	case s.read < s.at:
 		n, err = s.file.ReadAt(p[:min(int64(len(p)), s.at-s.read)], s.read)
-		if s.read += int64(n); s.read == s.at {
+		s.read += int64(n)
+		if s.read == s.at {
 			s.read, s.at = 0, 0
 			err = errors.Join(err, s.file.Truncate(0))
 		}

@@ -133,10 +133,14 @@ func (f *Follower) readState() error {
 	if !s.continues(f.o.Slots) {
 		return nil
 	}
-	f.id, f.offset, f.database = s.id, s.offset, s.db
+	f.id = s.id
+	f.offset = s.offset
+	f.database = s.db
 	f.selects = []selected{{f.offset, f.database}}
 	f.target.applied.Store(f.offset)
-	f.state, f.resumed, f.saved = string(v.Bulk), true, f.offset
+	f.state = string(v.Bulk)
+	f.resumed = true
+	f.saved = f.offset
 	for _, o := range s.omitted {
 		if o.Database == noKey {
 			f.omitOther("%s", o.Reason)
@@ -183,7 +187,8 @@ func (f *Follower) saveState() error {
 	}
 	applied := f.target.applied.Load()
 	age := time.Since(f.lastSave)
-	if age < stateEvery || applied == f.saved && age < lookEvery || !f.repairs.idle() || f.target.repairing() || f.target.hasFailed() || f.id == "" {
+	if age < stateEvery || applied == f.saved && age < lookEvery || !f.repairs.idle() ||
+		f.target.repairing() || f.target.hasFailed() || f.id == "" {
 		return nil
 	}
 	old := f.state
@@ -201,8 +206,8 @@ func (f *Follower) createState() {
 	f.target.send(sent{replies: 1}, 0, func(c *redis.Conn) { c.Send("SET", StateKey(&f.o.Source), f.state) })
 }
 
-// switched is the state after a switch-over. It stays, so that a Follower which is started again by mistake does not replace what VegaDB's clients have
-// written since.
+// switched is the state after a switch-over. It stays, so that a Follower which is started again by
+// mistake does not replace what VegaDB's clients have written since.
 const switched = "switched"
 
 // whyReplaced is called when VegaDB did not have the expected state.
@@ -238,8 +243,8 @@ func (f *Follower) finish() {
 	}
 }
 
-// resume prepares for the commands after the offset of an earlier Follower, which may have written some of them already. Their keys are
-// fetched instead.
+// resume prepares for the commands after the offset of an earlier Follower, which may have written
+// some of them already. Their keys are fetched instead.
 func (f *Follower) resume() error {
 	if !f.resumed {
 		return nil
@@ -248,7 +253,8 @@ func (f *Follower) resume() error {
 	source := meter{server: &f.o.Source}
 	defer source.close()
 	var err error
-	if f.gap, err = source.offset(f.ctx); err != nil {
+	f.gap, err = source.offset(f.ctx)
+	if err != nil {
 		return err
 	}
 	f.o.Tell("continuing at offset %d, %d bytes behind", f.offset, f.gap-f.offset)

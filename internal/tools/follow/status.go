@@ -21,7 +21,8 @@ type Status struct {
 	Fetched  int64 // keys that were fetched instead
 	// Size and Read are the bytes of the snapshot; Size 0: unknown.
 	Size, Read int64
-	// Behind is the number of bytes of the stream that VegaDB does not have yet, and Lag how old the first of them is.
+	// Behind is the number of bytes of the stream that VegaDB does not have yet, and Lag how old
+	// the first of them is.
 	Behind int64
 	Lag    time.Duration
 }
@@ -30,8 +31,13 @@ type Status struct {
 func (f *Follower) Status() Status {
 	s := &f.status
 	return Status{
-		Phase: s.phase.Load(), Commands: s.commands.Load(), Fetched: s.repair.Load(), Size: s.size.Load(), Read: s.read.Load(),
-		Behind: max(s.known.Load()-s.applied.Load(), 0), Lag: time.Duration(s.behind.Load()),
+		Phase:    s.phase.Load(),
+		Commands: s.commands.Load(),
+		Fetched:  s.repair.Load(),
+		Size:     s.size.Load(),
+		Read:     s.read.Load(),
+		Behind:   max(s.known.Load()-s.applied.Load(), 0),
+		Lag:      time.Duration(s.behind.Load()),
 	}
 }
 
@@ -79,7 +85,8 @@ type meter struct {
 
 func (m *meter) offset(ctx context.Context) (n int64, err error) {
 	if m.conn == nil {
-		if m.conn, err = m.server.Dial(ctx); err != nil {
+		m.conn, err = m.server.Dial(ctx)
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -93,7 +93,8 @@ func (s *switchOver) run(ctx context.Context) error {
 // prepare does everything that can be undone.
 func (s *switchOver) prepare(ctx context.Context) error {
 	for _, fence := range s.Fences {
-		if _, err := fence.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(s.Pause.Milliseconds(), 10), "WRITE"); err != nil {
+		_, err := fence.conn.Do("CLIENT", "PAUSE", strconv.FormatInt(s.Pause.Milliseconds(), 10), "WRITE")
+		if err != nil {
 			return fmt.Errorf("pause the writes of %s: %w", fence.Address, err)
 		}
 	}
@@ -184,8 +185,10 @@ func (s *switchOver) caughtUp(shard int) ([]Omission, error) {
 		case state.id == infoField(info.Bulk, "master_replid") && state.offset >= offset:
 			return state.omitted, nil
 		case time.Now().After(s.deadline):
-			return nil, fmt.Errorf("VegaDB is still %d bytes behind %s, so nothing was changed: does vega-client follow run, "+
-				"and what does it print? Try again, with a longer --pause if necessary", offset-state.offset, primary.Address)
+			return nil, fmt.Errorf(
+				"VegaDB is still %d bytes behind %s, so nothing was changed: does vega-client follow run, "+
+					"and what does it print? Try again, with a longer --pause if necessary",
+				offset-state.offset, primary.Address)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

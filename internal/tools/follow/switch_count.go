@@ -43,8 +43,9 @@ func (s *switchOver) countKeys() error {
 			return err
 		}
 		if have < want {
-			s.Missing = append(s.Missing, omissionf("database %d has %d keys in VegaDB, and at least %d in the old server: "+
-				"--verify --sample 0 names the missing ones", db, have, want))
+			s.Missing = append(s.Missing,
+				omissionf("database %d has %d keys in VegaDB, and at least %d in the old server: "+
+					"--verify --sample 0 names the missing ones", db, have, want))
 		}
 	}
 	return nil

@@ -19,8 +19,8 @@
 //     writes never have the same version. At the end no acknowledged write is missing, and a counter is the
 //     sum of its increments. A session read sees the earlier operations of its own session. A bounded read is
 //     not older than requested. A local read returns a value that was written.
-//   - Linearizability of objects: queues, sorted sets, or several keys that transactions use together. The caller passes
-//     their models; see [CheckObject].
+//   - Linearizability of objects: queues, sorted sets, or several keys that transactions use
+//     together. The caller passes their models; see [CheckObject].
 //
 // # Outcomes
 //

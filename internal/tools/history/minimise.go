@@ -185,7 +185,8 @@ func after(w Op) (State, bool) {
 // dropWrites removes writes that no remaining operation has seen, except the last one.
 func (m *minimiser) dropWrites() {
 	for i := 0; i < len(m.h) && !m.late(); {
-		if acknowledged(m.h) == 1 && m.h[i].Outcome == OK || !unobserved(m.h, i) || !m.try(slices.Delete(slices.Clone(m.h), i, i+1), m.start) {
+		if acknowledged(m.h) == 1 && m.h[i].Outcome == OK || !unobserved(m.h, i) ||
+			!m.try(slices.Delete(slices.Clone(m.h), i, i+1), m.start) {
 			i++
 		}
 	}
@@ -202,7 +203,8 @@ func unobserved(h History, i int) bool {
 		if j == i {
 			continue
 		}
-		if op.Kind == Increment || w.Kind == Delete && observesAbsence(op) || w.Kind != Delete && observesPut(h, w, op) {
+		if op.Kind == Increment || w.Kind == Delete && observesAbsence(op) ||
+			w.Kind != Delete && observesPut(h, w, op) {
 			return false
 		}
 	}

@@ -97,7 +97,9 @@ func stepUncertain(s State, e event) (State, bool) {
 			return s, false
 		}
 		if s.Present {
-			s.Present, s.Value, s.Exact = false, "", false
+			s.Present = false
+			s.Value = ""
+			s.Exact = false
 		}
 		return s, true
 	case CompareAndPut:
@@ -165,13 +167,18 @@ func (s State) write(value string, version uint64) (State, bool) {
 	if version <= s.Version {
 		return s, false
 	}
-	s.Present, s.Value, s.Version, s.Exact = true, value, version, true
+	s.Present = true
+	s.Value = value
+	s.Version = version
+	s.Exact = true
 	return s, true
 }
 
 // overwrite applies a write with an unknown version.
 func (s State) overwrite(value string) State {
-	s.Present, s.Value, s.Exact = true, value, false
+	s.Present = true
+	s.Value = value
+	s.Exact = false
 	return s
 }
 
@@ -179,7 +186,9 @@ func (s State) remove(version uint64) (State, bool) {
 	if version != 0 && version <= s.Version {
 		return s, false
 	}
-	s.Present, s.Value, s.Exact = false, "", false
+	s.Present = false
+	s.Value = ""
+	s.Exact = false
 	s.Version = max(s.Version, version)
 	return s, true
 }

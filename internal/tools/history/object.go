@@ -16,22 +16,29 @@ import (
 // object, and Get otherwise.
 type Object func(state, request string) (reply, next string)
 
-// CheckObject checks whether the history of one object is linearizable. If the object is a group of keys, the transactions on them are then strictly
-// serializable. The problem is nil unless the verdict is Illegal.
+// CheckObject checks whether the history of one object is linearizable. If the object is a group of
+// keys, the transactions on them are then strictly serializable. The problem is nil unless the
+// verdict is Illegal.
 //
-// Each request with an unknown outcome can double the time of the search. So continue with a new object after a few of them.
+// Each request with an unknown outcome can double the time of the search. So continue with a new
+// object after a few of them.
 func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
-	h = slices.DeleteFunc(slices.Clone(h), func(op Op) bool { return op.Outcome == Failed || op.Kind == Get && op.Outcome != OK })
+	h = slices.DeleteFunc(slices.Clone(h), func(op Op) bool {
+		return op.Outcome == Failed || op.Kind == Get && op.Outcome != OK
+	})
 	ops := make([]porcupine.Operation, len(h))
 	for i, op := range h {
 		ops[i] = porcupine.Operation{ClientId: op.Client, Input: i, Call: op.Call, Return: op.Return}
 	}
 	most := o.withDefaults().limits()
-	left, reached, before := most.stepsFor(len(h)), 0, ""
+	left := most.stepsFor(len(h))
+	reached := 0
+	before := ""
 	result := porcupine.CheckOperationsTimeout(porcupine.Model{
 		Init: func() any { return "" },
 		Step: func(state, input, _ any) (bool, any) {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return false, state
 			}
 			i := input.(int)
@@ -48,7 +55,8 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	case result == porcupine.Unknown || left < 0:
 		return Undecided, nil
 	}
-	p := broken(promiseObject, endOf(h[:reached+1]), "no order explains the replies up to these; one state before the last request is %q", before)
+	p := broken(promiseObject, endOf(h[:reached+1]),
+		"no order explains the replies up to these; one state before the last request is %q", before)
 	p.Key = h[0].Key
 	return Illegal, p
 }

@@ -66,7 +66,8 @@ func checkSources(h History, _ Options) *Problem {
 			return broken(promiseSource, []Op{read}, "nobody wrote the value that was read")
 		}
 		if !slices.ContainsFunc(from, func(w Op) bool { return couldShow(w, read) }) {
-			return broken(promiseSource, append(slices.Clone(from), read), "the client that wrote this value did so later, or its write failed")
+			return broken(promiseSource, append(slices.Clone(from), read),
+				"the client that wrote this value did so later, or its write failed")
 		}
 	}
 	return nil
@@ -134,7 +135,8 @@ func checkForward(h History, _ Options) *Problem {
 			continue
 		}
 		if v < floor || written(op) == floor {
-			return broken(promiseForward, []Op{newest, op}, "version %d was there before the call, the reply has version %d", floor, v)
+			return broken(promiseForward, []Op{newest, op},
+				"version %d was there before the call, the reply has version %d", floor, v)
 		}
 	}
 	return nil
@@ -172,7 +174,8 @@ func checkKept(h History, _ Options) *Problem {
 		if written(op) > written(newest) {
 			newest = op
 		}
-		maybeDeleted = maybeDeleted || op.Kind == Delete && op.Outcome != Failed && (op.Version == 0 || op.Outcome == Unknown)
+		maybeDeleted = maybeDeleted ||
+			op.Kind == Delete && op.Outcome != Failed && (op.Version == 0 || op.Outcome == Unknown)
 	}
 	v := written(newest)
 	switch {
@@ -181,7 +184,8 @@ func checkKept(h History, _ Options) *Problem {
 	case !read.Found:
 		return broken(promiseKept, []Op{newest, read}, "the entry is missing, but no client deleted it")
 	case read.Version < v:
-		return broken(promiseKept, []Op{newest, read}, "version %d was acknowledged, at the end there is version %d", v, read.Version)
+		return broken(promiseKept, []Op{newest, read},
+			"version %d was acknowledged, at the end there is version %d", v, read.Version)
 	}
 	return nil
 }
@@ -220,7 +224,8 @@ func checkCounter(h History, _ Options) *Problem {
 		}
 	}
 	if sum < low || sum > high {
-		return broken(promiseCounter, []Op{read}, "the sum of %d increments, acknowledged or with unknown outcome, is between %d and %d; the counter is %d",
+		return broken(promiseCounter, []Op{read},
+			"the sum of %d increments, acknowledged or with unknown outcome, is between %d and %d; the counter is %d",
 			len(increments), low, high, sum)
 	}
 	return nil
@@ -250,7 +255,8 @@ func notOlder(promise string, h History, known, read Op, floor uint64) *Problem 
 	case floor == 0 || read.Found && (read.Version == 0 || read.Version >= floor):
 		return nil
 	case read.Found:
-		return broken(promise, []Op{known, read}, "it must return version %d or later, but returned %d", floor, read.Version)
+		return broken(promise, []Op{known, read}, "it must return version %d or later, but returned %d",
+			floor, read.Version)
 	}
 	for _, op := range h {
 		if op.Kind != Delete || op.Outcome == Failed || op.Call > read.Return {
@@ -260,7 +266,8 @@ func notOlder(promise string, h History, known, read Op, floor uint64) *Problem 
 			return nil
 		}
 	}
-	return broken(promise, []Op{known, read}, "it must return version %d or later, but found no entry, and no client has deleted it since", floor)
+	return broken(promise, []Op{known, read},
+		"it must return version %d or later, but found no entry, and no client has deleted it since", floor)
 }
 
 // checkBounded: a bounded read must see every write that was acknowledged longer ago than the maximum age.
@@ -278,7 +285,8 @@ func checkBounded(h History, o Options) *Problem {
 			continue
 		}
 		since := op.Call - int64(min(op.MaxAge+o.Slack, time.Duration(math.MaxInt64/2)))
-		n, _ := slices.BinarySearchFunc(acknowledged, since, func(w Op, t int64) int { return cmp.Compare(w.Return, t) })
+		n, _ := slices.BinarySearchFunc(acknowledged, since,
+			func(w Op, t int64) int { return cmp.Compare(w.Return, t) })
 		if n == 0 {
 			continue
 		}

@@ -39,7 +39,8 @@ type Problem struct {
 // smallest history.
 func (r Report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %d operations on %d keys, %d ok, %d failed, %d with unknown outcome\n", r.Verdict, r.Ops, r.Keys, r.OK, r.Failed, r.Unknown)
+	fmt.Fprintf(&b, "%s: %d operations on %d keys, %d ok, %d failed, %d with unknown outcome\n",
+		r.Verdict, r.Ops, r.Keys, r.OK, r.Failed, r.Unknown)
 	for _, p := range r.Problems {
 		b.WriteString(p.String())
 	}

@@ -81,7 +81,9 @@ func sightings(h History, start State) map[int]sighting {
 // proven returns op with the knowledge from the sighting.
 func proven(op *Op, s sighting) *Op {
 	known := *op
-	known.Outcome, known.Found, known.Version = OK, true, s.version
+	known.Outcome = OK
+	known.Found = true
+	known.Version = s.version
 	// If a value was read before it was written, its interval is empty, and the search must report the
 	// history as illegal.
 	known.Return = max(s.by, op.Call)

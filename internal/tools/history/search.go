@@ -63,7 +63,8 @@ func model(start State, steps int) (m porcupine.Model, gaveUp func() bool) {
 	return porcupine.Model{
 		Init: func() any { return start },
 		Step: func(state, input, _ any) (bool, any) {
-			if taken++; taken > steps {
+			taken++
+			if taken > steps {
 				return false, state
 			}
 			next, ok := step(state.(State), *input.(*event))

@@ -31,13 +31,15 @@ func (r *replica) feed(ctx context.Context, mark bool) error {
 	if err != nil {
 		return err
 	}
-	// A replica looks for the EOF mark only in the last 40 bytes of each read. So no command may follow the mark before the first REPLCONF ACK.
+	// A replica looks for the EOF mark only in the last 40 bytes of each read. So no command may
+	// follow the mark before the first REPLCONF ACK.
 	select {
 	case <-r.loaded:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	r.o.Tell("replica %s: %d keys sent in %v; now it follows", r.conn.RemoteAddr(), n, time.Since(began).Round(time.Millisecond))
+	r.o.Tell("replica %s: %d keys sent in %v; now it follows",
+		r.conn.RemoteAddr(), n, time.Since(began).Round(time.Millisecond))
 	ping := time.NewTicker(pingEvery)
 	defer ping.Stop()
 	for {
@@ -223,7 +225,8 @@ type changed struct {
 
 func newChanged() *changed { return &changed{last: map[string]int{}, some: make(chan struct{}, 1)} }
 
-// errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a FLUSHALL for the replica would delete later writes.
+// errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a
+// FLUSHALL for the replica would delete later writes.
 var errFlushed = errors.New("a database was emptied: the replica gets everything anew")
 
 // collect takes all changes at once, because VegaDB does not keep them for long.
@@ -255,6 +258,8 @@ func (c *changed) collect(ctx context.Context, w *client.Watcher) error {
 func (c *changed) take() (list []client.Change) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list, c.list, c.last = c.list, nil, map[string]int{}
+	list = c.list
+	c.list = nil
+	c.last = map[string]int{}
 	return list
 }

@@ -123,7 +123,8 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 		}
 		return nil
 	case is("auth"):
-		if r.trusted = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1; !r.trusted {
+		r.trusted = subtle.ConstantTimeCompare(args[len(args)-1], []byte(r.o.Password)) == 1
+		if !r.trusted {
 			reply = "-WRONGPASS invalid username-password pair or user is disabled.\r\n"
 		}
 	case !r.trusted:
@@ -146,7 +147,8 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	return r.w.Flush()
 }
 
-// options reads what a replica tells about itself: names and values in turns. Valkey tells its version, and Redis does not.
+// options reads what a replica tells about itself: names and values in turns. Valkey tells its
+// version, and Redis does not.
 func (r *replica) options(pairs [][]byte) {
 	for ; len(pairs) > 1; pairs = pairs[2:] {
 		if resp.EqualFold(pairs[0], "version") {

@@ -58,7 +58,8 @@ func resolveColumns(o Options, first [][]byte) (c columns, header bool, err erro
 			*p = slices.Index(names, i)
 		}
 	}
-	if c.key, err = findColumn(o.KeyColumn, keyNumber, keyByNumber, columnKey, 0, names, header); err != nil {
+	c.key, err = findColumn(o.KeyColumn, keyNumber, keyByNumber, columnKey, 0, names, header)
+	if err != nil {
 		return c, header, err
 	}
 	c.value, err = findColumn(o.ValueColumn, valueNumber, valueByNumber, columnValue, 1, names, header)
@@ -70,7 +71,9 @@ func columnNumber(s string) (int, bool) {
 	return n, err == nil && n >= 1
 }
 
-func findColumn(wanted string, number int, byNumber bool, usual string, position int, names []string, header bool) (int, error) {
+func findColumn(
+	wanted string, number int, byNumber bool, usual string, position int, names []string, header bool,
+) (int, error) {
 	if byNumber {
 		return number - 1, nil
 	}
@@ -107,14 +110,17 @@ func (c *columns) record(row [][]byte, r *Record) error {
 		}
 	}
 	var err error
-	if r.ExpireAt, err = columnMs(row, c.expireAt, columnExpireAt); err != nil {
+	r.ExpireAt, err = columnMs(row, c.expireAt, columnExpireAt)
+	if err != nil {
 		return err
 	}
-	if r.TTL, err = columnMs(row, c.ttl, columnTTL); err != nil {
+	r.TTL, err = columnMs(row, c.ttl, columnTTL)
+	if err != nil {
 		return err
 	}
 	if text := at(row, c.version); len(text) > 0 {
-		if r.Version, err = strconv.ParseUint(string(text), 10, 64); err != nil {
+		r.Version, err = strconv.ParseUint(string(text), 10, 64)
+		if err != nil {
 			return fmt.Errorf("%s: %w", columnVersion, err)
 		}
 	}

@@ -200,7 +200,8 @@ func (c *csvWriter) Write(r *Record) error {
 	c.line = c.line[:0]
 	if !c.header {
 		c.header = true
-		c.line = append(c.line, columnKey+","+columnValue+","+columnExpireAt+","+columnVersion+","+columnEncoding+"\r\n"...)
+		c.line = append(c.line,
+			columnKey+","+columnValue+","+columnExpireAt+","+columnVersion+","+columnEncoding+"\r\n"...)
 	}
 	encoding := ""
 	if utf8.Valid(r.Key) && utf8.Valid(r.Value) {

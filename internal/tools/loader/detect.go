@@ -26,7 +26,8 @@ func detect(name string, head []byte) (Format, error) {
 	case snapshotHead.Match(head):
 		return RDB, nil
 	case commandsHead.Match(head):
-		return Auto, errors.New("this is an append-only file: write it to a disk without compression, and load that file")
+		return Auto, errors.New(
+			"this is an append-only file: write it to a disk without compression, and load that file")
 	case manifestHead.Match(head):
 		return Auto, errors.New("this is the manifest of an append-only directory: load the directory")
 	case byName != Auto:

@@ -19,7 +19,8 @@
 //
 //	rdb     a snapshot file of Redis or Valkey (package rdb). Keys of database n > 0 keep it.
 //
-// jsonl and rdb hold values of all types (typed.go). In tsv and csv all values are byte strings; a column "value_type" is refused.
+// jsonl and rdb hold values of all types (typed.go). In tsv and csv all values are byte strings; a
+// column "value_type" is refused.
 //
 // A byte order mark at the start is ignored. Lines end with LF or CR LF. Input compressed with gzip or zstd
 // is detected by its first bytes.

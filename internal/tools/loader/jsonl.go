@@ -88,7 +88,8 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 	case rec.Key != nil:
 		r.Key = []byte(*rec.Key)
 	case rec.KeyBase64 != nil:
-		if r.Key, err = base64.StdEncoding.DecodeString(*rec.KeyBase64); err != nil {
+		r.Key, err = base64.StdEncoding.DecodeString(*rec.KeyBase64)
+		if err != nil {
 			return fmt.Errorf("key_base64: %w", err)
 		}
 	default:
@@ -98,26 +99,32 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 	case rec.Value != nil && rec.ValueBase64 != nil:
 		return errors.New(`both "value" and "value_base64" are there: keep one`)
 	case rec.Value != nil && rec.ValueType != "" && rec.ValueType != "string":
-		if r.Value, err = typedPayload(rec.ValueType, rec.Value); err != nil {
+		r.Value, err = typedPayload(rec.ValueType, rec.Value)
+		if err != nil {
 			return err
 		}
 		r.Typed = true
 	case rec.Value != nil:
-		if r.Value, err = jsonBytes(rec.Value); err != nil {
+		r.Value, err = jsonBytes(rec.Value)
+		if err != nil {
 			return fmt.Errorf("value: %w", err)
 		}
 	case rec.ValueBase64 != nil:
-		if r.Value, err = base64.StdEncoding.DecodeString(*rec.ValueBase64); err != nil {
+		r.Value, err = base64.StdEncoding.DecodeString(*rec.ValueBase64)
+		if err != nil {
 			return fmt.Errorf("value_base64: %w", err)
 		}
 		r.Typed = rec.ValueType != "" && rec.ValueType != "string"
 	default:
-		return errors.New(`no field "value" (choose another with --value-column, or the whole line with --value-column .)`)
+		return errors.New(
+			`no field "value" (choose another with --value-column, or the whole line with --value-column .)`)
 	}
 	if rec.ExpireAt < 0 || rec.TTL < 0 {
 		return errors.New("expire_at_ms and ttl_ms may not be negative")
 	}
-	r.ExpireAt, r.TTL, r.Version = rec.ExpireAt, rec.TTL, rec.Version
+	r.ExpireAt = rec.ExpireAt
+	r.TTL = rec.TTL
+	r.Version = rec.Version
 	return nil
 }
 
@@ -132,7 +139,8 @@ func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
 		return fmt.Errorf("no field %q", j.keyColumn)
 	}
 	var err error
-	if r.Key, err = jsonBytes(key); err != nil {
+	r.Key, err = jsonBytes(key)
+	if err != nil {
 		return fmt.Errorf("%s: %w", j.keyColumn, err)
 	}
 	if j.valueColumn == "." {
@@ -143,7 +151,8 @@ func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
 	if !ok {
 		return fmt.Errorf("no field %q", j.valueColumn)
 	}
-	if r.Value, err = jsonBytes(value); err != nil {
+	r.Value, err = jsonBytes(value)
+	if err != nil {
 		return fmt.Errorf("%s: %w", j.valueColumn, err)
 	}
 	return nil
@@ -225,7 +234,8 @@ func (j *jsonlWriter) Write(r *Record) error {
 	out.Key, out.KeyBase64 = jsonText(r.Key)
 	if !r.Typed {
 		var text *string
-		if text, out.ValueBase64 = jsonText(r.Value); text != nil {
+		text, out.ValueBase64 = jsonText(r.Value)
+		if text != nil {
 			out.Value = text
 		}
 		return j.enc.Encode(&out)
@@ -234,7 +244,8 @@ func (j *jsonlWriter) Write(r *Record) error {
 	if err != nil {
 		return err
 	}
-	if out.ValueType = name; readable != nil {
+	out.ValueType = name
+	if readable != nil {
 		out.Value = readable
 	} else {
 		payload := base64.StdEncoding.EncodeToString(r.Value)

@@ -44,7 +44,8 @@ type LoadOptions struct {
 
 const batchBytes = 1 << 20
 
-// ErrPresent is the error that a Store passes to fail for a record that it has left out, because the key exists. It does not stop the load.
+// ErrPresent is the error that a Store passes to fail for a record that it has left out, because
+// the key exists. It does not stop the load.
 var ErrPresent = errors.New("the key exists")
 
 // PartialError is the error of a load that has stored a part of the data.
@@ -69,7 +70,8 @@ type Progress struct {
 	read int64   // records that were read; guarded by mu
 }
 
-// Sure returns how many records from the beginning of the input were stored or refused. Another Load can skip them.
+// Sure returns how many records from the beginning of the input were stored or refused. Another
+// Load can skip them.
 func (p *Progress) Sure() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,7 +150,11 @@ type batch struct {
 	first   int64 // records before the batch
 }
 
-func (b *batch) reset() { b.records, b.bytes, b.ends = b.records[:0], b.bytes[:0], b.ends[:0] }
+func (b *batch) reset() {
+	b.records = b.records[:0]
+	b.bytes = b.bytes[:0]
+	b.ends = b.ends[:0]
+}
 
 func (b *batch) add(prefix string, r *Record) {
 	if prefix == "" {
@@ -222,7 +228,8 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 			}
 			return fmt.Errorf("read %s: %w", l.o.Name, err)
 		}
-		if n++; n <= l.o.Skip {
+		n++
+		if n <= l.o.Skip {
 			b.first = n
 			continue
 		}
@@ -272,7 +279,13 @@ func (l *load) store(ctx context.Context, b *batch) {
 	var refused []error // records refused in the last attempt; a retry sends all records again
 	fail := func(i int, err error) {
 		r := &b.records[i]
-		refused = append(refused, &LineError{File: l.o.Name, Line: r.Line, Offset: r.Offset, Key: bytes.Clone(r.Key), Err: err})
+		refused = append(refused, &LineError{
+			File:   l.o.Name,
+			Line:   r.Line,
+			Offset: r.Offset,
+			Key:    bytes.Clone(r.Key),
+			Err:    err,
+		})
 	}
 	for attempt := 1; ; attempt++ {
 		refused = refused[:0]

@@ -15,13 +15,16 @@ import (
 
 // Entries is like Client.Scan with WithAllTypes, but reads large collections in pieces.
 //
-// Such a hash, set or sorted set has all elements that exist during the whole time, as with HSCAN. A list is read again if it has changed meanwhile. A stream
-// has the entries that existed at the beginning, and were not deleted meanwhile.
+// Such a hash, set or sorted set has all elements that exist during the whole time, as with HSCAN.
+// A list is read again if it has changed meanwhile. A stream has the entries that existed at the
+// beginning, and were not deleted meanwhile.
 func Entries(ctx context.Context, db *client.Client, options ...client.Option) iter.Seq2[client.Entry, error] {
 	return func(yield func(client.Entry, error) bool) {
-		for e, err := range db.Scan(ctx, append(slices.Clip(options), client.WithAllTypes(), client.WithoutLargeValues())...) {
+		for e, err := range db.Scan(ctx,
+			append(slices.Clip(options), client.WithAllTypes(), client.WithoutLargeValues())...) {
 			if err == nil && e.Typed && len(e.Value) == 0 {
-				if e.Value, err = readInPieces(ctx, db, e.Key); err == nil && e.Value == nil {
+				e.Value, err = readInPieces(ctx, db, e.Key)
+				if err == nil && e.Value == nil {
 					continue // deleted meanwhile
 				}
 			}
@@ -60,7 +63,8 @@ func readInPieces(ctx context.Context, db *client.Client, key string) (payload [
 	return payload, nil
 }
 
-// nextCount returns how many elements to request after a reply with these parts, so that replies have about pieceBytes.
+// nextCount returns how many elements to request after a reply with these parts, so that replies
+// have about pieceBytes.
 func nextCount(count int, parts []resp.Value) int {
 	return max(1, min(2*count, pieceElements, count*pieceBytes/(1+bulkBytes(parts))))
 }
@@ -86,7 +90,8 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 			if t == rdb.Sorted {
 				e.Score, k.err = strconv.ParseFloat(string(e.Value), 64)
 			}
-			if seen[string(e.Key)] = struct{}{}; len(seen) > len(v.Elements) { // Redis refuses a file that has an element twice
+			seen[string(e.Key)] = struct{}{}
+			if len(seen) > len(v.Elements) { // Redis refuses a file that has an element twice
 				v.Elements = append(v.Elements, e)
 			}
 		}
@@ -100,21 +105,24 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 	const absent = -2
 	kept, next := fields[:0], 0
-	inPieces(fields, 0, func(args [][]byte, e *rdb.Element) [][]byte { return append(args, e.Key) }, func(names [][]byte) {
-		for _, at := range k.read("HPEXPIRETIME", append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...).Elements {
-			if at.N != absent {
-				fields[next].ExpireAt = max(at.N, 0)
-				kept = append(kept, fields[next])
+	inPieces(fields, 0, func(args [][]byte, e *rdb.Element) [][]byte { return append(args, e.Key) },
+		func(names [][]byte) {
+			for _, at := range k.read("HPEXPIRETIME",
+				append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...).Elements {
+				if at.N != absent {
+					fields[next].ExpireAt = max(at.N, 0)
+					kept = append(kept, fields[next])
+				}
+				next++
 			}
-			next++
-		}
-	})
+		})
 	return kept
 }
 
 var errListChanges = errors.New("the list changes faster than it can be read: stop its writers, or use cluster backup")
 
-// list reads all elements. A change moves their positions, so the list must have the same version before and after.
+// list reads all elements. A change moves their positions, so the list must have the same version
+// before and after.
 func (k *remoteKey) list() (all []rdb.Element) {
 	for range 5 {
 		all = all[:0]
@@ -140,7 +148,8 @@ func (k *remoteKey) list() (all []rdb.Element) {
 // version returns 0 if the key does not exist.
 func (k *remoteKey) version() uint64 {
 	var r client.Receipt
-	if _, err := k.db.TTL(k.ctx, string(k.key), client.WithReceipt(&r)); k.err == nil && !errors.Is(err, client.ErrNotFound) {
+	_, err := k.db.TTL(k.ctx, string(k.key), client.WithReceipt(&r))
+	if k.err == nil && !errors.Is(err, client.ErrNotFound) {
 		k.err = err
 	}
 	return r.Version

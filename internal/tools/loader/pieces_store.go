@@ -14,8 +14,9 @@ const (
 	pieceBytes    = 256 << 10
 )
 
-// storeInPieces stores a collection that is too large for one request. RESTORE creates the key with the first element, ordinary commands add the others, and
-// the expiry comes last. Other clients can see the key grow. After an error it is deleted, if the server can still be reached.
+// storeInPieces stores a collection that is too large for one request. RESTORE creates the key with
+// the first element, ordinary commands add the others, and the expiry comes last. Other clients can
+// see the key grow. After an error it is deleted, if the server can still be reached.
 func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) error {
 	v, err := rdb.Restore(r.Value)
 	if err != nil {
@@ -67,12 +68,17 @@ func inPieces[E any](all []E, extra int, add func(args [][]byte, e *E) [][]byte,
 		}
 		if own >= pieceBytes && before > 0 {
 			send(args[:before])
-			args, elements, size = args[before:], 0, 0
+			args = args[before:]
+			elements = 0
+			size = 0
 		}
 		size += own
-		if elements++; len(args) > 0 && (elements >= pieceElements || size >= pieceBytes || i == len(all)-1) {
+		elements++
+		if len(args) > 0 && (elements >= pieceElements || size >= pieceBytes || i == len(all)-1) {
 			send(args)
-			args, elements, size = args[:0], 0, 0
+			args = args[:0]
+			elements = 0
+			size = 0
 		}
 	}
 }
@@ -105,5 +111,6 @@ func (k *remoteKey) addEntries(s *rdb.Stream) {
 	inPieces(s.Entries[min(1, len(s.Entries)):], len(k.key), func(args [][]byte, e *rdb.StreamEntry) [][]byte {
 		return append(append(args, decimal(1+len(e.Fields)), id(e.ID)), e.Fields...)
 	}, func(args [][]byte) { k.writeEach("XADD", args) })
-	k.write("XSETID", id(s.Last), []byte("ENTRIESADDED"), decimal(int64(s.Added)), []byte("MAXDELETEDID"), id(s.MaxDeleted))
+	k.write("XSETID", id(s.Last), []byte("ENTRIESADDED"),
+		decimal(int64(s.Added)), []byte("MAXDELETEDID"), id(s.MaxDeleted))
 }

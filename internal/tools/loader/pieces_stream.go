@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// stream reads a stream in pieces, or returns nil if the key does not exist. The counters and the positions of the groups are those of the first request.
-// So a group never skips an entry: after a load, it gets the entries again that it has read during the dump.
+// stream reads a stream in pieces, or returns nil if the key does not exist. The counters and the
+// positions of the groups are those of the first request. So a group never skips an entry: after a
+// load, it gets the entries again that it has read during the dump.
 func (k *remoteKey) stream() *rdb.Stream {
 	info := k.do(true, [][]byte{[]byte("XINFO"), []byte("STREAM"), k.key, []byte("FULL"), []byte("COUNT"), decimal(1)})
 	if k.ignore("ERR no such key") {
@@ -29,7 +30,8 @@ func (k *remoteKey) stream() *rdb.Stream {
 		}
 		s.Groups = append(s.Groups, g)
 	}
-	if s.Entries = k.entries(s.Last); len(s.Entries) > 0 {
+	s.Entries = k.entries(s.Last)
+	if len(s.Entries) > 0 {
 		s.First = s.Entries[0].ID
 	}
 	return s
@@ -42,7 +44,11 @@ func (k *remoteKey) group(about resp.Value) rdb.Group {
 		g.Read = read.N
 	}
 	for _, c := range named(about, "consumers").Elements {
-		g.Consumers = append(g.Consumers, rdb.Consumer{Name: named(c, "name").Bulk, Seen: named(c, "seen-time").N, Active: named(c, "active-time").N})
+		g.Consumers = append(g.Consumers, rdb.Consumer{
+			Name:   named(c, "name").Bulk,
+			Seen:   named(c, "seen-time").N,
+			Active: named(c, "active-time").N,
+		})
 	}
 	return g
 }
@@ -67,15 +73,17 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 
 // readPending adds the pending entries up to an ID to a group. first is the first one, from XINFO STREAM FULL.
 //
-// XPENDING returns idle times, but a dump needs the times of delivery. So each page begins with an entry whose time of delivery is known: the sum of
-// both times is the server's time. If that entry is acknowledged meanwhile, the latest known time of the server is used.
+// XPENDING returns idle times, but a dump needs the times of delivery. So each page begins with an
+// entry whose time of delivery is known: the sum of both times is the server's time. If that entry
+// is acknowledged meanwhile, the latest known time of the server is used.
 func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
 	known, now := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}, int64(0)
 	for _, c := range g.Consumers {
 		now = max(now, c.Seen)
 	}
 	for {
-		page := k.read("XPENDING", g.Name, appendStreamID(nil, known.ID), appendStreamID(nil, last), decimal(pieceElements)).Elements
+		page := k.read("XPENDING", g.Name, appendStreamID(nil, known.ID),
+			appendStreamID(nil, last), decimal(pieceElements)).Elements
 		k.ignore("NOGROUP") // deleted meanwhile
 		for _, p := range page {
 			id, idle := k.streamID(nth(p, 0)), nth(p, 2).N
@@ -83,7 +91,12 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 				now = max(now, known.Delivered+idle)
 			}
 			if id != known.ID || len(g.Pending) == 0 {
-				g.Pending = append(g.Pending, rdb.Pending{ID: id, Consumer: consumerOf(g, nth(p, 1).Bulk, now), Delivered: now - idle, Count: uint64(nth(p, 3).N)})
+				g.Pending = append(g.Pending, rdb.Pending{
+					ID:        id,
+					Consumer:  consumerOf(g, nth(p, 1).Bulk, now),
+					Delivered: now - idle,
+					Count:     uint64(nth(p, 3).N),
+				})
 			}
 		}
 		if len(page) < pieceElements {

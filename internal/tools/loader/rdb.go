@@ -53,7 +53,8 @@ func (r *RDBReader) Soonest() int64 { return r.file.Soonest() }
 // Read implements Reader.
 func (r *RDBReader) Read(out *Record) (err error) {
 	if r.file == nil {
-		if r.file, err = rdb.NewReader(r.in); err != nil {
+		r.file, err = rdb.NewReader(r.in)
+		if err != nil {
 			return err
 		}
 	}
@@ -68,7 +69,8 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		return io.EOF
 	}
 	if f.Database >= database.Count {
-		return fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d", f.Offset, f.Key, f.Database, database.Count-1)
+		return fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d",
+			f.Offset, f.Key, f.Database, database.Count-1)
 	}
 	r.key = database.AppendKey(r.key[:0], f.Database, f.Key)
 	*out = Record{Key: r.key, ExpireAt: f.ExpireAt, Offset: f.Offset}

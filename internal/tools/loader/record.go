@@ -11,7 +11,8 @@ import (
 type Record struct {
 	Key   []byte
 	Value []byte
-	// Typed says that the value is a hash, a list or of another type, and that Value is what DUMP returns for it.
+	// Typed says that the value is a hash, a list or of another type, and that Value is what DUMP
+	// returns for it.
 	Typed bool
 	// ExpireAt is the expiry time in unix milliseconds; 0: never.
 	ExpireAt int64
@@ -45,7 +46,8 @@ const (
 	CSV   Format = "csv"
 	Lines Format = "lines"
 	RDB   Format = "rdb"
-	// Valkey is RDB for Valkey 9 and later, which does not load hashes whose fields expire from Redis's files. Both are read in the same way.
+	// Valkey is RDB for Valkey 9 and later, which does not load hashes whose fields expire from
+	// Redis's files. Both are read in the same way.
 	Valkey Format = "valkey"
 )
 

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// remoteKey executes Redis commands on one key of a VegaDB. After the first error it executes nothing, and all replies are empty.
+// remoteKey executes Redis commands on one key of a VegaDB. After the first error it executes
+// nothing, and all replies are empty.
 type remoteKey struct {
 	ctx context.Context
 	db  *client.Client
@@ -32,7 +33,8 @@ func (k *remoteKey) write(command string, args ...[]byte) {
 	k.do(false, append([][]byte{[]byte(command), k.key}, args...))
 }
 
-// writeEach executes a command many times in one request. args has for each time the number of arguments, and then these.
+// writeEach executes a command many times in one request. args has for each time the number of
+// arguments, and then these.
 func (k *remoteKey) writeEach(command string, args [][]byte) {
 	if string(args[0]) == strconv.Itoa(len(args)-1) { // only once; it may be too large for a script
 		k.write(command, args[1:]...)

@@ -21,14 +21,24 @@ func StoreIn(db *client.Client, ifAbsent bool) Store {
 	}
 }
 
-// wholeBytes is the size up to which a collection is sent in one request. The server would need seconds for a larger one.
+// wholeBytes is the size up to which a collection is sent in one request. The server would need
+// seconds for a larger one.
 const wholeBytes = 16 << 20
 
-// storeSome stores records, and uses the memory of b. If the server refuses the whole request because of some records, storeSome
-// splits it in halves until it has found them.
-func storeSome(ctx context.Context, db *client.Client, b *client.Batch, ifAbsent bool, records []Record, fail func(int, error)) error {
-	if last := len(records) - 1; last >= 0 && records[last].Typed && len(records[last].Value) > wholeBytes { // such a record ends its batch
-		if err := refused(ctx, db, &records[last], ifAbsent, client.ErrTooLarge, func(err error) { fail(last, err) }); err != nil || last == 0 {
+// storeSome stores records, and uses the memory of b. If the server refuses the whole request
+// because of some records, storeSome splits it in halves until it has found them.
+func storeSome(
+	ctx context.Context,
+	db *client.Client,
+	b *client.Batch,
+	ifAbsent bool,
+	records []Record,
+	fail func(int, error),
+) error {
+	if last := len(records) - 1; last >= 0 && records[last].Typed && len(records[last].Value) > wholeBytes {
+		// such a record ends its batch
+		if err := refused(ctx, db, &records[last], ifAbsent, client.ErrTooLarge,
+			func(err error) { fail(last, err) }); err != nil || last == 0 {
 			return err
 		}
 		records = records[:last]
@@ -71,8 +81,8 @@ func storeSome(ctx context.Context, db *client.Client, b *client.Batch, ifAbsent
 	return nil
 }
 
-// refused handles a record that the server has refused with err. A value with a type may be too large for a batch, or the server too old for it.
-// Redis commands can then store it, or name the reason.
+// refused handles a record that the server has refused with err. A value with a type may be too
+// large for a batch, or the server too old for it. Redis commands can then store it, or name the reason.
 func refused(ctx context.Context, db *client.Client, r *Record, ifAbsent bool, err error, fail func(error)) error {
 	if !r.Typed || errors.Is(err, client.ErrPermission) {
 		fail(err)
@@ -108,12 +118,16 @@ func putOptions(r *Record, ifAbsent bool) (o []client.Option) {
 
 // concernsRecords reports whether the server refused a batch because of its contents.
 func concernsRecords(err error) bool {
-	return errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrInvalidArgument) || errors.Is(err, client.ErrPermission)
+	return errors.Is(err, client.ErrTooLarge) ||
+		errors.Is(err, client.ErrInvalidArgument) || errors.Is(err, client.ErrPermission)
 }
 
 // forNow reports whether a request may succeed later.
 func forNow(err error) bool {
-	for _, target := range []error{client.ErrUnknownOutcome, client.ErrUnavailable, client.ErrBusy, client.ErrTimeout, client.ErrMemoryLimit, client.ErrNoSpace, context.DeadlineExceeded} {
+	for _, target := range []error{
+		client.ErrUnknownOutcome, client.ErrUnavailable, client.ErrBusy, client.ErrTimeout,
+		client.ErrMemoryLimit, client.ErrNoSpace, context.DeadlineExceeded,
+	} {
 		if errors.Is(err, target) {
 			return true
 		}
@@ -121,7 +135,8 @@ func forNow(err error) bool {
 	return false
 }
 
-// Retry is a LoadOptions.Retry for StoreIn. It repeats safe requests for up to 30 seconds, which is enough for a server to restart.
+// Retry is a LoadOptions.Retry for StoreIn. It repeats safe requests for up to 30 seconds, which is
+// enough for a server to restart.
 func Retry(err error, attempt int) (time.Duration, bool) {
 	const attempts = 20
 	again := forNow(err) && !errors.Is(err, client.ErrMemoryLimit) // waiting does not help there
@@ -138,7 +153,8 @@ func restore(ctx context.Context, db *client.Client, r *Record, ifAbsent bool) e
 		args = append(args, []byte("REPLACE"))
 	}
 	k := remoteKey{ctx: ctx, db: db, key: r.Key}
-	if k.write("RESTORE", args...); ifAbsent && k.err != nil && strings.HasPrefix(k.err.Error(), "BUSYKEY") {
+	k.write("RESTORE", args...)
+	if ifAbsent && k.err != nil && strings.HasPrefix(k.err.Error(), "BUSYKEY") {
 		return ErrPresent
 	}
 	return k.err

@@ -81,7 +81,8 @@ func unescape(b []byte) ([]byte, error) {
 			out = append(out, b[i])
 			continue
 		}
-		if i++; i == len(b) {
+		i++
+		if i == len(b) {
 			return nil, errors.New("ends in a single backslash")
 		}
 		switch b[i] {

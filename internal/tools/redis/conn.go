@@ -28,7 +28,8 @@ func (s *Server) timeout() time.Duration {
 	return defaultTimeout
 }
 
-// Conn is a connection for one goroutine. Send, Flush and Receive may be used by two: one that sends, and one that receives.
+// Conn is a connection for one goroutine. Send, Flush and Receive may be used by two: one that
+// sends, and one that receives.
 type Conn struct {
 	net.Conn
 	*resp.ReplyReader
@@ -104,7 +105,8 @@ func (c *Conn) Flush() error {
 		return nil
 	}
 	_, err := c.Write(c.w.Buf)
-	if c.w.Buf = c.w.Buf[:0]; cap(c.w.Buf) > 4<<20 {
+	c.w.Buf = c.w.Buf[:0]
+	if cap(c.w.Buf) > 4<<20 {
 		c.w.Buf = nil
 	}
 	return err
@@ -137,7 +139,8 @@ func (c *Conn) finish(v *resp.Value) error {
 	return v.Err()
 }
 
-// RandomKeys draws n random keys of the selected database. It returns the keys that are not in seen yet, and adds them to seen.
+// RandomKeys draws n random keys of the selected database. It returns the keys that are not in seen
+// yet, and adds them to seen.
 func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error) {
 	for range n {
 		c.Send("RANDOMKEY")

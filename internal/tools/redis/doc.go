@@ -1,5 +1,5 @@
-// Package redis talks to a Redis, a Valkey or another server with their protocol: as a client, and as a replica that receives all data and then
-// every write. Example:
+// Package redis talks to a Redis, a Valkey or another server with their protocol: as a client, and
+// as a replica that receives all data and then every write. Example:
 //
 //	server, err := redis.ParseURL("redis://:secret@old:6379")
 //	link, err := server.Sync(ctx, "", 0)
@@ -15,7 +15,8 @@
 //	                                    ◀── the writes from there on, as commands
 //	REPLCONF ACK offset                 ──▶ each second, or the server ends the connection
 //
-// The offset counts the bytes of the commands. After a short interruption, the server continues at any offset that its backlog still has.
+// The offset counts the bytes of the commands. After a short interruption, the server continues at
+// any offset that its backlog still has.
 //
 // # Left out
 //

@@ -43,12 +43,14 @@ func (l *Link) begin() error {
 	if _, err := l.Do("PING"); err != nil {
 		return err
 	}
-	// eof: snapshots with a mark at their end; psync2: histories that continue on another server after a failover
+	// eof: snapshots with a mark at their end; psync2: histories that continue on another server
+	// after a failover
 	if _, err := l.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil {
 		return err
 	}
-	// Valkey 9 has hashes whose fields expire. It ends the connection to a replica that cannot have them, and an older one is what it expects
-	// without this version. Redis answers with an error, which means nothing.
+	// Valkey 9 has hashes whose fields expire. It ends the connection to a replica that cannot have
+	// them, and an older one is what it expects without this version. Redis answers with an error,
+	// which means nothing.
 	if v, err := l.Do("REPLCONF", "version", "9.0.0"); err != nil && v.Kind != '-' {
 		return err
 	}
@@ -69,7 +71,8 @@ func (l *Link) begin() error {
 	switch {
 	case len(words) == 3 && words[0] == "+FULLRESYNC":
 		l.Full, l.ID = true, words[1]
-		if l.Offset, err = strconv.ParseInt(words[2], 10, 64); err != nil {
+		l.Offset, err = strconv.ParseInt(words[2], 10, 64)
+		if err != nil {
 			return fmt.Errorf("the server answered PSYNC with %.80q", answer)
 		}
 		return l.snapshot()
@@ -103,7 +106,8 @@ func (l *Link) snapshot() error {
 	return fmt.Errorf("the server could not write its snapshot: it sent %.80q", head)
 }
 
-// syncPatience is how long a server may be silent. It sends an empty line now and then while it writes a snapshot, and PING every 10 s afterwards.
+// syncPatience is how long a server may be silent. It sends an empty line now and then while it
+// writes a snapshot, and PING every 10 s afterwards.
 const syncPatience = 60 * time.Second
 
 // line reads a line. Empty ones only say that the server is alive.

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// ParseURL reads redis://[user:password@]host[:port], or rediss://… for TLS. Without a scheme, text is host[:port].
+// ParseURL reads redis://[user:password@]host[:port], or rediss://… for TLS. Without a scheme, text
+// is host[:port].
 func ParseURL(text string) (s Server, err error) {
 	if !strings.Contains(text, "://") {
 		text = "redis://" + text
@@ -17,7 +18,8 @@ func ParseURL(text string) (s Server, err error) {
 	u, err := url.Parse(text)
 	if err != nil {
 		// err can contain a part of the password.
-		return s, errors.New("this is not an address: write redis://user:password@host:port, with special characters such as / as %2F")
+		return s, errors.New(
+			"this is not an address: write redis://user:password@host:port, with special characters such as / as %2F")
 	}
 	switch u.Scheme {
 	case "redis", "valkey":

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// different are commands that VegaDB has, but with a difference that some applications notice. docs/redis-compatibility.md has the details.
+// different are commands that VegaDB has, but with a difference that some applications notice.
+// docs/redis-compatibility.md has the details.
 var different = map[string]string{
 	"wait":                    "returns at once, because a write is confirmed only when a majority has it",
 	"sort":                    "in a cluster, patterns of BY and GET need the hash tag of the key",
@@ -69,7 +70,10 @@ func (s *survey) renamed() error {
 }
 
 // forServers are commands of administrators and replicas that applications do not use.
-var forServers = []string{"psync", "sync", "replconf", "replicaof", "slaveof", "bgrewriteaof", "debug", "failover", "module", "lolwut", "pfselftest", "pfdebug", "restore-asking", "migrate"}
+var forServers = []string{
+	"psync", "sync", "replconf", "replicaof", "slaveof", "bgrewriteaof", "debug",
+	"failover", "module", "lolwut", "pfselftest", "pfdebug", "restore-asking", "migrate",
+}
 
 // commands compares the commands that the server has executed since its start with those of VegaDB.
 func (s *survey) commands() {
@@ -90,7 +94,8 @@ func (s *survey) commands() {
 		switch text := s.difference(name); {
 		case !has && slices.Contains(forServers, main):
 		case !has:
-			unknown = append(unknown, fmt.Sprintf("%s, which was called %s times", strings.ToUpper(strings.ReplaceAll(name, "|", " ")), calls))
+			unknown = append(unknown, fmt.Sprintf("%s, which was called %s times",
+				strings.ToUpper(strings.ReplaceAll(name, "|", " ")), calls))
 		case text != "":
 			others = append(others, strings.ToUpper(strings.ReplaceAll(name, "|", " "))+" "+text)
 		default:

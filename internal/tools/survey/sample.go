@@ -24,7 +24,12 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	if _, err := s.c.Do("SELECT", strconv.Itoa(s.main)); err != nil {
 		return err
 	}
-	m := &measurement{applier: command.NewApplier(types.Table()), table: store.New(store.Options{}), seen: map[string]bool{}, types: map[string]*Type{}}
+	m := &measurement{
+		applier: command.NewApplier(types.Table()),
+		table:   store.New(store.Options{}),
+		seen:    map[string]bool{},
+		types:   map[string]*Type{},
+	}
 	defer m.table.Close()
 	empty := m.table.Bytes()
 	began := time.Now()
@@ -44,14 +49,17 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	for _, t := range m.types {
 		r.Types = append(r.Types, *t)
 	}
-	slices.SortFunc(r.Types, func(a, b Type) int { return cmp.Or(b.Keys-a.Keys, cmp.Compare(a.Name+a.Encoding, b.Name+b.Encoding)) })
+	slices.SortFunc(r.Types, func(a, b Type) int {
+		return cmp.Or(b.Keys-a.Keys, cmp.Compare(a.Name+a.Encoding, b.Name+b.Encoding))
+	})
 	share := float64(r.Keys) / float64(r.Sampled)
 	r.Needed = int64(float64(m.table.Bytes()-empty) * share)
 	r.Copying = time.Duration(float64(time.Since(began)) * share / copiesFaster)
 	return ctx.Err()
 }
 
-// copiesFaster is how much faster the first copy is than the sample, which asks for each key on its own. Measured with strings of 100 bytes.
+// copiesFaster is how much faster the first copy is than the sample, which asks for each key on its
+// own. Measured with strings of 100 bytes.
 const copiesFaster = 4
 
 func (s *survey) look(keys []string, m *measurement) error {
@@ -65,7 +73,8 @@ func (s *survey) look(keys []string, m *measurement) error {
 		var answers [4]resp.Value
 		for i := range answers {
 			var err error
-			if answers[i], err = s.c.Answer(); err != nil {
+			answers[i], err = s.c.Answer()
+			if err != nil {
 				return err
 			}
 		}
@@ -91,10 +100,13 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 		t = &Type{Name: kind, Encoding: encoding}
 		m.types[kind+encoding] = t
 	}
-	if t.Keys++; len(payload) > t.Largest {
+	t.Keys++
+	if len(payload) > t.Largest {
 		t.Largest, t.LargestKey = len(payload), key
 	}
-	entry := command.AppendCall(command.Begin(nil), [][]byte{[]byte("restore"), []byte(key), strconv.AppendInt(nil, max(ttl, 0), 10), payload})
+	entry := command.AppendCall(command.Begin(nil), [][]byte{
+		[]byte("restore"), []byte(key), strconv.AppendInt(nil, max(ttl, 0), 10), payload,
+	})
 	m.index++
 	command.SetStamp(entry, time.Now().UnixMilli())
 	// The value of a module has no place in the table; the report names the module.

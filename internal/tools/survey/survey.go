@@ -16,7 +16,8 @@ import (
 type Report struct {
 	Program string `json:"program"` // with its version
 	Keys    int64  `json:"keys"`
-	// Memory is what the server uses for its data, and Needed what VegaDB will need on each node that has all of it, both in bytes.
+	// Memory is what the server uses for its data, and Needed what VegaDB will need on each node
+	// that has all of it, both in bytes.
 	Memory int64 `json:"memory"`
 	Needed int64 `json:"needed"`
 	// Sampled is the number of keys on which Needed, Copying and Types are based.
@@ -61,7 +62,9 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	}
 	defer c.Close()
 	s := &survey{c: c, info: map[string]string{}}
-	for _, section := range []string{"server", "clients", "memory", "keyspace", "replication", "cluster", "commandstats"} {
+	for _, section := range []string{
+		"server", "clients", "memory", "keyspace", "replication", "cluster", "commandstats",
+	} {
 		answer, err := c.Do("INFO", section)
 		if err != nil {
 			return nil, err
@@ -121,7 +124,8 @@ func (s *survey) databases() {
 		if keys > most {
 			most, s.main = keys, db
 		}
-		if used++; db >= database.Count {
+		used++
+		if db >= database.Count {
 			s.missing("database %d has %d keys, and VegaDB has the databases 0 to %d", db, keys, database.Count-1)
 		}
 	}
@@ -147,7 +151,8 @@ func (s *survey) modules() error {
 	for _, m := range answer.Elements {
 		for i := 0; i+1 < len(m.Elements); i += 2 {
 			if string(m.Elements[i].Bulk) == "name" {
-				s.missing("the module %s, with its commands and values; this matters only if you use them", m.Elements[i+1].Bulk)
+				s.missing("the module %s, with its commands and values; this matters only if you use them",
+					m.Elements[i+1].Bulk)
 			}
 		}
 	}
@@ -194,7 +199,8 @@ func (s *survey) settings() error {
 		},
 		"appendonly": func(value string) {
 			if value != "yes" {
-				s.differs("the old server keeps snapshots only. VegaDB waits for the disk before it confirms a write; fsync everysec or never is faster")
+				s.differs("the old server keeps snapshots only. VegaDB waits for the " +
+					"disk before it confirms a write; fsync everysec or never is faster")
 			}
 		},
 	} {

@@ -237,10 +237,12 @@ func (c *caller) verify(op *Op) {
 	switch {
 	case !op.Found:
 		if op.least > 0 {
-			c.run.violations.add("%s: not found, although a write of it was acknowledged (version %d)", op.Key, op.least)
+			c.run.violations.add("%s: not found, although a write of it was acknowledged (version %d)",
+				op.Key, op.least)
 		}
 	case op.Version != 0 && op.Version < op.least:
-		c.run.violations.add("%s: has version %d, although a write of it was acknowledged with version %d", op.Key, op.Version, op.least)
+		c.run.violations.add("%s: has version %d, although a write of it was acknowledged with version %d",
+			op.Key, op.Version, op.least)
 	default:
 		// If this run did not write the record, it may have any value.
 		if err := c.values.check(op.Key, op.Got); err != nil && op.least > 0 {

@@ -25,7 +25,8 @@ func ParseSizes(s string) (Sizes, error) {
 	minimum, err1 := strconv.Atoi(low)
 	maximum, err2 := strconv.Atoi(high)
 	if err := errors.Join(err1, err2); err != nil || minimum < 0 || maximum < minimum || maximum > maxValueSize {
-		return Sizes{}, fmt.Errorf("%q is not a size such as 100 or a range such as 64-1024 (at most %d)", s, maxValueSize)
+		return Sizes{}, fmt.Errorf("%q is not a size such as 100 or a range such as 64-1024 (at most %d)",
+			s, maxValueSize)
 	}
 	return Sizes{minimum, maximum}, nil
 }

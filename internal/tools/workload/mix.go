@@ -11,7 +11,8 @@ import (
 // Kind is the kind of a request.
 type Kind uint8
 
-// The kinds. ReadModifyWrite reads a record and then writes it. Delete is in no mix; it removes the records at the end.
+// The kinds. ReadModifyWrite reads a record and then writes it. Delete is in no mix; it removes the
+// records at the end.
 const (
 	Read Kind = iota
 	Update
@@ -71,7 +72,8 @@ func parseShares(s string) (Mix, error) {
 		}
 		share, err := strconv.ParseFloat(text, 64)
 		if kind == kinds || err != nil || share < 0 || math.IsInf(share, 0) || math.IsNaN(share) {
-			return m, fmt.Errorf("workload %q: %q is not one of read, update, insert, scan, read-modify-write with a share", s, part)
+			return m, fmt.Errorf(
+				"workload %q: %q is not one of read, update, insert, scan, read-modify-write with a share", s, part)
 		}
 		m.Shares[kind] += share
 		sum += share
@@ -89,7 +91,8 @@ func parseShares(s string) (Mix, error) {
 func (m *Mix) draw(rng *rand.Rand) Kind {
 	u := rng.Float64()
 	for k := range kinds - 1 {
-		if u -= m.Shares[k]; u < 0 {
+		u -= m.Shares[k]
+		if u < 0 {
 			return k
 		}
 	}

@@ -134,8 +134,15 @@ func newLatency(kind string, ops int64, h *hdrhistogram.Histogram) Latency {
 		return l
 	}
 	at := func(percentile float64) float64 { return micros(time.Duration(h.ValueAtPercentile(percentile))) }
-	l.Mean, l.Min, l.Max = micros(time.Duration(h.Mean())), micros(time.Duration(h.Min())), micros(time.Duration(h.Max()))
-	l.P50, l.P90, l.P95, l.P99, l.P999, l.P9999 = at(50), at(90), at(95), at(99), at(99.9), at(99.99)
+	l.Mean = micros(time.Duration(h.Mean()))
+	l.Min = micros(time.Duration(h.Min()))
+	l.Max = micros(time.Duration(h.Max()))
+	l.P50 = at(50)
+	l.P90 = at(90)
+	l.P95 = at(95)
+	l.P99 = at(99)
+	l.P999 = at(99.9)
+	l.P9999 = at(99.99)
 	if text, err := h.EncodeV2(); err == nil {
 		l.HDR = string(text)
 	}

@@ -99,7 +99,9 @@ func (c *respConn) connect(ctx context.Context) error {
 	if c.options.TLS != nil {
 		nc = tls.Client(nc, c.options.TLS)
 	}
-	c.nc, c.r, c.cursor = nc, resp.NewReplyReader(nc), append(c.cursor[:0], '0')
+	c.nc = nc
+	c.r = resp.NewReplyReader(nc)
+	c.cursor = append(c.cursor[:0], '0')
 	if c.options.Password != "" {
 		if err := c.authenticate(); err != nil {
 			_ = c.Close() // the first error has the cause
@@ -305,7 +307,9 @@ func (c *respConn) batchReply(ops []Op) error {
 		if err := c.r.Read(&reply); err != nil {
 			return err
 		}
-		ops[i].Got, ops[i].Found, ops[i].Err = reply.Bulk, !reply.Null, reply.Err()
+		ops[i].Got = reply.Bulk
+		ops[i].Found = !reply.Null
+		ops[i].Err = reply.Err()
 	}
 	return nil
 }

@@ -30,8 +30,11 @@ type Options struct {
 	// LossyClients is about how long the connections of a workload's clients live before they break;
 	// default: no limit.
 	LossyClients time.Duration
-	Server       string   // path of the nodes' program, for example of an older release; default: built from the present sources
-	Args         []string // additional flags for every node; the last of several equal flags counts
+
+	// path of the nodes' program, for example of an older release; default: built from the present sources
+	Server string
+
+	Args []string // additional flags for every node; the last of several equal flags counts
 }
 
 // readyWithin limits the start of a cluster, stopWithin its end. The machine may be busy.
@@ -134,7 +137,8 @@ func (c *Cluster) newNode() (*Node, error) {
 	n.dataDir = filepath.Join(n.dir, "data")
 	if c.options.DiskBytes > 0 {
 		var err error
-		if n.disk, err = newDisk(c.t, n.dir, c.options.DiskBytes); err != nil {
+		n.disk, err = newDisk(c.t, n.dir, c.options.DiskBytes)
+		if err != nil {
 			return nil, err
 		}
 		n.dataDir = filepath.Join(n.disk.dir, "data")
@@ -159,10 +163,13 @@ func (c *Cluster) address(n *Node) error {
 	}
 	n.ports = ports
 	at := func(i int) string { return net.JoinHostPort(c.Network.host(n.Number), strconv.Itoa(ports.numbers[i])) }
-	n.Addr, n.Admin, n.Peer = at(0), at(1), at(2)
+	n.Addr = at(0)
+	n.Admin = at(1)
+	n.Peer = at(2)
 	n.args = []string{
 		"--addr", n.Addr, "--admin-addr", n.Admin, "--data-dir", n.dataDir, "--fsync", c.options.Fsync,
-		"--peer-addr", n.Peer, "--replicas", strconv.Itoa(c.options.Replicas), "--partitions", strconv.Itoa(c.options.Partitions),
+		"--peer-addr", n.Peer, "--replicas", strconv.Itoa(c.options.Replicas),
+		"--partitions", strconv.Itoa(c.options.Partitions),
 		// Small files, so that short tests include new segments and snapshots.
 		"--log-segment-bytes", "4MiB", "--max-value-bytes", "1MiB", "--snapshot-log-bytes", "1MiB",
 	}

@@ -31,7 +31,10 @@ const mountPrefix = "vegadb-disk-"
 func newDisk(t testing.TB, under string, size int64) (*disk, error) {
 	need(t, "a file system for each node", canMount())
 	sweepMounts()
-	d := &disk{image: filepath.Join(under, "disk.img"), dir: filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid()))}
+	d := &disk{
+		image: filepath.Join(under, "disk.img"),
+		dir:   filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid())),
+	}
 	if err := os.WriteFile(d.image, nil, 0o600); err != nil {
 		return nil, err
 	}
@@ -39,7 +42,8 @@ func newDisk(t testing.TB, under string, size int64) (*disk, error) {
 		return nil, err
 	}
 	// Reserve no blocks for root, and leave no initialization for later.
-	if err := command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image); err != nil {
+	err := command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.image)
+	if err != nil {
 		return nil, err
 	}
 	return d, command("mount", "-o", "loop", d.image, d.dir)
@@ -107,7 +111,8 @@ func (d *disk) freeze(most time.Duration) error {
 	}
 	// The command unfreezes the disk when its input ends, because this process closes it or dies, or when
 	// the time is over.
-	thawer := exec.Command("sh", "-c", `timeout "$1" cat; fsfreeze --unfreeze "$2"`, "thawer", fmt.Sprintf("%.3f", most.Seconds()), d.dir)
+	thawer := exec.Command("sh", "-c", `timeout "$1" cat; fsfreeze --unfreeze "$2"`,
+		"thawer", fmt.Sprintf("%.3f", most.Seconds()), d.dir)
 	input, err := thawer.StdinPipe()
 	if err != nil {
 		return err

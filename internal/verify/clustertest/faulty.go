@@ -21,7 +21,8 @@ func (c *Cluster) command(n *Node) error {
 	}
 	if c.sockets == "" { // not in the test's directory, because that path may be too long for a socket
 		var err error
-		if c.sockets, err = os.MkdirTemp("", "vegadb-"); err != nil {
+		c.sockets, err = os.MkdirTemp("", "vegadb-")
+		if err != nil {
 			return err
 		}
 	}
@@ -64,20 +65,28 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 
 // PowerCut simulates a power cut of a node.
 func PowerCut(pick Pick, down time.Duration) Fault {
-	return Fault{Name: "power cut", For: down, Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		n, err := pick(ctx, c, rng)
-		if err != nil {
-			return nil, err
-		}
-		return c.cutPower(rng, n)
-	}}
+	return Fault{
+		Name: "power cut",
+		For:  down,
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			n, err := pick(ctx, c, rng)
+			if err != nil {
+				return nil, err
+			}
+			return c.cutPower(rng, n)
+		},
+	}
 }
 
 // PowerCutOfAll simulates a power cut of all nodes at once.
 func PowerCutOfAll(down time.Duration) Fault {
-	return Fault{Name: "power cut of all", For: down, Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		return c.cutPower(rng, c.running()...)
-	}}
+	return Fault{
+		Name: "power cut of all",
+		For:  down,
+		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			return c.cutPower(rng, c.running()...)
+		},
+	}
 }
 
 // cutPower simulates a power cut of several nodes at the same time. heal starts them again.

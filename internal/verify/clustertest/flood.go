@@ -12,14 +12,24 @@ import (
 
 // Flood sends requests to this node over one connection, without waiting for replies, and calls reply for
 // each reply. request returns the i-th request, with the ID i.
-func (n *Node) Flood(ctx context.Context, count int, request func(i int) wire.Request, reply func(i int, r wire.Response)) error {
+func (n *Node) Flood(
+	ctx context.Context,
+	count int,
+	request func(i int) wire.Request,
+	reply func(i int, r wire.Response),
+) error {
 	if err := n.flood(ctx, count, request, reply); err != nil {
 		return fmt.Errorf("%s, flooded: %w", n, err)
 	}
 	return nil
 }
 
-func (n *Node) flood(ctx context.Context, count int, request func(i int) wire.Request, reply func(i int, r wire.Response)) error {
+func (n *Node) flood(
+	ctx context.Context,
+	count int,
+	request func(i int) wire.Request,
+	reply func(i int, r wire.Response),
+) error {
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, "tcp", n.Addr)
 	if err != nil {

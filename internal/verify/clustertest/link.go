@@ -125,7 +125,8 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 		if n > 0 && s != nil {
 			buf = s.pass(buf)
 		}
-		for part := range slices.Chunk(buf, pieceBytes) { // a whole frame would let the receiver wait too long for its first byte
+		for part := range slices.Chunk(buf, pieceBytes) {
+			// a whole frame would let the receiver wait too long for its first byte
 			way <- piece{part, r.due()}
 		}
 		if err != nil {

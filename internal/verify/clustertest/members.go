@@ -74,28 +74,34 @@ func (c *Cluster) Replace(ctx context.Context, pick Pick, rng *rand.Rand) error 
 
 // Replacement is Replace as a fault. It ends when the replacement is complete.
 func Replacement(pick Pick) Fault {
-	return Fault{Name: "replace a node", Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		// It must not be interrupted halfway.
-		return func(ctx context.Context) error { return c.Replace(ctx, pick, rng) }, nil
-	}}
+	return Fault{
+		Name: "replace a node",
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			// It must not be interrupted halfway.
+			return func(ctx context.Context) error { return c.Replace(ctx, pick, rng) }, nil
+		},
+	}
 }
 
 // Transfer makes a random replica of a random partition the leader.
 func Transfer() Fault {
-	return Fault{Name: "transfer of leadership", Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		s, err := c.Status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		p := s.Partitions[rng.IntN(len(s.Partitions))]
-		to := p.Replicas[rng.IntN(len(p.Replicas))]
-		c.Event("transfer of partition %d from %s to %s", p.Number, p.Leader, to.Node)
-		err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminTransfer, Partition: &p.Number, Node: to.Node}, nil)
-		if err != nil {
-			c.Event("transfer: %v", err) // the cluster may have valid reasons
-		}
-		return nil, nil
-	}}
+	return Fault{
+		Name: "transfer of leadership",
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			s, err := c.Status(ctx)
+			if err != nil {
+				return nil, err
+			}
+			p := s.Partitions[rng.IntN(len(s.Partitions))]
+			to := p.Replicas[rng.IntN(len(p.Replicas))]
+			c.Event("transfer of partition %d from %s to %s", p.Number, p.Leader, to.Node)
+			err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminTransfer, Partition: &p.Number, Node: to.Node}, nil)
+			if err != nil {
+				c.Event("transfer: %v", err) // the cluster may have valid reasons
+			}
+			return nil, nil
+		},
+	}
 }
 
 // RollingRestart restarts every node, one after the other; each waits until the previous one is ready.
@@ -108,19 +114,22 @@ func RollingUpgrade(server string) Fault {
 
 // rolling restarts the nodes one after the other, and calls between for each node while it is stopped.
 func rolling(name string, between func(*Node)) Fault {
-	return Fault{Name: name, Strike: func(_ context.Context, c *Cluster, _ *rand.Rand) (func(context.Context) error, error) {
-		return func(ctx context.Context) error {
-			for _, n := range c.running() {
-				c.Event("restart %s", n)
-				if err := n.Terminate(ctx); err != nil {
-					return err
+	return Fault{
+		Name: name,
+		Strike: func(_ context.Context, c *Cluster, _ *rand.Rand) (func(context.Context) error, error) {
+			return func(ctx context.Context) error {
+				for _, n := range c.running() {
+					c.Event("restart %s", n)
+					if err := n.Terminate(ctx); err != nil {
+						return err
+					}
+					between(n)
+					if err := n.Start(ctx); err != nil {
+						return err
+					}
 				}
-				between(n)
-				if err := n.Start(ctx); err != nil {
-					return err
-				}
-			}
-			return nil
-		}, nil
-	}}
+				return nil
+			}, nil
+		},
+	}
 }

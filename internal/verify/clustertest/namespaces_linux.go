@@ -40,7 +40,8 @@ func newNamespaces(t testing.TB) (*namespaces, error) {
 	if err != nil {
 		return nil, err
 	}
-	for n.subnet = rand.IntN(256); strings.Contains(string(used), fmt.Sprintf(" 198.18.%d.", n.subnet)); n.subnet = rand.IntN(256) {
+	for n.subnet = rand.IntN(256); strings.Contains(string(used),
+		fmt.Sprintf(" 198.18.%d.", n.subnet)); n.subnet = rand.IntN(256) {
 	}
 	return n, IP(
 		"link add "+n.bridge+" type bridge",

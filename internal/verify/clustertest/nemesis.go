@@ -159,14 +159,24 @@ func StalledDisk(pick Pick, stalled time.Duration) Fault {
 }
 
 // onNode returns a fault of one node: do starts it, and undo ends it.
-func onNode(name string, pick Pick, during time.Duration, do func(context.Context, *Node) error, undo func(*Node, context.Context) error) Fault {
-	return Fault{Name: name, For: during, Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		n, err := pick(ctx, c, rng)
-		if err != nil {
-			return nil, err
-		}
-		c.Event("%s: %s", name, n)
-		err = do(ctx, n)
-		return func(ctx context.Context) error { return undo(n, ctx) }, err
-	}}
+func onNode(
+	name string,
+	pick Pick,
+	during time.Duration,
+	do func(context.Context, *Node) error,
+	undo func(*Node, context.Context) error,
+) Fault {
+	return Fault{
+		Name: name,
+		For:  during,
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			n, err := pick(ctx, c, rng)
+			if err != nil {
+				return nil, err
+			}
+			c.Event("%s: %s", name, n)
+			err = do(ctx, n)
+			return func(ctx context.Context) error { return undo(n, ctx) }, err
+		},
+	}
 }

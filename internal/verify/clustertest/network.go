@@ -34,8 +34,8 @@ type Network interface {
 	// number of such frames so far.
 	Shuffle(from, to int, on bool) (frames int, err error)
 
-	// Swallow stops a connection from one node to another when more than so many bytes come at once, as when large packets are
-	// dropped. The receiver gets no error. 0 ends it for new connections.
+	// Swallow stops a connection from one node to another when more than so many bytes come at
+	// once, as when large packets are dropped. The receiver gets no error. 0 ends it for new connections.
 	Swallow(from, to int, bytes int) error
 
 	prepare(n int) error               // called before a node's first start

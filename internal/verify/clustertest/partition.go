@@ -52,15 +52,24 @@ func (c *Cluster) except(n *Node) []*Node {
 }
 
 // cutting returns a fault that blocks directions around a node chosen by pick.
-func cutting(name string, pick Pick, during time.Duration, which func(c *Cluster, n *Node, rng *rand.Rand) []direction) Fault {
-	return Fault{Name: name, For: during, Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		n, err := pick(ctx, c, rng)
-		if err != nil {
-			return nil, err
-		}
-		c.Event("%s: %s", name, n)
-		return c.cut(which(c, n, rng))
-	}}
+func cutting(
+	name string,
+	pick Pick,
+	during time.Duration,
+	which func(c *Cluster, n *Node, rng *rand.Rand) []direction,
+) Fault {
+	return Fault{
+		Name: name,
+		For:  during,
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			n, err := pick(ctx, c, rng)
+			if err != nil {
+				return nil, err
+			}
+			c.Event("%s: %s", name, n)
+			return c.cut(which(c, n, rng))
+		},
+	}
 }
 
 // Isolate cuts all connections between a node and the others.
@@ -94,17 +103,21 @@ func Triangle(pick Pick, during time.Duration) Fault {
 
 // Split divides the nodes into two halves. With an odd number of nodes, one half has the majority.
 func Split(during time.Duration) Fault {
-	return Fault{Name: "split", For: during, Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		nodes := c.Nodes()
-		rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-		minority, majority := nodes[:len(nodes)/2], nodes[len(nodes)/2:]
-		c.Event("split: %v from %v", minority, majority)
-		var cuts []direction
-		for _, n := range minority {
-			cuts = append(cuts, between(n, majority, true, true)...)
-		}
-		return c.cut(cuts)
-	}}
+	return Fault{
+		Name: "split",
+		For:  during,
+		Strike: func(_ context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			nodes := c.Nodes()
+			rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+			minority, majority := nodes[:len(nodes)/2], nodes[len(nodes)/2:]
+			c.Event("split: %v from %v", minority, majority)
+			var cuts []direction
+			for _, n := range minority {
+				cuts = append(cuts, between(n, majority, true, true)...)
+			}
+			return c.cut(cuts)
+		},
+	}
 }
 
 // Flap cuts and restores the connections of a node repeatedly.
@@ -127,31 +140,34 @@ func Flap(pick Pick, during, each time.Duration) Fault {
 // Lossy repeatedly closes the connections between nodes, and delays their data by different times. It needs
 // proxies.
 func Lossy(during, delay time.Duration) Fault {
-	return Fault{Name: "lossy network", Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
-		nodes := c.Nodes()
-		calm := func(context.Context) error {
-			var err error
-			for _, n := range nodes {
-				for _, d := range between(n, c.except(n), true, false) {
-					err = errors.Join(err, c.Network.Slow(d.from.Number, d.to.Number, 0, 0))
+	return Fault{
+		Name: "lossy network",
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			nodes := c.Nodes()
+			calm := func(context.Context) error {
+				var err error
+				for _, n := range nodes {
+					for _, d := range between(n, c.except(n), true, false) {
+						err = errors.Join(err, c.Network.Slow(d.from.Number, d.to.Number, 0, 0))
+					}
 				}
+				return err
 			}
-			return err
-		}
-		ctx, cancel := context.WithTimeout(ctx, during)
-		defer cancel()
-		for ctx.Err() == nil {
-			from := nodes[rng.IntN(len(nodes))]
-			to := c.except(from)[rng.IntN(len(nodes)-1)]
-			err := errors.Join(
-				c.Network.Slow(from.Number, to.Number, time.Duration(rng.Int64N(int64(delay)+1)), 0),
-				c.Network.Reset(to.Number, from.Number),
-			)
-			if err != nil {
-				return calm, err
+			ctx, cancel := context.WithTimeout(ctx, during)
+			defer cancel()
+			for ctx.Err() == nil {
+				from := nodes[rng.IntN(len(nodes))]
+				to := c.except(from)[rng.IntN(len(nodes)-1)]
+				err := errors.Join(
+					c.Network.Slow(from.Number, to.Number, time.Duration(rng.Int64N(int64(delay)+1)), 0),
+					c.Network.Reset(to.Number, from.Number),
+				)
+				if err != nil {
+					return calm, err
+				}
+				wait(ctx, around(rng, delay))
 			}
-			wait(ctx, around(rng, delay))
-		}
-		return calm, nil
-	}}
+			return calm, nil
+		},
+	}
 }

@@ -34,7 +34,11 @@ func newShuffler(l *link, hello []byte) *shuffler {
 	if len(hello) <= helloPurpose || hello[helloPurpose] != forFrames {
 		return nil
 	}
-	return &shuffler{link: l, rng: rand.New(rand.NewPCG(binary.LittleEndian.Uint64(hello[helloPeek-8:]), 0x5f)), passed: len(hello)}
+	return &shuffler{
+		link:   l,
+		rng:    rand.New(rand.NewPCG(binary.LittleEndian.Uint64(hello[helloPeek-8:]), 0x5f)),
+		passed: len(hello),
+	}
 }
 
 // pass takes received bytes and returns the bytes to send.
@@ -111,8 +115,11 @@ func (c *Cluster) ShuffleFrames(on bool) (frames int, err error) {
 
 // Shuffled is ShuffleFrames as a fault that lasts for a whole Torment.
 func Shuffled() Fault {
-	return Fault{Name: "shuffled frames", Strike: func(_ context.Context, c *Cluster, _ *rand.Rand) (func(context.Context) error, error) {
-		_, err := c.ShuffleFrames(true)
-		return nil, err
-	}}
+	return Fault{
+		Name: "shuffled frames",
+		Strike: func(_ context.Context, c *Cluster, _ *rand.Rand) (func(context.Context) error, error) {
+			_, err := c.ShuffleFrames(true)
+			return nil, err
+		},
+	}
 }

@@ -155,9 +155,11 @@ func settled(s wire.ClusterStatus) error {
 		}
 		switch {
 		case p.Leader == "" || len(p.Target) > 0 && p.Leader != p.Target[0]:
-			return fmt.Errorf("partition %d has the leader %q and is to have %v", p.Number, p.Leader, p.Target[:min(1, len(p.Target))])
+			return fmt.Errorf("partition %d has the leader %q and is to have %v",
+				p.Number, p.Leader, p.Target[:min(1, len(p.Target))])
 		case p.Moving || len(p.Replicas) != voters || voters < want:
-			return fmt.Errorf("partition %d has %d replicas, %d of them voters on active nodes, and is to have %d", p.Number, len(p.Replicas), voters, want)
+			return fmt.Errorf("partition %d has %d replicas, %d of them voters on active nodes, and is to have %d",
+				p.Number, len(p.Replicas), voters, want)
 		}
 	}
 	return nil

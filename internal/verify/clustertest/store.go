@@ -50,7 +50,9 @@ func (c *Cluster) open(ctx context.Context, number uint64) (*client.Client, erro
 }
 
 // lossyDial opens connections that break after about this time, at any point, so that replies are lost.
-func lossyDial(rng *rand.Rand, life time.Duration) func(ctx context.Context, network, address string) (net.Conn, error) {
+func lossyDial(
+	rng *rand.Rand, life time.Duration,
+) func(ctx context.Context, network, address string) (net.Conn, error) {
 	var mu sync.Mutex
 	var dialer net.Dialer
 	return func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -8,8 +8,8 @@
 //
 // # The table of commands
 //
-// testdata/commands.txt has a line for each form of a command, in sections that are mixed with each other. Words in lower
-// case are rules, which are defined in the same file:
+// testdata/commands.txt has a line for each form of a command, in sections that are mixed with each
+// other. Words in lower case are rules, which are defined in the same file:
 //
 //	count = 0 | 1 | 10            a rule and its alternatives
 //	count ! -1 | abc              odd alternatives, drawn now and then
@@ -17,8 +17,8 @@
 //	KEYS pattern => unordered     how replies are compared, if not literally: see compare_test.go
 //	XINFO|STREAM stream           a subcommand
 //
-// Quoted words are literals with Go's escapes. Commands that one of the servers does not know are skipped, and the test
-// prints them.
+// Quoted words are literals with Go's escapes. Commands that one of the servers does not know are
+// skipped, and the test prints them.
 //
 // # Allowed differences
 //

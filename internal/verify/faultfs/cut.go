@@ -17,7 +17,14 @@ const sectorBytes = 512
 // Cut changes a data directory to the state after a power cut: synced data stays and, with an rng, a random
 // part of the unsynced data. The process must have ended. The remaining data then counts as synced.
 func Cut(root string, rng *rand.Rand) error {
-	c := &cut{root: root, dir: ShadowDir(root), out: root + ".cut", rng: rng, ids: map[uint64]uint64{}, done: map[uint64][]byte{}}
+	c := &cut{
+		root: root,
+		dir:  ShadowDir(root),
+		out:  root + ".cut",
+		rng:  rng,
+		ids:  map[uint64]uint64{},
+		done: map[uint64][]byte{},
+	}
 	err := os.RemoveAll(c.out)
 	if err == nil {
 		err = c.readIDs()
@@ -49,7 +56,8 @@ func (c *cut) readIDs() error {
 		if err != nil {
 			return err
 		}
-		if c.ids[its], err = strconv.ParseUint(e.Name(), 10, 64); err != nil {
+		c.ids[its], err = strconv.ParseUint(e.Name(), 10, 64)
+		if err != nil {
 			return err
 		}
 	}

@@ -28,8 +28,11 @@ const (
 // Rule selects operations and their fault. If several rules match, each counts the operation, and the first
 // active one applies.
 type Rule struct {
-	Kinds   []vfs.Kind    // empty: all kinds that change the state after a power cut
-	Path    string        // pattern (path.Match) for the path within the data directory; for a rename, the new name; empty: any
+	Kinds []vfs.Kind // empty: all kinds that change the state after a power cut
+
+	// pattern (path.Match) for the path within the data directory; for a rename, the new name; empty: any
+	Path string
+
 	Skip    int64         // number of matching operations before the first fault
 	Count   int64         // number of faults; 0: no limit
 	Action  Action        //
@@ -41,7 +44,8 @@ type Rule struct {
 }
 
 func (r *Rule) matches(op vfs.Op, within string, after bool) bool {
-	if r.After != after || len(r.Kinds) == 0 && !op.Kind.Changes() || len(r.Kinds) > 0 && !slices.Contains(r.Kinds, op.Kind) {
+	if r.After != after || len(r.Kinds) == 0 && !op.Kind.Changes() ||
+		len(r.Kinds) > 0 && !slices.Contains(r.Kinds, op.Kind) {
 		return false
 	}
 	if r.Path == "" {
@@ -91,7 +95,9 @@ func killSelf() {
 func (r *rules) set(o Orders) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.orders, r.seen, r.struck = o, make([]int64, len(o.Rules)), make([]int64, len(o.Rules))
+	r.orders = o
+	r.seen = make([]int64, len(o.Rules))
+	r.struck = make([]int64, len(o.Rules))
 	close(r.changed)
 	r.changed = make(chan struct{})
 }

@@ -338,7 +338,8 @@ func (f *shadowFile) Write(p []byte) (int, error) {
 
 // WriteAt implements [vfs.File].
 func (f *shadowFile) WriteAt(p []byte, off int64) (int, error) {
-	defer f.state.dirty(off, off+int64(len(p))) // after the write, because a running sync may have already passed this range
+	// After the write, because a running sync may have already passed this range.
+	defer f.state.dirty(off, off+int64(len(p)))
 	return f.File.WriteAt(p, off)
 }
 

@@ -25,7 +25,9 @@ var faultWords = map[string][3]string{
 
 // suffers reports whether a node has one of some faults now.
 func (t *narrator) suffers(node int, faults ...string) bool {
-	return slices.ContainsFunc(t.story.Spans, func(s *Span) bool { return s.Place == node && s.To == 0 && slices.Contains(faults, s.What) })
+	return slices.ContainsFunc(t.story.Spans, func(s *Span) bool {
+		return s.Place == node && s.To == 0 && slices.Contains(faults, s.What)
+	})
 }
 
 // onFault handles the begin or end of a fault.
@@ -56,7 +58,13 @@ func (t *narrator) onFault(node int, e world.Fault) {
 		t.step("", "", "%s", say(words[1]))
 		return
 	}
-	t.story.Spans = append(spans, &Span{From: max(t.now, t.story.FromMs), What: what, Place: node, Peer: e.Peer, Text: words[0]})
+	t.story.Spans = append(spans, &Span{
+		From:  max(t.now, t.story.FromMs),
+		What:  what,
+		Place: node,
+		Peer:  e.Peer,
+		Text:  words[0],
+	})
 	if everywhere && t.visible { // one sentence for a fault of all nodes
 		t.story.Steps[len(t.story.Steps)-1].Text = strings.ReplaceAll(words[1], "{node}", "all nodes")
 		return

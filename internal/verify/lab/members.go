@@ -26,12 +26,16 @@ func (t *narrator) onMembers(m world.Members) {
 	const code = "reconfig.Mover.Drive"
 	switch voters, before := listed(m.Voters), listed(old.Voters); {
 	case len(m.Outgoing) > 0:
-		t.step("odd", code, "The change begins. Until it is complete, each decision needs **two majorities**: one of %s, and one of %s.", before, voters)
+		t.step("odd", code,
+			"The change begins. Until it is complete, "+
+				"each decision needs **two majorities**: one of %s, and one of %s.",
+			before, voters)
 	case len(old.Outgoing) > 0:
 		t.step("good", code, "The change is complete. From now on **%s** decide.", voters)
 	case before != voters:
 		t.step("bad", code, "From one moment to the next, **%s** decide, and no longer %s.", voters, before)
-		t.leap = fmt.Sprintf("a majority of %s and, before that, one of %s need not have a node in common", voters, before)
+		t.leap = fmt.Sprintf("a majority of %s and, before that, one of %s need not have a node in common",
+			voters, before)
 	case len(m.Learners) > len(old.Learners):
 		t.step("", code, "The new node becomes a **learner**: it gets a copy of everything, and has no vote yet.")
 	}

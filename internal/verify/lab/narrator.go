@@ -30,13 +30,29 @@ type narrator struct {
 	snapped bool                   // snapshots were explained
 	members world.Members          // the present configuration
 	leap    string                 // describes a change of the voters without a joint configuration
-	bulk    int                    // number of clients that repeat an operation many times; the story omits these messages
+
+	// number of clients that repeat an operation many times; the story omits these messages
+	bulk int
 }
 
 func newNarrator(o *Order, r *world.Result) *narrator {
 	t := &narrator{
-		order: o, group: 1, story: &Story{Key: o.Key, Only: o.Only, Keys: []string{}, Arrows: []*Arrow{}, Marks: []Mark{}, Spans: []*Span{}, Steps: []Step{}, Answers: []Answer{}},
-		texts: map[world.Write]string{}, tags: map[world.Write]int{}, latest: map[string]string{}, lost: map[[2]int]string{},
+		order: o,
+		group: 1,
+		story: &Story{
+			Key:     o.Key,
+			Only:    o.Only,
+			Keys:    []string{},
+			Arrows:  []*Arrow{},
+			Marks:   []Mark{},
+			Spans:   []*Span{},
+			Steps:   []Step{},
+			Answers: []Answer{},
+		},
+		texts:  map[world.Write]string{},
+		tags:   map[world.Write]int{},
+		latest: map[string]string{},
+		lost:   map[[2]int]string{},
 	}
 	t.story.FromMs, t.story.Nodes = float64(o.FromMs), r.Config.Nodes
 	if sc := r.Config.Scenario; sc != nil {
@@ -52,7 +68,8 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 	return t
 }
 
-// survey finds the beginning of the story, its nodes and its group. A run that has failed during the birth of its cluster is told from its start.
+// survey finds the beginning of the story, its nodes and its group. A run that has failed during
+// the birth of its cluster is told from its start.
 func (t *narrator) survey(events []world.Event) {
 	for _, e := range events {
 		if e.Place < firstPerson {
@@ -86,7 +103,12 @@ func (t *narrator) step(tone, code, format string, args ...any) {
 // stepAt adds a sentence. us moves it by some µs, to order events that have the same time.
 func (t *narrator) stepAt(us float64, tone, code, format string, args ...any) {
 	if t.visible {
-		t.story.Steps = append(t.story.Steps, Step{At: t.now + us/1000, Text: capital(fmt.Sprintf(format, args...)), Tone: tone, Code: code})
+		t.story.Steps = append(t.story.Steps, Step{
+			At:   t.now + us/1000,
+			Text: capital(fmt.Sprintf(format, args...)),
+			Tone: tone,
+			Code: code,
+		})
 	}
 }
 
@@ -99,7 +121,13 @@ func (t *narrator) detail(us float64, tone, code, format string, args ...any) {
 
 func (t *narrator) markAt(us float64, place int, kind, text string, minor bool) {
 	if t.visible {
-		t.story.Marks = append(t.story.Marks, Mark{At: t.now + us/1000, Place: place, Kind: kind, Text: text, Minor: minor})
+		t.story.Marks = append(t.story.Marks, Mark{
+			At:    t.now + us/1000,
+			Place: place,
+			Kind:  kind,
+			Text:  text,
+			Minor: minor,
+		})
 	}
 }
 
@@ -179,9 +207,17 @@ func (t *narrator) tellOfNode(n *nodeView, what any) {
 	}
 }
 
-// arrow returns the arrow of a message that leaves now. It arrives 0.5 µs early, before the marks of its effects.
+// arrow returns the arrow of a message that leaves now. It arrives 0.5 µs early, before the marks
+// of its effects.
 func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
-	return &Arrow{From: from, To: m.To, Left: t.now, Came: max(t.now, t.ms(m.Arrived)-.0005), Kind: kind, Lost: m.Arrived == 0}
+	return &Arrow{
+		From: from,
+		To:   m.To,
+		Left: t.now,
+		Came: max(t.now, t.ms(m.Arrived)-.0005),
+		Kind: kind,
+		Lost: m.Arrived == 0,
+	}
 }
 
 // send adds an arrow to the story, with its text.

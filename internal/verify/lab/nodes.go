@@ -44,19 +44,24 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 			continue
 		}
 		text := t.texts[e.Write]
-		if n.texts[e.Index] = text; text == "" {
+		n.texts[e.Index] = text
+		if text == "" {
 			continue
 		}
-		if changes++; t.bulk > 0 {
+		changes++
+		if t.bulk > 0 {
 			continue
 		}
 		t.markAt(0, n.at, "entry", when(leads, text), false)
 		if leads {
-			t.detail(0, "", "replica.Host.Propose", "%s writes “%s” at the end of its log, a file on its disk, and sends it to the others.", nodeName(n.at), text)
+			t.detail(0, "", "replica.Host.Propose",
+				"%s writes “%s” at the end of its log, a file on its disk, and sends it to the others.",
+				nodeName(n.at), text)
 		}
 	}
 	if !leads && changes >= missedEntries {
-		t.detail(0, "good", "replica.Host.Receive", "%s gets the %d changes that it has missed.", nodeName(n.at), changes)
+		t.detail(0, "good", "replica.Host.Receive", "%s gets the %d changes that it has missed.",
+			nodeName(n.at), changes)
 	}
 }
 
@@ -76,7 +81,8 @@ func (t *narrator) onApplied(n *nodeView, e world.Applied) {
 		n.replayed++
 	}
 	if e.Key != "" && e.Key == t.order.Key {
-		if n.change = e; len(t.changes) == 0 || e.Index > t.changes[len(t.changes)-1].Index {
+		n.change = e
+		if len(t.changes) == 0 || e.Index > t.changes[len(t.changes)-1].Index {
 			t.changes = append(t.changes, e)
 		}
 	}
@@ -93,7 +99,8 @@ func (t *narrator) onAlone(n *nodeView) {
 	}
 }
 
-// valueAt returns the value of Order.Key at a node. Changes that the node has not applied itself have come with a snapshot.
+// valueAt returns the value of Order.Key at a node. Changes that the node has not applied itself
+// have come with a snapshot.
 func (t *narrator) valueAt(n *nodeView) string {
 	for _, c := range slices.Backward(t.changes) {
 		if c.Index <= n.change.Index {
@@ -160,9 +167,12 @@ func roleOf(st *world.Replica) string {
 	return "seeking"
 }
 
-// addState adds the state of a node for its card. While a client repeats an operation many times, some states are enough.
+// addState adds the state of a node for its card. While a client repeats an operation many times,
+// some states are enough.
 func (t *narrator) addState(n *nodeView) {
-	if n.late = t.visible && t.bulk > 0 && n.role == n.shown.Role && n.state.Term == n.shown.Term && t.now < n.shown.At+bulkStateMs; n.late {
+	n.late = t.visible && t.bulk > 0 && n.role == n.shown.Role &&
+		n.state.Term == n.shown.Term && t.now < n.shown.At+bulkStateMs
+	if n.late {
 		return
 	}
 	s := State{At: t.now, Node: n.at, Role: n.role, Term: n.state.Term, Value: n.value, Snapshot: n.snapshot}
@@ -210,7 +220,8 @@ func (t *narrator) tellCommit(n *nodeView) {
 	if t.order.Fsync == "never" || t.order.Fsync == "everysec" {
 		where = "in memory"
 	}
-	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority: the change is **committed**.", capital(count(len(t.members.Voters)/2+1)), count(len(t.members.Voters)), where)
+	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority: the change is **committed**.",
+		capital(count(len(t.members.Voters)/2+1)), count(len(t.members.Voters)), where)
 }
 
 func count(n int) string {
@@ -233,14 +244,17 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 	if n.value != old {
 		t.markAt(-.2, n.at, "value", t.order.Key+" = "+value, !leads)
 		if leads {
-			t.detail(-.2, "", "replica.Group.Apply", "%s carries it out: **%s = %s**. It sends the answer.", nodeName(n.at), t.order.Key, value)
+			t.detail(-.2, "", "replica.Group.Apply", "%s carries it out: **%s = %s**. It sends the answer.",
+				nodeName(n.at), t.order.Key, value)
 		}
 		return
 	}
 	if _, number, ok := strings.Cut(text, " #"); ok && t.repeated(n, text) {
 		t.markAt(-.2, n.at, "same", t.order.Key+" = "+value, !leads)
 		if leads {
-			t.stepAt(-.2, "good", "replica.Sessions.begin", "%s has #%s in its list of completed requests. It changes nothing, and sends the same answer again.", nodeName(n.at), number)
+			t.stepAt(-.2, "good", "replica.Sessions.begin",
+				"%s has #%s in its list of completed requests. It changes nothing, and sends the same answer again.",
+				nodeName(n.at), number)
 		}
 	}
 }

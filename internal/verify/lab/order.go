@@ -22,7 +22,8 @@ type Order struct {
 	// Flags are command line flags of the simulator, from a failed test. They replace all fields above.
 	Flags string `json:"flags,omitempty"`
 
-	// Placement compares two placements of partitions instead of simulating a cluster. It replaces all other fields.
+	// Placement compares two placements of partitions instead of simulating a cluster. It replaces
+	// all other fields.
 	Placement *Placement `json:"placement,omitempty"`
 
 	People  []string        `json:"people,omitempty"`  // names of the clients
@@ -36,7 +37,8 @@ type Order struct {
 	Asides  []Aside         `json:"asides,omitempty"`  // comments about people
 }
 
-// Aside is a comment about a person who does nothing for some time, such as "her laptop is asleep". The simulator does not know it.
+// Aside is a comment about a person who does nothing for some time, such as "her laptop is asleep".
+// The simulator does not know it.
 type Aside struct {
 	AtMs     int64  `json:"at"`
 	ForMs    int64  `json:"for"`
@@ -76,7 +78,16 @@ func (o *Order) config() (c world.Config, err error) {
 	}
 	sc := *o.Scenario
 	sc.Spares, sc.Fsync = o.Spares, o.Fsync
-	c = world.Config{Seed: o.Seed, Nodes: o.Nodes, Partitions: 1, Clients: len(sc.Clients), Faults: "none", Features: "none", Mutant: o.Bug, Scenario: &sc}
+	c = world.Config{
+		Seed:       o.Seed,
+		Nodes:      o.Nodes,
+		Partitions: 1,
+		Clients:    len(sc.Clients),
+		Faults:     "none",
+		Features:   "none",
+		Mutant:     o.Bug,
+		Scenario:   &sc,
+	}
 	return c, errors.Join(c.Check(), sc.Check(o.Nodes))
 }
 
@@ -97,7 +108,8 @@ func (o *Order) check() error {
 	case len(s.Clients) < 1 || len(s.Clients) > maxPeople:
 		return fmt.Errorf("%d clients: 1 to %d are possible", len(s.Clients), maxPeople)
 	case steps > maxSteps || len(s.Faults) > maxFaults:
-		return fmt.Errorf("%d operations and %d faults: at most %d and %d are possible", steps, len(s.Faults), maxSteps, maxFaults)
+		return fmt.Errorf("%d operations and %d faults: at most %d and %d are possible",
+			steps, len(s.Faults), maxSteps, maxFaults)
 	case s.EndMs < 1 || s.EndMs > maxEndMs:
 		return fmt.Errorf("an end after %d ms: 1 to %d are possible", s.EndMs, maxEndMs)
 	}
@@ -113,8 +125,10 @@ func (o *Order) drawn() (c world.Config, err error) {
 	if err := fs.Parse(strings.Fields(o.Flags)); err != nil {
 		return c, err
 	}
-	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn || max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
-		return c, fmt.Errorf("at most %d nodes, %d partitions, clients or keys, and %d ms are possible: %s", maxNodes, maxDrawn, maxFlagsMs, o.Flags)
+	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn ||
+		max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
+		return c, fmt.Errorf("at most %d nodes, %d partitions, clients or keys, and %d ms are possible: %s",
+			maxNodes, maxDrawn, maxFlagsMs, o.Flags)
 	}
 	c.Observe = true
 	return c, c.Check()

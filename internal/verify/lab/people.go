@@ -70,7 +70,8 @@ func (t *narrator) onCall(p *person, op world.Call) {
 		p.step = world.Step{Do: doing(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
 	}
 	var worded bool
-	if p.verb, worded = t.order.Words[p.step.Do]; !worded {
+	p.verb, worded = t.order.Words[p.step.Do]
+	if !worded {
 		p.verb = plainVerbs[p.step.Do]
 	}
 	if !slices.Contains(t.story.Keys, op.Key) {
@@ -80,7 +81,12 @@ func (t *narrator) onCall(p *person, op world.Call) {
 		t.bulk--
 	}
 	p.hidden = t.order.Only && op.Key != t.order.Key
-	p.waits, p.began, p.tries, p.asked, p.tags, p.told = true, t.now, 0, 0, map[int]bool{}, map[string]bool{}
+	p.waits = true
+	p.began = t.now
+	p.tries = 0
+	p.asked = 0
+	p.tags = map[int]bool{}
+	p.told = map[string]bool{}
 	repeats := p.step.Times > 1
 	if p.hidden || repeats && continues(&before, &p.step) {
 		return
@@ -125,7 +131,8 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 		return
 	}
 	a, number := t.arrow(p.at, r.Message, "client"), t.tags[r.Write]
-	if p.request = r; r.Write.Sequence != 0 {
+	p.request = r
+	if r.Write.Sequence != 0 {
 		t.texts[r.Write] = entryText(r) + numbered(number)
 	}
 	t.send(a, strings.TrimSpace(p.say(p.verb.Message)+numbered(number)), t.bulk > 0 && p.tries != 1)
@@ -154,7 +161,8 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	}
 	switch {
 	case p.tries == 0 && number > 0 && !t.order.Brief:
-		t.step("", "client", "%s The app asks %s. The request has a number: **#%d**.", p.say(p.verb.Sentence), whom, number)
+		t.step("", "client", "%s The app asks %s. The request has a number: **#%d**.",
+			p.say(p.verb.Sentence), whom, number)
 	case p.tries == 0 && t.order.Brief:
 		t.step("", "client", "%s", p.say(p.verb.Sentence))
 	case p.tries == 0:
@@ -164,9 +172,11 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	case !p.writes():
 		t.once(p, a, "", "retry.State.Next", "%s's app asks another node: %s.", p.name, whom)
 	case p.tags[number]:
-		t.once(p, a, "", "retry.State.Resend", "%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
+		t.once(p, a, "", "retry.State.Resend",
+			"%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
 	default:
-		t.once(p, a, "", "retry.State.Resend", "%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
+		t.once(p, a, "", "retry.State.Resend",
+			"%s's app sends the request again, to %s, as a **new one**: #%d.", p.name, whom, number)
 	}
 }
 
@@ -190,7 +200,8 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	refuses := text == notMe
 	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
 	if refuses && t.bulk == 0 {
-		t.once(t.person(a.To), a, "", "node.readState.Begin", "%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
+		t.once(t.person(a.To), a, "", "node.readState.Begin",
+			"%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
 	}
 	if a.Lost {
 		t.tellLoss(a)
@@ -206,7 +217,8 @@ func (t *narrator) tellLoss(a *Arrow) {
 		t.stepAt(1, "bad", "", "The request is lost on the way. %s never hears of it.", capital(nodeName(a.To)))
 		return
 	}
-	t.stepAt(1, "bad", "", "The answer “%s” gets lost. The cluster has done it, and %s does not know.", a.Text, t.person(a.To).name)
+	t.stepAt(1, "bad", "", "The answer “%s” gets lost. The cluster has done it, and %s does not know.",
+		a.Text, t.person(a.To).name)
 }
 
 // onTimeout handles a client that stops waiting for an answer.
@@ -220,24 +232,32 @@ func (t *narrator) onTimeout(p *person, node int) {
 		return // the time until the answer is enough
 	}
 	if p.writes() {
-		t.stepAt(-.4, "bad", "", "0.4 seconds of silence. Was the request lost, or the answer? **%s's app cannot tell.**", p.name)
+		t.stepAt(-.4, "bad", "",
+			"0.4 seconds of silence. Was the request lost, or the answer? **%s's app cannot tell.**", p.name)
 		return
 	}
 	if p.told["silence"] {
 		return
 	}
-	if p.told["silence"] = true; t.nodes[node-1].role == "down" || t.suffers(node, "pause", "replies", "requests") {
+	p.told["silence"] = true
+	if t.nodes[node-1].role == "down" || t.suffers(node, "pause", "replies", "requests") {
 		t.stepAt(-.4, "bad", "", "%s does not answer. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
 		return
 	}
-	t.stepAt(-.4, "bad", "", "%s has not answered for 0.4 seconds: it cannot promise a value that is new enough.", nodeName(node))
+	t.stepAt(-.4, "bad", "", "%s has not answered for 0.4 seconds: it cannot promise a value that is new enough.",
+		nodeName(node))
 }
 
 // tellWaiting adds the people who have no answer when the story ends.
 func (t *narrator) tellWaiting() {
 	for _, p := range t.people {
 		if p.waits && !p.hidden && t.order.Scenario != nil {
-			t.story.Answers = append(t.story.Answers, Answer{Who: p.name, Do: p.step.Do, Value: "no answer", Ms: short(t.now - p.began)})
+			t.story.Answers = append(t.story.Answers, Answer{
+				Who:   p.name,
+				Do:    p.step.Do,
+				Value: "no answer",
+				Ms:    short(t.now - p.began),
+			})
 			t.markAt(0, p.at, "timeout", "no answer", false)
 			t.stepAt(0, "bad", "", "%s waits, and waits. **There is no answer.**", p.name)
 		}
@@ -247,7 +267,8 @@ func (t *narrator) tellWaiting() {
 // onReturn handles the end of an operation.
 func (t *narrator) onReturn(p *person, e world.Return) {
 	op := history.Op(e)
-	if p.waits = false; p.hidden {
+	p.waits = false
+	if p.hidden {
 		return
 	}
 	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: short(t.now - p.began)}
@@ -264,7 +285,8 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	if p.step.Times > 1 && (len(p.script) == 0 || !continues(&p.step, &p.script[0])) {
 		p.repeats.To = t.now
 		t.markAt(1.1, p.at, "reply", a.Value, false)
-		t.stepAt(1, "", "", "All %d are done. The longest that %s had to wait for an answer was **%s**.", p.step.Times, p.name, seconds(p.longest))
+		t.stepAt(1, "", "", "All %d are done. The longest that %s had to wait for an answer was **%s**.",
+			p.step.Times, p.name, seconds(p.longest))
 	}
 	if t.bulk == 0 || a.Ms > 300 {
 		t.tellOutcome(p, a)

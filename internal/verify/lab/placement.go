@@ -9,9 +9,11 @@ import (
 
 // Placement compares the placement of partitions before and after a node joins.
 type Placement struct {
-	Nodes      int    `json:"nodes"` // before
-	Partitions int    `json:"partitions"`
-	Rule       string `json:"rule"` // "ring": the product's placement; "modulo": partition number modulo number of nodes
+	Nodes      int `json:"nodes"` // before
+	Partitions int `json:"partitions"`
+
+	// "ring": the product's placement; "modulo": partition number modulo number of nodes
+	Rule string `json:"rule"`
 }
 
 // Times of the story, in ms. They only separate the steps in the diagram.
@@ -34,11 +36,24 @@ func (p *Placement) story() (*Story, error) {
 	for n := range held {
 		s.holds(0, n, len(held[n]))
 	}
-	s.Steps = append(s.Steps, Step{At: 0, Text: fmt.Sprintf("A hash puts each key into one of %d **partitions**.", p.Partitions), Code: "ring.PartitionOf"},
+	s.Steps = append(s.Steps, Step{
+		At:   0,
+		Text: fmt.Sprintf("A hash puts each key into one of %d **partitions**.", p.Partitions),
+		Code: "ring.PartitionOf",
+	},
 		Step{At: 1, Text: fmt.Sprintf("%s nodes share the partitions evenly.", capital(count(p.Nodes)))})
 	s.Marks = append(s.Marks, Mark{At: joinsAtMs, Place: s.Nodes, Kind: "start", Text: "joins"})
-	s.Steps = append(s.Steps, Step{At: joinsAtMs, Text: fmt.Sprintf("Node %d joins. It holds nothing yet.", s.Nodes), Code: p.code()})
-	s.Steps = append(s.Steps, Step{At: joinsAtMs + 1, Text: fmt.Sprintf("It is to hold as many as the others: about %d. The rule decides which.", p.Partitions/s.Nodes), Code: p.code()})
+	s.Steps = append(s.Steps, Step{
+		At:   joinsAtMs,
+		Text: fmt.Sprintf("Node %d joins. It holds nothing yet.", s.Nodes),
+		Code: p.code(),
+	})
+	s.Steps = append(s.Steps, Step{
+		At: joinsAtMs + 1,
+		Text: fmt.Sprintf("It is to hold as many as the others: about %d. The rule decides which.",
+			p.Partitions/s.Nodes),
+		Code: p.code(),
+	})
 	at, moved := float64(joinsAtMs), 0
 	for part := range before {
 		from, to := before[part], after[part]
@@ -47,15 +62,33 @@ func (p *Placement) story() (*Story, error) {
 		}
 		at += moveMs
 		moved++
-		s.Arrows = append(s.Arrows, &Arrow{From: from + 1, To: to + 1, Left: at, Came: at + 1, Kind: "move", Text: fmt.Sprintf("partition %d", part+1)})
-		s.Steps = append(s.Steps, Step{At: at, Text: fmt.Sprintf("Partition %d moves from node %d to node %d, with all its keys.", part+1, from+1, to+1), Tone: "odd", Code: p.code()})
+		s.Arrows = append(s.Arrows, &Arrow{
+			From: from + 1,
+			To:   to + 1,
+			Left: at,
+			Came: at + 1,
+			Kind: "move",
+			Text: fmt.Sprintf("partition %d", part+1),
+		})
+		s.Steps = append(s.Steps, Step{
+			At:   at,
+			Text: fmt.Sprintf("Partition %d moves from node %d to node %d, with all its keys.", part+1, from+1, to+1),
+			Tone: "odd",
+			Code: p.code(),
+		})
 		held[from], held[to] = held[from][1:], append(held[to], part)
 		s.holds(at+1, from, len(held[from]))
 		s.holds(at+1, to, len(held[to]))
 	}
-	s.Steps = append(s.Steps, Step{At: at + moveMs, Text: fmt.Sprintf("Done: **%d** of %d partitions moved. The others stayed where they were.", moved, p.Partitions), Tone: "good"})
+	s.Steps = append(s.Steps, Step{
+		At: at + moveMs,
+		Text: fmt.Sprintf("Done: **%d** of %d partitions moved. The others stayed where they were.",
+			moved, p.Partitions),
+		Tone: "good",
+	})
 	s.Found = fmt.Sprint(moved)
-	if s.Verdict = (Verdict{Legal: evenly(held)}); s.Verdict.Legal {
+	s.Verdict = (Verdict{Legal: evenly(held)})
+	if s.Verdict.Legal {
 		s.Verdict.Note = "no node holds more than one partition more than another."
 	}
 	return s, nil

@@ -8,15 +8,21 @@ import (
 
 // onProcess handles the start and the end of a process.
 func (t *narrator) onProcess(n *nodeView, up bool) {
-	if n.starting, n.seeks = up, ""; up {
-		n.replayed, n.applied, n.saved = 0, 0, 0
-		if n.starts++; n.starts == 1 {
+	n.starting, n.seeks = up, ""
+	if up {
+		n.replayed = 0
+		n.applied = 0
+		n.saved = 0
+		n.starts++
+		if n.starts == 1 {
 			n.role = "spare"
 		}
 		t.markAt(0, n.at, "start", "starts", false)
 	} else {
 		n.state = world.Replica{Last: n.state.Synced, Synced: n.state.Synced} // the rest was in memory
-		n.role, n.value, n.change = "down", "", world.Applied{}
+		n.role = "down"
+		n.value = ""
+		n.change = world.Applied{}
 	}
 	t.addState(n)
 }
@@ -30,7 +36,8 @@ func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 		return
 	}
 	t.markAt(0, n.at, "down", "ends", false)
-	t.step("odd", "replica.Host", "%s notices that something is very wrong, and stops. Its message: `%s`", nodeName(n.at), why)
+	t.step("odd", "replica.Host", "%s notices that something is very wrong, and stops. Its message: `%s`",
+		nodeName(n.at), why)
 }
 
 // gist returns the first sentence of an error, without the context before it and the advice after it.
@@ -51,10 +58,13 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	switch {
 	case t.order.Brief || n.snapshot > 0:
 	case t.snapped:
-		t.step("", "node.truncator.Round", "%s writes a snapshot, too. Each node does that when its own log has become long.", nodeName(n.at))
+		t.step("", "node.truncator.Round",
+			"%s writes a snapshot, too. Each node does that when its own log has become long.", nodeName(n.at))
 	default:
 		t.snapped = true
-		t.step("", "node.truncator.Round", "%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.", nodeName(n.at))
+		t.step("", "node.truncator.Round",
+			"%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.",
+			nodeName(n.at))
 	}
 	n.snapshot = index
 	t.addState(n)
@@ -69,8 +79,10 @@ func (t *narrator) tellRecovery(n *nodeView) {
 	if n.starts == 1 {
 		return
 	}
-	n.replayed += n.writes(n.state.Applied, n.state.Last) // the node has read them, and applies them when it hears of their commit
-	if steps := t.story.Steps; len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+togetherMs {
+	// The node has read them, and applies them when it hears of their commit.
+	n.replayed += n.writes(n.state.Applied, n.state.Last)
+	steps := t.story.Steps
+	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+togetherMs {
 		steps[len(steps)-1].Text += " " + capital(nodeName(n.at)) + " starts, too."
 		return
 	}
@@ -84,8 +96,10 @@ func (t *narrator) tellRecovery(n *nodeView) {
 	}
 	if t.bulk > 0 { // there is room for the details
 		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", nodeName(n.at))
-		t.stepAt(1, "good", "replay.Group", "It loads %s, and then reads **%d** %s from its log.", from, n.replayed, entries)
+		t.stepAt(1, "good", "replay.Group", "It loads %s, and then reads **%d** %s from its log.",
+			from, n.replayed, entries)
 		return
 	}
-	t.step("", "replay.Group", "%s starts again. It loads %s, and then reads **%d** %s from its log.", nodeName(n.at), from, n.replayed, entries)
+	t.step("", "replay.Group", "%s starts again. It loads %s, and then reads **%d** %s from its log.",
+		nodeName(n.at), from, n.replayed, entries)
 }

@@ -13,7 +13,9 @@ import (
 // onFrame handles messages between two nodes.
 func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	a := t.arrow(n.at, f.Message, "raft")
-	text, minor, ours := "", true, false
+	text := ""
+	minor := true
+	ours := false
 	_ = replica.DecodeMessages(f.Data, func(m *replica.Message) {
 		ours = ours || m.Round != nil || m.Group == t.group
 		said, matters := t.describe(a, m)
@@ -68,7 +70,9 @@ func (t *narrator) describe(a *Arrow, m *replica.Message) (text string, matters 
 		return "yes", true
 	case raftpb.MsgTimeoutNow:
 		if from.yields <= r.GetTerm() {
-			t.step("", "reconfig.Mover.Drive", "%s is up to date, and the cluster prefers it as the leader. So %s **hands over** to it.", nodeName(a.To), nodeName(a.From))
+			t.step("", "reconfig.Mover.Drive",
+				"%s is up to date, and the cluster prefers it as the leader. So %s **hands over** to it.",
+				nodeName(a.To), nodeName(a.From))
 		}
 		from.yields, t.nodes[a.To-1].succeeds = r.GetTerm()+1, r.GetTerm()+1
 		return "take over", true
@@ -81,7 +85,10 @@ func (t *narrator) tellReadIndex(a *Arrow) {
 	for _, p := range t.people {
 		if p.asked == a.From && p.waits && !p.hidden && t.bulk == 0 && !t.order.Brief {
 			if !p.told["still leads"] { // the next node does the same
-				t.step("", "replica.Host.Read", "Before it answers, %s asks the others whether it **still leads**: an old leader could show an old value.", nodeName(a.From))
+				t.step("", "replica.Host.Read",
+					"Before it answers, %s asks the others whether it **still leads**: "+
+						"an old leader could show an old value.",
+					nodeName(a.From))
 			}
 			p.told["still leads"] = true
 			return
@@ -98,16 +105,19 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	if before == how {
 		return
 	}
-	if n.seeks = how; how == "pre" {
+	n.seeks = how
+	if how == "pre" {
 		t.detail(0, "odd", "raft PreVote", wouldVote, nodeName(n.at))
 		return
 	}
 	asked := ""
-	if last := len(t.story.Steps) - 1; before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, nodeName(n.at))) {
+	last := len(t.story.Steps) - 1
+	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, nodeName(n.at))) {
 		t.story.Steps = t.story.Steps[:last] // one sentence for both questions
 		asked = "Enough others would vote for it. "
 	}
-	t.detail(0, "odd", "raft campaign", "%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", nodeName(n.at), asked, term)
+	t.detail(0, "odd", "raft campaign",
+		"%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", nodeName(n.at), asked, term)
 }
 
 // tellRole adds that a node becomes the leader or stops leading.
@@ -117,14 +127,17 @@ func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
 	case now.Leads:
 		t.markAt(0, n.at, "leads", fmt.Sprintf("leads, term %d", now.Term), false)
 		if n.succeeds != now.Term {
-			t.step("good", "replica.Host", "%s has the votes of a majority. It **leads** from now on, in term %d.", name, now.Term)
+			t.step("good", "replica.Host",
+				"%s has the votes of a majority. It **leads** from now on, in term %d.", name, now.Term)
 		}
 	case n.yields == now.Term:
 	case now.Term > n.state.Term:
 		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", name, now.Term)
 	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
-		t.step("odd", "replica.Group", "%s learns that it is not in the list of nodes any more, and stops leading.", name)
+		t.step("odd", "replica.Group",
+			"%s learns that it is not in the list of nodes any more, and stops leading.", name)
 	default:
-		t.step("odd", "raft CheckQuorum", "%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", name)
+		t.step("odd", "raft CheckQuorum",
+			"%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", name)
 	}
 }

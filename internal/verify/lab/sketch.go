@@ -12,14 +12,26 @@ type Preview struct {
 
 // Preview returns the preview of the story.
 func (s *Story) Preview() Preview {
-	opening := &Story{People: s.People, Nodes: s.Nodes, Leader: s.Leader, FromMs: s.FromMs, Keys: []string{}, Arrows: []*Arrow{}, Marks: []Mark{}, Spans: []*Span{}, Steps: []Step{}}
+	opening := &Story{
+		People: s.People,
+		Nodes:  s.Nodes,
+		Leader: s.Leader,
+		FromMs: s.FromMs,
+		Keys:   []string{},
+		Arrows: []*Arrow{},
+		Marks:  []Mark{},
+		Spans:  []*Span{},
+		Steps:  []Step{},
+	}
 	for node := 1; node <= s.Nodes; node++ {
-		opening.States = append(opening.States, s.States[slices.IndexFunc(s.States, func(st State) bool { return st.Node == node })])
+		opening.States = append(opening.States,
+			s.States[slices.IndexFunc(s.States, func(st State) bool { return st.Node == node })])
 	}
 	return Preview{s.sketch(), opening}
 }
 
-// Sketch is a small picture of a story: its messages and faults without text. The width is 100 and the height 44.
+// Sketch is a small picture of a story: its messages and faults without text. The width is 100 and
+// the height 44.
 type Sketch struct {
 	Lanes []int    `json:"lanes"`
 	Lines [][5]any `json:"lines"` // kind (client, raft, move, lost, fault, repeats or snap), x1, y1, x2, y2
@@ -30,7 +42,8 @@ const (
 	sketchLines  = 24 // maximum; the first ones
 )
 
-// sketch draws the first important messages and faults. Each has the same height, because their times are too different.
+// sketch draws the first important messages and faults. Each has the same height, because their
+// times are too different.
 func (s *Story) sketch() Sketch {
 	k := Sketch{Lines: [][5]any{}}
 	lanes := len(s.People) + s.Nodes

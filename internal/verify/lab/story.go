@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
-// Story contains everything that a page needs to display a run. Times are in ms since the start of the scenario. They can differ from the
-// simulator's by less than 1 µs, to give events with the same time an order.
+// Story contains everything that a page needs to display a run. Times are in ms since the start of
+// the scenario. They can differ from the simulator's by less than 1 µs, to give events with the
+// same time an order.
 type Story struct {
 	People []string `json:"people"`
 	Nodes  int      `json:"nodes"`
@@ -132,7 +133,13 @@ func (t *narrator) finish(r *world.Result) *Story {
 		}
 	}
 	for _, a := range t.order.Asides {
-		s.Spans = append(s.Spans, &Span{From: float64(a.AtMs), To: float64(a.AtMs + a.ForMs), What: "aside", Place: firstPerson + a.Person, Text: a.Text})
+		s.Spans = append(s.Spans, &Span{
+			From:  float64(a.AtMs),
+			To:    float64(a.AtMs + a.ForMs),
+			What:  "aside",
+			Place: firstPerson + a.Person,
+			Text:  a.Text,
+		})
 		s.Steps = append(s.Steps, Step{At: float64(a.AtMs), Text: a.Sentence, Tone: "odd"})
 	}
 	t.sortSteps()

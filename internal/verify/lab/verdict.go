@@ -25,8 +25,9 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	v := Verdict{Legal: !r.Failed()}
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
-		_, line, _ = strings.Cut(line, ": ")                                            // the time
-		if t.order.Flags == "" && t.leap != "" && strings.Contains(line, "in common") { // for readers who do not know the simulator's notation
+		_, line, _ = strings.Cut(line, ": ") // the time
+		if t.order.Flags == "" && t.leap != "" && strings.Contains(line, "in common") {
+			// for readers who do not know the simulator's notation
 			line = t.leap
 		}
 		v.Broken = append(v.Broken, line)

@@ -11,7 +11,8 @@ import (
 
 func main() {
 	only := flag.String("only", "", "try this mutant alone")
-	limit := flag.Duration("time", 30*time.Second, "how long to look for a seed that shows a mutant, for clusters and for groups each")
+	limit := flag.Duration("time", 30*time.Second,
+		"how long to look for a seed that shows a mutant, for clusters and for groups each")
 	updateDocs := flag.Bool("update-docs", false, "write the table into docs/reliability.md")
 	flag.Parse()
 	code, err := run(*only, *limit, *updateDocs)
@@ -24,7 +25,8 @@ func main() {
 
 func run(only string, limit time.Duration, updateDocs bool) (code int, err error) {
 	if !mutant.Enabled {
-		return 0, fmt.Errorf("this program is built without mutants: go run -tags mutants ./internal/verify/mutants, in the module's root")
+		return 0, fmt.Errorf("this program is built without mutants: " +
+			"go run -tags mutants ./internal/verify/mutants, in the module's root")
 	}
 	chosen := catalogue
 	if only != "" && updateDocs {

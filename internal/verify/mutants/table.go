@@ -38,13 +38,15 @@ func replaceTable(text, table string) (string, error) {
 // table returns the rows as a Markdown table.
 func table(rows []row) string {
 	var b strings.Builder
-	b.WriteString("| mutant | the bug | where | clusters | groups | test | s |\n| --- | --- | --- | --: | --: | --- | --: |\n")
+	b.WriteString("| mutant | the bug | where | clusters | groups | test | s |\n" +
+		"| --- | --- | --- | --: | --: | --- | --: |\n")
 	for _, r := range rows {
 		test := "–"
 		if r.byTest {
 			test = fmt.Sprintf("%s `%s`", path.Base(r.pkg), r.test)
 		}
-		fmt.Fprintf(&b, "| %v | %s | %s | %v | %v | %s | %.1f |\n", r.bug, r.what, r.where, r.clusters, r.groups, test, r.took.Seconds())
+		fmt.Fprintf(&b, "| %v | %s | %s | %v | %v | %s | %.1f |\n",
+			r.bug, r.what, r.where, r.clusters, r.groups, test, r.took.Seconds())
 	}
 	return b.String()
 }

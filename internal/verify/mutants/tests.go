@@ -71,8 +71,11 @@ func (t *tests) remove() { os.RemoveAll(t.dir) }
 
 // fails runs one test with a mutant and reports whether it fails. The error means that the test could not
 // be run.
-func (t *tests) fails(pkg, test string, b mutant.Bug, patience time.Duration, args ...string) (failed bool, out []byte, err error) {
-	cmd := exec.Command(t.program(pkg), append([]string{"-test.v", "-test.run=^" + test + "$", "-test.timeout=" + patience.String()}, args...)...)
+func (t *tests) fails(
+	pkg, test string, b mutant.Bug, patience time.Duration, args ...string,
+) (failed bool, out []byte, err error) {
+	cmd := exec.Command(t.program(pkg),
+		append([]string{"-test.v", "-test.run=^" + test + "$", "-test.timeout=" + patience.String()}, args...)...)
 	cmd.Dir = filepath.Join("internal", pkg)
 	cmd.Env = append(os.Environ(), mutant.Variable+"="+b.String())
 	out, err = cmd.CombinedOutput()

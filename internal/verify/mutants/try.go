@@ -20,7 +20,8 @@ const (
 func control(chosen []entry, tests *tests) error {
 	for _, e := range chosen {
 		if flags := world.MutantFlags(e.bug); flags != nil {
-			for r := range tests.world.Runs(context.Background(), runner.Seeds{First: 1, Count: controlSeeds}, flags...) {
+			for r := range tests.world.Runs(context.Background(),
+				runner.Seeds{First: 1, Count: controlSeeds}, flags...) {
 				if r.Failed() {
 					return fmt.Errorf("the clusters of %v fail without it:\n%s", e.bug, r.Report)
 				}
@@ -31,7 +32,8 @@ func control(chosen []entry, tests *tests) error {
 		}
 		fmt.Printf("  %-22s %s\n", e.bug, "its clusters and its test keep their promises")
 	}
-	failed, out, err := tests.fails("cluster/replica", histories, mutant.None, testPatience, fmt.Sprint("-seeds=", controlGroups))
+	failed, out, err := tests.fails("cluster/replica", histories,
+		mutant.None, testPatience, fmt.Sprint("-seeds=", controlGroups))
 	if err != nil || failed {
 		return fmt.Errorf("histories of a group fail without a mutant (%v):\n%s", err, out)
 	}
@@ -83,11 +85,13 @@ func (r row) String() string {
 func try(e entry, tests *tests, limit time.Duration) (r row, err error) {
 	began := time.Now()
 	r.entry = e
-	if r.clusters, err = clusters(tests.world, e.bug, limit); err != nil {
+	r.clusters, err = clusters(tests.world, e.bug, limit)
+	if err != nil {
 		return r, err
 	}
 	if e.groups {
-		if r.groups, err = tests.groups(e.bug, limit); err != nil {
+		r.groups, err = tests.groups(e.bug, limit)
+		if err != nil {
 			return r, err
 		}
 	}
@@ -104,7 +108,8 @@ func clusters(p *runner.Program, b mutant.Bug, limit time.Duration) (s search, e
 		return s, nil
 	}
 	for r := range p.Runs(ctx, runner.Seeds{First: 1, Time: limit}, append(flags, "-mutant", b.String())...) {
-		if s.tried++; !r.Failed() {
+		s.tried++
+		if !r.Failed() {
 			continue
 		}
 		s.caught, s.why = true, r.Why()

@@ -17,7 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// replyWithin is the longest wait for the replies to one call of Do or Pipeline. Then the connection is of no more use.
+// replyWithin is the longest wait for the replies to one call of Do or Pipeline. Then the
+// connection is of no more use.
 const replyWithin = 10 * time.Second
 
 // Start starts a server without persistence for one test and returns the path of its Unix socket.
@@ -34,7 +35,11 @@ func Start(t testing.TB) string {
 func StartProgram(t testing.TB, program string, options ...string) string {
 	t.Helper()
 	socket := filepath.Join(t.TempDir(), "redis.sock")
-	cmd := exec.Command(program, append([]string{"--port", "0", "--unixsocket", socket, "--save", "", "--hz", "500", "--enable-debug-command", "yes", "--dir", filepath.Dir(socket)}, options...)...)
+	cmd := exec.Command(program,
+		append([]string{
+			"--port", "0", "--unixsocket", socket, "--save", "", "--hz", "500",
+			"--enable-debug-command", "yes", "--dir", filepath.Dir(socket),
+		}, options...)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%v (install redis-server, or name it in REDIS_SERVER)", err)
 	}
@@ -56,7 +61,8 @@ type Conn struct {
 	r *resp.ReplyReader
 }
 
-// Dial connects to a Unix socket (a path) or a TCP address, and sends the commands of setup, each in one string.
+// Dial connects to a Unix socket (a path) or a TCP address, and sends the commands of setup, each
+// in one string.
 func Dial(t testing.TB, address string, setup ...string) *Conn {
 	t.Helper()
 	network := "tcp"

@@ -26,9 +26,10 @@ var addition []byte
 //go:embed _maps/seeded.go
 var mapsAddition []byte
 
-// Build compiles the main package pkg (an import path, or a directory that begins with ./) with the seeded runtime and
-// writes the program to the file out. The first build compiles the standard library too, which can take a minute; then Go's
-// build cache has it. The build tags are faketime, noasm and tags.
+// Build compiles the main package pkg (an import path, or a directory that begins with ./) with the
+// seeded runtime and writes the program to the file out. The first build compiles the standard
+// library too, which can take a minute; then Go's build cache has it. The build tags are faketime,
+// noasm and tags.
 func Build(ctx context.Context, out, pkg string, tags ...string) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("%w, not %s", ErrUnsupported, runtime.GOOS)
@@ -36,8 +37,9 @@ func Build(ctx context.Context, out, pkg string, tags ...string) error {
 	return build(ctx, nil, tags, "-o", out, pkg)
 }
 
-// BuildWasm is like Build, but writes WebAssembly for the system interface WASI (preview 1), and works on every system. The program
-// gets its seed from Restart. It needs a host for its arguments and its output only.
+// BuildWasm is like Build, but writes WebAssembly for the system interface WASI (preview 1), and
+// works on every system. The program gets its seed from Restart. It needs a host for its arguments
+// and its output only.
 func BuildWasm(ctx context.Context, out, pkg string, tags ...string) error {
 	// -l turns inlining off, which makes the compressed code smaller.
 	return build(ctx, []string{"GOOS=wasip1", "GOARCH=wasm"}, tags, "-gcflags=all=-l", "-ldflags=-s -w", "-o", out, pkg)
@@ -57,8 +59,10 @@ func build(ctx context.Context, env, tags []string, args ...string) error {
 	if err != nil {
 		return err
 	}
-	tags = append([]string{"faketime", "noasm"}, tags...) // the assembly of package s2 compresses to other bytes than its Go code
-	cmd := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"), "build", "-overlay", overlay, "-tags", strings.Join(tags, ","),
+	// The assembly of package s2 compresses to other bytes than its Go code.
+	tags = append([]string{"faketime", "noasm"}, tags...)
+	cmd := exec.CommandContext(ctx, filepath.Join(root, "bin", "go"),
+		"build", "-overlay", overlay, "-tags", strings.Join(tags, ","),
 		"-trimpath", "-buildmode=exe", "-race=false", "-cover=false", "-buildvcs=false") // whatever GOFLAGS has
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+root), env...)
@@ -68,8 +72,9 @@ func build(ctx context.Context, env, tags []string, args ...string) error {
 	return nil
 }
 
-// goRoot returns the directory of the Go installation. A version that the go command has downloaded itself is in the module
-// cache, where overlays are not allowed. goRoot then returns a link to it in dir, or a copy on a system without links.
+// goRoot returns the directory of the Go installation. A version that the go command has downloaded
+// itself is in the module cache, where overlays are not allowed. goRoot then returns a link to it
+// in dir, or a copy on a system without links.
 func goRoot(ctx context.Context, dir string) (string, error) {
 	var env struct{ GOROOT, GOVERSION, GOMODCACHE string }
 	text, err := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE").Output()
@@ -80,7 +85,8 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("go env: %w", err)
 	case !strings.HasPrefix(env.GOVERSION, "go1.26"):
-		return "", fmt.Errorf("%w, not %s (GOTOOLCHAIN=go1.26.8 in the environment selects it)", ErrUnsupported, env.GOVERSION)
+		return "", fmt.Errorf("%w, not %s (GOTOOLCHAIN=go1.26.8 in the environment selects it)",
+			ErrUnsupported, env.GOVERSION)
 	case !strings.HasPrefix(env.GOROOT, env.GOMODCACHE):
 		return env.GOROOT, nil
 	}
@@ -91,7 +97,8 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 	return root, os.CopyFS(root, os.DirFS(env.GOROOT))
 }
 
-// writeOverlay writes edited copies of the files below src to dir, and a file for go build's flag -overlay that names them.
+// writeOverlay writes edited copies of the files below src to dir, and a file for go build's flag
+// -overlay that names them.
 func writeOverlay(src, dir string) (string, error) {
 	replace := map[string]string{}
 	add := func(name string, text []byte) error {
@@ -99,7 +106,8 @@ func writeOverlay(src, dir string) (string, error) {
 		replace[filepath.Join(src, filepath.FromSlash(name))] = copied
 		return os.WriteFile(copied, text, 0o600)
 	}
-	if err := errors.Join(add("runtime/seeded.go", addition), add("internal/runtime/maps/seeded.go", mapsAddition)); err != nil {
+	if err := errors.Join(add("runtime/seeded.go", addition),
+		add("internal/runtime/maps/seeded.go", mapsAddition)); err != nil {
 		return "", err
 	}
 	byFile := map[string][]edit{}

@@ -20,7 +20,8 @@ var edits = []edit{
 	{"crypto/internal/sysrand/rand_wasip1.go", "", "//go:linkname seededFill runtime.seededFill\nfunc seededFill([]byte) int"},
 	{"crypto/internal/sysrand/rand_wasip1.go", "read", "seededFill(b); return nil"},
 
-	// The variables of a package do not depend on the other packages of the program, nor hashes on the processor.
+	// The variables of a package do not depend on the other packages of the program, nor hashes on
+	// the processor.
 	{"runtime/proc.go", "doInit1", "seededStreams(0); defer seededStreams(seeded.seed)"},
 	{"runtime/alg.go", "alginit", "seededHashes(); return"},
 	{"runtime/alg.go", "trimHash", "return h"},
@@ -30,7 +31,8 @@ var edits = []edit{
 	{"syscall/syscall_linux.go", "", "var seededAddress uintptr = 1 << 45"},
 	{"syscall/syscall_linux.go", "Syscall6", "if trap == SYS_MMAP && a1 == 0 { a1 = seededAddress; seededAddress += (a2 + 1<<21) &^ (1<<21 - 1) }"},
 
-	// One thread runs everything, one goroutine after the other. Nothing interrupts a goroutine that does not wait.
+	// One thread runs everything, one goroutine after the other. Nothing interrupts a goroutine
+	// that does not wait.
 	{"runtime/os_linux.go", "getCPUCount", "return 1"},
 	{"runtime/debug.go", "GOMAXPROCS", "n = 0"},
 	{"runtime/proc.go", "newm", `if pp == nil { return }; throw("a seeded program has only one thread")`},

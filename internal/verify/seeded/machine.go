@@ -4,8 +4,8 @@ package seeded
 
 import "unsafe"
 
-// Machine is a group of goroutines that can be stopped, like a computer that loses its power or a process that gets
-// the signal SIGSTOP. It exists only in programs that Build made.
+// Machine is a group of goroutines that can be stopped, like a computer that loses its power or a
+// process that gets the signal SIGSTOP. It exists only in programs that Build made.
 type Machine struct{ p unsafe.Pointer }
 
 // NewMachine returns a machine that runs.
@@ -14,7 +14,8 @@ func NewMachine() Machine { return Machine{newMachine()} }
 // Current returns the machine of the calling goroutine, or the zero Machine.
 func Current() Machine { return Machine{current()} }
 
-// Go starts f on the machine. Goroutines and functions of time.AfterFunc belong to the machine that started them.
+// Go starts f on the machine. Goroutines and functions of time.AfterFunc belong to the machine that
+// started them.
 func (m Machine) Go(f func()) {
 	defer enter(Current().p)
 	enter(nil) // f begins also if the caller's machine stops first
@@ -24,8 +25,8 @@ func (m Machine) Go(f func()) {
 	}()
 }
 
-// Stop stops all goroutines of the machine where they wait next. Stopped for ever, they keep their memory and their locks:
-// a lock that several machines use is not to be held while waiting.
+// Stop stops all goroutines of the machine where they wait next. Stopped for ever, they keep their
+// memory and their locks: a lock that several machines use is not to be held while waiting.
 // If the caller belongs to the machine, Stop returns after Resume.
 func (m Machine) Stop() { stop(m.p) }
 

@@ -109,7 +109,8 @@ func (c *conn) await(cond *sync.Cond, d *deadline) {
 	cond.Wait()
 }
 
-// deadline is the time until which reads or writes wait. Setting it creates no event: most deadlines are moved before they pass.
+// deadline is the time until which reads or writes wait. Setting it creates no event: most
+// deadlines are moved before they pass.
 type deadline struct {
 	at    time.Time     // zero: none
 	event time.Duration // the next event that wakes those who wait; 0: none

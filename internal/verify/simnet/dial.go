@@ -53,7 +53,8 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 	if c.established && !c.closed {
 		return c, nil
 	}
-	if failure.Err = c.err; c.closed {
+	failure.Err = c.err
+	if c.closed {
 		failure.Err = net.ErrClosed
 	}
 	c.close()
@@ -114,7 +115,8 @@ func (c *conn) arrive(way route, to netip.AddrPort) {
 	})
 }
 
-// establish connects c with a new connection of the listener, which appears there as soon as the confirmation arrives. mu is held.
+// establish connects c with a new connection of the listener, which appears there as soon as the
+// confirmation arrives. mu is held.
 func (c *conn) establish(l *listener, to netip.AddrPort) {
 	other := l.process.newConn(to, c.local, l.keepAlive)
 	join(c, other)

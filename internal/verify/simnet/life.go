@@ -28,8 +28,8 @@ func (c *conn) CloseWrite() error {
 	return nil
 }
 
-// close ends the connection for the process. The kernel sends what was written. If there is unread input, it sends a reset instead (RFC 2525, 2.17).
-// mu is held, as in all functions below.
+// close ends the connection for the process. The kernel sends what was written. If there is unread
+// input, it sends a reset instead (RFC 2525, 2.17). mu is held, as in all functions below.
 func (c *conn) close() {
 	if c.closed {
 		return
@@ -118,7 +118,8 @@ func (c *conn) watch() {
 // hear notes that something has arrived from the other side.
 func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
 
-// probe finds out whether the other machine still knows the connection, if there was nothing to hear for a while.
+// probe finds out whether the other machine still knows the connection, if there was nothing to
+// hear for a while.
 func (c *conn) probe() {
 	n, k := c.host.net, &c.keepAlive
 	if c.err != nil || c.host.off || c.closed && c.out.ended {

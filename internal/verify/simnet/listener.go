@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// backlog is the maximum number of connections that wait for Accept. The kernel ignores further ones, so the callers try again.
+// backlog is the maximum number of connections that wait for Accept. The kernel ignores further
+// ones, so the callers try again.
 const backlog = 4096
 
 type listener struct {

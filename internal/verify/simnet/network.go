@@ -32,14 +32,21 @@ const usualLatency = 100 * time.Microsecond
 // New returns a network without machines. The seed decides about jitter and losses.
 func New(seed uint64) *Network {
 	n := &Network{
-		began: time.Now(), wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
-		random: rand.New(rand.NewPCG(seed, 0x6e6574)), hosts: map[netip.Addr]*host{}, paths: map[route]*path{}, usual: Path{Latency: usualLatency},
+		began:  time.Now(),
+		wake:   make(chan struct{}, 1),
+		stop:   make(chan struct{}),
+		ended:  make(chan struct{}),
+		random: rand.New(rand.NewPCG(seed, 0x6e6574)),
+		hosts:  map[netip.Addr]*host{},
+		paths:  map[route]*path{},
+		usual:  Path{Latency: usualLatency},
 	}
 	go n.run()
 	return n
 }
 
-// Close stops the network: nothing arrives any more. Goroutines that wait for a connection go on waiting, unless it is closed.
+// Close stops the network: nothing arrives any more. Goroutines that wait for a connection go on
+// waiting, unless it is closed.
 func (n *Network) Close() {
 	close(n.stop)
 	<-n.ended
@@ -86,7 +93,8 @@ func (n *Network) at(moment time.Duration, do func()) {
 // after calls do after a time. mu is held, also while do runs.
 func (n *Network) after(d time.Duration, do func()) { n.at(n.now()+d, do) }
 
-// run executes the events. It does not use time.AfterFunc, whose goroutines would belong to the machine that has called it.
+// run executes the events. It does not use time.AfterFunc, whose goroutines would belong to the
+// machine that has called it.
 func (n *Network) run() {
 	defer close(n.ended)
 	timer := time.NewTimer(0)

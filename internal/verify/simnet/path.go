@@ -5,14 +5,16 @@ import (
 	"time"
 )
 
-// Path is the state of the network in one direction, from one machine to another. The zero value is a perfect network.
+// Path is the state of the network in one direction, from one machine to another. The zero value is
+// a perfect network.
 type Path struct {
 	Latency   time.Duration
 	Jitter    time.Duration // maximum of a random addition to the latency
 	Bandwidth int64         // bytes per second for all connections together; 0: no limit
 	Loss      float64       // part of the segments that are lost and sent again, 0 to 1
 	Cut       bool          // nothing arrives
-	// MTU is the size in bytes above which packets vanish, without a message to the sender; 0: no limit. Ethernet's packets have up to 1500 bytes.
+	// MTU is the size in bytes above which packets vanish, without a message to the sender; 0: no
+	// limit. Ethernet's packets have up to 1500 bytes.
 	MTU int
 	// Connect decides about new connections in this direction. Existing ones go on.
 	Connect Connect

@@ -42,8 +42,8 @@ func (n *Network) Start(address string) *Process {
 	return &Process{host: h}
 }
 
-// Kill ends the process. Its kernel closes the sockets: it sends what was written before, and resets connections with unread input. Everything that
-// the process tries afterwards fails.
+// Kill ends the process. Its kernel closes the sockets: it sends what was written before, and
+// resets connections with unread input. Everything that the process tries afterwards fails.
 func (p *Process) Kill() {
 	n := p.host.net
 	n.mu.Lock()
@@ -61,7 +61,8 @@ func (p *Process) Kill() {
 	}
 }
 
-// SetDescriptors limits the number of sockets that the process may have open; 0: no limit. Above the limit, it gets EMFILE.
+// SetDescriptors limits the number of sockets that the process may have open; 0: no limit. Above
+// the limit, it gets EMFILE.
 func (p *Process) SetDescriptors(limit int) {
 	p.host.net.mu.Lock()
 	defer p.host.net.mu.Unlock()
@@ -80,7 +81,8 @@ func (p *Process) acquire() error {
 	return nil
 }
 
-// PowerOff switches a machine off. The other machines are not told: they notice by their own timeouts, or by a reset if the machine is on again.
+// PowerOff switches a machine off. The other machines are not told: they notice by their own
+// timeouts, or by a reset if the machine is on again.
 func (n *Network) PowerOff(address string) {
 	ip := netip.MustParseAddr(address)
 	n.mu.Lock()
@@ -101,7 +103,8 @@ func (n *Network) PowerOff(address string) {
 	}
 }
 
-// Reset breaks all connections between two machines, and both sides notice at once. Some firewalls and load balancers do that.
+// Reset breaks all connections between two machines, and both sides notice at once. Some firewalls
+// and load balancers do that.
 func (n *Network) Reset(a, b string) {
 	from, to := netip.MustParseAddr(a), netip.MustParseAddr(b)
 	n.mu.Lock()
@@ -124,7 +127,8 @@ const firstPort = 32768
 // freePort chooses a port. mu is held.
 func (h *host) freePort() uint16 {
 	for {
-		if h.lastPort++; h.lastPort < firstPort {
+		h.lastPort++
+		if h.lastPort < firstPort {
 			h.lastPort = firstPort
 		}
 		if h.listener(netip.AddrPortFrom(h.address, h.lastPort)) == nil {
@@ -136,7 +140,8 @@ func (h *host) freePort() uint16 {
 // listener returns the listener for an address of the machine, or nil. mu is held.
 func (h *host) listener(at netip.AddrPort) *listener {
 	for _, l := range h.listeners {
-		if l.at.Port() == at.Port() && (l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified() || l.at.Addr() == at.Addr()) {
+		if l.at.Port() == at.Port() &&
+			(l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified() || l.at.Addr() == at.Addr()) {
 			return l
 		}
 	}

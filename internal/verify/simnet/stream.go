@@ -107,7 +107,8 @@ func (s *stream) retransmit() {
 	if s.from.host.off {
 		return
 	}
-	if s.tries++; s.tries > mostTries {
+	s.tries++
+	if s.tries > mostTries {
 		s.from.fail(syscall.ETIMEDOUT)
 		return
 	}
@@ -155,7 +156,9 @@ func (s *stream) acknowledge() {
 		case s.to.host.off && s.net.hosts[s.way.to] != nil && !s.net.loses(s.way, 0):
 			s.from.fail(syscall.ECONNRESET)
 		case !s.to.host.off && !s.net.loses(s.back(), 0):
-			s.ackTries, s.acking, s.acked = 0, false, received
+			s.ackTries = 0
+			s.acking = false
+			s.acked = received
 			s.from.hear()
 			s.from.writable.Broadcast()
 			s.acknowledge()
@@ -174,12 +177,14 @@ func (s *stream) take(b []byte) int {
 	for total < len(b) && len(s.unread) > 0 {
 		k := copy(b[total:], s.unread[0])
 		total += k
-		if s.unread[0] = s.unread[0][k:]; len(s.unread[0]) == 0 {
+		s.unread[0] = s.unread[0][k:]
+		if len(s.unread[0]) == 0 {
 			s.unread[0] = nil
 			s.unread = s.unread[1:]
 		}
 	}
-	if s.size -= total; s.full && s.size < receiveBuffer/2 {
+	s.size -= total
+	if s.full && s.size < receiveBuffer/2 {
 		s.full = false
 		s.net.after(s.net.latency(s.back()), s.advance)
 	}

@@ -2,7 +2,8 @@ package simnet
 
 import "net/netip"
 
-// Segment is a part of a connection's stream, as a tap sees it: once when it is written, and again if it arrives.
+// Segment is a part of a connection's stream, as a tap sees it: once when it is written, and again
+// if it arrives.
 type Segment struct {
 	From, To netip.AddrPort
 	Data     []byte // must not be changed

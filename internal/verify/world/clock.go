@@ -11,7 +11,8 @@ type clock struct {
 	jumped time.Duration // error of the wall clock
 }
 
-// newClock returns a clock that is up to 4 % fast or slow, if the run has wrong clocks. Leases allow for 10 % between two nodes.
+// newClock returns a clock that is up to 4 % fast or slow, if the run has wrong clocks. Leases
+// allow for 10 % between two nodes.
 func newClock(w *World, number int) *clock {
 	c := &clock{w: w, rate: 1}
 	if w.has(kindClocks) {

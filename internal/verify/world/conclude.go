@@ -27,7 +27,8 @@ func (w *World) conclude() {
 		}
 	}
 	r.Figures.Hash = r.Hash
-	if r.Figures.Seeds = 1; r.Failed() {
+	r.Figures.Seeds = 1
+	if r.Failed() {
 		r.Figures.Failed = 1
 	}
 }

@@ -11,14 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// Config configures a run. Every field except Seed has a default if it is zero; most defaults depend on the seed.
+// Config configures a run. Every field except Seed has a default if it is zero; most defaults
+// depend on the seed.
 type Config struct {
 	Seed       uint64
 	Nodes      int // at the beginning: 1, 3 or 5
 	Partitions int // 1 to 4
 	Clients    int // 3 to 8
 	Keys       int // registers, and as many counters; 1 to 8
-	// SafetyMs is the duration of the faults, LivenessMs the time limit to recover after they have ended. Simulated time; defaults 6,000 and 15,000.
+	// SafetyMs is the duration of the faults, LivenessMs the time limit to recover after they have
+	// ended. Simulated time; defaults 6,000 and 15,000.
 	SafetyMs, LivenessMs int
 	// Faults are the kinds of faults, separated by commas; "none": none; "": the seed chooses.
 	Faults  string
@@ -42,10 +44,12 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.Keys, "keys", c.Keys, "registers, and as many counters; 0: by the seed")
 	fs.IntVar(&c.SafetyMs, "safety-ms", c.SafetyMs, "how long faults come, in simulated ms; 0: 6000")
 	fs.IntVar(&c.LivenessMs, "liveness-ms", c.LivenessMs, "how long recovery may take when they have ended; 0: 15000")
-	fs.StringVar(&c.Faults, "faults", c.Faults, "`kinds` of faults, with commas; none; empty: by the seed. "+kindNames())
+	fs.StringVar(&c.Faults, "faults", c.Faults,
+		"`kinds` of faults, with commas; none; empty: by the seed. "+kindNames())
 	fs.IntVar(&c.EveryMs, "every-ms", c.EveryMs, "average time between two faults, in simulated ms; 0: by the seed")
 	fs.IntVar(&c.Rate, "rate", c.Rate, "operations on single keys per simulated second; 0: by the seed")
-	fs.StringVar(&c.Features, "features", c.Features, "optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
+	fs.StringVar(&c.Features, "features", c.Features,
+		"optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
 	fs.StringVar(&c.Mutant, "mutant", c.Mutant, "put a known bug into the product")
 	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
 }
@@ -70,7 +74,8 @@ func checkNames(what, list string, known []string) error {
 	return nil
 }
 
-// withDefaults draws what is not set. It always draws everything, so setting one field does not change the others.
+// withDefaults draws what is not set. It always draws everything, so setting one field does not
+// change the others.
 func (c Config) withDefaults() Config {
 	if c.Features == "" {
 		c.Features = c.drawFeatures()
@@ -93,7 +98,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// pause returns the average time between two operations of a client. Operations take most of the processor time of a run.
+// pause returns the average time between two operations of a client. Operations take most of the
+// processor time of a run.
 func (c *Config) pause() time.Duration {
 	return time.Second * time.Duration(c.Clients) / time.Duration(c.Rate)
 }

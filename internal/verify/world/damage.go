@@ -40,7 +40,9 @@ func (d *disk) anyFile() []string {
 func (d *disk) snapshotsOfOne() []string {
 	name := snapshot.FileName(uint32(1+d.rng.IntN(d.w.cfg.Partitions)), 0)
 	prefix := name[:strings.LastIndex(name, "-")+1]
-	return slices.DeleteFunc(d.filesIn(snapshotDir), func(file string) bool { return !strings.HasPrefix(path.Base(file), prefix) })
+	return slices.DeleteFunc(d.filesIn(snapshotDir), func(file string) bool {
+		return !strings.HasPrefix(path.Base(file), prefix)
+	})
 }
 
 // filesIn returns the files of a directory that are not empty.
@@ -54,7 +56,8 @@ func (d *disk) filesIn(dir string) (files []string) {
 	return files
 }
 
-// damage flips a bit of a file, or copies a sector to a wrong place. It spares the last batch of the log: see "Not in the model".
+// damage flips a bit of a file, or copies a sector to a wrong place. It spares the last batch of
+// the log: see "Not in the model".
 func (d *disk) damage(name string) error {
 	f, err := d.mem.OpenReadWrite(name)
 	if err != nil {

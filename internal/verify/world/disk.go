@@ -72,24 +72,29 @@ func (d *disk) leave() {
 
 // cutPower loses what was not synced.
 func (d *disk) cutPower() {
-	d.mem, d.locks, d.cutAt = d.mem.CutPower(oldRand(d.rng.Int64())), nil, 0
+	d.mem = d.mem.CutPower(oldRand(d.rng.Int64()))
+	d.locks = nil
+	d.cutAt = 0
 }
 
 // before runs before each operation.
 func (d *disk) before(op vfs.Op) error {
-	if d.shortage && (op.Kind == vfs.OpCreate || op.Kind == vfs.OpOpen || op.Kind == vfs.OpList || op.Kind == vfs.OpSyncDir) {
+	if d.shortage &&
+		(op.Kind == vfs.OpCreate || op.Kind == vfs.OpOpen || op.Kind == vfs.OpList || op.Kind == vfs.OpSyncDir) {
 		return syscall.EMFILE
 	}
 	if !op.Kind.Changes() {
 		return nil
 	}
 	if d.cutAt > 0 {
-		if d.cutAt--; d.cutAt == 0 {
+		d.cutAt--
+		if d.cutAt == 0 {
 			d.cut()
 		}
 	}
 	if d.failAt > 0 && op.Kind == d.fails {
-		if d.failAt--; d.failAt == 0 {
+		d.failAt--
+		if d.failAt == 0 {
 			d.failed = true
 			d.w.strikes("disk error")
 			return syscall.EIO
@@ -120,6 +125,9 @@ func (d *disk) fill(full bool) {
 
 // heal ends all faults.
 func (d *disk) heal() {
-	d.slow, d.stall, d.failAt, d.cutAt = 0, time.Time{}, 0, 0
+	d.slow = 0
+	d.stall = time.Time{}
+	d.failAt = 0
+	d.cutAt = 0
 	d.fill(false)
 }

@@ -1,11 +1,13 @@
-// Package world simulates a whole cluster: several machines with the product's own nodes ([vegadb.Launch]), and clients of package client. One seed
-// decides everything that happens, so each run can be repeated exactly.
+// Package world simulates a whole cluster: several machines with the product's own nodes
+// ([vegadb.Launch]), and clients of package client. One seed decides everything that happens, so
+// each run can be repeated exactly.
 //
 //	go run ./internal/verify/world/cmd -seed 7 -v       // one run, with the nodes' logs
 //	go run ./internal/verify/world/cmd -seeds 1000      // many, one process each
 //
-// Nothing of the product is written again for the simulation. Package seeded gives the program a deterministic scheduler and clock. Package simnet
-// is the network, and vfs.Mem the disks. The other parts of a machine are here:
+// Nothing of the product is written again for the simulation. Package seeded gives the program a
+// deterministic scheduler and clock. Package simnet is the network, and vfs.Mem the disks. The
+// other parts of a machine are here:
 //
 //	machine.go  power, processes, pauses        disk.go      slow, full and failing disks
 //	clock.go    clocks that drift and jump      damage.go    flipped bits
@@ -20,7 +22,8 @@
 //	placement  the operator removes lost nodes, and the cluster must reach its target
 //	end        the clients read every key once more, and the checkers judge all replies
 //
-// The seed draws the kinds of faults (kinds.go) and the optional parts of the run (features_*.go). The flags -faults and -features set them.
+// The seed draws the kinds of faults (kinds.go) and the optional parts of the run (features_*.go).
+// The flags -faults and -features set them.
 //
 // # Fault model
 //
@@ -36,20 +39,26 @@
 //	descriptors  a process can open no file and no socket
 //	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
 //
-// In the safety phase, one machine at most is damaged or lost for good, and only in a cluster that began with three or more.
+// In the safety phase, one machine at most is damaged or lost for good, and only in a cluster that
+// began with three or more.
 //
 // These rules hold at all times:
 //
 //  1. All replicas apply the same entry at an index of a partition, with the same results (witness.go).
-//  2. Writes, and linearizable and lease reads, are linearizable for each key. Other reads are as new as their level promises. No acknowledged write
-//     is lost, and a repeated one counts once (package history, neighbours.go).
-//  3. No node panics. A node ends only after a disk error. It refuses to start only with a damaged or full disk.
-//  4. Majorities of two consecutive configurations overlap. A replica votes only after it was a learner. Its id is used once (configurations.go).
+//  2. Writes, and linearizable and lease reads, are linearizable for each key. Other reads are as
+//     new as their level promises. No acknowledged write is lost, and a repeated one counts once
+//     (package history, neighbours.go).
+//  3. No node panics. A node ends only after a disk error. It refuses to start only with a damaged
+//     or full disk.
+//  4. Majorities of two consecutive configurations overlap. A replica votes only after it was a
+//     learner. Its id is used once (configurations.go).
 //
 // These rules hold after the faults have ended:
 //
-//  5. Within 90 seconds, the members are exactly the running nodes, at their present addresses. Every partition has the wanted number of replicas, on
-//     active nodes, in as many zones as possible. Moves and splits have ended. The cluster uses the newest peer protocol that all know (placement.go).
+//  5. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
+//     Every partition has the wanted number of replicas, on active nodes, in as many zones as
+//     possible. Moves and splits have ended. The cluster uses the newest peer protocol that all
+//     know (placement.go).
 //  6. All replicas of a partition hold the same data.
 //
 // # Not in the model
@@ -62,7 +71,8 @@
 //
 // # Workloads
 //
-// In every run, clients read and write registers and counters. The seed adds some of these features (workload*.go):
+// In every run, clients read and write registers and counters. The seed adds some of these features
+// (workload*.go):
 //
 //	transactions  Transact, and WATCH with MULTI, are strictly serializable. One that is rolled back writes nothing
 //	scripts       a script is atomic and takes effect once
@@ -82,11 +92,12 @@
 //
 // # Scenarios and events
 //
-// A [Scenario] lists operations and faults instead of drawing them (scenario*.go). With [Config.Observe], the result has an [Event] for each message, log entry
-// and change of a replica (observe*.go); the run is the same without. Package lab draws both.
+// A [Scenario] lists operations and faults instead of drawing them (scenario*.go). With
+// [Config.Observe], the result has an [Event] for each message, log entry and change of a replica
+// (observe*.go); the run is the same without. Package lab draws both.
 //
 // # How to add a fault
 //
-// Write a function that strikes and heals a machine or a link, and add it to the table in plague.go. Draw numbers from World.fate only. A fault that lasts
-// must end by itself or in World.heal.
+// Write a function that strikes and heals a machine or a link, and add it to the table in
+// plague.go. Draw numbers from World.fate only. A fault that lasts must end by itself or in World.heal.
 package world

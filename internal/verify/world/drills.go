@@ -13,8 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
 
-// drills are faults under which the cluster promises to keep working. Other faults could prevent that, so a drill has the cluster to itself, before
-// the safety phase. Each gets a client, and the leader of the first partition with a key in it.
+// drills are faults under which the cluster promises to keep working. Other faults could prevent
+// that, so a drill has the cluster to itself, before the safety phase. Each gets a client, and the
+// leader of the first partition with a key in it.
 var drills = []struct {
 	feature string
 	run     func(w *World, ctx context.Context, db *client.Client, leader *machine, key string) error
@@ -69,7 +70,8 @@ func (w *World) drillWrongClock(ctx context.Context, db *client.Client, leader *
 	return nil
 }
 
-// drillLargeValue writes a value that needs longer than an election timeout to reach the followers. That must cost no election.
+// drillLargeValue writes a value that needs longer than an election timeout to reach the followers.
+// That must cost no election.
 func (w *World) drillLargeValue(ctx context.Context, db *client.Client, leader *machine, key string) error {
 	w.setLinksOf(leader, simnet.Path{Latency: time.Millisecond, Bandwidth: 1 << 20})
 	defer w.setLinksOf(leader, normal)
@@ -85,7 +87,8 @@ func (w *World) drillLargeValue(ctx context.Context, db *client.Client, leader *
 	return err
 }
 
-// drillWipedDisk starts a member with an empty disk and without --join. It must take no writes. Then the operator starts it correctly.
+// drillWipedDisk starts a member with an empty disk and without --join. It must take no writes.
+// Then the operator starts it correctly.
 func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machine, key string) error {
 	old.scrap()
 	stranger := w.replace(old)
@@ -107,8 +110,8 @@ func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machi
 	return nil
 }
 
-// drillMissedSplit splits a partition while one of its nodes is down. Another one is lost during or after the split, and the leader restarts. The
-// two that are left must be enough for both partitions.
+// drillMissedSplit splits a partition while one of its nodes is down. Another one is lost during or
+// after the split, and the leader restarts. The two that are left must be enough for both partitions.
 func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader *machine, key string) error {
 	var followers []*machine
 	for _, r := range w.placed.Partitions[0].Replicas {
@@ -121,7 +124,8 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 	if _, err := db.Put(ctx, key, nil); err != nil {
 		return err
 	}
-	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true}) // the meta group may be electing
+	// The meta group may be electing.
+	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
 	time.Sleep(w.short() / 15)
 	if _, err := db.Put(ctx, key, nil); err != nil { // with it, the log records that the split is committed
 		return err
@@ -137,7 +141,8 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 // blackHole is a network that drops full packets without a message. Heartbeats arrive, and most entries do not.
 var blackHole = simnet.Path{Latency: normal.Latency, MTU: 1400}
 
-// drillBlackHole drops the large packets of a leader. Another node must take over, and the first must not become leader again at once.
+// drillBlackHole drops the large packets of a leader. Another node must take over, and the first
+// must not become leader again at once.
 func (w *World) drillBlackHole(ctx context.Context, db *client.Client, leader *machine, key string) error {
 	w.setLinksOf(leader, blackHole)
 	defer w.setLinksOf(leader, normal)

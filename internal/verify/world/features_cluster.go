@@ -4,15 +4,18 @@ import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
 // Features of the cluster.
 const (
-	featureSingle      = "single"       // the cluster begins with one node
-	featureMembers     = "members"      // nodes join, are drained, removed, lost and replaced
-	featureSettings    = "settings"     // the number of replicas changes, moves are paused and resumed
-	featureZones       = "zones"        // nodes are in three zones, and have different capacities
-	featureAddresses   = "addresses"    // nodes come back at other addresses
-	featureTransfers   = "transfers"    // leader transfers
-	featureSplits      = "splits"       // partitions are split
-	featureVersions    = "versions"     // nodes begin with an older peer protocol, and are upgraded one by one
-	featureLimits      = "limits"       // nodes have different limits for values, and a client writes values between them
+	featureSingle    = "single"    // the cluster begins with one node
+	featureMembers   = "members"   // nodes join, are drained, removed, lost and replaced
+	featureSettings  = "settings"  // the number of replicas changes, moves are paused and resumed
+	featureZones     = "zones"     // nodes are in three zones, and have different capacities
+	featureAddresses = "addresses" // nodes come back at other addresses
+	featureTransfers = "transfers" // leader transfers
+	featureSplits    = "splits"    // partitions are split
+	featureVersions  = "versions"  // nodes begin with an older peer protocol, and are upgraded one by one
+
+	// nodes have different limits for values, and a client writes values between them
+	featureLimits = "limits"
+
 	featureNeighbours  = "neighbours"   // clients that reach only one node each look for stale reads
 	featureEverySec    = "everysec"     // fsync everysec
 	featureNever       = "never"        // fsync never

@@ -18,7 +18,8 @@ const (
 	featureCache        = "cache"   // and a small memory limit with eviction
 )
 
-// workloadFeatures are things that the clients do besides reading and writing single keys. A run has 1.5 of them on average.
+// workloadFeatures are things that the clients do besides reading and writing single keys. A run
+// has 1.5 of them on average.
 var workloadFeatures = []feature{
 	{featureTransactions, 6, "versions"},
 	{featureScripts, 7, "versions"},

@@ -36,12 +36,20 @@ type tally struct {
 }
 
 func (f *Figures) tallies() []tally {
-	return []tally{{"features", &f.Features}, {"faults", &f.Faults}, {"events", &f.Events}, {"operations", &f.Operations}, {"outcomes", &f.Outcomes}}
+	return []tally{
+		{"features", &f.Features},
+		{"faults", &f.Faults},
+		{"events", &f.Events},
+		{"operations", &f.Operations},
+		{"outcomes", &f.Outcomes},
+	}
 }
 
 // Add adds the figures of other runs.
 func (f *Figures) Add(o *Figures) {
-	f.Seeds, f.Failed, f.Hash = f.Seeds+o.Seeds, f.Failed+o.Failed, f.Hash+o.Hash
+	f.Seeds = f.Seeds + o.Seeds
+	f.Failed = f.Failed + o.Failed
+	f.Hash = f.Hash + o.Hash
 	f.SimulatedMs, f.Lives = f.SimulatedMs+o.SimulatedMs, f.Lives+o.Lives
 	sums := f.tallies()
 	for i, t := range o.tallies() {
@@ -53,7 +61,8 @@ func (f *Figures) Add(o *Figures) {
 
 // String returns the figures as text for people.
 func (f *Figures) String() string {
-	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n", "seeds",
+	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n",
+		"seeds",
 		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.Lives, f.Hash)
 	for _, t := range f.tallies() {
 		if len(*t.counts) > 0 {
@@ -66,7 +75,9 @@ func (f *Figures) String() string {
 // String lists the counts, highest first.
 func (t tally) String() string {
 	counts, total := *t.counts, 0
-	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
+	})
 	for i, name := range names {
 		total += counts[name]
 		names[i] = fmt.Sprintf("%s %d", name, counts[name])

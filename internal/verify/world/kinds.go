@@ -19,7 +19,9 @@ const (
 	kindDescriptors = "descriptors" // too many open files
 )
 
-var kinds = []string{kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindDamage, kindDescriptors}
+var kinds = []string{
+	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindDamage, kindDescriptors,
+}
 
 func kindNames() string { return strings.Join(kinds, " ") }
 

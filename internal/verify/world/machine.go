@@ -53,7 +53,8 @@ type life struct {
 func newMachine(w *World, number int) *machine {
 	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number), version: transport.NewestVersion}
 	if w.cfg.uses(featureVersions) && number <= w.cfg.Nodes {
-		m.version = uint8(transport.OldestVersion + w.cfg.random("version").IntN(transport.NewestVersion-transport.OldestVersion))
+		m.version = uint8(transport.OldestVersion +
+			w.cfg.random("version").IntN(transport.NewestVersion-transport.OldestVersion))
 	}
 	m.disk, m.clock = newDisk(w, number), newClock(w, number)
 	return m
@@ -90,7 +91,8 @@ func (m *machine) start() {
 // ready reports whether the node runs and has its data.
 func (m *machine) ready() bool { return m.life != nil && m.life.ready }
 
-// fatal ends a process that must not continue, and starts it again as a service manager would. A node that refuses its damaged disk stays off.
+// fatal ends a process that must not continue, and starts it again as a service manager would. A
+// node that refuses its damaged disk stays off.
 func (m *machine) fatal(l *life, err error) {
 	if m.life != l {
 		return
@@ -146,7 +148,8 @@ func (m *machine) scrap() {
 	m.cutPower()
 }
 
-// kill ends the process at once. What it has written stays in the page cache. Called by a goroutine of the machine, it does not return.
+// kill ends the process at once. What it has written stays in the page cache. Called by a goroutine
+// of the machine, it does not return.
 func (m *machine) kill() {
 	l := m.life
 	if l == nil {
@@ -158,7 +161,8 @@ func (m *machine) kill() {
 	l.goroutines.Stop()
 }
 
-// cutPower ends the process, and loses what was not synced. Called by a goroutine of the machine, it does not return.
+// cutPower ends the process, and loses what was not synced. Called by a goroutine of the machine,
+// it does not return.
 func (m *machine) cutPower() {
 	l := m.life
 	m.life = nil

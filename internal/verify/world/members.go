@@ -32,7 +32,8 @@ func (w *World) machineOf(id string) *machine {
 	return nil
 }
 
-// mayLose reports whether every group keeps a majority without the data of m, and reserves that right for m. A run loses one machine at most.
+// mayLose reports whether every group keeps a majority without the data of m, and reserves that
+// right for m. A run loses one machine at most.
 func (w *World) mayLose(m *machine) bool {
 	if w.victim == nil && w.cfg.Nodes >= 3 {
 		w.victim = m
@@ -49,13 +50,18 @@ func (o *operator) join(*machine) {
 
 // drain drains or removes a node, or cancels that. Three nodes always stay.
 func (o *operator) drain(m *machine) {
-	staying := slices.DeleteFunc(o.w.present(), func(other *machine) bool { return other == m || other.leaving || !other.joined })
+	staying := slices.DeleteFunc(o.w.present(), func(other *machine) bool {
+		return other == m || other.leaving || !other.joined
+	})
 	switch {
 	case m.leaving:
 		_ = o.ask(wire.AdminRequest{Op: wire.AdminUndrain, Node: m.id})
 	case m.joined && len(staying) >= 3:
 		m.leaving = true
-		_ = o.ask(wire.AdminRequest{Op: pick(o.rng, []wire.AdminOp{wire.AdminDrain, wire.AdminRemove, wire.AdminRemove}), Node: m.id})
+		_ = o.ask(wire.AdminRequest{
+			Op:   pick(o.rng, []wire.AdminOp{wire.AdminDrain, wire.AdminRemove, wire.AdminRemove}),
+			Node: m.id,
+		})
 	}
 }
 
@@ -80,7 +86,8 @@ func (w *World) replace(gone *machine) *machine {
 	return m
 }
 
-// readdress restarts a node at another address. The first two keep their addresses, because clients need one that they know.
+// readdress restarts a node at another address. The first two keep their addresses, because clients
+// need one that they know.
 func (o *operator) readdress(m *machine) {
 	if m.number <= 2 || m.number > o.w.cfg.Nodes {
 		return
@@ -93,7 +100,8 @@ func (o *operator) readdress(m *machine) {
 	o.w.later(o.w.long(), m.start)
 }
 
-// tidy does what a cluster needs its operator for: it resumes moves, removes lost nodes by force, and switches removed nodes off.
+// tidy does what a cluster needs its operator for: it resumes moves, removes lost nodes by force,
+// and switches removed nodes off.
 func (o *operator) tidy(st *wire.ClusterStatus) {
 	if st.Paused {
 		_ = o.ask(wire.AdminRequest{Op: wire.AdminResume})

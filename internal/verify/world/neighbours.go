@@ -16,8 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/simnet"
 )
 
-// neighbours are clients that can reach only one machine each, as on its side of a network partition. Other clients leave a deposed leader too soon
-// to get a stale read from it. All neighbours use one counter, which must never go back.
+// neighbours are clients that can reach only one machine each, as on its side of a network
+// partition. Other clients leave a deposed leader too soon to get a stale read from it. All
+// neighbours use one counter, which must never go back.
 type neighbours struct {
 	w       *World
 	rng     *rand.Rand
@@ -32,7 +33,8 @@ const neighbourPatience = 100 * time.Millisecond
 // startNeighbours starts a neighbour for each replica of the first partition. They work until ctx ends.
 func (w *World) startNeighbours(ctx context.Context) {
 	p := &w.placed.Partitions[0]
-	n := &neighbours{w: w, rng: w.cfg.random("neighbours"), key: keyBetween("counter", p.Slots[1]-100, p.Slots[1])} // a split moves it
+	// A split moves it.
+	n := &neighbours{w: w, rng: w.cfg.random("neighbours"), key: keyBetween("counter", p.Slots[1]-100, p.Slots[1])}
 	for _, r := range p.Replicas {
 		w.operator.busy.Go(func() { n.run(ctx, w.machineOf(r.Node)) })
 	}
@@ -45,7 +47,8 @@ func (w *World) startNeighbours(ctx context.Context) {
 	})
 }
 
-// depose lets another node become leader before the old one hears of it: by a network partition, or by a leader transfer with late messages.
+// depose lets another node become leader before the old one hears of it: by a network partition, or
+// by a leader transfer with late messages.
 func (n *neighbours) depose(old *machine) {
 	w, transfers := n.w, n.rng.IntN(2) == 0
 	w.log.Info("FAULT leader deposed", "machine", old.number)
@@ -66,12 +69,15 @@ func (n *neighbours) depose(old *machine) {
 
 func (n *neighbours) run(ctx context.Context, m *machine) {
 	address := m.at(dataPort)
-	db, err := client.Open(ctx, client.Options{Addresses: []string{address}, Dial: func(ctx context.Context, network, to string) (net.Conn, error) {
-		if to != address {
-			return nil, syscall.EHOSTUNREACH
-		}
-		return n.w.operator.network.DialContext(ctx, network, to)
-	}})
+	db, err := client.Open(ctx, client.Options{
+		Addresses: []string{address},
+		Dial: func(ctx context.Context, network, to string) (net.Conn, error) {
+			if to != address {
+				return nil, syscall.EHOSTUNREACH
+			}
+			return n.w.operator.network.DialContext(ctx, network, to)
+		},
+	})
 	if err != nil {
 		return // a fault was faster
 	}
@@ -98,7 +104,8 @@ func (n *neighbours) use(ctx context.Context, db *client.Client, m *machine) {
 		return
 	}
 	if value < least {
-		n.w.fail("the counter %s is %d at node %d, but must be at least %d after earlier replies", n.key, value, m.number, least)
+		n.w.fail("the counter %s is %d at node %d, but must be at least %d after earlier replies",
+			n.key, value, m.number, least)
 	}
 	n.highest, n.leader = max(n.highest, value), m
 }

@@ -21,7 +21,8 @@ import (
 // mostEvents limits the events of a run. Later ones are left out.
 const mostEvents = 1 << 20
 
-// observer records the events of a run. It never waits, starts no goroutine and draws no random number, so the run is the same without it.
+// observer records the events of a run. It never waits, starts no goroutine and draws no random
+// number, so the run is the same without it.
 type observer struct {
 	replica.Witness // the world's own
 
@@ -42,10 +43,16 @@ func (w *World) observe() {
 	}
 	o := &observer{
 		applier: command.NewApplier(types.Table()),
-		Witness: replica.TheWitness, w: w, places: map[ring.NodeID]int{}, frames: map[frameID][]sentFrame{}, members: map[uint32]uint64{},
-		talks: map[talkID]*talk{},
+		Witness: replica.TheWitness,
+		w:       w,
+		places:  map[ring.NodeID]int{},
+		frames:  map[frameID][]sentFrame{},
+		members: map[uint32]uint64{},
+		talks:   map[talkID]*talk{},
 	}
-	w.observer, replica.TheWitness, raftloop.TheWitness = o, o, o
+	w.observer = o
+	replica.TheWitness = o
+	raftloop.TheWitness = o
 	w.net.Tap(o.segment)
 }
 

@@ -67,7 +67,8 @@ func (o *observer) talk(client, node netip.AddrPort) *talk {
 // advance passes a segment to its flow. decode returns the message of a frame, or nil.
 func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) *Message) {
 	if s.Arrived {
-		for f.arrived += len(s.Data); len(f.underWay) > 0 && f.underWay[0].end <= f.arrived; f.underWay = f.underWay[1:] {
+		for f.arrived += len(s.Data); len(f.underWay) > 0 &&
+			f.underWay[0].end <= f.arrived; f.underWay = f.underWay[1:] {
 			f.underWay[0].Arrived = o.now()
 		}
 		return
@@ -81,10 +82,12 @@ func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) 
 		if hello {
 			_, n, err = wire.ParseHello(f.rest)
 		}
-		if f.foreign = err != nil; f.foreign || n == 0 {
+		f.foreign = err != nil
+		if f.foreign || n == 0 {
 			return
 		}
-		if f.rest, f.decoded = f.rest[n:], f.decoded+n; hello {
+		f.rest, f.decoded = f.rest[n:], f.decoded+n
+		if hello {
 			continue
 		}
 		if m := decode(frame); m != nil {
@@ -95,10 +98,16 @@ func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) 
 
 func (o *observer) request(t *talk, frame []byte) *Message {
 	var q wire.Request
-	if q.Decode(frame) != nil || q.Op != wire.OpGet && q.Op != wire.OpPut && q.Op != wire.OpDelete && q.Op != wire.OpIncrement {
+	if q.Decode(frame) != nil ||
+		q.Op != wire.OpGet && q.Op != wire.OpPut && q.Op != wire.OpDelete && q.Op != wire.OpIncrement {
 		return nil
 	}
-	r := &Request{Message: Message{To: t.node}, Op: q.Op, Key: string(wire.KeyOf(q.Op, q.OpFlags, q.Body)), Write: Write{q.Session, q.Sequence}}
+	r := &Request{
+		Message: Message{To: t.node},
+		Op:      q.Op,
+		Key:     string(wire.KeyOf(q.Op, q.OpFlags, q.Body)),
+		Write:   Write{q.Session, q.Sequence},
+	}
 	if put := (wire.PutBody{}); q.Op == wire.OpPut && put.Decode(q.OpFlags, q.Body, new(wire.DefaultLimits())) == nil {
 		r.Value = excerpt(put.Value)
 	}

@@ -56,7 +56,8 @@ type (
 		Entry
 		Key, Value string
 	}
-	// Members are the nodes of a group, when the first replica applies a new configuration. Outgoing are the old voters of a joint one.
+	// Members are the nodes of a group, when the first replica applies a new configuration.
+	// Outgoing are the old voters of a joint one.
 	Members struct {
 		Group                      uint32
 		Voters, Learners, Outgoing []int
@@ -84,7 +85,8 @@ type Message struct {
 
 // Messages. Their events hold pointers.
 type (
-	// Frame holds messages between two nodes, for replica.DecodeMessages. It arrives when the node reads it: heartbeats wait for the next tick.
+	// Frame holds messages between two nodes, for replica.DecodeMessages. It arrives when the node
+	// reads it: heartbeats wait for the next tick.
 	Frame struct {
 		Message
 		Data []byte

@@ -56,7 +56,8 @@ func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	o.add(n.place, f)
 }
 
-// Receives implements raftloop.Witness. Frames have no numbers. Of equal ones, the first of the newest burst counts as arrived: older ones are probably lost.
+// Receives implements raftloop.Witness. Frames have no numbers. Of equal ones, the first of the
+// newest burst counts as arrived: older ones are probably lost.
 func (o *observer) Receives(f raftloop.Frame) {
 	n := o.caller()
 	if n == nil {
@@ -91,7 +92,8 @@ func (o *observer) Worked(h *replica.Host, records []wal.Record, log raftloop.Lo
 				o.places[id] = n.place
 			}
 		}
-		if n.replicas[group] = n.state(was.Group, &st); n.replicas[group] != was && group > 0 {
+		n.replicas[group] = n.state(was.Group, &st)
+		if n.replicas[group] != was && group > 0 {
 			o.add(n.place, n.replicas[group])
 		}
 	}
@@ -119,7 +121,16 @@ func (n *observed) append(records []wal.Record, log raftloop.Log) (entries Appen
 }
 
 func (n *observed) state(group uint32, st *replica.Status) Replica {
-	r := Replica{Group: group, Leads: st.Leads, HasLeader: st.Leader != 0, Term: st.Term, Last: st.Last, Synced: st.Last, Commit: st.Commit, Applied: st.Applied}
+	r := Replica{
+		Group:     group,
+		Leads:     st.Leads,
+		HasLeader: st.Leader != 0,
+		Term:      st.Term,
+		Last:      st.Last,
+		Synced:    st.Last,
+		Commit:    st.Commit,
+		Applied:   st.Applied,
+	}
 	for _, u := range n.unsynced {
 		if u.Group == group {
 			r.Synced = min(r.Synced, u.Index-1)
@@ -129,7 +140,9 @@ func (n *observed) state(group uint32, st *replica.Status) Replica {
 }
 
 // Applies implements replica.Witness.
-func (o *observer) Applies(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
+func (o *observer) Applies(
+	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
+) command.Sink {
 	if n := o.caller(); n != nil {
 		n.table, n.applying = t, Applied{Entry: Entry{g.ID(), index, writeOf(entry)}}
 		o.applier.Uses(entry, func(key []byte) bool {
@@ -153,7 +166,9 @@ func (o *observer) Advances(g *replica.Group, index, term uint64, conf *replica.
 	}
 	if conf != nil && index > o.members[g.ID()] {
 		o.members[g.ID()] = index
-		m := Members{g.ID(), o.placesOf(conf, conf.Voters), o.placesOf(conf, conf.Learners), o.placesOf(conf, conf.Outgoing)}
+		m := Members{
+			g.ID(), o.placesOf(conf, conf.Voters), o.placesOf(conf, conf.Learners), o.placesOf(conf, conf.Outgoing),
+		}
 		o.add(n.place, m)
 		if o.w.stage != nil {
 			o.w.stage.reconfigured(m.Voters)
@@ -175,7 +190,8 @@ func writeOf(entry []byte) Write {
 	return Write{s.ID, s.Seq}
 }
 
-// peek returns the value of a key. It takes no lock, because it must not wait, and no other goroutine runs meanwhile.
+// peek returns the value of a key. It takes no lock, because it must not wait, and no other
+// goroutine runs meanwhile.
 func peek(t *store.Table, key []byte) string {
 	var e store.Entry
 	if h := t.Hash(key); len(key) == 0 || !t.Stripe(h).Find(h, key, &e) || e.Kind != store.KindString {

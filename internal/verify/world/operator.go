@@ -69,7 +69,12 @@ const askPatience = 3 * time.Second
 
 // connect returns a new client that knows only one machine at first.
 func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, error) {
-	return client.Open(ctx, client.Options{Addresses: []string{m.at(dataPort)}, Connections: 1, Dial: o.network.DialContext, Timeout: time.Minute})
+	return client.Open(ctx, client.Options{
+		Addresses:   []string{m.at(dataPort)},
+		Connections: 1,
+		Dial:        o.network.DialContext,
+		Timeout:     time.Minute,
+	})
 }
 
 // with calls do with a new client of a random running member.

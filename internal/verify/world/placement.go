@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// placementPatience limits the time until a cluster without faults reaches its target. A silent learner is given up after 15 s, and a lost node
-// must first be detected and removed.
+// placementPatience limits the time until a cluster without faults reaches its target. A silent
+// learner is given up after 15 s, and a lost node must first be detected and removed.
 const placementPatience = 90 * time.Second
 
 // settles waits until the status shows a whole cluster at its target, and stores that status in w.placed.
@@ -95,7 +95,8 @@ func wrongMetaVoters(v *status.View) string {
 	return ""
 }
 
-// wrongReplicas checks that a partition has the wanted number of voters, on active nodes in as many zones as possible.
+// wrongReplicas checks that a partition has the wanted number of voters, on active nodes in as many
+// zones as possible.
 func wrongReplicas(v *status.View, p *wire.PartitionStatus) string {
 	if p.Moving || p.Splitting != 0 || len(p.Replicas) != min(v.Status.Replicas, v.Members()) {
 		return fmt.Sprintf("partition %d is moving or splitting, with %d replicas", p.Number, len(p.Replicas))

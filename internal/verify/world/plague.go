@@ -59,7 +59,11 @@ var faults = []fault{
 		}
 	}},
 	{kindLinks, "link slow", func(w *World, m *machine) {
-		w.link(m, w.other(m), simnet.Path{Latency: w.short(), Jitter: w.short(), Bandwidth: 10_000 + w.fate.Int64N(1_000_000)})
+		w.link(m, w.other(m), simnet.Path{
+			Latency:   w.short(),
+			Jitter:    w.short(),
+			Bandwidth: 10_000 + w.fate.Int64N(1_000_000),
+		})
 	}},
 	{kindLinks, "link lossy", func(w *World, m *machine) {
 		w.link(m, w.other(m), simnet.Path{Latency: time.Millisecond, Loss: w.fate.Float64() / 4})

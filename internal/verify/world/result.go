@@ -25,8 +25,10 @@ func (r *Result) Failed() bool { return len(r.Broken) > 0 || r.History.Verdict !
 // String returns one line for a successful run, and everything that helps for a failed one.
 func (r *Result) String() string {
 	c, f := &r.Config, &r.Figures
-	line := fmt.Sprintf("seed %d: %d nodes, %d partitions, %d ms; %d starts; %d operations: %d ok, %d unknown, %v; hash %016x",
-		c.Seed, c.Nodes, c.Partitions, f.SimulatedMs, f.Lives, r.History.Ops, r.History.OK, r.History.Unknown, r.History.Verdict, r.Hash)
+	line := fmt.Sprintf(
+		"seed %d: %d nodes, %d partitions, %d ms; %d starts; %d operations: %d ok, %d unknown, %v; hash %016x",
+		c.Seed, c.Nodes, c.Partitions, f.SimulatedMs, f.Lives, r.History.Ops,
+		r.History.OK, r.History.Unknown, r.History.Verdict, r.Hash)
 	if !r.Failed() {
 		return line
 	}
@@ -51,7 +53,8 @@ const shownLines = 200
 // log adds a line of the logs.
 func (r *Result) log(line string) {
 	r.note(line)
-	if r.lines = append(r.lines, line); len(r.lines) > 2*shownLines {
+	r.lines = append(r.lines, line)
+	if len(r.lines) > 2*shownLines {
 		r.lines = append(r.lines[:0], r.lines[shownLines:]...)
 	}
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// Scenario lists the operations and faults of a run with their times. They replace the random ones. The seed still decides how
-// long messages and disk operations take. Times are in ms, and begin when the cluster is complete. It has one partition with a replica on each node, and node 1 leads.
+// Scenario lists the operations and faults of a run with their times. They replace the random ones.
+// The seed still decides how long messages and disk operations take. Times are in ms, and begin
+// when the cluster is complete. It has one partition with a replica on each node, and node 1 leads.
 //
-// A run with a scenario continues after a broken promise, so that its events also show the consequences. The checks see only what happens until its end:
-// nothing is healed or read afterwards.
+// A run with a scenario continues after a broken promise, so that its events also show the
+// consequences. The checks see only what happens until its end: nothing is healed or read afterwards.
 type Scenario struct {
 	Clients [][]Step         `json:"clients"`
 	Faults  []ScheduledFault `json:"faults,omitempty"`
@@ -28,27 +29,35 @@ type Scenario struct {
 
 // Step is one operation of a client. It begins at its time, or later if the operation before it has not ended.
 type Step struct {
-	AtMs   int64         `json:"at"`
-	Do     string        `json:"do"` // one of Operations
-	Key    string        `json:"key"`
-	Value  string        `json:"value,omitempty"`
-	Level  history.Level `json:"level,omitempty"` // get
-	AgeMs  int64         `json:"age,omitempty"`   // get with level bounded: maximum age of the value; 0: 1 s
-	Node   string        `json:"node,omitempty"`  // first node to ask: a number, "leader" or "follower"; "": the client chooses
-	TTLMs  int64         `json:"ttl,omitempty"`   // lock: its duration; 0: 1 s
-	Times  int           `json:"times,omitempty"` // number of repetitions; 0: once
-	EachMs int64         `json:"each,omitempty"`  // minimum time between the starts of two repetitions
+	AtMs  int64         `json:"at"`
+	Do    string        `json:"do"` // one of Operations
+	Key   string        `json:"key"`
+	Value string        `json:"value,omitempty"`
+	Level history.Level `json:"level,omitempty"` // get
+	AgeMs int64         `json:"age,omitempty"`   // get with level bounded: maximum age of the value; 0: 1 s
+
+	// first node to ask: a number, "leader" or "follower"; "": the client chooses
+	Node string `json:"node,omitempty"`
+
+	TTLMs  int64 `json:"ttl,omitempty"`   // lock: its duration; 0: 1 s
+	Times  int   `json:"times,omitempty"` // number of repetitions; 0: once
+	EachMs int64 `json:"each,omitempty"`  // minimum time between the starts of two repetitions
 }
 
 // ScheduledFault is a fault of a scenario. It begins at a given time and ends after a given duration.
 type ScheduledFault struct {
-	AtMs  int64  `json:"at"`
-	Swap  bool   `json:"swap,omitempty"` // the fault begins when a node uses a new list of voters for the first time after AtMs
+	AtMs int64 `json:"at"`
+
+	// The fault begins when a node uses a new list of voters for the first time after AtMs.
+	Swap bool `json:"swap,omitempty"`
+
 	ForMs int64  `json:"for,omitempty"`  // 0: until the end of the scenario
 	What  string `json:"what"`           // one of FaultKinds
 	Node  string `json:"node,omitempty"` // a number, "leader", "follower" or "all"
 	Peer  string `json:"peer,omitempty"` // link: the other node; split: the node on the same side
-	Text  string `json:"text,omitempty"` // flip: a text in the node's log; the fault flips the lowest bit of its last byte
+
+	// flip: a text in the node's log; the fault flips the lowest bit of its last byte
+	Text string `json:"text,omitempty"`
 }
 
 // Patience is how long a client of a scenario waits for an answer before its connection is reset.
@@ -87,8 +96,9 @@ func FaultKinds() []string {
 	}
 }
 
-// Operations returns the operations that a Step can have. "swap" is a put with the condition that the entry still has the version
-// that the client saw last. "lock" is a put with the condition that the key does not exist.
+// Operations returns the operations that a Step can have. "swap" is a put with the condition that
+// the entry still has the version that the client saw last. "lock" is a put with the condition that
+// the key does not exist.
 func Operations() []string { return []string{"get", "put", "incr", "delete", "swap", "lock"} }
 
 // Check returns an error if the scenario is not valid for this number of nodes.
@@ -115,7 +125,8 @@ func (sc *Scenario) Check(nodes int) error {
 			return fmt.Errorf("%q is no fault: %v", f.What, FaultKinds())
 		case f.AtMs < 0 || f.ForMs < 0:
 			return fmt.Errorf("a fault before the beginning: %+v", f)
-		case !known(f.Node) && f.Node != "all", (f.What == "link" || f.What == "split" || f.Peer != "") && !known(f.Peer):
+		case !known(f.Node) && f.Node != "all",
+			(f.What == "link" || f.What == "split" || f.Peer != "") && !known(f.Peer):
 			return fmt.Errorf("a fault needs its node: %+v", f)
 		}
 	}

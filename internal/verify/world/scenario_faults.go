@@ -23,7 +23,8 @@ func (s *stage) begin(f ScheduledFault) {
 		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
 		o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer)})
 		end := s.strike(f, m)
-		if o.processes(); f.ForMs == 0 {
+		o.processes()
+		if f.ForMs == 0 {
 			continue
 		}
 		time.AfterFunc(milliseconds(f.ForMs), func() {
@@ -73,7 +74,8 @@ func (s *stage) strike(f ScheduledFault, m *machine) (end func()) {
 	case "join":
 		m.start()
 	case "remove":
-		go func() { _ = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }() // a refusal changes nothing
+		// A refusal changes nothing.
+		go func() { _ = s.w.operator.ask(wire.AdminRequest{Op: wire.AdminRemove, Node: m.id}) }()
 	}
 	return func() {}
 }
@@ -92,8 +94,8 @@ func (s *stage) cutClients(m *machine, toMachine bool) (end func()) {
 	return func() { s.cut(paths, -1) }
 }
 
-// separate cuts the paths between some machines and others. At the end it resets their connections: lost messages stay lost, and new
-// ones do not wait for TCP's next retransmission.
+// separate cuts the paths between some machines and others. At the end it resets their connections:
+// lost messages stay lost, and new ones do not wait for TCP's next retransmission.
 func (s *stage) separate(side, others []*machine) (end func()) {
 	var paths [][2]string
 	for _, a := range side {

@@ -31,7 +31,12 @@ type person struct {
 
 func newPerson(ctx context.Context, s *stage, index int) (p *person, err error) {
 	p = &person{s: s, index: index, address: fmt.Sprintf("10.0.1.%d", index+1), versions: map[string]uint64{}}
-	p.client, err = client.Open(ctx, client.Options{Addresses: s.w.addresses(dataPort), Dial: s.w.net.Start(p.address).DialContext, Observer: p, Timeout: -1})
+	p.client, err = client.Open(ctx, client.Options{
+		Addresses: s.w.addresses(dataPort),
+		Dial:      s.w.net.Start(p.address).DialContext,
+		Observer:  p,
+		Timeout:   -1,
+	})
 	return p, err
 }
 
@@ -49,7 +54,8 @@ func (p *person) FirstAddress() string {
 // act executes all steps. A person who does not get a lock skips the rest.
 func (p *person) act() {
 	for _, st := range p.s.Script(p.index) {
-		if time.Sleep(p.s.until(st.AtMs)); p.s.until(p.s.EndMs) <= 0 {
+		time.Sleep(p.s.until(st.AtMs))
+		if p.s.until(p.s.EndMs) <= 0 {
 			return
 		}
 		p.step = st
@@ -57,7 +63,8 @@ func (p *person) act() {
 		p.s.w.observer.add(FirstClient+p.index, Call(op))
 		op.Reply = p.execute(op)
 		p.s.w.observer.add(FirstClient+p.index, Return(op))
-		if p.step, p.attempt = (Step{}), nil; st.Do == "lock" && !op.Found {
+		p.step, p.attempt = (Step{}), nil
+		if st.Do == "lock" && !op.Found {
 			return
 		}
 		if op.Outcome == history.OK {
@@ -71,7 +78,8 @@ func (p *person) operation() history.Op {
 	op := history.Op{Client: p.index, Key: st.Key}
 	switch st.Do {
 	case "get":
-		if op.Kind, op.Level = history.Get, st.Level; st.Level == history.Bounded {
+		op.Kind, op.Level = history.Get, st.Level
+		if st.Level == history.Bounded {
 			op.MaxAge = milliseconds(cmp.Or(st.AgeMs, 1000))
 		}
 	case "put":
@@ -81,7 +89,9 @@ func (p *person) operation() history.Op {
 	case "incr":
 		op.Kind, op.Delta = history.Increment, 1
 	case "swap", "lock":
-		op.Kind, op.Value, op.Expect = history.CompareAndPut, st.Value, p.versions[st.Key]
+		op.Kind = history.CompareAndPut
+		op.Value = st.Value
+		op.Expect = p.versions[st.Key]
 	}
 	return op
 }
@@ -104,19 +114,22 @@ func (p *person) execute(op history.Op) history.Reply {
 }
 
 func (s *stage) isLock(key string) bool {
-	return slices.ContainsFunc(slices.Concat(s.Clients...), func(st Step) bool { return st.Do == "lock" && st.Key == key })
+	return slices.ContainsFunc(slices.Concat(s.Clients...), func(st Step) bool {
+		return st.Do == "lock" && st.Key == key
+	})
 }
 
 func (p *person) lock(ctx context.Context) history.Reply {
-	version, err := p.client.Put(ctx, p.step.Key, []byte(p.step.Value), client.IfAbsent(), client.WithTTL(milliseconds(cmp.Or(p.step.TTLMs, 1000))))
+	version, err := p.client.Put(ctx, p.step.Key, []byte(p.step.Value),
+		client.IfAbsent(), client.WithTTL(milliseconds(cmp.Or(p.step.TTLMs, 1000))))
 	if err != nil && !errors.Is(err, client.ErrAlreadyExists) {
 		return history.Reply{Outcome: history.Unknown}
 	}
 	return history.Reply{Outcome: history.OK, Found: err == nil, Version: version}
 }
 
-// asks is called when the client sends an attempt. If no reply arrives within Patience, the connection is reset, as a proxy with a time-out does.
-// The client decides what happens next.
+// asks is called when the client sends an attempt. If no reply arrives within Patience, the
+// connection is reset, as a proxy with a time-out does. The client decides what happens next.
 func (p *person) asks(r *Request) {
 	p.attempt = r
 	time.AfterFunc(Patience, func() {

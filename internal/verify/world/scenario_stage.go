@@ -15,10 +15,11 @@ import (
 )
 
 const (
-	// opening is the time of a run at which its scenario begins. It is fixed, so that the nodes' periodic work, such as a sync every second,
-	// has the same times in a scenario with every seed.
+	// opening is the time of a run at which its scenario begins. It is fixed, so that the nodes'
+	// periodic work, such as a sync every second, has the same times in a scenario with every seed.
 	opening = 1500 * time.Millisecond
-	// startsApart keeps the nodes' ticks apart. Nodes that tick together split their votes more often than real ones.
+	// startsApart keeps the nodes' ticks apart. Nodes that tick together split their votes more
+	// often than real ones.
 	startsApart = 11 * time.Millisecond
 	// closing is the time after a scenario in which messages on their way arrive.
 	closing = 60 * time.Millisecond
@@ -96,12 +97,14 @@ func (s *stage) until(ms int64) time.Duration {
 
 // direct begins the faults, and returns at the end of the scenario. Nothing depends on a fault before its time.
 func (s *stage) direct() {
-	faults := slices.SortedStableFunc(slices.Values(s.Faults), func(a, b ScheduledFault) int { return cmp.Compare(a.AtMs, b.AtMs) })
+	faults := slices.SortedStableFunc(slices.Values(s.Faults),
+		func(a, b ScheduledFault) int { return cmp.Compare(a.AtMs, b.AtMs) })
 	for _, f := range faults {
 		if f.AtMs >= s.EndMs {
 			break
 		}
-		if s.await(f.AtMs); f.Swap {
+		s.await(f.AtMs)
+		if f.Swap {
 			s.armed = append(s.armed, f)
 		} else {
 			s.begin(f)
@@ -110,7 +113,8 @@ func (s *stage) direct() {
 	s.await(s.EndMs)
 }
 
-// await waits until a time of the scenario. Meanwhile it begins the faults that wait for new voters: soon enough to lose the first messages about them.
+// await waits until a time of the scenario. Meanwhile it begins the faults that wait for new
+// voters: soon enough to lose the first messages about them.
 func (s *stage) await(ms int64) {
 	for s.until(ms) > 0 {
 		select {
@@ -152,9 +156,12 @@ func (s *stage) configure(m *machine, c vegadb.Config) vegadb.Config {
 	return c
 }
 
-// fatal ends a process that must not continue, and leaves the machine off. That is right only if its log is damaged.
+// fatal ends a process that must not continue, and leaves the machine off. That is right only if
+// its log is damaged.
 func (s *stage) fatal(m *machine, err error) {
-	if !slices.ContainsFunc(s.Faults, func(f ScheduledFault) bool { return f.What == "flip" && slices.Contains(s.machines(f.Node), m) }) {
+	if !slices.ContainsFunc(s.Faults, func(f ScheduledFault) bool {
+		return f.What == "flip" && slices.Contains(s.machines(f.Node), m)
+	}) {
 		s.w.fail("node %d ends: %v", m.number, err)
 	}
 	s.w.observer.add(m.number, Fatal{err.Error(), !m.life.ready})

@@ -17,18 +17,26 @@ const (
 	largeValue  = 2 << 20  // with featureLarge
 )
 
-// config returns the settings of the node. The sizes are small, so that short runs write snapshots, truncate the log, and send snapshots to
-// followers.
+// config returns the settings of the node. The sizes are small, so that short runs write snapshots,
+// truncate the log, and send snapshots to followers.
 func (m *machine) config(l *life) vegadb.Config {
 	run := &m.w.cfg
 	c := vegadb.DefaultConfig()
-	c.Addr, c.PeerAddr, c.AdminAddr, c.ProxyAddr = m.at(dataPort), m.at(peerPort), "", m.at(proxyPort)
+	c.Addr = m.at(dataPort)
+	c.PeerAddr = m.at(peerPort)
+	c.AdminAddr = ""
+	c.ProxyAddr = m.at(proxyPort)
 	c.AllowNoAuth = true
-	c.DataDir, c.Join, c.Partitions = dataDir, m.w.seeds(), run.Partitions
+	c.DataDir = dataDir
+	c.Join = m.w.seeds()
+	c.Partitions = run.Partitions
 	if m.withoutJoin {
 		c.Join = ""
 	}
-	c.LogSegmentBytes, c.LogQueueBytes, c.SnapshotLogBytes, c.MaxValueBytes = 32<<10, 256<<10, 32<<10, m.valueLimit()
+	c.LogSegmentBytes = 32 << 10
+	c.LogQueueBytes = 256 << 10
+	c.SnapshotLogBytes = 32 << 10
+	c.MaxValueBytes = m.valueLimit()
 	for _, policy := range []string{featureEverySec, featureNever} {
 		if run.uses(policy) {
 			c.Fsync = policy
@@ -42,7 +50,13 @@ func (m *machine) config(l *life) vegadb.Config {
 	}
 	c.Logger = m.w.log.With(slog.Int("node", m.number))
 	c.OnFatal = func(err error) { m.fatal(l, err) }
-	c.Machine = &node.Machine{FS: m.disk.use(), Network: l.network, Clock: m.clock.now, Elapsed: m.clock.elapsed, Adjust: m.adjust}
+	c.Machine = &node.Machine{
+		FS:      m.disk.use(),
+		Network: l.network,
+		Clock:   m.clock.now,
+		Elapsed: m.clock.elapsed,
+		Adjust:  m.adjust,
+	}
 	return c
 }
 

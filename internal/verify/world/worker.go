@@ -67,8 +67,15 @@ func (w *World) serves() bool {
 // work runs the clients until ctx ends.
 func (w *World) work(ctx context.Context) {
 	history.Workload{
-		Seed: w.cfg.Seed, Clients: len(w.clients), Keys: w.cfg.Keys, Pause: w.cfg.pause(), Timeout: 30 * time.Second, ValueSize: 400 * int(w.cfg.Seed%8),
-		Levels: []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local},
+		Seed:      w.cfg.Seed,
+		Clients:   len(w.clients),
+		Keys:      w.cfg.Keys,
+		Pause:     w.cfg.pause(),
+		Timeout:   30 * time.Second,
+		ValueSize: 400 * int(w.cfg.Seed%8),
+		Levels: []history.Level{
+			history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local,
+		},
 	}.Run(ctx, w.rec, func(i int) history.Store { return w.clients[i].store })
 }
 

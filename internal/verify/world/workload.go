@@ -9,10 +9,12 @@ import (
 	"time"
 )
 
-// workload is something that clients do while faults happen, together with its checker. Checkers know only requests and replies, and share no code with the
-// product. So they also find commands that do the same wrong thing on all replicas.
+// workload is something that clients do while faults happen, together with its checker. Checkers
+// know only requests and replies, and share no code with the product. So they also find commands
+// that do the same wrong thing on all replicas.
 //
-// To add one, write a file workload_NAME.go, and add it to startWorkloads, and with a mutant to features_workload.go.
+// To add one, write a file workload_NAME.go, and add it to startWorkloads, and with a mutant to
+// features_workload.go.
 type workload interface {
 	// run works until ctx ends. Requests in progress may take longer.
 	run(ctx context.Context)

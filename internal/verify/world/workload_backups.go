@@ -15,10 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// backups is a workload that takes backups while the ledger changes, as vega-client cluster backup does. The power of its disk may be cut.
+// backups is a workload that takes backups while the ledger changes, as vega-client cluster backup
+// does. The power of its disk may be cut.
 //
-// A backup is either complete, or marked as incomplete. Each partition of a complete one is the state at one index of the log, and includes all writes that were
-// acknowledged before the backup began.
+// A backup is either complete, or marked as incomplete. Each partition of a complete one is the
+// state at one index of the log, and includes all writes that were acknowledged before the backup began.
 type backups struct {
 	*user
 	ledger *ledger
@@ -51,7 +52,8 @@ func (l *backups) check(ctx context.Context) {
 
 var errPowerCut = errors.New("the power was cut")
 
-// take begins or resumes a backup, and checks the result. The power is cut at the cutAt-th change of the disk, or else at the end.
+// take begins or resumes a backup, and checks the result. The power is cut at the cutAt-th change
+// of the disk, or else at the end.
 func (l *backups) take(ctx context.Context, cutAt int) error {
 	resume := l.dir != ""
 	if !resume {
@@ -100,7 +102,8 @@ func (l *backups) checkComplete(b *backup.Backup) {
 		}
 		for _, r := range p.acked {
 			if index := indexes[one.Key]; r.Version <= index && r.Int > counted(one.Value) {
-				l.w.fail("%s has %s for %s at index %d; it was %d at index %d", l.dir, one.Value, one.Key, index, r.Int, r.Version)
+				l.w.fail("%s has %s for %s at index %d; it was %d at index %d",
+					l.dir, one.Value, one.Key, index, r.Int, r.Version)
 			}
 		}
 	}
@@ -115,9 +118,12 @@ func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, index
 			break
 		}
 		key := string(e.Key)
-		file := b.Files[slices.IndexFunc(b.Files, func(f backup.File) bool { return strings.HasSuffix(e.File, f.Name) })]
+		file := b.Files[slices.IndexFunc(b.Files, func(f backup.File) bool {
+			return strings.HasSuffix(e.File, f.Name)
+		})]
 		if _, twice := entries[key]; twice || e.Version > file.Index {
-			l.w.fail("%s of a backup, at index %d, has version %d of %s; another file has the key too: %v", file.Name, file.Index, e.Version, key, twice)
+			l.w.fail("%s of a backup, at index %d, has version %d of %s; another file has the key too: %v",
+				file.Name, file.Index, e.Version, key, twice)
 		}
 		entry := client.Entry{Key: key, Value: bytes.Clone(e.Value), Typed: e.Typed}
 		if e.ExpireAt != 0 {

@@ -75,7 +75,8 @@ func (l *cache) check(ctx context.Context) {
 	case left*cacheValue > room+room/16:
 		l.w.fail("the cache has %d bytes of values, and a restart has room for %d", left*cacheValue, room)
 	case newest < newestKeys:
-		l.w.fail("%d of the %d newest keys were evicted, and %d older ones are left", newestKeys-newest, newestKeys, left-newest)
+		l.w.fail("%d of the %d newest keys were evicted, and %d older ones are left",
+			newestKeys-newest, newestKeys, left-newest)
 	case fullest < cacheLimit/10*9:
 		l.w.fail("eviction has left %d bytes on the fullest node, and the limit is %d", fullest, cacheLimit)
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// expiry is a workload of entries that expire. Such an entry is visible until the clock of a node has reached its time. It is invisible when all clocks have,
-// and for good when a write has found it expired by the log's time.
+// expiry is a workload of entries that expire. Such an entry is visible until the clock of a node
+// has reached its time. It is invisible when all clocks have, and for good when a write has found
+// it expired by the log's time.
 type expiry struct {
 	*user
 	entries []*expiring
@@ -64,7 +65,8 @@ func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) 
 	case err == nil:
 		l.w.happened("expiry: found")
 		if late := began.Sub(e.at); e.gone || late > l.w.skew.behind+rounding {
-			l.w.fail("%s is there %v after its expiry; clocks were at most %v behind; a write has missed it before: %v", e.key, late, l.w.skew.behind, e.gone)
+			l.w.fail("%s is there %v after its expiry; clocks were at most %v behind; a write has missed it before: %v",
+				e.key, late, l.w.skew.behind, e.gone)
 		}
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrConditionFailed):
 		l.w.happened("expiry: gone")

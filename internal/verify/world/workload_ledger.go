@@ -17,10 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// ledger is a workload of batches. It writes data that is easy to check, for itself and for scans, watches and backups:
+// ledger is a workload of batches. It writes data that is easy to check, for itself and for scans,
+// watches and backups:
 //
 //   - Pairs of counters in one partition. A batch increments both, so they are always equal.
-//   - Items, whose value is their key. A batch creates several in any partitions. Each is created once, and deleted at most once.
+//   - Items, whose value is their key. A batch creates several in any partitions. Each is created
+//     once, and deleted at most once.
 type ledger struct {
 	*user
 	pairs [3]pair
@@ -161,8 +163,8 @@ func (l *ledger) mark() mark {
 	return m
 }
 
-// checkCopy checks entries that were read between a mark and now. They must include all that have existed for the whole time, and none that did not
-// exist in that time.
+// checkCopy checks entries that were read between a mark and now. They must include all that have
+// existed for the whole time, and none that did not exist in that time.
 func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entry) {
 	for i := range l.pairs {
 		for _, key := range l.pairs[i].keys {
@@ -173,7 +175,8 @@ func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entr
 	for i, it := range l.items {
 		switch e, found := got[itemKey(i)]; {
 		case !found && before(it.created) && it.deleting == 0:
-			l.w.fail("%s that began at %v lacks %s, which was created at %v", reader, since.time, itemKey(i), it.created)
+			l.w.fail("%s that began at %v lacks %s, which was created at %v",
+				reader, since.time, itemKey(i), it.created)
 		case found && before(it.deleted):
 			l.w.fail("%s that began at %v has %s, which was deleted at %v", reader, since.time, e.Key, it.deleted)
 		case found && string(e.Value) != e.Key:
@@ -186,8 +189,8 @@ func (l *ledger) check(ctx context.Context) {
 	l.w.eventually(ctx, "a scan", func() error { return (&scans{l.user, l}).scan(ctx, 1000, 0) })
 }
 
-// checkHidden is called between two writes of a log entry. Goroutines of a simulation are never interrupted there, but real ones are. So the witness tries
-// what a reader could do now.
+// checkHidden is called between two writes of a log entry. Goroutines of a simulation are never
+// interrupted there, but real ones are. So the witness tries what a reader could do now.
 func (v *witness) checkHidden(t *store.Table, index uint64, entry []byte) {
 	_ = types.Table().EachKey(entry, func(key []byte) { // the replica reports an invalid entry
 		h := t.Hash(key)

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// objects is a workload in which three users share an object, such as a queue. Two have the Go client, and one sends Redis commands to a proxy port.
-// Their history must be linearizable by the object's model.
+// objects is a workload in which three users share an object, such as a queue. Two have the Go
+// client, and one sends Redis commands to a proxy port. Their history must be linearizable by the
+// object's model.
 type objects struct {
 	w     *World
 	name  string
@@ -31,14 +32,17 @@ type object struct {
 	grouped bool     // of a stream: its consumer group exists
 }
 
-// The users continue with a new object after so many requests or unknown outcomes. This keeps the checker's search far below its limit.
+// The users continue with a new object after so many requests or unknown outcomes. This keeps the
+// checker's search far below its limit.
 const (
 	objectRequests = 150
 	objectUnknown  = 2
 	objectSteps    = 200_000
 )
 
-func newObjects(w *World, name string, model history.Object, step func(visit), whole func(visit) history.Reply) *objects {
+func newObjects(
+	w *World, name string, model history.Object, step func(visit), whole func(visit) history.Reply,
+) *objects {
 	return &objects{w: w, name: name, model: model, step: step, whole: whole}
 }
 
@@ -53,7 +57,9 @@ func (l *objects) current() *object {
 
 func (l *objects) run(ctx context.Context) {
 	var all sync.WaitGroup
-	for _, u := range []*user{l.w.newUser(l.name, 0), l.w.newUser(l.name, 1), l.w.newUser(l.name, 2).speakRedis(proxyPort)} {
+	for _, u := range []*user{
+		l.w.newUser(l.name, 0), l.w.newUser(l.name, 1), l.w.newUser(l.name, 2).speakRedis(proxyPort),
+	} {
 		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.step(visit{u, l.current(), ctx}) }) })
 	}
 	all.Wait()
@@ -90,7 +96,8 @@ func (v visit) record(kind history.Kind, request string, do func() history.Reply
 	reply := do()
 	reply.Got = strings.ReplaceAll(reply.Got, largeFiller(), largeMark)
 	call.End(reply)
-	v.w.log.Debug("REQUEST", "client", v.number, "key", v.key, "request", request, "outcome", reply.Outcome, "reply", reply.Got+reply.Error)
+	v.w.log.Debug("REQUEST", "client", v.number, "key", v.key, "request", request,
+		"outcome", reply.Outcome, "reply", reply.Got+reply.Error)
 	if reply.Outcome == history.Unknown && kind.Writes() {
 		v.unknown++
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// messages is the workload of publish and subscribe. A subscriber gets a message at most once, and those of one publisher in order. Without faults it gets all.
+// messages is the workload of publish and subscribe. A subscriber gets a message at most once, and
+// those of one publisher in order. Without faults it gets all.
 type messages struct {
 	w           *World
 	publishers  []*user
@@ -49,7 +50,8 @@ func (l *messages) run(ctx context.Context) {
 		}()
 	}
 	calm := l.w.cfg.Faults == "none" && l.w.cfg.Features == featurePubSub
-	for calm && ctx.Err() == nil && slices.ContainsFunc(l.subscribers, func(s *subscriber) bool { return !s.listening }) {
+	for calm && ctx.Err() == nil &&
+		slices.ContainsFunc(l.subscribers, func(s *subscriber) bool { return !s.listening }) {
 		time.Sleep(time.Millisecond) // a subscriber gets only the messages after the reply to its SUBSCRIBE
 	}
 	var all sync.WaitGroup
@@ -87,7 +89,8 @@ func (l *messages) listen(s *subscriber) {
 	last := map[published]int{}
 	for s.listening = s.redis.do(ctx, s.command...).Outcome == history.OK; s.listening; {
 		reply := s.redis.receive(time.Now().Add(requestTime))
-		if s.listening = reply.Outcome == history.OK; !s.listening {
+		s.listening = reply.Outcome == history.OK
+		if !s.listening {
 			return
 		}
 		_, payload, _ := strings.Cut(strings.TrimSuffix(reply.Got, "]"), " news ")
@@ -97,7 +100,8 @@ func (l *messages) listen(s *subscriber) {
 		case s.got[n]:
 			l.w.fail("a subscriber gets message %d of publisher %d twice", n, l.sent[n].publisher)
 		case n < last[l.sent[n]]:
-			l.w.fail("a subscriber gets message %d of publisher %d after its message %d", n, l.sent[n].publisher, last[l.sent[n]])
+			l.w.fail("a subscriber gets message %d of publisher %d after its message %d",
+				n, l.sent[n].publisher, last[l.sent[n]])
 		default:
 			l.w.happened("pubsub: delivered")
 			s.got[n], last[l.sent[n]] = true, n

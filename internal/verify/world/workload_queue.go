@@ -14,13 +14,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// The queue: users push elements and pop them, also with commands that wait. No element is lost, and none is popped twice.
-// Some elements are large. The witness checks that a retried pop still gets them.
+// The queue: users push elements and pop them, also with commands that wait. No element is lost,
+// and none is popped twice. Some elements are large. The witness checks that a retried pop still
+// gets them.
 
 func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
 
 func queueStep(v visit) {
-	switch name := pick(v.rng, []string{"rpush", "rpush", "rpush", "lpush", "lpop", "rpop", "blpop", "blpop", "lmove", "lrange", "several", "script"}); name {
+	switch name := pick(v.rng, []string{
+		"rpush", "rpush", "rpush", "lpush", "lpop", "rpop", "blpop", "blpop", "lmove", "lrange", "several", "script",
+	}); name {
 	case "rpush", "lpush":
 		v.write("%s @ %s%s", name, v.value(), pick(v.rng, []string{"", "", largeMark}))
 	case "several":
@@ -41,7 +44,8 @@ func queueStep(v visit) {
 	}
 }
 
-// blockingPop waits for the first element of a list. The reply is that of BLPOP; a wait that ends without an element has failed.
+// blockingPop waits for the first element of a list. The reply is that of BLPOP; a wait that ends
+// without an element has failed.
 func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 	if u.redis == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), wait)
@@ -93,7 +97,8 @@ func queueModel(state, request string) (reply, next string) {
 	return reply, strings.Join(list, " ")
 }
 
-// sleepers is a workload that finds lost wake-ups. Two users wait at empty lists during all faults. At the end they must get an element.
+// sleepers is a workload that finds lost wake-ups. Two users wait at empty lists during all faults.
+// At the end they must get an element.
 type sleepers struct {
 	w      *World
 	asleep [2]*user // nil: it has got an element

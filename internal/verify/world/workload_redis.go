@@ -17,8 +17,8 @@ import (
 
 const proxyPort = "8345"
 
-// redisConn is a simple client of the Redis protocol. It knows nothing of clusters and never repeats a command. After a broken connection it
-// connects to any node.
+// redisConn is a simple client of the Redis protocol. It knows nothing of clusters and never
+// repeats a command. After a broken connection it connects to any node.
 type redisConn struct {
 	u     *user
 	port  string
@@ -42,17 +42,21 @@ func (c *redisConn) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	c.to = pick(c.u.rng, c.u.w.machines)
-	if c.life = c.to.life; c.life == nil {
+	c.life = c.to.life
+	if c.life == nil {
 		return errors.New("the node is down")
 	}
 	conn, err := c.u.network.DialContext(ctx, "tcp", c.to.at(c.port))
 	if err == nil {
-		c.conn, c.in, c.dials = conn, resp.NewReplyReader(conn), c.dials+1
+		c.conn = conn
+		c.in = resp.NewReplyReader(conn)
+		c.dials = c.dials + 1
 	}
 	return err
 }
 
-// orphaned reports whether the process at the other end is gone. After a power cut, only keepalive probes would show that, minutes later.
+// orphaned reports whether the process at the other end is gone. After a power cut, only keepalive
+// probes would show that, minutes later.
 func (c *redisConn) orphaned() bool { return c.conn != nil && c.to.life != c.life }
 
 func (c *redisConn) close() {
@@ -91,7 +95,8 @@ func (c *redisConn) receive(deadline time.Time) history.Reply {
 // redisReply finds the outcome of a command, by the table of errors in docs/consistency.md.
 func redisReply(text string) history.Reply {
 	switch code, _, _ := strings.Cut(text, " "); code {
-	case "!CLUSTERDOWN", "!TRYAGAIN", "!MOVED", "!LOADING", "!BUSY", "!MISCONF", "!OOM", "!EXECABORT", "!UNBLOCKED", "!SHUTDOWN":
+	case "!CLUSTERDOWN", "!TRYAGAIN", "!MOVED", "!LOADING", "!BUSY",
+		"!MISCONF", "!OOM", "!EXECABORT", "!UNBLOCKED", "!SHUTDOWN":
 		return history.Reply{Outcome: history.Failed, Error: text}
 	case "!ERR":
 		return history.Reply{Outcome: history.Unknown, Error: text}

@@ -17,11 +17,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// restoreElsewhere restores the newest backup into a second cluster with another number of partitions, while faults happen there. That cluster must then
-// hold the same entries, except for expired ones. The first cluster has stopped.
+// restoreElsewhere restores the newest backup into a second cluster with another number of
+// partitions, while faults happen there. That cluster must then hold the same entries, except for
+// expired ones. The first cluster has stopped.
 func (w *World) restoreElsewhere() {
 	l := w.workloads.backups
-	if l == nil || len(w.result.Broken) > 0 || w.cfg.uses(featureLarge) || w.cfg.uses(featureLimits) { // their values exceed the usual limit
+	if l == nil || len(w.result.Broken) > 0 || w.cfg.uses(featureLarge) || w.cfg.uses(featureLimits) {
+		// their values exceed the usual limit
 		return
 	}
 	from, err := backup.Open(l.disk, l.newest)
@@ -31,7 +33,10 @@ func (w *World) restoreElsewhere() {
 	}
 	w.phase("restore")
 	cfg := w.cfg
-	cfg.Seed, cfg.Nodes, cfg.Partitions, cfg.Clients = ^cfg.Seed, pick(l.rng, []int{1, 3}), from.Partitions%3+1, 1
+	cfg.Seed = ^cfg.Seed
+	cfg.Nodes = pick(l.rng, []int{1, 3})
+	cfg.Partitions = from.Partitions%3 + 1
+	cfg.Clients = 1
 	cfg.Features, cfg.EveryMs = "none", 200
 	raftloop.TheWitness = nil // events are recorded for the first cluster only
 	second := newWorld(cfg)
@@ -43,7 +48,8 @@ func (w *World) restoreElsewhere() {
 	}
 }
 
-// restore loads a backup as vega-client cluster restore does. After a failure it begins again, as an operator would.
+// restore loads a backup as vega-client cluster restore does. After a failure it begins again, as
+// an operator would.
 func (w *World) restore(from *backup.Backup) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -62,7 +68,11 @@ func (w *World) restore(from *backup.Backup) bool {
 	return w.eventually(ctx, "a restore", func() error {
 		next, stop := iter.Pull2(from.All(ctx))
 		defer stop()
-		return loader.Load(ctx, slowRecords(next), loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry, BatchSize: 16}, &loader.Progress{})
+		return loader.Load(ctx, slowRecords(next), loader.LoadOptions{
+			Store:     loader.StoreIn(db, false),
+			Retry:     loader.Retry,
+			BatchSize: 16,
+		}, &loader.Progress{})
 	})
 }
 

@@ -37,9 +37,12 @@ func (l *scans) scan(ctx context.Context, pageSize int, pause time.Duration) err
 }
 
 // scanAll returns all entries by key. A scan may return an entry twice.
-func scanAll(ctx context.Context, db *client.Client, pageSize int, pause time.Duration) (map[string]client.Entry, error) {
+func scanAll(
+	ctx context.Context, db *client.Client, pageSize int, pause time.Duration,
+) (map[string]client.Entry, error) {
 	got := map[string]client.Entry{}
-	for e, err := range db.Scan(ctx, client.WithPageSize(pageSize), client.WithAllTypes(), client.WithConsistency(client.Linearizable)) {
+	for e, err := range db.Scan(ctx, client.WithPageSize(pageSize),
+		client.WithAllTypes(), client.WithConsistency(client.Linearizable)) {
 		if err != nil {
 			return nil, err
 		}

@@ -96,7 +96,9 @@ func sortedModel(state, request string) (reply, next string) {
 		at, all = len(all), append(all, ranked{member: member})
 	}
 	all[at].score = score
-	slices.SortFunc(all, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member)) })
+	slices.SortFunc(all, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member))
+	})
 	return reply, rankedText(all)
 }
 

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// The stream: users add entries, and are the consumers of a group. Each entry is delivered once, in order. It then stays pending
-// until it is acknowledged; another consumer may take it over. After that, it never comes again.
+// The stream: users add entries, and are the consumers of a group. Each entry is delivered once, in
+// order. It then stays pending until it is acknowledged; another consumer may take it over. After
+// that, it never comes again.
 
 func readStream(v visit) history.Reply {
 	if reply := v.read("xlen @"); reply.Outcome != history.OK || !v.grouped {
@@ -71,7 +72,9 @@ func parseStream(text string) (s streamState) {
 	if parts := strings.Split(text, ","); len(parts) == 4 {
 		s.added, _ = strconv.Atoi(parts[0])
 		split := func(r rune) bool { return r == ';' }
-		s.group, s.waiting, s.pending = parts[1] == "true", strings.FieldsFunc(parts[2], split), strings.FieldsFunc(parts[3], split)
+		s.group = parts[1] == "true"
+		s.waiting = strings.FieldsFunc(parts[2], split)
+		s.pending = strings.FieldsFunc(parts[3], split)
 	}
 	return s
 }
@@ -143,7 +146,8 @@ func (s *streamState) summary() string {
 	var names []string
 	for _, p := range s.pending {
 		name := strings.Fields(p)[1]
-		if counts[name]++; counts[name] == 1 {
+		counts[name]++
+		if counts[name] == 1 {
 			names = append(names, name)
 		}
 	}

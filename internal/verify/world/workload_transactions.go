@@ -32,13 +32,15 @@ func transactionStep(v visit) {
 	case n < 3:
 		v.write("set %s %s", a, value)
 	case n < 5 && v.redis == nil:
-		v.record(history.Do, fmt.Sprintf("close %s %s %s", a, b, value), func() history.Reply { return v.closeAccount(a, b, value) })
+		v.record(history.Do, fmt.Sprintf("close %s %s %s", a, b, value),
+			func() history.Reply { return v.closeAccount(a, b, value) })
 	default:
 		update := v.updateByTransact
 		if v.redis != nil {
 			update = v.updateByMulti
 		}
-		v.record(history.Do, fmt.Sprintf("update %s %s %s %s", a, b, c, value), func() history.Reply { return update(a, b, c, value) })
+		v.record(history.Do, fmt.Sprintf("update %s %s %s %s", a, b, c, value),
+			func() history.Reply { return update(a, b, c, value) })
 	}
 }
 
@@ -83,8 +85,9 @@ func (v visit) updateByMulti(a, b, c, value string) history.Reply {
 	}
 }
 
-// closeAccount writes b, increments a, and then replaces a by a word. If a is closed already, the increment fails and b must stay as it was.
-// A second execution of the same transaction always fails, so it cannot pass for the first.
+// closeAccount writes b, increments a, and then replaces a by a word. If a is closed already, the
+// increment fails and b must stay as it was. A second execution of the same transaction always
+// fails, so it cannot pass for the first.
 func (v visit) closeAccount(a, b, value string) history.Reply {
 	err := v.client.Transact(v.ctx, func(tx *client.Txn) error {
 		tx.Put(b, []byte(value))

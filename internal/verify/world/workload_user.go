@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// user is a goroutine of a workload. It shares the machine and the Go client of a worker, as the goroutines of a program do.
+// user is a goroutine of a workload. It shares the machine and the Go client of a worker, as the
+// goroutines of a program do.
 type user struct {
 	*worker
 	rng    *rand.Rand
@@ -25,11 +26,16 @@ type user struct {
 }
 
 func (w *World) newUser(workload string, i int) *user {
-	return &user{worker: w.clients[i%len(w.clients)], rng: w.cfg.random(fmt.Sprint(workload, " user ", i)), values: i * 100_000}
+	return &user{
+		worker: w.clients[i%len(w.clients)],
+		rng:    w.cfg.random(fmt.Sprint(workload, " user ", i)),
+		values: i * 100_000,
+	}
 }
 
 const (
-	// beat is the time between two requests of a user. All users begin at nearly the same moments, so that few requests are enough for many conflicts.
+	// beat is the time between two requests of a user. All users begin at nearly the same moments,
+	// so that few requests are enough for many conflicts.
 	beat = 150 * time.Millisecond
 	// requestTime limits a request. Some faults last longer, so some outcomes stay unknown.
 	requestTime = 4 * time.Second
@@ -51,7 +57,8 @@ func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 	}
 }
 
-// disconnect resets the connections of the user's machine. Faults at random times rarely fall between a request and its reply.
+// disconnect resets the connections of the user's machine. Faults at random times rarely fall
+// between a request and its reply.
 func (u *user) disconnect() {
 	u.w.strikes("reset during a request")
 	for _, m := range u.w.present() {

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// watches is a workload that follows the ledger's counters, by key and by prefix. Each watcher must see every increment once and in order.
+// watches is a workload that follows the ledger's counters, by key and by prefix. Each watcher must
+// see every increment once and in order.
 type watches struct {
 	ledger *ledger
 	all    []*watcher
@@ -29,7 +30,9 @@ type watcher struct {
 
 func (l *watches) run(context.Context) {
 	ctx, stop := context.WithCancel(context.Background())
-	one, many, pairs := l.ledger.w.newUser("watches", 1), l.ledger.w.newUser("watches", 2), l.ledger.pairs[:]
+	one := l.ledger.w.newUser("watches", 1)
+	many := l.ledger.w.newUser("watches", 2)
+	pairs := l.ledger.pairs[:]
 	l.stop, l.all = stop, []*watcher{
 		{user: one, key: pairs[0].keys[0], pairs: pairs[:1], watch: one.client.Watch},
 		{user: many, key: pairPrefix, pairs: pairs, watch: many.client.WatchPrefix},
@@ -38,7 +41,8 @@ func (l *watches) run(context.Context) {
 		go func() {
 			for sleepAbout(ctx, f.rng, 100) {
 				watch, err := f.begin(ctx)
-				if f.w.log.Debug("WATCH", "key", f.key, "err", err); err == nil {
+				f.w.log.Debug("WATCH", "key", f.key, "err", err)
+				if err == nil {
 					f.ended(ctx, f.follow(ctx, watch))
 				}
 			}
@@ -48,7 +52,9 @@ func (l *watches) run(context.Context) {
 
 // begin watches first and reads then, as docs/watch.md recommends.
 func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
-	f.first, f.values, f.versions = map[string]client.Entry{}, map[string]int64{}, map[string]uint64{}
+	f.first = map[string]client.Entry{}
+	f.values = map[string]int64{}
+	f.versions = map[string]uint64{}
 	watch, err := f.watch(ctx, f.key)
 	if err != nil {
 		return nil, err
@@ -65,14 +71,16 @@ func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
 	return watch, nil
 }
 
-// follow checks changes until there is an error. Sometimes it continues with a new watch, as a restarted program does.
+// follow checks changes until there is an error. Sometimes it continues with a new watch, as a
+// restarted program does.
 func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 	for {
 		for c, err := range watch.Changes(ctx) {
 			if err != nil {
 				return err
 			}
-			if f.see(c); f.rng.IntN(20) == 0 {
+			f.see(c)
+			if f.rng.IntN(20) == 0 {
 				break
 			}
 		}
@@ -88,16 +96,19 @@ func (f *watcher) see(c client.Change) {
 	if c.Version <= f.versions[c.Key] {
 		f.w.fail("the watch of %s shows version %d of %s after version %d", f.key, c.Version, c.Key, f.versions[c.Key])
 	}
-	if f.versions[c.Key] = c.Version; c.Version <= f.first[c.Key].Version {
+	f.versions[c.Key] = c.Version
+	if c.Version <= f.first[c.Key].Version {
 		return
 	}
 	if last := f.values[c.Key]; counted(c.Previous.Value) != last || counted(c.Value) != last+1 {
-		f.w.fail("the watch of %s shows that %s was %v from %q to %q; before, it has shown %d", f.key, c.Key, c.Type, c.Previous.Value, c.Value, last)
+		f.w.fail("the watch of %s shows that %s was %v from %q to %q; before, it has shown %d",
+			f.key, c.Key, c.Type, c.Previous.Value, c.Value, last)
 	}
 	f.values[c.Key] = counted(c.Value)
 }
 
-// ended checks the reason why a watch has ended. Only a split or a wrong clock lets a cluster forget changes within a run.
+// ended checks the reason why a watch has ended. Only a split or a wrong clock lets a cluster
+// forget changes within a run.
 func (f *watcher) ended(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
@@ -116,7 +127,8 @@ func (l *watches) check(ctx context.Context) {
 			f.w.eventually(ctx, "the watch of "+f.key, func() error {
 				want, err := l.ledger.readPair(ctx, p)
 				if got := f.values[p.keys[0]]; got != want || err != nil {
-					return errors.Join(fmt.Errorf("it has shown %d for %s, which is %d", got, p.keys[0], p.least()), err)
+					return errors.Join(fmt.Errorf("it has shown %d for %s, which is %d", got, p.keys[0], p.least()),
+						err)
 				}
 				return nil
 			})

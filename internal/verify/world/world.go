@@ -54,7 +54,8 @@ func Run(cfg Config) *Result {
 	bug, _ := mutant.Named(cfg.Mutant)
 	mutant.Switch(bug)
 	w := newWorld(cfg)
-	if w.observe(); cfg.Scenario != nil {
+	w.observe()
+	if cfg.Scenario != nil {
 		w.play()
 	} else {
 		w.live()
@@ -68,11 +69,19 @@ func Run(cfg Config) *Result {
 
 // newWorld returns a cluster whose machines are still off.
 func newWorld(cfg Config) *World {
-	w := &World{cfg: cfg, began: time.Now(), fate: cfg.stream(streamFate), net: simnet.New(cfg.Seed), result: &Result{Config: cfg}}
+	w := &World{
+		cfg:    cfg,
+		began:  time.Now(),
+		fate:   cfg.stream(streamFate),
+		net:    simnet.New(cfg.Seed),
+		result: &Result{Config: cfg},
+	}
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logs{w: w})
 	w.rec = history.NewRecorder(w.unique())
-	w.operator, w.outside, w.lineages = newOperator(w), seeded.NewMachine(), map[uint32]*lineage{}
+	w.operator = newOperator(w)
+	w.outside = seeded.NewMachine()
+	w.lineages = map[uint32]*lineage{}
 	w.witness = newWitness(w)
 	replica.TheWitness = w.witness
 	for range cfg.Nodes {

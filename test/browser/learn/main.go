@@ -1,5 +1,5 @@
-// Command learn writes docs/learn: a page for each experiment of the laboratory, with the picture that the laboratory draws. It also writes
-// the previews of package site.
+// Command learn writes docs/learn: a page for each experiment of the laboratory, with the picture
+// that the laboratory draws. It also writes the previews of package site.
 //
 //	make learn
 package main
@@ -77,7 +77,8 @@ func run(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("experiment %d: %w", e.Number, err)
 		}
-		if err := os.WriteFile(filepath.Join(pages, e.Slug+".svg"), standalone(picture, string(style)), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(pages, e.Slug+".svg"),
+			standalone(picture, string(style)), 0o644); err != nil {
 			return err
 		}
 		story, err := chromedp.Run(tab, chromedp.Evaluate[*lab.Story]("window.lab.story"))
@@ -109,7 +110,9 @@ func play(ctx context.Context, url string, width, height int64) error {
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(width, height)); err != nil {
 		return err
 	}
-	calm := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}}
+	calm := emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}},
+	}
 	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, calm); err != nil {
 		return err
 	}
@@ -133,9 +136,11 @@ func photograph(ctx context.Context, url string) error {
 }
 
 // hidden are the parts of a diagram that only the page needs.
-var hidden = regexp.MustCompile(`<rect [^>]*class="band[^>]*></rect>|<path [^>]*class="near"></path>| data-says="[^"]*"`)
+var hidden = regexp.MustCompile(
+	`<rect [^>]*class="band[^>]*></rect>|<path [^>]*class="near"></path>| data-says="[^"]*"`)
 
-// standalone makes a diagram a file of its own: with a name space, a ground, and the part of the page's style that is for diagrams.
+// standalone makes a diagram a file of its own: with a name space, a ground, and the part of the
+// page's style that is for diagrams.
 func standalone(svg, style string) []byte {
 	colours, _, _ := strings.Cut(style[strings.Index(style, ":root"):], "}")
 	_, rules, _ := strings.Cut(style, "/* The diagram. */")
@@ -144,7 +149,8 @@ func standalone(svg, style string) []byte {
 	svg = hidden.ReplaceAllString(svg, "")
 	at := strings.Index(svg, ">") + 1
 	head := strings.Replace(svg[:at], "<svg ", `<svg xmlns="http://www.w3.org/2000/svg" `, 1)
-	return []byte(head + "<style>" + colours + "}" + rules + "</style><rect width=\"100%\" height=\"100%\" fill=\"var(--paper)\"></rect>" + svg[at:] + "\n")
+	return []byte(head + "<style>" + colours + "}" + rules +
+		"</style><rect width=\"100%\" height=\"100%\" fill=\"var(--paper)\"></rect>" + svg[at:] + "\n")
 }
 
 func writePage(e *experiments.Experiment, story *lab.Story) error {

@@ -10,9 +10,15 @@ import (
 func centrifugeNodes(addr string) {
 	open := func() (*centrifuge.Node, *centrifuge.RedisPresenceManager) {
 		node := must(centrifuge.New(centrifuge.Config{}))
-		shards := []*centrifuge.RedisShard{must(centrifuge.NewRedisShard(node, centrifuge.RedisShardConfig{Address: addr, IOTimeout: 30 * time.Second}))}
+		shards := []*centrifuge.RedisShard{
+			must(centrifuge.NewRedisShard(node, centrifuge.RedisShardConfig{
+				Address:   addr,
+				IOTimeout: 30 * time.Second,
+			})),
+		}
 		node.SetBroker(must(centrifuge.NewRedisBroker(node, centrifuge.RedisBrokerConfig{Shards: shards})))
-		presence := must(centrifuge.NewRedisPresenceManager(node, centrifuge.RedisPresenceManagerConfig{Shards: shards}))
+		presence := must(centrifuge.NewRedisPresenceManager(node,
+			centrifuge.RedisPresenceManagerConfig{Shards: shards}))
 		node.SetPresenceManager(presence)
 		check(node.Run())
 		return node, presence

@@ -88,8 +88,9 @@ func redigoClient(addr string) {
 	equal("script", must(redigo.Int(script.Do(c, "a", 5))), 7)
 }
 
-// rueidisCache and valkeyCache read through the client's own cache, which the server invalidates when another client writes. They accept a server
-// that invalidates too much: the proxy port of a cluster does.
+// rueidisCache and valkeyCache read through the client's own cache, which the server invalidates
+// when another client writes. They accept a server that invalidates too much: the proxy port of a
+// cluster does.
 func rueidisCache(addr string) {
 	open := func() rueidis.Client {
 		return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))

@@ -18,7 +18,8 @@ func seeds(addr string) []string {
 	return []string{net.JoinHostPort(host, os.Getenv("REDIS_DATA_PORT"))}
 }
 
-// repeat repeats a command until it succeeds, as an application has to: a cluster client gives up before a new leader is elected.
+// repeat repeats a command until it succeeds, as an application has to: a cluster client gives up
+// before a new leader is elected.
 func repeat(command func() error) {
 	for end := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		if err := command(); err == nil || time.Now().After(end) {
@@ -45,7 +46,8 @@ func fiftyKeys(set func(key string) error, get func(key string) (string, error))
 }
 
 func goRedisCluster(addr string) {
-	// As docs/router.md recommends: by default, the client may keep the address of a failed leader for a minute.
+	// As docs/router.md recommends: by default, the client may keep the address of a failed leader
+	// for a minute.
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: seeds(addr), ClusterStateReloadInterval: time.Second})
 	fiftyKeys(
 		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
@@ -62,7 +64,8 @@ func goRedisCluster(addr string) {
 	})
 	equal("pipeline", replies[49].(*redis.StringCmd).Val(), "49")
 	repeat(func() error {
-		return c.ForEachMaster(ctx, func(ctx context.Context, leader *redis.Client) error { return leader.Ping(ctx).Err() })
+		return c.ForEachMaster(ctx,
+			func(ctx context.Context, leader *redis.Client) error { return leader.Ping(ctx).Err() })
 	})
 }
 

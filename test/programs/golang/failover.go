@@ -11,8 +11,8 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// Queue enqueues jobs with asynq until there is a file stop, and writes each accepted one into the file accepted. With the role "work" it runs jobs, and
-// writes them into the file ran.
+// Queue enqueues jobs with asynq until there is a file stop, and writes each accepted one into the
+// file accepted. With the role "work" it runs jobs, and writes them into the file ran.
 func Queue(role, addr string) {
 	server := asynq.RedisClientOpt{Addr: addr}
 	if role == "work" {
@@ -21,7 +21,9 @@ func Queue(role, addr string) {
 			Concurrency: 16, DelayedTaskCheckInterval: time.Second, LogLevel: asynq.FatalLevel,
 			RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return time.Second },
 		})
-		check(worker.Run(asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error { return ran(string(t.Payload())) })))
+		check(worker.Run(asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
+			return ran(string(t.Payload()))
+		})))
 		return
 	}
 	accepted := lines("accepted")
@@ -32,7 +34,8 @@ func Queue(role, addr string) {
 			for i := 0; !exists("stop"); i++ {
 				id := fmt.Sprintf("%d-%d", p, i)
 				for {
-					_, err := queue.Enqueue(asynq.NewTask("job", []byte(id)), asynq.TaskID(id), asynq.MaxRetry(1000), asynq.Retention(time.Hour))
+					_, err := queue.Enqueue(asynq.NewTask("job", []byte(id)),
+						asynq.TaskID(id), asynq.MaxRetry(1000), asynq.Retention(time.Hour))
 					if err == nil || errors.Is(err, asynq.ErrTaskIDConflict) { // conflict: an earlier try has succeeded
 						break
 					}

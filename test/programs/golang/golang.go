@@ -1,4 +1,5 @@
-// Package golang has the Go programs: each does the main job of a library as that library's documentation shows it.
+// Package golang has the Go programs: each does the main job of a library as that library's
+// documentation shows it.
 package golang
 
 import (

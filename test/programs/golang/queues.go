@@ -22,7 +22,11 @@ func asynqJobs(addr string) {
 	_, err := queue.Enqueue(asynq.NewTask("once", nil), asynq.Unique(time.Minute))
 	equal("duplicate refused", errors.Is(err, asynq.ErrDuplicateTask), true)
 
-	worker := asynq.NewServer(server, asynq.Config{Concurrency: 4, DelayedTaskCheckInterval: time.Second, LogLevel: asynq.ErrorLevel})
+	worker := asynq.NewServer(server, asynq.Config{
+		Concurrency:              4,
+		DelayedTaskCheckInterval: time.Second,
+		LogLevel:                 asynq.ErrorLevel,
+	})
 	done := make(chan string, 10)
 	check(worker.Start(asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
 		done <- t.Type() + string(t.Payload())
@@ -41,7 +45,10 @@ func watermillStream(addr string) {
 	client, log := open(), watermill.NopLogger{}
 	subscriber := must(redisstream.NewSubscriber(redisstream.SubscriberConfig{Client: open(), ConsumerGroup: "g"}, log))
 	messages := must(subscriber.Subscribe(ctx, "topic"))
-	publisher := must(redisstream.NewPublisher(redisstream.PublisherConfig{Client: client, Maxlens: map[string]int64{"topic": 1000}}, log))
+	publisher := must(redisstream.NewPublisher(redisstream.PublisherConfig{
+		Client:  client,
+		Maxlens: map[string]int64{"topic": 1000},
+	}, log))
 	for _, text := range []string{"one", "two"} {
 		check(publisher.Publish("topic", message.NewMessage(watermill.NewUUID(), []byte(text))))
 		m := <-messages

@@ -75,12 +75,19 @@ func goRedisCache(addr string) {
 		Name string
 		Age  int
 	}
-	c := cache.New(&cache.Options{Redis: redis.NewClient(&redis.Options{Addr: addr}), LocalCache: cache.NewTinyLFU(1000, time.Minute)})
+	c := cache.New(&cache.Options{
+		Redis:      redis.NewClient(&redis.Options{Addr: addr}),
+		LocalCache: cache.NewTinyLFU(1000, time.Minute),
+	})
 	check(c.Set(&cache.Item{Key: "a", Value: &user{"Ada", 36}, TTL: time.Hour}))
 	var got user
 	check(c.GetSkippingLocalCache(ctx, "a", &got))
 	equal("get", got, user{"Ada", 36})
-	check(c.Once(&cache.Item{Key: "b", Value: &got, Do: func(*cache.Item) (any, error) { return &user{"Bob", 1}, nil }}))
+	check(c.Once(&cache.Item{
+		Key:   "b",
+		Value: &got,
+		Do:    func(*cache.Item) (any, error) { return &user{"Bob", 1}, nil },
+	}))
 	equal("once", got, user{"Bob", 1})
 	check(c.Delete(ctx, "a"))
 	equal("deleted", c.Get(ctx, "a", &got), cache.ErrCacheMiss)
@@ -123,17 +130,24 @@ func ginSessions(addr string) {
 func redisExporter(addr string) {
 	c := redis.NewClient(&redis.Options{Addr: addr})
 	check(c.MSet(ctx, "a", "12345", "b", 1).Err())
-	e := must(exporter.NewRedisExporter("redis://"+addr, exporter.Options{Namespace: "redis", CheckSingleKeys: "db0=a", Registry: nil}))
+	e := must(exporter.NewRedisExporter("redis://"+addr, exporter.Options{
+		Namespace:       "redis",
+		CheckSingleKeys: "db0=a",
+		Registry:        nil,
+	}))
 	server := httptest.NewServer(e)
 	metrics := page(http.DefaultClient, server.URL+"/metrics")
 	// INFO counts the keys of this node's replica, and a follower applies a write a moment after the leader.
-	for end := time.Now().Add(5 * time.Second); !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) && time.Now().Before(end); {
+	for end := time.Now().Add(5 * time.Second); !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) &&
+		time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
 		metrics = page(http.DefaultClient, server.URL+"/metrics")
 	}
 	for _, want := range []string{
-		"redis_up 1", `redis_exporter_last_scrape_error{err=""} 0`, `redis_db_keys{db="db0"} 2`, "redis_connected_clients ", "redis_memory_used_bytes ",
-		"redis_commands_processed_total ", "redis_uptime_in_seconds ", `redis_commands_total{cmd="mset"} `, `redis_key_size{db="db0",key="a"} 5`,
+		"redis_up 1", `redis_exporter_last_scrape_error{err=""} 0`,
+		`redis_db_keys{db="db0"} 2`, "redis_connected_clients ", "redis_memory_used_bytes ",
+		"redis_commands_processed_total ", "redis_uptime_in_seconds ",
+		`redis_commands_total{cmd="mset"} `, `redis_key_size{db="db0",key="a"} 5`,
 	} {
 		equal(want, strings.Contains(metrics, "\n"+want), true)
 	}

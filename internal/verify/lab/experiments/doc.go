@@ -1,9 +1,12 @@
-// Package experiments contains the laboratory's twelve experiments as data: their texts, and the runs for the simulator.
+// Package experiments contains the laboratory's twelve experiments as data: their texts, and the
+// runs for the simulator.
 //
-// All have the same form. A person has a small wish. The reader predicts the outcome, watches the run and reads the verdict. Then the
-// reader changes one thing at a time: each cell of a table is another run with the same seed. [Experiment.Order] returns the run of a
-// cell, and [Finding] contains the text for its result. The tests execute all cells, so the texts cannot promise another result than the
-// run has.
+// All have the same form. A person has a small wish. The reader predicts the outcome, watches the
+// run and reads the verdict. Then the reader changes one thing at a time: each cell of a table is
+// another run with the same seed. [Experiment.Order] returns the run of a cell, and [Finding]
+// contains the text for its result. The tests execute all cells, so the texts cannot promise
+// another result than the run has.
 //
-// The texts are for beginners. Sentences are short, and a technical term follows its explanation. They are Markdown, as in package lab.
+// The texts are for beginners. Sentences are short, and a technical term follows its explanation.
+// They are Markdown, as in package lab.
 package experiments

@@ -5,12 +5,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
-// notes are what both experiments with elections have Ana do: one note after the other, so that it shows when nobody serves her.
+// notes are what both experiments with elections have Ana do: one note after the other, so that it
+// shows when nobody serves her.
 func notes() lab.Order {
 	return lab.Order{
 		Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "notes", Nothing: "0", Measure: "wait",
-		Words:    map[string]lab.Verb{"incr": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."}},
-		Scenario: &world.Scenario{EndMs: 5000, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 170, EachMs: 20}}}},
+		Words: map[string]lab.Verb{
+			"incr": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."},
+		},
+		Scenario: &world.Scenario{
+			EndMs:   5000,
+			Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 170, EachMs: 20}}},
+		},
 	}
 }
 
@@ -18,8 +24,10 @@ func elections() *Experiment {
 	return &Experiment{
 		Number: 6, Slug: "06-elections", Topic: "Elections and terms",
 		Title: "One node was away for a moment. Who suffers?",
-		Hello: "Three nodes keep Ana's notes. She writes one after the other, and each is saved in a few thousandths of a second.",
-		Intro: "**Node 2 is cut off.** The two others are a majority and go on without it. After two seconds it is back, and Ana is still writing. " +
+		Hello: "Three nodes keep Ana's notes. She writes one after the other, " +
+			"and each is saved in a few thousandths of a second.",
+		Intro: "**Node 2 is cut off.** The two others are a majority and go on without it. " +
+			"After two seconds it is back, and Ana is still writing. " +
 			"All the time, node 2 has heard no leader, and has tried to become one.",
 		Question: "Who notices that node 2 is back?",
 		Options:  []string{"nobody", "only node 2", "Ana, too"},
@@ -29,18 +37,28 @@ func elections() *Experiment {
 		Run:      notes(),
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
-			o.Scenario.Faults = []world.ScheduledFault{{AtMs: 100, ForMs: []int64{2000, 300}[col], What: "isolate", Node: "2"}}
+			o.Scenario.Faults = []world.ScheduledFault{
+				{AtMs: 100, ForMs: []int64{2000, 300}[col], What: "isolate", Node: "2"},
+			}
 		},
 		Findings: [][]Finding{
 			{
-				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.", "Alone, node 2 had begun one **term** after the other. When the leader heard of the newer term, it had to stop leading, though nothing was wrong with it."},
-				{"at once", true, "no wait", "good", "Nobody notices.", "A node waits for half a second or more before it begins an election. It was back before that."},
+				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.",
+					"Alone, node 2 had begun one **term** after the other. When the leader heard of " +
+						"the newer term, it had to stop leading, though nothing was wrong with it."},
+				{"at once", true, "no wait", "good", "Nobody notices.",
+					"A node waits for half a second or more before it begins an election. It was back before that."},
 			}, {
-				{"at once", true, "no wait", "good", "Nobody notices.", "Node 2 asked “would you vote for me?”, and nobody answered. So it began no new term, and came back as a follower that has missed something."},
+				{"at once", true, "no wait", "good", "Nobody notices.",
+					"Node 2 asked “would you vote for me?”, and nobody answered. So it began " +
+						"no new term, and came back as a follower that has missed something."},
 				{"at once", true, "no wait", "good", "Nobody notices.", "It was back before it asked anybody."},
 			},
 		},
-		Moral: "A **term** is a number that only grows, and a leader that hears of a newer one steps down: that keeps an old leader from doing harm. But one node that was cut off can then stop a good leader. **Pre-vote** prevents this with one additional question.",
+		Moral: "A **term** is a number that only grows, " +
+			"and a leader that hears of a newer one steps down: " +
+			"that keeps an old leader from doing harm. But one node that was cut off can then " +
+			"stop a good leader. **Pre-vote** prevents this with one additional question.",
 		Code: []Source{
 			{"internal/cluster/replica/host.go", "Host.raftConfig", "turns pre-vote on"},
 			{"internal/cluster/replica/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
@@ -67,25 +85,36 @@ func halfPartition() *Experiment {
 		Run:      notes(),
 		Turn: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
-			o.Scenario.Faults = []world.ScheduledFault{{AtMs: 100, ForMs: 2000, What: "link", Node: []string{"1", "3"}[col], Peer: "2"}}
+			o.Scenario.Faults = []world.ScheduledFault{
+				{AtMs: 100, ForMs: 2000, What: "link", Node: []string{"1", "3"}[col], Peer: "2"},
+			}
 		},
 		Findings: [][]Finding{
 			{
-				{"> 0.5 s", true, "wait", "bad", "Node 1, until the cable is repaired. Then nobody, for a second.", "Node 3 still heard its leader, and gave node 2 no vote. But node 2 had counted its **term** up, and with the repaired cable the leader heard of it."},
-				{"at once", true, "no wait", "good", "Node 1, all the time.", "Followers do not talk to each other. Neither of them has noticed anything."},
+				{"> 0.5 s", true, "wait", "bad",
+					"Node 1, until the cable is repaired. Then nobody, for a second.",
+					"Node 3 still heard its leader, and gave node 2 no vote. But node 2 had counted " +
+						"its **term** up, and with the repaired cable the leader heard of it."},
+				{"at once", true, "no wait", "good", "Node 1, all the time.",
+					"Followers do not talk to each other. Neither of them has noticed anything."},
 			}, {
-				{"at once", true, "no wait", "good", "Node 1, all the time.", "Node 2 asked node 3: “would you vote for me?” Node 3 still heard its leader, and said **no**."},
-				{"at once", true, "no wait", "good", "Node 1, all the time.", "Followers do not talk to each other. Neither of them has noticed anything."},
+				{"at once", true, "no wait", "good", "Node 1, all the time.",
+					"Node 2 asked node 3: “would you vote for me?” Node 3 still heard its leader, and said **no**."},
+				{"at once", true, "no wait", "good", "Node 1, all the time.",
+					"Followers do not talk to each other. Neither of them has noticed anything."},
 			},
 		},
-		Moral: "“Is the leader there?” has no single answer: node 2 says no, node 3 says yes, and both are right. Partial failures of a network have stopped real clusters for hours. Two rules help: ask before you begin an election, and do not vote against a leader that you hear.",
+		Moral: "“Is the leader there?” has no single answer: node 2 says no, node 3 says yes, " +
+			"and both are right. Partial failures of a network have stopped real clusters for hours. " +
+			"Two rules help: ask before you begin an election, and do not vote against a leader that you hear.",
 		Code: []Source{
 			{"internal/cluster/replica/host.go", "Host.raftConfig", "turns pre-vote on"},
 			{"internal/cluster/replica/receive.go", "Raft.acceptable", "refuses a vote while a leader is heard"},
 		},
 		Read: []Link{
 			{"How a cluster elects its leaders", "docs/cluster.md"},
-			{"Toward a generic fault tolerance technique for partial network partitioning (Alfatafta et al., 2020)", "https://www.usenix.org/conference/osdi20/presentation/alfatafta"},
+			{"Toward a generic fault tolerance technique for partial network partitioning (Alfatafta et al., 2020)",
+				"https://www.usenix.org/conference/osdi20/presentation/alfatafta"},
 		},
 	}
 }

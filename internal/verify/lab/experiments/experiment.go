@@ -100,7 +100,10 @@ func (e *Experiment) MarshalJSON() ([]byte, error) {
 
 // All returns the twelve experiments.
 func All() []*Experiment {
-	all := []*Experiment{replication(), readLevels(), fsync(), partition(), retries(), elections(), halfPartition(), membership(), snapshots(), damage(), hashing(), locks()}
+	all := []*Experiment{
+		replication(), readLevels(), fsync(), partition(), retries(), elections(),
+		halfPartition(), membership(), snapshots(), damage(), hashing(), locks(),
+	}
 	return all
 }
 

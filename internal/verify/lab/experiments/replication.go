@@ -9,7 +9,8 @@ func replication() *Experiment {
 	return &Experiment{
 		Number: 1, Slug: "01-replication", Topic: "Replication",
 		Title: "The leader dies. Is my note still there?",
-		Hello: "Three computers, called **nodes**, keep the same notes. Node 1 is the **leader**: every note goes to it first.",
+		Hello: "Three computers, called **nodes**, keep the same notes. " +
+			"Node 1 is the **leader**: every note goes to it first.",
 		Intro: "Ana writes a note. It goes to the leader, and the leader sends it on to the two other nodes. " +
 			"A moment later **the power of the leader fails**, and it never comes back. Ana opens her notes again.",
 		Question: "Is Ana's note there?",
@@ -33,23 +34,40 @@ func replication() *Experiment {
 				off.ForMs = 2000
 			}
 			for _, peer := range []string{"3", "2"}[:row] {
-				o.Scenario.Faults = append(o.Scenario.Faults, world.ScheduledFault{AtMs: 10, ForMs: 400, What: "link", Node: "1", Peer: peer})
+				o.Scenario.Faults = append(o.Scenario.Faults, world.ScheduledFault{
+					AtMs:  10,
+					ForMs: 400,
+					What:  "link",
+					Node:  "1",
+					Peer:  peer,
+				})
 			}
 			o.Scenario.Faults = append(o.Scenario.Faults, off)
 		},
 		Findings: [][]Finding{
 			{
-				{"milk", true, "saved", "good", "Her note is there.", "Ana was told “done” because two of three nodes had the note on disk. One of them leads now."},
-				{"milk", true, "saved", "good", "Her note is there.", "The old leader is back as a follower. It gets from the new leader what it has missed."},
+				{"milk", true, "saved", "good", "Her note is there.",
+					"Ana was told “done” because two of three nodes had the note on disk. One of them leads now."},
+				{"milk", true, "saved", "good", "Her note is there.",
+					"The old leader is back as a follower. It gets from the new leader what it has missed."},
 			}, {
-				{"milk", true, "saved", "good", "Her note is there.", "Two of three had it: the leader and one more. Node 3 never saw the note, and so it cannot win the election: a voter votes only for a log that is not behind its own."},
-				{"milk", true, "saved", "good", "Her note is there.", "Two of three had it, and that is enough. The third copy is made later."},
+				{"milk", true, "saved", "good", "Her note is there.",
+					"Two of three had it: the leader and one more. Node 3 never saw the note, " +
+						"and so it cannot win the election: a voter votes only for a log that is not behind its own."},
+				{"milk", true, "saved", "good", "Her note is there.",
+					"Two of three had it, and that is enough. The third copy is made later."},
 			}, {
-				{"no note", true, "never promised", "odd", "Gone. But nobody had said “saved”.", "The note was on one disk only. Ana's app was never told “done”: it showed **unknown**. No promise is broken."},
-				{"no note", true, "never promised", "odd", "Gone, though the disk that had it is back.", "The note was in the old leader's log, but never **committed**. The new leader's log counts, and the old one is made the same."},
+				{"no note", true, "never promised", "odd", "Gone. But nobody had said “saved”.",
+					"The note was on one disk only. Ana's app was never told “done”: " +
+						"it showed **unknown**. No promise is broken."},
+				{"no note", true, "never promised", "odd", "Gone, though the disk that had it is back.",
+					"The note was in the old leader's log, but never **committed**. " +
+						"The new leader's log counts, and the old one is made the same."},
 			},
 		},
-		Moral: "A change is safe when a **majority** of the nodes has it on disk: then it is **committed**. Any two of three nodes share one with any other two, so the next leader always has what was committed. That is the heart of **Raft**.",
+		Moral: "A change is safe when a **majority** of the nodes has it on disk: " +
+			"then it is **committed**. Any two of three nodes share one with any other two, " +
+			"so the next leader always has what was committed. That is the heart of **Raft**.",
 		Code: []Source{
 			{"internal/cluster/replica/proposals.go", "Host.Propose", "adds a change to the leader's log"},
 			{"internal/cluster/replica/group.go", "Group.Apply", "carries out what is committed"},

@@ -10,8 +10,10 @@ func retries() *Experiment {
 		Number: 5, Slug: "05-retries", Topic: "Time-outs and retries",
 		Title: "Did my click count?",
 		Hello: "Three nodes keep copies of one counter. Node 1 is the **leader**: every change goes through it.",
-		Intro: "Ana taps ♥ once. Her app sends “add 1” to a cluster: three computers, called **nodes**, that keep the same counter. It was at 0. " +
-			"The cluster counts her, but **its answer gets lost**. After 0.4 seconds of silence the app sends the request again.",
+		Intro: "Ana taps ♥ once. Her app sends “add 1” to a cluster: three computers, " +
+			"called **nodes**, that keep the same counter. It was at 0. " +
+			"The cluster counts her, but **its answer gets lost**. " +
+			"After 0.4 seconds of silence the app sends the request again.",
 		Question: "What does the counter say in the end?",
 		Options:  []string{"0", "1", "2", "it depends on luck"},
 		Corner:   "After the silence, the app",
@@ -36,18 +38,26 @@ func retries() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"2", false, "wrong", "bad", "Counted twice.", "One tap, two likes. To the cluster, the second request looks like another tap."},
-				{"1", true, "by luck", "odd", "Counted once, by luck.", "The first request never arrived, so the second was the only one. Her app could not know that."},
+				{"2", false, "wrong", "bad", "Counted twice.",
+					"One tap, two likes. To the cluster, the second request looks like another tap."},
+				{"1", true, "by luck", "odd", "Counted once, by luck.",
+					"The first request never arrived, so the second was the only one. Her app could not know that."},
 			}, {
-				{"1", true, "right", "good", "Counted once.", "The second request carries the same number, **#1**. The cluster remembers #1, changes nothing, and repeats the answer that got lost."},
-				{"1", true, "right", "good", "Counted once.", "The number was new to the cluster. It does no harm where it is not needed."},
+				{"1", true, "right", "good", "Counted once.", "The second request carries the same number, " +
+					"**#1**. The cluster remembers #1, changes nothing, and repeats the answer that got lost."},
+				{"1", true, "right", "good", "Counted once.",
+					"The number was new to the cluster. It does no harm where it is not needed."},
 			}, {
-				{"1", true, "not told", "odd", "Counted, and nobody tells Ana.", "Her app can only say: **unknown**. That is honest, and no help. Should she tap again?"},
-				{"0", true, "not told", "odd", "Not counted, and nobody tells Ana.", "Her app can only say: **unknown**. That is honest, and no help. Should she tap again?"},
+				{"1", true, "not told", "odd", "Counted, and nobody tells Ana.",
+					"Her app can only say: **unknown**. That is honest, and no help. Should she tap again?"},
+				{"0", true, "not told", "odd", "Not counted, and nobody tells Ana.",
+					"Her app can only say: **unknown**. That is honest, and no help. Should she tap again?"},
 			},
 		},
-		Moral: "Compare the columns. To Ana they look the same: **silence**. A time-out never says whether the change happened. " +
-			"Only one row is right in both columns: a **number** makes it safe to send a request again. VegaDB's client does this by itself. The field calls it **idempotence**.",
+		Moral: "Compare the columns. To Ana they look the same: " +
+			"**silence**. A time-out never says whether the change happened. " +
+			"Only one row is right in both columns: a **number** makes it safe to send a request again. " +
+			"VegaDB's client does this by itself. The field calls it **idempotence**.",
 		Code: []Source{
 			{"internal/cluster/replica/sessions.go", "Sessions.begin", "remembers the numbers and their answers"},
 			{"internal/retry/state.go", "State.Resend", "decides whether a request may be sent again"},

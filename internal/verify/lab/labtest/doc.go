@@ -1,4 +1,5 @@
-// Package labtest executes orders of package lab in tests, without a browser. Each run is a process. It needs Linux, as seeded.Build does.
+// Package labtest executes orders of package lab in tests, without a browser. Each run is a
+// process. It needs Linux, as seeded.Build does.
 //
 //	var runner labtest.Runner
 //	func TestMain(m *testing.M) { defer runner.Remove(); m.Run() }

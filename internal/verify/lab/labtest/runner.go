@@ -24,7 +24,8 @@ type Runner struct {
 func (r *Runner) program() string { return filepath.Join(r.dir, "runner") }
 
 func (r *Runner) build() {
-	if r.dir, r.err = os.MkdirTemp("", "vegadb-lab-"); r.err == nil {
+	r.dir, r.err = os.MkdirTemp("", "vegadb-lab-")
+	if r.err == nil {
 		r.err = seeded.Build(context.Background(), r.program(), lab.RunnerPackage, "mutants")
 	}
 }
@@ -32,7 +33,8 @@ func (r *Runner) build() {
 // Run executes an order. An error ends the test.
 func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
 	t.Helper()
-	if r.once.Do(r.build); r.err != nil {
+	r.once.Do(r.build)
+	if r.err != nil {
 		t.Fatal(r.err)
 	}
 	order, err := json.Marshal(o)

@@ -2,6 +2,7 @@
 //
 //	err := site.Write(ctx, "dist/lab", os.Stderr)
 //
-// The result is a directory of static files for any web server. The folder page contains the page itself: plain JavaScript modules that need
-// no build. The Go toolchain builds the rest from the source code: the simulator as WebAssembly, and the experiments.
+// The result is a directory of static files for any web server. The folder page contains the page
+// itself: plain JavaScript modules that need no build. The Go toolchain builds the rest from the
+// source code: the simulator as WebAssembly, and the experiments.
 package site

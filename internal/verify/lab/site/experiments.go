@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab/experiments"
 )
 
-// previews has a lab.Preview of each experiment's first run. `make learn` writes it, because not every system can simulate without a browser.
+// previews has a lab.Preview of each experiment's first run. `make learn` writes it, because not
+// every system can simulate without a browser.
 //
 //go:embed previews.json
 var previews []byte
@@ -35,7 +36,8 @@ func writeExperiments(dir string) error {
 	for _, e := range experiments.All() {
 		p := bySlug[e.Slug]
 		list = append(list, entry{e.Number, e.Topic, e.Title, len(e.Rows) * len(e.Cols), p.Sketch})
-		if err := writeJSON(dir, fmt.Sprintf("experiment-%d.json", e.Number), map[string]any{"experiment": e, "opening": p.Opening}); err != nil {
+		if err := writeJSON(dir, fmt.Sprintf("experiment-%d.json", e.Number),
+			map[string]any{"experiment": e, "opening": p.Opening}); err != nil {
 			return err
 		}
 	}

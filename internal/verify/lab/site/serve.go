@@ -15,7 +15,8 @@ func Serve(ctx context.Context, l net.Listener, dir string) error {
 		ReadHeaderTimeout: 10 * time.Second,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Cache-Control", "no-cache") // so that a new build is visible at once
-			w.Header().Set("Content-Security-Policy", "default-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:")
+			w.Header().Set("Content-Security-Policy",
+				"default-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:")
 			files.ServeHTTP(w, r)
 		}),
 	}

@@ -20,7 +20,8 @@ import (
 //go:embed page
 var page embed.FS
 
-// Write builds the site from the module of the working directory, and writes it to dir. It reports slow steps to progress.
+// Write builds the site from the module of the working directory, and writes it to dir. It reports
+// slow steps to progress.
 func Write(ctx context.Context, dir string, progress io.Writer) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -81,8 +82,8 @@ func buildWasm(ctx context.Context, dir string, progress io.Writer) error {
 	return pack(wasm, packed)
 }
 
-// cached returns the name of the uncompressed WebAssembly. It stays in the user's cache, because the Go toolchain builds it again only
-// after a change. Each checkout has its own file.
+// cached returns the name of the uncompressed WebAssembly. It stays in the user's cache, because
+// the Go toolchain builds it again only after a change. Each checkout has its own file.
 func cached() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

@@ -1,2 +1,3 @@
-// Package maps has one file that package seeded adds to Go's own package internal/runtime/maps. The replacements in edits.go call it.
+// Package maps has one file that package seeded adds to Go's own package internal/runtime/maps. The
+// replacements in edits.go call it.
 package maps

@@ -7,8 +7,9 @@ import (
 	"unsafe"
 )
 
-// seededHash gives all pointers the same hash. Their order in a map then follows from the order of insertions and not from their
-// addresses, which change when a program allocates more. A context keeps its children in such a map, for example.
+// seededHash gives all pointers the same hash. Their order in a map then follows from the order of
+// insertions and not from their addresses, which change when a program allocates more. A context
+// keeps its children in such a map, for example.
 func seededHash(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	t := typ.Key
 	if i := t.InterfaceType(); i != nil && *(*unsafe.Pointer)(key) != nil {

@@ -14,8 +14,9 @@ var seeded struct {
 	user  uint64 // math/rand, crypto/rand, hash/maphash
 	cheap uint64 // everything else in package runtime: samples of profiles, caches
 
-	// maps is the hash seed of new maps, and decides where iterations begin. It changes only with the choice of a goroutine, so
-	// that it does not matter how many maps a goroutine uses, or which of them the compiler puts on the stack.
+	// maps is the hash seed of new maps, and decides where iterations begin. It changes only with
+	// the choice of a goroutine, so that it does not matter how many maps a goroutine uses, or
+	// which of them the compiler puts on the stack.
 	maps uint64
 
 	seed     uint64
@@ -23,13 +24,15 @@ var seeded struct {
 
 	reads int // readings of the clock since the last choice
 
-	// A garbage collection interrupts a goroutine. Before that continues, the goroutines run that the collection woke.
+	// A garbage collection interrupts a goroutine. Before that continues, the goroutines run that
+	// the collection woke.
 	interrupted guintptr
 	ready       uint32 // how many goroutines could run before
 	woken       uint32 // how many of the woken ran
 }
 
-// seededInit reads the seed from the environment variable SEED. It runs before the first random number is drawn.
+// seededInit reads the seed from the environment variable SEED. It runs before the first random
+// number is drawn.
 func seededInit() {
 	const name = "SEED="
 	for i := argc + 1; GOARCH != "wasm" && argv_index(argv, i) != nil; i++ {
@@ -121,9 +124,9 @@ func seededCollect() {
 	seeded.woken = 0
 }
 
-// seededContinue picks the next goroutine after a garbage collection, so that all go on as if there had been none. Those
-// that the collection woke are behind those that could run before. They run finalizers and the like. It reports false if
-// the interrupted goroutine is not there.
+// seededContinue picks the next goroutine after a garbage collection, so that all go on as if there
+// had been none. Those that the collection woke are behind those that could run before. They run
+// finalizers and the like. It reports false if the interrupted goroutine is not there.
 func seededContinue(pp *p, n uint32) bool {
 	const most = 1000 // a woken goroutine may wait for another one by runtime.Gosched
 	at := n
@@ -181,12 +184,14 @@ func seededIdle() bool {
 // seededClock is called when the program reads the clock. Time advances with each choice of a goroutine. A loop
 // that waits for a moment without letting others run would never end, so that many readings take time too.
 func seededClock() {
-	if seeded.reads++; seeded.reads > 1000 {
+	seeded.reads++
+	if seeded.reads > 1000 {
 		faketime += 1000
 	}
 }
 
-// seededMachine owns goroutines. It lies where Go keeps a goroutine's profiler labels, which new goroutines inherit.
+// seededMachine owns goroutines. It lies where Go keeps a goroutine's profiler labels, which new
+// goroutines inherit.
 type seededMachine struct {
 	stopped bool
 	held    gQueue // goroutines that could run if the machine did
@@ -241,8 +246,8 @@ type seededTimer struct {
 	f       func()
 }
 
-// seededOwned returns how a new timer calls f with arg. A function of time.AfterFunc will run on the machine that called
-// time.AfterFunc.
+// seededOwned returns how a new timer calls f with arg. A function of time.AfterFunc will run on
+// the machine that called time.AfterFunc.
 func seededOwned(f func(any, uintptr, int64), arg any) (func(any, uintptr, int64), any) {
 	function, ok := arg.(func())
 	if !ok || getg().labels == nil {

@@ -72,7 +72,8 @@ func (o *options) bind(fs *flag.FlagSet) {
 	fs.DurationVar(&o.seeds.Time, "time", 0, "run seeds for this long")
 	fs.IntVar(&o.seeds.Workers, "workers", 1, "runs at the same time")
 	fs.StringVar(&o.program.Tags, "tags", "", "build tags of the simulator, with commas: invariants, mutants")
-	fs.StringVar(&o.program.Path, "program", "", "keep the simulator in this `file`; SEED=7 FILE -seed 7 runs it, also in a debugger")
+	fs.StringVar(&o.program.Path, "program", "",
+		"keep the simulator in this `file`; SEED=7 FILE -seed 7 runs it, also in a debugger")
 	fs.BoolVar(&o.json, "json", false, "print the sums as JSON")
 	fs.BoolVar(&o.keepGoing, "keep-going", false, "continue after a seed has failed")
 }

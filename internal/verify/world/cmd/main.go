@@ -36,8 +36,11 @@ func run(args []string) (failed bool, err error) {
 		if p, err = runner.Build(ctx, p.Tags); err == nil {
 			defer p.Remove()
 		}
-	} else if p.Path, err = filepath.Abs(p.Path); err == nil {
-		err = p.Build(ctx)
+	} else {
+		p.Path, err = filepath.Abs(p.Path)
+		if err == nil {
+			err = p.Build(ctx)
+		}
 	}
 	if err != nil {
 		return false, err
@@ -61,6 +64,7 @@ func runSeeds(ctx context.Context, p *runner.Program, o options) (failed bool, e
 	if o.json {
 		return total.Failed > 0, json.NewEncoder(os.Stdout).Encode(total)
 	}
-	_, err = fmt.Printf("%v%-11s %v; %.3f s of a processor for each seed\n", &total, "took", time.Since(began).Round(time.Millisecond), cpu.Seconds()/float64(max(total.Seeds, 1)))
+	_, err = fmt.Printf("%v%-11s %v; %.3f s of a processor for each seed\n",
+		&total, "took", time.Since(began).Round(time.Millisecond), cpu.Seconds()/float64(max(total.Seeds, 1)))
 	return total.Failed > 0, err
 }

@@ -8,6 +8,7 @@ import (
 )
 
 func main() {
-	fmt.Fprintln(os.Stderr, "this program needs the seeded runtime: go run ./internal/verify/world/cmd builds and runs it")
+	fmt.Fprintln(os.Stderr,
+		"this program needs the seeded runtime: go run ./internal/verify/world/cmd builds and runs it")
 	os.Exit(2)
 }

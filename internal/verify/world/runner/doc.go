@@ -6,5 +6,6 @@
 //		if run.Failed() { fmt.Print(run.Report) }
 //	}
 //
-// A process that panics or hangs counts as a failed run. Build needs the module's source, and what package seeded needs.
+// A process that panics or hangs counts as a failed run. Build needs the module's source, and what
+// package seeded needs.
 package runner

@@ -89,7 +89,8 @@ func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 	}
 	if r.Failed() {
 		fmt.Fprintf(&report, "see it: go run ./cmd/lab, then %s\n", world.Link(flags...))
-		fmt.Fprintf(&report, "repeat it: go run ./internal/verify/world/cmd -tags=%s %s -v\n", p.Tags, strings.Join(flags, " "))
+		fmt.Fprintf(&report, "repeat it: go run ./internal/verify/world/cmd -tags=%s %s -v\n",
+			p.Tags, strings.Join(flags, " "))
 	}
 	r.Report = report.String()
 	return r
