@@ -47,12 +47,7 @@ func (s *Server) nowMs() int64 {
 }
 
 // partitionCount returns the number of partitions that the node knows now; 0 without a node.
-func (s *Server) partitionCount() int {
-	if !s.hasNode() {
-		return 0
-	}
-	return s.slots.Load().Len()
-}
+func (s *Server) partitionCount() int { return min(s.slots.Load().Len(), len(s.partitions)) }
 
 // hasNode reports whether this process has its own partitions. vega-router has none.
 func (s *Server) hasNode() bool { return s.local.Exists() }
