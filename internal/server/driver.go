@@ -3,6 +3,7 @@ package server
 import (
 	"net"
 	"net/netip"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/auth"
@@ -13,7 +14,7 @@ import (
 // driverOptions returns the options of a driver. If proxy is set, its sessions serve the whole cluster.
 func (s *Server) driverOptions(proxy bool) netloop.Options {
 	return netloop.Options{
-		Host:         driverHost{s, proxy},
+		Host:         &driverHost{s, proxy},
 		Log:          s.local.Log,
 		SyncAlways:   s.durability == wire.DurabilityAlways,
 		Network:      s.opts.Network,
@@ -31,7 +32,7 @@ type driverHost struct {
 	proxy bool
 }
 
-func (h driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (netloop.Session, []byte) {
+func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (netloop.Session, []byte) {
 	c := &connection{conn: conn}
 	ses, refused := h.srv.admit(remote, local, c)
 	if ses == nil {
@@ -45,15 +46,17 @@ func (h driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (net
 	return c, nil
 }
 
-func (h driverHost) Remove(c netloop.Session) {
+func (h *driverHost) Remove(c netloop.Session) {
 	ses := c.(*connection).ses
 	h.srv.noteEnd(ses)
 	h.srv.forget(ses)
 }
 
-func (h driverHost) NowMs() int64 { return h.srv.nowMs() }
+func (h *driverHost) IdleFor(c netloop.Session) time.Duration {
+	return time.Duration(h.srv.nowMs()-c.(*connection).ses.meta.lastActive.Load()) * time.Millisecond
+}
 
-func (h driverHost) Background() (loading, perRequest bool) {
+func (h *driverHost) Background() (loading, perRequest bool) {
 	return !h.srv.local.Ready(), h.srv.local.Clustered() || !h.srv.hasNode()
 }
 
@@ -132,15 +135,17 @@ func (c *connection) Lend(buf []byte) (taken bool) {
 	return true
 }
 
-func (c *connection) Output() (out []byte, more bool) {
+func (c *connection) Output() (out []byte, heldUntil uint64) {
 	s := c.ses
 	out = s.next()
-	if out == nil {
-		return nil, false
+	if out != nil {
+		s.srv.stats.BytesOut.Add(uint64(len(out)))
+		s.meta.work.out.Add(int64(len(out)))
 	}
-	s.srv.stats.BytesOut.Add(uint64(len(out)))
-	s.meta.work.out.Add(int64(len(out)))
-	return out, len(s.gate.held) > 0
+	if len(s.gate.held) > 0 {
+		heldUntil = s.gate.held[0].pos
+	}
+	return out, heldUntil
 }
 
 func (c *connection) Unsent(u netloop.Unsent) {
@@ -174,14 +179,7 @@ func (c *connection) State() netloop.State {
 	if s.muchOutput() {
 		flags |= netloop.OutputFull
 	}
-	var heldUntil uint64
-	if len(s.gate.held) > 0 {
-		heldUntil = s.gate.held[0].pos
-	}
-	return netloop.State{
-		Flags: flags, Buffered: len(s.w.Buf), Held: s.gate.bytes,
-		DependsOn: s.gate.until, HeldUntil: heldUntil, LastActiveMs: s.meta.lastActive.Load(),
-	}
+	return netloop.State{Flags: flags, Buffered: len(s.w.Buf), Held: s.gate.bytes, DependsOn: s.gate.until}
 }
 
 // pauseFlags returns the flags of a parked session.

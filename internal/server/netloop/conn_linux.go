@@ -19,6 +19,7 @@ type conn struct {
 	// received at the last call of closeStalled.
 	written, taken int64
 	room           outputRoom
+	heldUntil      uint64      // of the last call of Session.Output
 	checkDue       bool        // a check of room is scheduled, see checkRoomLater
 	due            bool        // it is in loop.touched
 	holding        bool        // it is in loop.holding
@@ -119,8 +120,9 @@ func (c *conn) send() {
 	}
 	offered := c.unsent.len()
 	for more := true; more; {
-		var out []byte
-		out, more = c.ses.Output()
+		out, heldUntil := c.ses.Output()
+		c.heldUntil = heldUntil
+		more = out != nil && heldUntil != 0
 		offered += len(out)
 		if !c.transmit(out) {
 			c.end()
@@ -246,7 +248,7 @@ func (c *conn) closeStalled() {
 // leave ends a finished connection. The socket stays open for a while if the client may still have replies
 // to read.
 func (c *conn) leave(st State) {
-	if c.eof || st.Is(Abrupt) || c.unsent.len() > 0 || c.loop.draining && st.quiet(c.loop.opts.Host) {
+	if c.eof || st.Is(Abrupt) || c.unsent.len() > 0 || c.loop.draining && c.loop.opts.Host.IdleFor(c.ses) > lingerTime {
 		c.end()
 	} else if c.retire() {
 		c.loop.linger(c.fd, unix.EPOLL_CTL_MOD)
@@ -325,13 +327,13 @@ func (c *conn) Do(f func()) {
 // rawRead and rawWrite call read(2) and write(2) on a non-blocking descriptor without telling the Go scheduler.
 // The calls return within microseconds, so telling it would cost more than it helps.
 func rawRead(fd int32, p []byte) (int, unix.Errno) {
-	data := unsafe.Pointer(unsafe.SliceData(p))
-	n, _, err := unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(data), uintptr(len(p)))
+	n, _, err := unix.RawSyscall(unix.SYS_READ, uintptr(fd),
+		uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
 	return int(n), err
 }
 
 func rawWrite(fd int32, p []byte) (int, unix.Errno) {
-	data := unsafe.Pointer(unsafe.SliceData(p))
-	n, _, err := unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(data), uintptr(len(p)))
+	n, _, err := unix.RawSyscall(unix.SYS_WRITE, uintptr(fd),
+		uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
 	return int(n), err
 }

@@ -35,16 +35,16 @@ func (e *echo) Complete(results []any) {
 	}
 }
 
-func (e *echo) Output() (out []byte, more bool) {
+func (e *echo) Output() (out []byte, heldUntil uint64) {
 	out, e.out = e.out, nil
-	return out, false
+	return out, 0
 }
 
 type echoHost struct{}
 
 func (echoHost) Accept(Conn, netip.AddrPort, netip.AddrPort) (Session, []byte) { return new(echo), nil }
 func (echoHost) Remove(Session)                                                {}
-func (echoHost) NowMs() int64                                                  { return time.Now().UnixMilli() }
+func (echoHost) IdleFor(Session) time.Duration                                 { return 0 }
 func (echoHost) Background() (loading, perRequest bool)                        { return false, false }
 
 func testOptions(settings config.Server) Options {

@@ -300,11 +300,8 @@ func (l *loop) awaitLog() {
 	}
 	first := uint64(math.MaxUint64)
 	for _, c := range l.holding {
-		if c.detached != nil {
-			continue
-		}
-		if st := c.ses.State(); st.Held > 0 {
-			first = min(first, st.HeldUntil)
+		if c.detached == nil && c.heldUntil != 0 {
+			first = min(first, c.heldUntil)
 		}
 	}
 	if first == math.MaxUint64 { // connections stay in the list after a turn has sent their last held reply

@@ -53,8 +53,8 @@ type Host interface {
 	Accept(c Conn, remote, local netip.AddrPort) (s Session, refusal []byte)
 	// Remove is called once when a connection has ended. The driver holds no lock. Session.Close follows.
 	Remove(s Session)
-	// NowMs returns the time in unix ms, on the clock of State.LastActiveMs.
-	NowMs() int64
+	// IdleFor returns the time since the last request or reply of a session.
+	IdleFor(s Session) time.Duration
 	// Background reports which other goroutines need processors: those that load the data, and those that
 	// replicate or forward each request.
 	Background() (loading, perRequest bool)

@@ -14,8 +14,8 @@ type Session interface {
 	// Lend offers an empty output buffer. A session that has one already returns false.
 	Lend(buf []byte) (taken bool)
 	// Output returns the next replies that are safe to send, or nil. The driver owns the buffer afterwards.
-	// more is false if another call would return nil.
-	Output() (out []byte, more bool)
+	// heldUntil is the log position that the oldest of the remaining replies waits for; 0: there is none.
+	Output() (out []byte, heldUntil uint64)
 	// Unsent reports how much output waits, so that the session can count it and enforce its limits.
 	Unsent(u Unsent)
 	// State returns what the driver needs to know for its next step.
@@ -38,20 +38,16 @@ type Conn interface {
 	Close()
 }
 
-// State describes a session at one moment.
+// State describes a session at one moment. With up to four words, the compiler keeps it in registers.
 type State struct {
 	Flags
 	Buffered int // bytes of output that Output has not seen yet
 	Held     int // bytes of output that wait for the log
 	// DependsOn is the log position that all output so far needs.
 	DependsOn uint64
-	// HeldUntil is the log position that the oldest held reply needs, if Held > 0.
-	HeldUntil uint64
-	// LastActiveMs is the time of the last request or reply.
-	LastActiveMs int64
 }
 
-// Flags are the conditions of a State. They share one word, so that a State is returned in registers.
+// Flags are the conditions of a State.
 type Flags uint8
 
 const (
@@ -81,9 +77,6 @@ func (s State) Idle() bool { return !s.Is(Pending|Paused) && s.Held == 0 }
 func (s State) Over() bool {
 	return s.Is(Closing) && (s.Is(Abrupt) || !s.Is(Pending) && s.Held == 0)
 }
-
-// quiet reports whether the client has had enough time to read the last reply.
-func (s State) quiet(h Host) bool { return h.NowMs()-s.LastActiveMs > lingerTime.Milliseconds() }
 
 // Unsent is the output that a client has not received.
 type Unsent struct {

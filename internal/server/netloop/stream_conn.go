@@ -206,29 +206,28 @@ func (l *streamConn) advance() State {
 }
 
 // output takes the next replies from the session, or returns nil. l.mu is held.
-func (l *streamConn) output() []byte {
+func (l *streamConn) output() (out []byte, heldUntil uint64) {
 	if l.logFailed {
-		return nil
+		return nil, 0
 	}
-	out, _ := l.ses.Output()
-	return out
+	return l.ses.Output()
 }
 
 // stash saves the session's output while the writer is busy, as far as the log is safe. l.mu is held.
 func (l *streamConn) stash() State {
-	for out := l.output(); out != nil; out = l.output() {
+	out, heldUntil := l.output()
+	for ; out != nil; out, heldUntil = l.output() {
 		if !l.unsent.add(out) {
 			l.ses.Lend(out[:0])
 		}
 	}
-	st := l.ses.State()
-	if st.Held > 0 && !l.awaits.Swap(true) {
-		l.driver.opts.Log.NotifyDurable(st.HeldUntil, func() {
+	if heldUntil != 0 && !l.awaits.Swap(true) {
+		l.driver.opts.Log.NotifyDurable(heldUntil, func() {
 			l.awaits.Store(false)
 			signal(l.wake)
 		})
 	}
-	return st
+	return l.ses.State()
 }
 
 // checkRoomLater schedules a check of a client that has used up its room, after it has had time to read. l.mu is

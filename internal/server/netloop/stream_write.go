@@ -39,8 +39,8 @@ func (l *streamConn) write() {
 func (l *streamConn) linger() {
 	l.mu.Lock()
 	l.stopping = true // this ends the reader
-	st := l.ses.State()
-	lingers := !l.broken && !st.Is(Abrupt) && !(l.draining && st.quiet(l.driver.opts.Host))
+	allRead := l.draining && l.driver.opts.Host.IdleFor(l.ses) > lingerTime
+	lingers := !l.broken && !l.ses.State().Is(Abrupt) && !allRead
 	l.raw.SetReadDeadline(time.Unix(1, 0))
 	signal(l.more)
 	l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	}
 	l.settle()
 	if l.unsent.len() == 0 {
-		out = l.output()
+		out, _ = l.output()
 		l.ses.Lend(spare[:0])
 		l.room = outputRoom{taken: l.room.taken}
 	}
