@@ -61,11 +61,15 @@ learn: ## write docs/learn anew: pages and pictures of the laboratory's experime
 	$(GO) -C test/browser run ./learn
 
 .PHONY: test
-test: ## all tests
+test: ## the quick form of the tests, which covers every feature
 	$(GO) test ./...
 
+.PHONY: test-long
+test-long: ## the long form: more seeds, larger data, and clusters of built servers under all faults
+	$(GO) test -tags long ./...
+
 .PHONY: check
-check: fmt-check vet cross staticcheck test-invariants test-race test-bench sim-short ## what CI runs besides `go test ./...`
+check: fmt-check vet cross staticcheck test-invariants test-race test-bench sim-short ## what CI runs besides the tests
 
 .PHONY: fmt-check
 fmt-check: ## fail when a file is not gofmt-ed
@@ -75,7 +79,7 @@ fmt-check: ## fail when a file is not gofmt-ed
 .PHONY: vet
 vet: ## go vet, of the modules of benchmarks and examples too
 	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,faultfs ./...
+	$(GO) vet -tags invariants,mutants,faultfs,long ./...
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) build -tags faultfs -o /dev/null ./cmd/server
 	$(GO) -C bench vet ./...
@@ -88,32 +92,32 @@ cross: ## compile for other systems
 
 .PHONY: staticcheck
 staticcheck: ## staticcheck at the pinned version
-	$(GO) run $(STATICCHECK) $$($(GO) list ./... | grep -v '/verify/world$$')
-	$(GO) run $(STATICCHECK) -tags faketime,mutants $(SIMULATED)
+	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/verify/world$$')
+	$(GO) run $(STATICCHECK) -tags faketime,mutants,long $(SIMULATED)
 	cd bench && $(GO) run $(STATICCHECK) ./...
 
 .PHONY: test-invariants
 test-invariants: ## the packages that make assertions, with assertions compiled in (sim-short has them too)
-	$(GO) test -short -tags invariants ./internal/storage/... ./internal/cluster/... ./internal/node
+	$(GO) test -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
 
 .PHONY: test-race
 test-race: ## the packages with most concurrency under the race detector (needs a C compiler; RACE=./... for all)
-	$(GO) test -race -short $(RACE)
-	$(GO) test -race -short -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
+	$(GO) test -race $(RACE)
+	$(GO) test -race -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
 
 .PHONY: test-memory
 test-memory: ## resident memory of a built server against its formula, for every command and script function; Linux
-	$(GO) test -count=1 -timeout 0 -v ./test -run '^TestMemory_' -lasting 1s
+	$(GO) test -tags long -count=1 -timeout 0 -v ./test -run '^TestMemory_' -lasting 1s
 
 .PHONY: test-cluster
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (TIME=30s SEED=1); Linux, root, iproute2
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done
 	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./internal/verify/clustertest
-	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED)
+	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED)
 
 .PHONY: test-replicas
 test-replicas: ## SCRIPTS random scripts on three nodes under kill -9; the replicas must have the same data at the end (SCRIPTS=100000 SEED=1)
-	$(GO) test -count=1 -timeout 0 -v -run TestReplicas_AreEqualAfterRandomScripts ./test -scripts $(SCRIPTS) -seed $(SEED)
+	$(GO) test -tags long -count=1 -timeout 0 -v -run TestReplicas_AreEqualAfterRandomScripts ./test -scripts $(SCRIPTS) -seed $(SEED)
 
 .PHONY: test-monitoring
 test-monitoring: ## the alerts and the dashboard of packaging/monitoring in a real Prometheus (installs Debian's package when it is missing)
@@ -198,7 +202,7 @@ test-upgrade: ## a rolling upgrade from the build of another commit, under load 
 	@dir="$$(mktemp -d)"; trap 'git worktree remove --force "$$dir/source"; rm -rf "$$dir"' EXIT; \
 	git worktree add --quiet --detach "$$dir/source" $(FROM) && \
 	(cd "$$dir/source" && CGO_ENABLED=0 $(GO) build -o "$$dir/vega-server" ./cmd/server) && \
-	$(GO) test -count=1 -v ./test -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED)
+	$(GO) test -tags long -count=1 -v ./test -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED)
 
 .PHONY: sim
 sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS processes; a failure prints how to replay it

@@ -100,6 +100,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 // once, each that is unknown at most once, and each read must show them. The fake
 // cluster checks sequence numbers and acknowledgements.
 func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			answered, unknown := disturbed(t, seed)

@@ -14,10 +14,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // TestMain ignores what the server's libraries have started in their init.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m, goleak.IgnoreCurrent()) }
+func TestMain(m *testing.M) {
+	suite.Overlap(8)
+	goleak.VerifyTestMain(m, goleak.IgnoreCurrent())
+}
 
 // open connects to s with further options and closes the client at the end.
 func open(t testing.TB, s *fakeServer, change ...func(*Options)) *Client {

@@ -17,6 +17,7 @@ import (
 
 // TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer is at its best with -race.
 func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
+	t.Parallel()
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.Connections = 2; o.MaxInFlight = 300 })
 	var wg sync.WaitGroup

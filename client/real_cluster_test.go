@@ -57,6 +57,7 @@ func freePorts(t *testing.T, n int) int {
 }
 
 func TestRealCluster_ServesTheClient(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t, 3)
 	t.Run("answers every call", func(t *testing.T) { answersEveryCall(t, cluster, nil) })
 	t.Run("publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
@@ -91,6 +92,7 @@ func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 }
 
 func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
+	t.Parallel()
 	cert, key, pool := certificate(t, t.TempDir())
 	cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
 	security := &tls.Config{RootCAs: pool}

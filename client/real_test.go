@@ -92,6 +92,7 @@ func TestRealServer_KeepsWhatItAcknowledgedOverARestart(t *testing.T) {
 }
 
 func TestRealServer_ChecksUsersAndPrefixes(t *testing.T) {
+	t.Parallel()
 	hash, err := auth.Hash("s3cret")
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.toml")
@@ -203,6 +204,7 @@ func (c *brittle) Read(b []byte) (int, error) {
 }
 
 func TestRealServer_AppliesOnceWhatIsRepeated(t *testing.T) {
+	t.Parallel()
 	node := vegadbtest.Start(t)
 	var dials atomic.Int64
 	opts := Options{Addresses: []string{node.Addr()}, Timeout: time.Minute}

@@ -24,6 +24,7 @@ func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 }
 
 func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
+	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx, s := t.Context(), new(steps)
 		s.say(c.Hash("{a}h").Set(ctx, "tea", "2"))
@@ -60,6 +61,7 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 }
 
 func TestTransaction_IsAllOrNothing(t *testing.T) {
+	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
 		version, err := c.Put(ctx, "{a}text", []byte("x"))
@@ -110,6 +112,7 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 
 // Money moves between accounts while others add them up. Nobody may ever see another sum.
 func TestTransactions_AreSerializable(t *testing.T) {
+	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
 		const accounts, workers, moves = 3, 4, 30
 		key := func(i int) string { return fmt.Sprint("{bank}", i%accounts) }

@@ -80,6 +80,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 
 // The same at the data port and through a node that forwards to the others, while a node stops.
 func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
+	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 3)
 	proxied := vegadbtest.StartCluster(t, 3)
 	for name, test := range map[string]struct {

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package test
 
@@ -121,7 +121,7 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 // TestFullDisk_LogsThatFillTheirDisksAreShortened writes several times what the disks hold, with snapshots that are not due for
 // the log's size.
 func TestFullDisk_LogsThatFillTheirDisksAreShortened(t *testing.T) {
-	longForm(t)
+	onlyLasting(t)
 	t.Parallel()
 	options := three
 	options.DiskBytes = diskBytes

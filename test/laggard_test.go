@@ -1,51 +1,18 @@
-//go:build unix
+//go:build unix && long
 
 package test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
-
-// fill writes keys under load until ctx ends or there are n, and returns what must be there.
-func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map[string]string {
-	t.Helper()
-	const writers = 8
-	written := make([]map[string]string, writers)
-	var wg sync.WaitGroup
-	for w := range writers {
-		written[w] = make(map[string]string)
-		wg.Go(func() {
-			for i := w; i < n; i += writers {
-				key := fmt.Sprint("fill-", i)
-				value := fmt.Sprintf("%d-%s", i, strings.Repeat("x", size))
-				if _, err := cl.Put(ctx, key, []byte(value)); err == nil {
-					written[w][key] = value
-				} else if ctx.Err() == nil && !errors.Is(err, client.ErrUnknownOutcome) {
-					t.Errorf("put: %v", err)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	all := make(map[string]string)
-	for _, m := range written {
-		for k, v := range m {
-			all[k] = v
-		}
-	}
-	return all
-}
 
 // holds waits until a node shows all of these as a replica.
 func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
@@ -61,19 +28,6 @@ func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
 		})
 		if err != nil {
 			t.Fatal(err)
-		}
-	}
-}
-
-// snapshots has every node write snapshots, so that the log before them goes.
-func snapshots(t *testing.T, c *clustertest.Cluster) {
-	t.Helper()
-	for _, n := range c.Nodes() {
-		if !n.Running() {
-			continue
-		}
-		if r, err := n.Ask(within(t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
-			t.Fatalf("%s: snapshot: %s %s, %v", n, r.Status, r.Body, err)
 		}
 	}
 }
@@ -126,7 +80,7 @@ func TestLaggard_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
 }
 
 func TestLaggard_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
-	longForm(t)
+	onlyLasting(t)
 	t.Parallel()
 	c, n, all := laggard(t)
 	if err := n.Launch(); err != nil {

@@ -3,7 +3,8 @@
 // Package test holds the tests of built servers under faults: kills, pauses, cut networks, full and stalled disks. What
 // clients saw meanwhile is recorded and judged.
 //
-// Each test has a short form for `go test ./...` and goes on for longer when told to: `make test-cluster TIME=10m`.
+// `go test ./...` runs the tests of single nodes and a few of clusters. The others have the build tag long:
+// `make test-long` runs each for a few faults, and `make test-cluster TIME=10m` for a given time (-lasting).
 // Every random choice follows from a seed, which is printed; -seed replays it, as far as the machine's timing allows.
 package test
 
@@ -13,30 +14,23 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"runtime"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 var (
-	lasting = flag.Duration("lasting", 0, "how long each test of this package torments its cluster; 0: its short form")
+	lasting = flag.Duration("lasting", 0, "how long each test of this package torments its cluster; 0: for a few faults")
 	older   = flag.String("older", "", "path of an older vega-server, from which a cluster is upgraded: see make test-upgrade")
 	seedSet = flag.Uint64("seed", 0, "seed of every random choice; 0: a new one")
 )
 
-// sideBySide is how many tests of the short form run at a time: they wait for most of their time.
-const sideBySide = 4
-
 func TestMain(m *testing.M) {
 	holdLockIfAsked()
-	flag.Parse()
-	if *lasting == 0 && runtime.GOMAXPROCS(0) < sideBySide {
-		flag.Set("test.parallel", strconv.Itoa(sideBySide))
-	}
+	suite.Overlap(suite.Size(8, 4)) // most long tests have three servers each
 	os.Exit(clustertest.Main(m))
 }
 
@@ -46,11 +40,11 @@ type scenario struct {
 	workload history.Workload
 	faults   []clustertest.Fault
 	beside   []clustertest.Fault // of a second nemesis, at work at the same time
-	count    int                 // of faults of each nemesis, in the short form
+	count    int                 // of faults of each nemesis, without -lasting
 	calm     time.Duration       // between two faults
 }
 
-// shortest bounds the short form.
+// shortest bounds a test without -lasting.
 const shortest = 2 * time.Minute
 
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented) {
@@ -59,7 +53,7 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	replay := fmt.Sprintf("go test ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
+	replay := fmt.Sprintf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	t.Log(replay)
 	c := clustertest.Start(t, s.options)
 	s.workload.Seed = seed
@@ -90,8 +84,8 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-// longForm skips what is left to the long form: what it promises is also promised by a smaller or faster test.
-func longForm(t *testing.T) {
+// onlyLasting skips a test unless the flag -lasting is set. A smaller or faster test checks the same guarantee.
+func onlyLasting(t *testing.T) {
 	t.Helper()
 	if *lasting == 0 {
 		t.Skip("only with -lasting: see make test-cluster")

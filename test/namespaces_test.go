@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package test
 
@@ -11,7 +11,7 @@ import (
 )
 
 func TestNamespaces_ClusterWhosePacketsAreDroppedKeepsItsPromises(t *testing.T) {
-	longForm(t)
+	onlyLasting(t)
 	t.Parallel()
 	options := three
 	options.Network = clustertest.Namespaces

@@ -29,6 +29,7 @@ func connect(t testing.TB, addr string) *client.Client {
 var long = recipes.Options{TTL: time.Minute}
 
 func TestLock_HasOneHolderAtATime(t *testing.T) {
+	t.Parallel()
 	db := open(t)
 	var holders, last atomic.Int64
 	var all sync.WaitGroup
@@ -55,6 +56,7 @@ func TestLock_HasOneHolderAtATime(t *testing.T) {
 }
 
 func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
+	t.Parallel()
 	db := open(t)
 	l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 6 * time.Second, Owner: "ann"})
 	if err != nil {
@@ -81,6 +83,7 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 }
 
 func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
+	t.Parallel()
 	db := open(t)
 	l, err := recipes.Acquire(t.Context(), db, "lock", recipes.Options{TTL: 300 * time.Millisecond})
 	if err != nil {
@@ -100,6 +103,7 @@ func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
 }
 
 func TestSemaphore_HasSoManyPlaces(t *testing.T) {
+	t.Parallel()
 	db := open(t)
 	const places = 3
 	var holders atomic.Int64
@@ -124,6 +128,7 @@ func TestSemaphore_HasSoManyPlaces(t *testing.T) {
 }
 
 func TestElection_NextLeaderFollows(t *testing.T) {
+	t.Parallel()
 	db := open(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan uint64)
@@ -157,6 +162,7 @@ func TestElection_NextLeaderFollows(t *testing.T) {
 
 // A holder that was killed, or paused for longer than its time to live, renews nothing. Without its client it does not either.
 func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
+	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	dying, db := connect(t, addr), connect(t, addr)
 	short := recipes.Options{TTL: 500 * time.Millisecond}
@@ -192,6 +198,7 @@ func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 }
 
 func TestLimiter_AllowsABurstAndThenTheRate(t *testing.T) {
+	t.Parallel()
 	db := open(t)
 	l := recipes.Limiter{DB: db, Rate: 1, Per: time.Hour, Burst: 5}
 	for i := range 5 {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -28,6 +27,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // testUser is a user of a guardedCluster. Its password is its name.
@@ -340,7 +340,7 @@ func denied(reply string) bool {
 // have changed.
 func unavailable(reply string) bool {
 	return containsAny(reply, "not allowed from script", "not allowed inside a transaction",
-		"a router has no subscribers", "use redis-cli", "MOVED ", "CLUSTERDOWN ")
+		"a router has subscribers only", "use redis-cli", "MOVED ", "CLUSTERDOWN ")
 }
 
 // eachRequest calls f with a request of each command and subcommand.
@@ -359,10 +359,8 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 	}
 }
 
-var allRights = flag.Bool("all-rights", false,
-	"also send commands on data as a reader with prefixes, and inside VEGA commands and native scripts")
-
 func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
+	t.Parallel()
 	c, checked := startGuarded(t), 0
 	for _, u := range testUsers {
 		ways, names := c.ways(u.name), []string{"other"}
@@ -371,7 +369,8 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 		}
 		for _, name := range names {
 			eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
-				short := !*allRights && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
+				// The quick form sends most commands on data in fewer ways, and as fewer users.
+				short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
 					spec.Name != "get" && spec.Name != "set"
 				if !named && name != names[0] || short && u.name == "guest" {
 					return
@@ -501,6 +500,7 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 }
 
 func TestUsers_KeepTheirStoredRightsInARestart(t *testing.T) {
+	t.Parallel()
 	c := startGuarded(t)
 	conn := c.dial(c.nodes[1].Addr(), "ops")
 	defer conn.Close()

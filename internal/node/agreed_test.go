@@ -8,6 +8,7 @@ import (
 )
 
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
+	t.Parallel()
 	c := &peers{t: t, version: transport.OldestVersion}
 	for range 3 {
 		c.add(wal.Always)

@@ -35,6 +35,7 @@ func (c *peers) backUp() map[string]string {
 }
 
 func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) {
+	t.Parallel()
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)

@@ -37,6 +37,7 @@ func seeded(addr string, seeds []string) Options {
 
 // The machines have different numbers of CPUs, and so would choose different numbers of partitions. The first node decides.
 func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
+	t.Parallel()
 	beginTogether(t, []int{2, 16, 64}, 12)
 }
 
@@ -96,6 +97,7 @@ func startSearch(t *testing.T, addr string, seeds []string) *search {
 }
 
 func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
+	t.Parallel()
 	addrs := freeAddrs(t, 2)
 	first := startSearch(t, addrs[0], addrs)
 	mustWait := func(when, why string) {

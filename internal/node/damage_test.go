@@ -59,6 +59,7 @@ func differ(a, b []byte) (begin, end int) {
 // middle of the log: the node does not start, says where, and changes nothing;
 // a check says the same (fault 5).
 func TestDamage_FlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
+	t.Parallel()
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))

@@ -199,6 +199,7 @@ func TestDisk_NewNodeOnAFullDiskSaysSo(t *testing.T) {
 // full disk and by an error: the round fails with that, writes and reads go on, no
 // unfinished file stays, and a later round succeeds (fault 8).
 func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
+	t.Parallel()
 	rng := newRand(t)
 	for _, kind := range []vfs.Kind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpRemove} {
 		for _, in := range []string{"data/snapshots", "data/FLOORS"} {

@@ -175,6 +175,7 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 }
 
 func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
+	t.Parallel()
 	c, _ := clusterCache(t, "allkeys-lru", 0, cacheLimit, 0)
 	c.churn(c.all[1], "hset", "key", 1000)
 }

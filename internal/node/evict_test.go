@@ -86,6 +86,7 @@ func TestEviction_IsAsFastAsWrites(t *testing.T) {
 
 // The last thing that a node says before it dies may be that its memory is full.
 func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
+	t.Parallel()
 	c := startPeers(t, 3, wal.EverySec)
 	c.settled(3)
 	for i := range 100 {

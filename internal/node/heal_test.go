@@ -19,6 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // written is a cluster of three with data, part of it in snapshots that the log does not
@@ -88,6 +89,7 @@ func (c *peers) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 
 // TestHeal_DamagedPartitionIsFilledByItsPeers: faults 5 and 6 in a cluster.
 func TestHeal_DamagedPartitionIsFilledByItsPeers(t *testing.T) {
+	t.Parallel()
 	c, want := written(t)
 	for _, i := range []int{0, 2} { // the founder, and one that has joined
 		group := uint64(1 + i)
@@ -131,6 +133,7 @@ func (c *peers) healed(i int, group, id uint64) {
 // boundary of its file operations. Whatever is left, it starts: either the damaged replica is set apart
 // once more, or it is gone for good. It never comes back, and its bad files are there.
 func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
+	t.Parallel()
 	c, want := written(t)
 	const i, group = 2, 1
 	before, _ := c.replicaOn(i, group)
@@ -154,7 +157,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 	c.hooks[i].clear()
 	apart, gone, last := 0, 0, len(cuts.crashes)
 	for at, crash := range cuts.crashes {
-		if at%(1+last/100) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
+		if at%(1+last/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
 			continue // enough of those that are alike
 		}
 		for _, b := range bad {
@@ -207,11 +210,13 @@ func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 // TestHeal_InterruptedHealingIsTakenUpAgain cuts the power of the node in the middle of giving up its damaged
 // replica, and starts it again.
 func TestHeal_InterruptedHealingIsTakenUpAgain(t *testing.T) {
+	t.Parallel()
 	for what, at := range map[string]func(vfs.Op) bool{
 		"a bad file in damaged/ is made durable": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
 		"the floor goes":                         func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
 	} {
 		t.Run(what, func(t *testing.T) {
+			t.Parallel()
 			c, want := written(t)
 			const i, group = 1, 2
 			before, _ := c.replicaOn(i, group)
@@ -259,6 +264,7 @@ func (c *peers) keyOf(partition int) string {
 // up what he had promised, whatever the log is shortened by meanwhile; the other partitions are served; and with the
 // files of one of them put right everything is there again.
 func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
+	t.Parallel()
 	c, want := written(t)
 	const group = 1
 	other := c.keyOf(1)
@@ -394,6 +400,7 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 // TestHeal_SnapshotThatCannotBeReadIsReplacedToo: nothing is wrong with what the disk gives, it gives nothing. Until the
 // replica is given up, the file keeps its name: the next start may find it readable.
 func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
+	t.Parallel()
 	c, want := written(t)
 	const i, group = 2, 3
 	before, _ := c.replicaOn(i, group)

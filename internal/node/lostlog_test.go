@@ -116,6 +116,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 // rest, in every way that a person could. Whatever is left, the node must not come up as
 // the lone one that it once was.
 func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
+	t.Parallel()
 	for _, rounds := range []int{0, 3} {
 		t.Run(fmt.Sprint(rounds, " rounds of snapshots"), func(t *testing.T) { loseRecords(t, rounds) })
 	}

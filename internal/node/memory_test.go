@@ -12,6 +12,7 @@ import (
 
 // A leader with memory to spare refuses what would take a follower far above its limit, and takes writes again once there is room.
 func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
+	t.Parallel()
 	const limit = 16 << 20
 	c := startPeers(t, 3, wal.EverySec)
 	c.settled(3)

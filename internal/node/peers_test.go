@@ -259,6 +259,7 @@ func (c *peers) holdEverywhere(want map[string]string) {
 }
 
 func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
+	t.Parallel()
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
 			c := startPeers(t, 1, policy)

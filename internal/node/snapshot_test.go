@@ -174,6 +174,7 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 // TestSnapshot_IdleMetaGroupDoesNotPinTheLog: what a cluster has agreed on about itself changes
 // rarely, and its records lie where the log begins.
 func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := startPeers(t, nodes, wal.Always)
 		c.settled(nodes)

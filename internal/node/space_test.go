@@ -112,6 +112,7 @@ func (c *peers) read(key string, level wire.Consistency) (string, error) {
 // TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites: writes are refused at once, reads of all levels go on, also after a leader
 // has died, and writes are taken again when there is space.
 func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		t.Run(policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)

@@ -48,6 +48,7 @@ func (c *peers) divided(parent, into int) {
 }
 
 func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
+	t.Parallel()
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
 	into := c.nodes[0].slots.Load().Len()

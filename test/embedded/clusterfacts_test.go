@@ -15,6 +15,7 @@ import (
 // What clients have asked of a cluster is what its nodes' figures say, in every place that
 // shows them.
 func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
+	t.Parallel()
 	c := startDevCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
 	if err != nil {

@@ -20,6 +20,7 @@ func startDevCluster(t *testing.T, n int) *vegadb.DevCluster {
 }
 
 func TestDevCluster_NeedsNoConfiguration(t *testing.T) {
+	t.Parallel()
 	c, err := vegadb.StartDevCluster(t.Context(), 1, vegadb.DevConfig{})
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +37,7 @@ func TestDevCluster_NeedsNoConfiguration(t *testing.T) {
 }
 
 func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
+	t.Parallel()
 	c := startDevCluster(t, 3)
 	for i, addr := range c.Addrs() {
 		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
@@ -56,6 +58,7 @@ func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
 }
 
 func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
+	t.Parallel()
 	c := startDevCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
 	if err != nil {
@@ -83,6 +86,7 @@ func TestReceipt_TellsWhatAWriteGot(t *testing.T) {
 
 // A planned stop hands leadership over first: no request fails.
 func TestRollingRestart_CostsNoFailedRequest(t *testing.T) {
+	t.Parallel()
 	c := startDevCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: c.Addrs()})
 	if err != nil {

@@ -18,6 +18,7 @@ func answer(n int) string {
 }
 
 func TestFunctions_ReachAllNodes(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cfg := vegadb.DefaultConfig()
@@ -82,6 +83,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 }
 
 func TestFunctions_SurviveARestart(t *testing.T) {
+	t.Parallel()
 	for name, peerAddr := range map[string]string{"usual": config.PeerAuto, "no peers": config.PeerNone} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cfg := t.Context(), vegadb.DefaultConfig()

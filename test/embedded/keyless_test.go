@@ -70,6 +70,7 @@ func keylessIncrements(prefix string) (requests [][]string) {
 }
 
 func TestEval_WithoutDeclaredKeysTakesEffectOnceInACluster(t *testing.T) {
+	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 6 })
 	first := cluster.Nodes()[0]
 	plain := redis.NewClient(&redis.Options{Addr: first.ProxyAddr(), MaxRetries: -1, ReadTimeout: time.Minute})

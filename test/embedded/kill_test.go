@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // serverEnv makes this test binary a server: directory and policy, separated by
@@ -24,6 +25,7 @@ import (
 const serverEnv = "VEGADB_TEST_SERVER"
 
 func TestMain(m *testing.M) {
+	suite.Overlap(8)
 	if spec := os.Getenv(serverEnv); spec != "" {
 		serveUntilKilled(spec)
 	}
@@ -85,6 +87,7 @@ type promise struct {
 // policy: each acknowledgement is given after the log's bytes were handed to the
 // operating system, which survives the process.
 func TestKill_LosesNothingAcknowledged(t *testing.T) {
+	t.Parallel()
 	for policy, kills := range map[string]int{"always": 20, "everysec": 8, "never": 4} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()

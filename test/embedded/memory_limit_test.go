@@ -100,6 +100,7 @@ func limitMemory(t *testing.T, addr string) {
 }
 
 func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
+	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
 	c := realredis.Dial(t, addr)
 	fillMemory(t, c)
@@ -108,6 +109,7 @@ func TestMemoryLimit_SingleNodeDecidesAsRedis(t *testing.T) {
 }
 
 func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
+	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
 	var leader, follower *vegadb.Node
 	eventually(t, func() error {

@@ -9,6 +9,7 @@ import (
 )
 
 func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
+	t.Parallel()
 	cluster := startProxyCluster(t)
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true

@@ -47,9 +47,11 @@ func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 // smaller than it, under every policy, and is there after a restart. The ratios are
 // those of the defaults.
 func TestLargestValue_CanBeWritten(t *testing.T) {
+	t.Parallel()
 	const largest = 2 << 20
 	for _, fsync := range []string{"always", "everysec", "never"} {
 		t.Run(fsync, func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			start := func() *vegadb.Node {
 				return vegadbtest.Start(t, durable(dir, fsync), func(c *vegadb.Config) {

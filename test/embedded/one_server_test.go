@@ -19,6 +19,7 @@ import (
 
 // A single node with many partitions, and each proxy port of a cluster with one partition, behave like one Redis server.
 func TestProxyPort_IsLikeOneRedisServer(t *testing.T) {
+	t.Parallel()
 	cfg := vegadb.DefaultConfig()
 	cfg.AdminAddr, cfg.Partitions = "", 1
 	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg})

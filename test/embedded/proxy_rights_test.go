@@ -19,9 +19,7 @@ import (
 // Other nodes execute the requests of the proxy port, and they trust the node that forwards. So that node must check
 // users, rights and TLS as it does on its data port.
 func TestProxyPort_ChecksUsersRightsAndTLSAsTheDataPort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a cluster takes its time")
-	}
+	t.Parallel()
 	dir := t.TempDir()
 	cert, key, pool := writeCertificate(t, dir, "server")
 	var users strings.Builder

@@ -73,9 +73,6 @@ func startProxyCluster(t *testing.T) *vegadb.DevCluster { return startProxyClust
 // startProxyClusterAt starts three nodes with ports from port on; 0: any free ones.
 func startProxyClusterAt(t *testing.T, port, partitions int) *vegadb.DevCluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("a cluster takes its time")
-	}
 	cfg := vegadb.DefaultConfig()
 	cfg.AdminAddr, cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = "", partitions, 8<<20, 1<<20
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
@@ -96,6 +93,7 @@ func startProxyClusterAt(t *testing.T, port, partitions int) *vegadb.DevCluster 
 }
 
 func TestProxyPort_EveryNodeAnswersForTheWholeClusterAtItsProxyPort(t *testing.T) {
+	t.Parallel()
 	cluster := startProxyCluster(t)
 	var clients []*plainClient
 	for _, node := range cluster.Nodes() {
@@ -173,6 +171,7 @@ func checkProxy(t *testing.T, node *vegadb.Node) {
 }
 
 func TestProxyPort_OfALoneNodeIsLikeItsDataPort(t *testing.T) {
+	t.Parallel()
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
 	node, err := vegadb.Start(cfg)

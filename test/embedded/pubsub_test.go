@@ -14,6 +14,7 @@ import (
 
 // A message reaches the subscribers of all nodes, whichever node and port it was published at.
 func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})

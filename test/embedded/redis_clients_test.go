@@ -31,6 +31,7 @@ func forEachPolicy(t *testing.T, test func(t *testing.T, node *vegadb.Node)) {
 }
 
 func TestGoRedis_WorksUnmodified(t *testing.T) {
+	t.Parallel()
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) {
 		for _, protocol := range []int{2, 3} {
 			c := redis.NewClient(&redis.Options{Addr: node.Addr(), Protocol: protocol, ClientName: "test"})
@@ -44,6 +45,7 @@ func TestGoRedis_WorksUnmodified(t *testing.T) {
 
 // A node that may get peers is a cluster from the start.
 func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
+	t.Parallel()
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
 		c.InMemory, c.DataDir, c.PeerAddr, c.AllowNoAuth = false, t.TempDir(), "127.0.0.1:0", true
 	})
@@ -111,6 +113,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 }
 
 func TestRueidis_WorksUnmodified(t *testing.T) {
+	t.Parallel()
 	forEachPolicy(t, func(t *testing.T, node *vegadb.Node) {
 		c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{node.Addr()}, DisableCache: true})
 		if err != nil {
@@ -149,6 +152,7 @@ func TestRueidis_WorksUnmodified(t *testing.T) {
 }
 
 func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "never"} {
 		t.Run(policy, func(t *testing.T) {
 			dir := t.TempDir()
@@ -184,6 +188,7 @@ func TestDurableNode_HasEverythingAfterARestart(t *testing.T) {
 }
 
 func TestHTTP_OnTheDataPortIsCutOff(t *testing.T) {
+	t.Parallel()
 	node := vegadbtest.Start(t)
 	conn, err := net.Dial("tcp", node.Addr())
 	if err != nil {

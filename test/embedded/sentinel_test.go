@@ -33,6 +33,7 @@ search:
 
 // Clients that know addresses of sentinels get those of proxy ports, and go on when a node ends.
 func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
+	t.Parallel()
 	cluster := startProxyClusterAt(t, freePorts(t, 30), 16)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -112,6 +112,7 @@ func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *at
 
 // All partitions split while clients of every kind write and read. None of them may lose a write, count one twice, or see an old value.
 func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
+	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 3)
 	open := func() *client.Client {
 		c, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})

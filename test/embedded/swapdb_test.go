@@ -12,6 +12,7 @@ import (
 )
 
 func TestSwapDB_SurvivesRestarts(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	const before, after = "one", "zero"
 	for round := range 3 {
@@ -43,6 +44,7 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 }
 
 func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
+	t.Parallel()
 	cluster := startProxyClusterAt(t, 0, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -75,6 +77,7 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 }
 
 func TestSwapDB_IsRefusedInAClusterWithSeveralPartitions(t *testing.T) {
+	t.Parallel()
 	c := dialPlain(t, startProxyCluster(t).Nodes()[0].ProxyAddr())
 	if reply, _ := c.ask("SWAPDB 0 1"); !strings.HasPrefix(reply, "-ERR SWAPDB needs a single node or a cluster with one partition") {
 		t.Error(reply)

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"math/big"
@@ -63,6 +64,7 @@ func writeCertificate(t *testing.T, dir, name string) (cert, key string, pool *x
 }
 
 func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"in-memory", "always"} {
 		t.Run(policy, func(t *testing.T) {
 			certs := t.TempDir()
@@ -105,6 +107,7 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 }
 
 func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
+	t.Parallel()
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server and client")
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey, c.TLSClientCA = cert, key, cert })
 	pair, err := tls.LoadX509KeyPair(cert, key)
@@ -126,11 +129,13 @@ func TestTLS_ClientsWithoutACertificateAreRefused(t *testing.T) {
 // TestTLS_ClientThatNeverReadsIsCutOff asks for far more than it takes: the server
 // must neither hold it all nor stop serving others.
 func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
+	t.Parallel()
 	cert, key, pool := writeCertificate(t, t.TempDir(), "server")
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			node := vegadbtest.Start(t, func(c *vegadb.Config) {
-				c.OutputLimit, c.WriteTimeout = 8<<20, 2*time.Second
+				c.OutputLimit, c.WriteTimeout = 8<<20, time.Second
 				if secure {
 					c.TLSCert, c.TLSKey = cert, key
 				}
@@ -149,15 +154,22 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 			greedy := dial()
 			defer greedy.Close()
 			fmt.Fprintf(greedy, "SET big %s\r\n", strings.Repeat("x", 60<<10))
-			greedy.SetWriteDeadline(time.Now().Add(15 * time.Second))
-			request := []byte(strings.Repeat("GET big\r\n", 500)) // 30 MB of replies each
-			for closed := false; !closed; {
-				_, err := greedy.Write(request)
-				closed = err != nil
-				if ne, ok := err.(net.Error); ok && ne.Timeout() {
-					break // the server stopped reading: slowed down, which is as good
+			go func() {
+				request := []byte(strings.Repeat("GET big\r\n", 500)) // 30 MB of replies each
+				for {
+					if _, err := greedy.Write(request); err != nil {
+						return
+					}
 				}
-			}
+			}()
+			eventually(t, func() error {
+				for _, n := range node.Facts().Server.Closed {
+					if n > 0 {
+						return nil
+					}
+				}
+				return errors.New("the client is still connected")
+			})
 			other := dial()
 			defer other.Close()
 			other.SetDeadline(time.Now().Add(time.Minute))

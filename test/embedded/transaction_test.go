@@ -17,6 +17,7 @@ import (
 
 // Clients read a counter, and write the next number unless somebody else was faster. Each success must count once, on three nodes too.
 func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
@@ -38,6 +39,7 @@ func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 
 // A script that declares no keys runs where the first key is that it uses.
 func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
@@ -139,6 +141,7 @@ func waitForWatch(ctx context.Context, t *testing.T, c redis.UniversalClient) {
 }
 
 func TestExec_TransactionWithAScriptThatOnlyReadsWorksInACluster(t *testing.T) {
+	t.Parallel()
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: vegadbtest.StartCluster(t, 3).Addrs()})
 	defer c.Close()
 	eventually(t, func() error {

@@ -14,9 +14,7 @@ import (
 )
 
 func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a cluster takes its time")
-	}
+	t.Parallel()
 	hash, err := auth.HashIterations("root", 10_000)
 	if err != nil {
 		t.Fatal(err)

@@ -210,6 +210,7 @@ func TestCluster_RequestWhoseReplyIsLostIsSentAgain(t *testing.T) {
 }
 
 func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
+	t.Parallel()
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.look = func(f *fakeCluster) {
@@ -242,6 +243,7 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 }
 
 func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
+	t.Parallel()
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Nodes[2].State = wire.NodeDown
@@ -259,6 +261,7 @@ func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 }
 
 func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
+	t.Parallel()
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.look = func(f *fakeCluster) {
@@ -271,6 +274,7 @@ func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 }
 
 func TestCluster_PauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
+	t.Parallel()
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.status.Paused = true })
 	const warning = "~warning: placement is paused: nothing is moved until vega-client cluster resume\n"
@@ -343,6 +347,7 @@ func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 }
 
 func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
+	t.Parallel()
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Partitions[1].Leader = ""

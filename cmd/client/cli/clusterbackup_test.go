@@ -36,6 +36,7 @@ func someData(t *testing.T, w world) {
 }
 
 func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
+	t.Parallel()
 	from, dir := serve(t, partitions(7)), filepath.Join(t.TempDir(), "sub", "backup")
 	someData(t, from)
 	in := from

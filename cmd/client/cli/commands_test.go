@@ -184,6 +184,7 @@ func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 }
 
 func TestCommands_SilentAddressIsNamedOrPassedOver(t *testing.T) {
+	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	if err != nil {
 		t.Fatal(err)

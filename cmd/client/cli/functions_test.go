@@ -34,6 +34,7 @@ func TestFunctions_MoveWithSnapshotFiles(t *testing.T) {
 }
 
 func TestBackup_CarriesFunctionLibraries(t *testing.T) {
+	t.Parallel()
 	call := func(w world, args ...any) (any, error) {
 		c := redis.NewClient(&redis.Options{Addr: w.env["VEGA_ADDR"]})
 		defer c.Close()

@@ -42,9 +42,7 @@ func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
 
 // TestCommands_WorkOnARealCluster goes through the life of a cluster as a user would.
 func TestCommands_WorkOnARealCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes some seconds")
-	}
+	t.Parallel()
 	c, w := serveCluster(t, 3)
 	dir := filepath.Join(t.TempDir(), "backup")
 	w.run(t, "cluster", "status", "--wait", "--within", "1m").want(t, exitOK, "~is whole", "")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // leads counts for how many partitions each node is the preferred leader, and holds how many replicas it has.
@@ -213,7 +214,7 @@ func TestPlan_PausedNothingMoves(t *testing.T) {
 
 // With one node down at a time, whatever is drained, joins or leaves meanwhile, no group is ever without a majority.
 func TestController_NeverCostsAGroupItsMajority(t *testing.T) {
-	for seed := range 40 {
+	for seed := range suite.Size(8, 40) {
 		draw := seeded(uint64(seed))
 		s := grow(labelled{t, fmt.Sprintf("seed %d: ", seed)}, draw, 4+draw(3), 1+draw(10), 3)
 		down := ring.NodeID{}

@@ -1,11 +1,15 @@
 package meta
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
 
 // While it waits for a node that is down, the controller changes nothing, whatever it
 // would rather have: a preferred leader that changes with every look keeps everybody busy.
 func TestController_IsAtRestWhileItWaits(t *testing.T) {
-	for nodes := 3; nodes <= 6; nodes++ {
+	for nodes := 3; nodes <= suite.Size(4, 6); nodes++ {
 		for down := range nodes {
 			s := growInOneZone(t, nodes, 24, 3)
 			s.graceMs = 600_000

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // sim runs the controller against groups that do what their leaders would: they go to their targets in steps, with
@@ -289,7 +290,7 @@ func seeded(seed uint64) func(n int) int {
 	}
 }
 
-var seeds = flag.Int("seeds", 150, "how many random histories of a cluster to run")
+var seeds = flag.Int("seeds", suite.Size(30, 150), "how many random histories of a cluster to run")
 
 func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
 	for seed := range *seeds {

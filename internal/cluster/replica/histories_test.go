@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 var (
-	seeds     = flag.Int("seeds", 60, "how many random histories of a group to run")
+	seeds     = flag.Int("seeds", suite.Size(20, 60), "how many random histories of a group to run")
 	firstSeed = flag.Uint64("seed", 0, "the first of them")
 )
 

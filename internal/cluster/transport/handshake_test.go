@@ -367,6 +367,7 @@ func TestHandshake_BadFrameClosesTheConnectionWithALine(t *testing.T) {
 }
 
 func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
+	t.Parallel()
 	z := startNode(t, newBook(), 2, withLimits(func(l *Limits) { l.Frame = 100 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
 	shake(t, c, validHello(z, purposeFrames))

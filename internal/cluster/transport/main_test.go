@@ -4,7 +4,12 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // Every goroutine that a test of this package starts has ended with it.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	suite.Overlap(8)
+	goleak.VerifyTestMain(m)
+}

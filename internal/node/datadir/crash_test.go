@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // powerCuts collects what a disk would hold after a power cut before each of
@@ -109,7 +110,7 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 func TestCrash_NoPowerCutLosesWhatWasPromised(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
-			for seed := range int64(3) {
+			for seed := range suite.Size[int64](1, 3) {
 				p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
 				p.run(t, policy, seed)
 				p.mu.Lock()

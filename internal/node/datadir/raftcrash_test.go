@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // raftLife drives one group's records, snapshots and truncation at random, and
@@ -189,7 +190,7 @@ func (l *raftLife) install() {
 // was recorded at some moment, and none before the last sync: term and vote, what is
 // committed, and the entries after that.
 func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
-	for seed := range int64(10) {
+	for seed := range suite.Size[int64](2, 10) {
 		p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
 		fs := vfs.Inject(p.disk, p.hook)
 		w := &world{t: t, fs: fs, dir: open(t, fs, want(3, 1))}

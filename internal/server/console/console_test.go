@@ -131,6 +131,7 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 }
 
 func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
+	t.Parallel()
 	const noPerm, readOnly = "(error) NOPERM", "(error) the console only reads"
 	for _, c := range []struct{ access, user, line, want string }{
 		{config.ConsoleWrite, "ann", "SET k v", "OK"},
@@ -302,6 +303,7 @@ func TestConsole_ShowsKeysOfOtherDatabases(t *testing.T) {
 }
 
 func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
+	t.Parallel()
 	b := start(t, config.ConsoleRead)
 	var live console.Live
 	for user, want := range map[string]console.Rights{

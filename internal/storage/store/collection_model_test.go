@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // smallNodes makes trees deep with few elements.
@@ -20,11 +22,7 @@ func smallNodes(t testing.TB) {
 // takes images, loads them into other tables and compares them, deletes and clears.
 func TestCollections_BehaveLikeSlices(t *testing.T) {
 	smallNodes(t)
-	seeds := uint64(60)
-	if testing.Short() {
-		seeds = 8
-	}
-	for seed := range seeds {
+	for seed := range suite.Size[uint64](8, 60) {
 		m := newCollectionModel(t, seed)
 		for range 6000 {
 			m.step()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // model is what a log promises, kept beside it: the calls of Append in order, and how far they are durable.
@@ -261,10 +262,7 @@ func (r *crashRun) snapshot() {
 
 // Faults 1, 2, 3, 12 and 14: a power cut at every write, sync and rename boundary of random workloads.
 func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
-	seeds, steps := 4, 80
-	if testing.Short() {
-		seeds = 2
-	}
+	seeds, steps := suite.Size(1, 4), 80
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			clones := 0

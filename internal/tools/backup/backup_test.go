@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
@@ -156,9 +157,10 @@ func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 }
 
 func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
+	t.Parallel()
 	// On disk: there what is forgotten is no obstacle to what is begun anew.
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
-	want := fill(t, db, 300)
+	want := fill(t, db, suite.Size(180, 300))
 	fs := vfs.NewMem()
 	var n, forgotten, busy atomic.Int64
 	_, err := backup.Take(t.Context(), hooked{db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
@@ -255,6 +257,7 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 // TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut cuts the power before every operation that changes the
 // disk. No file may be left that backup.Take then takes for somebody else's.
 func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
+	t.Parallel()
 	db := serve(t, 2)
 	refused := hooked{db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}

@@ -17,6 +17,7 @@ import (
 
 // Each value is as large as a node accepts, or the collection is larger than a record of the log.
 func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
+	t.Parallel()
 	const maxValue = 256 << 10
 	small := func(c *vegadb.Config) { c.MaxValueBytes, c.LogSegmentBytes = maxValue, 4<<20 }
 	from, to := serve(t, 1, small), serve(t, 2, small)

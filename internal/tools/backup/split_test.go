@@ -43,6 +43,7 @@ func split(t *testing.T, db *client.Client, partition string) {
 }
 
 func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
+	t.Parallel()
 	nodes := vegadbtest.StartCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: nodes.Addrs(), Timeout: 30 * time.Second})
 	if err != nil {

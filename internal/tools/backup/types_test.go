@@ -84,6 +84,7 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 
 // Small collections are one entry of a snapshot, and large ones several parts.
 func TestBackup_RestoresAllTypes(t *testing.T) {
+	t.Parallel()
 	from, to := serve(t, 2), serve(t, 3)
 	do := func(db *client.Client, args ...string) string {
 		t.Helper()

@@ -128,6 +128,7 @@ func snapshotWith(t *testing.T, key, value string) string {
 
 // TestReplay_ThatIsKilledAnywhereExecutesEachCommandOnce cuts a first Run off after each number of commands, and then loads the files again.
 func TestReplay_ThatIsKilledAnywhereExecutesEachCommandOnce(t *testing.T) {
+	t.Parallel()
 	future := time.Now().Add(time.Hour).UnixMilli()
 	r := newReplayRig(t, vegadbtest.Start(t).Addr(),
 		snapshotWith(t, "n", "10")+encode([]string{"INCR n", "SELECT 1", "RPUSH l a", "SWAPDB 0 1", "INCR n", "SELECT 0", "RPUSH l b"}),
@@ -188,6 +189,7 @@ func TestReplay_ContinuesAfterARefusedCommandOnlyWithTheSameFiles(t *testing.T) 
 }
 
 func TestReplay_IntoSeveralPartitionsContinuesOnlyAfterAnOrderlyEnd(t *testing.T) {
+	t.Parallel()
 	r := newReplayRig(t, vegadbtest.StartCluster(t, 3).Nodes()[0].ProxyAddr(), encode(append([]string{"FLUSHDB"}, slices.Repeat([]string{"INCR a", "INCR b"}, 600)...)))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

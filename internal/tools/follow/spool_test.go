@@ -11,6 +11,7 @@ import (
 
 // TestSpool_KeepsTheOrder writes more than fits into memory, and reads pieces of any size meanwhile.
 func TestSpool_KeepsTheOrder(t *testing.T) {
+	t.Parallel()
 	s := newSpool()
 	defer s.close()
 	r := rand.New(rand.NewPCG(1, 2))

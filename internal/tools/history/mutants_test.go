@@ -1,8 +1,12 @@
 package history
 
-import "testing"
+import (
+	"testing"
 
-const simSeeds = 60
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+var simSeeds = suite.Size(20, 60)
 
 func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
 	for name, set := range map[string]func(*simulation){

@@ -2,14 +2,18 @@ package archtest
 
 import (
 	"strings"
+	"sync"
 	"testing"
 )
 
 // The module's root, seen from this package.
 const root = "../../.."
 
+// moduleFiles parses the module once for all tests.
+var moduleFiles = sync.OnceValues(func() ([]sourceFile, error) { return readModule(root) })
+
 func TestImports_PointOneWay(t *testing.T) {
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +26,7 @@ func TestImports_PointOneWay(t *testing.T) {
 }
 
 func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

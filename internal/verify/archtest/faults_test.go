@@ -25,7 +25,7 @@ var (
 // testsOfModule returns the packages of each test function.
 func testsOfModule(t *testing.T) map[string][]string {
 	t.Helper()
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

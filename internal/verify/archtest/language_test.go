@@ -41,7 +41,7 @@ func TestLanguage_CommentsMessagesAndPagesAreNoRiddles(t *testing.T) {
 			}
 		}
 	}
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

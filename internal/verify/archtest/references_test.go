@@ -15,7 +15,7 @@ var reference = regexp.MustCompile(`\bsee ([A-Z][a-z]+[A-Z]\w*)\b`)
 
 // TestComments_ReferToIdentifiersThatExist holds "see Name" to a declaration of that name somewhere in the module.
 func TestComments_ReferToIdentifiersThatExist(t *testing.T) {
-	files, err := readModule(root)
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}

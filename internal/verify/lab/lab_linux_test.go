@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
 	"github.com/prakashpandey/vegadb/internal/verify/lab/labtest"
 	"github.com/prakashpandey/vegadb/internal/verify/world"
-	"github.com/prakashpandey/vegadb/internal/verify/world/runner"
 )
 
 // click is a client that adds one to a counter, whose answer gets lost.
@@ -90,21 +89,6 @@ func TestStory_FollowsOneKey(t *testing.T) {
 	text := func(s *lab.Story) string { return fmt.Sprintf("%+v %+v %+v", s.Steps, s.Marks, s.States) }
 	if !strings.Contains(text(all), "likes") || strings.Contains(text(one), "likes") || strings.Contains(text(one), "+1") || !strings.Contains(text(one), "weather = rain") {
 		t.Errorf("the story of one key:\n%s", text(one))
-	}
-}
-
-// The link of a failed seed shows that run: the observer changes nothing, and neither does the other program.
-func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
-	p, err := runner.Build(t.Context(), "mutants")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Remove()
-	for seed := uint64(1); seed <= 3; seed++ {
-		want := fmt.Sprintf("%016x", p.Run(t.Context(), seed, "-safety-ms=1000").Figures.Hash)
-		if s := simulator.Run(t, &lab.Order{Flags: fmt.Sprint("-safety-ms=1000 -seed=", seed)}); s.Hash != want || len(s.Steps) == 0 {
-			t.Errorf("seed %d: %d steps of the run %s, want %s", seed, len(s.Steps), s.Hash, want)
-		}
 	}
 }
 

@@ -47,7 +47,7 @@ func buildTests(chosen []entry) (*tests, error) {
 			continue
 		}
 		built[pkg] = true
-		cmd := exec.Command("go", "test", "-tags", "mutants", "-c", "-o", t.program(pkg), "./internal/"+pkg)
+		cmd := exec.Command("go", "test", "-tags", "mutants,long", "-c", "-o", t.program(pkg), "./internal/"+pkg)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.remove()
 			return nil, fmt.Errorf("build the tests of internal/%s: %w\n%s", pkg, err, out)

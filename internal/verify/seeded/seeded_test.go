@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/verify/seeded"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestMain(m *testing.M) {
@@ -51,7 +52,7 @@ func run(t *testing.T, seed uint64, task string, args ...string) string {
 // The runs of a seed compete for the processors with each other.
 func TestSeeded_SeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 	for _, task := range []string{"everything", "memory", "surroundings", "clock", "machines"} {
-		for seed := range uint64(3) {
+		for seed := range suite.Size[uint64](1, 3) {
 			want := run(t, seed, task)
 			t.Run(fmt.Sprint(task, seed), func(t *testing.T) {
 				for range 4 {
@@ -70,7 +71,7 @@ func TestSeeded_SeedGivesTheSameRunOnABusyMachine(t *testing.T) {
 func TestSeeded_SeedsDiffer(t *testing.T) {
 	for _, task := range []string{"everything", "memory", "surroundings"} {
 		seen := map[string]uint64{}
-		for seed := range uint64(5) {
+		for seed := range suite.Size[uint64](2, 5) {
 			output := run(t, seed, task)
 			if other, ok := seen[output]; ok {
 				t.Errorf("%s with seeds %d and %d: %s", task, other, seed, output)
@@ -82,7 +83,7 @@ func TestSeeded_SeedsDiffer(t *testing.T) {
 
 // A failed run can be looked at again with more output.
 func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range suite.Size[uint64](1, 5) {
 		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {
 			t.Errorf("seed %d: %s; with more garbage: %s", seed, quiet, noisy)
 		}

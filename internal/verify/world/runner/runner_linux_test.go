@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
@@ -39,7 +39,7 @@ func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 }
 
 func TestSeeds_Pass(t *testing.T) {
-	if sum := pass(t, 20, ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
+	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
 		t.Errorf("too little has happened:\n%v", &sum)
 	}
 }
@@ -65,26 +65,6 @@ func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
 	first, again := pass(t, 3, ""), pass(t, 3, "-v")
 	if first.Hash == 0 || first.String() != again.String() {
 		t.Errorf("%v\nand then\n%v", &first, &again)
-	}
-}
-
-func TestFaults_FromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
-	for _, bug := range []mutant.Bug{
-		mutant.SecondCluster, mutant.StuckClock, mutant.FollowerLimit, mutant.FatalShortage,
-		mutant.QueuedHeartbeats, mutant.LeaderAgain, mutant.UntoldDamage, mutant.EarlyVersion,
-	} {
-		t.Run(bug.String(), func(t *testing.T) {
-			flags := world.MutantFlags(bug)
-			for r := range program.Runs(t.Context(), Seeds{First: 1, Count: 200}, append(flags, "-mutant", bug.String())...) {
-				if r.Failed() {
-					if sound := program.Run(t.Context(), r.Seed, flags...); sound.Failed() {
-						t.Fatalf("it fails without the bug too:\n%s", sound.Report)
-					}
-					return
-				}
-			}
-			t.Error("no seed finds it")
-		})
 	}
 }
 

@@ -1,6 +1,10 @@
 package runner
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
 
 func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
 	sum := pass(t, 3, "-rate 10 -faults links,kill -features transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups")
@@ -15,5 +19,5 @@ func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {
 }
 
 func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
-	pass(t, 20, "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
+	pass(t, suite.Size(5, 20), "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }
