@@ -1,0 +1,30 @@
+package wire
+
+import (
+	"bytes"
+	"testing"
+)
+
+func FuzzEvents(f *testing.F) {
+	set := Event{Key: []byte("k"), Name: "set", Class: '$', Version: 7}
+	whole := AppendEvent(AppendEvent(BeginEvents(nil, 99, "KE$"), &set), &Event{})
+	for n := range len(whole) + 1 {
+		f.Add(whole[:n])
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		events, err := DecodeEvents(body)
+		if err != nil {
+			if bytes.Equal(body, whole) {
+				t.Fatal(err)
+			}
+			return
+		}
+		again := BeginEvents(nil, events.Next, events.Letters)
+		for i := range events.List {
+			again = AppendEvent(again, &events.List[i])
+		}
+		if !bytes.Equal(again, body) {
+			t.Errorf("%q was decoded to %+v", body, events)
+		}
+	})
+}

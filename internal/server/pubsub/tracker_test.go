@@ -1,0 +1,220 @@
+package pubsub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// testNode is a single node with one partition.
+type testNode struct{ observation store.Observation }
+
+func (*testNode) Clustered() bool                   { return false }
+func (*testNode) MaxPartitions() int                { return 1 }
+func (*testNode) PartitionOf([]byte) int            { return 0 }
+func (*testNode) Leads(int) bool                    { return true }
+func (*testNode) HasReplica(int) bool               { return true }
+func (*testNode) LogPosition(int, uint64) uint64    { return 0 }
+func (n *testNode) Observation() *store.Observation { return &n.observation }
+
+// testConn is a RESP3 connection.
+type testConn struct {
+	*Client
+	t       *testing.T
+	account budget.Account
+	w       resp.Writer
+}
+
+func (c *testConn) ID() uint64               { return 1 }
+func (c *testConn) User() *auth.User         { return auth.Everybody() }
+func (c *testConn) Account() *budget.Account { return &c.account }
+func (c *testConn) Queue(bytes int) bool     { return c.account.Take(bytes) }
+func (c *testConn) Dequeue(bytes int)        { c.account.Give(bytes) }
+func (c *testConn) Wake()                    {}
+func (c *testConn) Wrote(int, uint64)        {}
+
+func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
+	buffers := budget.New(func() int64 { return 64 << 20 })
+	h := NewHub(Options{Buffers: buffers, Node: node, Cluster: cluster})
+	t.Cleanup(func() {
+		h.Close()
+		if buffers.Used() != 0 {
+			t.Errorf("%d bytes stay charged", buffers.Used())
+		}
+	})
+	return h
+}
+
+func track(t *testing.T, h *Hub, o TrackingOptions) *testConn {
+	c := &testConn{t: t, w: resp.Writer{Proto: 3}}
+	c.account.Open(h.local.buffers)
+	c.Client = h.NewClient(c, h.node == nil)
+	t.Cleanup(c.Close)
+	for !c.JoinCluster() {
+		time.Sleep(time.Millisecond) // of a synthetic clock
+	}
+	if err := c.StartTracking(o); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// finish answers a request that has read a key.
+func (c *testConn) finish(r *Request, key string) {
+	r.Read([]byte(key))
+	start := len(c.w.Buf)
+	c.w.Simple("value-of-" + key)
+	r.Finish(&c.w, start)
+}
+
+// expect checks the replies and the invalidated keys since its last call. "_" stands for all keys.
+func (c *testConn) expect(want string) {
+	c.t.Helper()
+	c.WriteInvalidations(&c.w)
+	var got []string
+	for _, line := range strings.Fields(string(c.w.Buf)) {
+		if line != "invalidate" && !strings.ContainsAny(line[:1], ">*$") {
+			got = append(got, strings.TrimPrefix(line, "+"))
+		}
+	}
+	c.w.Buf = nil
+	if strings.Join(got, " ") != want {
+		c.t.Fatalf("%q, want %q", got, want)
+	}
+}
+
+func change(h *Hub, key string, version uint64) {
+	h.KeyChanged(&store.Change{Key: []byte(key), Event: "set", Class: '$', Version: version})
+}
+
+func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
+	h := testHub(t, &testNode{}, nil)
+	c := track(t, h, TrackingOptions{})
+	c.finish(c.Tracker().Begin(), "older")
+	r := c.Tracker().Begin()
+	change(h, "k", 1)
+	change(h, "older", 2)
+	change(h, "unread", 3)
+	c.finish(r, "k")
+	c.expect("value-of-older older value-of-k k")
+
+	r = c.Tracker().Begin()
+	change(h, "k", 4)
+	for i := range recentChanges { // the table forgets that change
+		change(h, "unread", uint64(5+i))
+	}
+	c.finish(r, "k")
+	c.expect("value-of-k k")
+}
+
+func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
+	h := testHub(t, &testNode{}, nil)
+	c := track(t, h, TrackingOptions{bcast: true})
+	first, second := c.Tracker().Begin(), c.Tracker().Begin()
+	change(h, "b", 1)
+	c.finish(first, "a")
+	c.expect("value-of-a")
+	c.finish(second, "b")
+	c.expect("value-of-b b")
+
+	r := c.Tracker().Begin()
+	for i := range 2 * maxInvalidationBytes / invalidationOverhead {
+		change(h, "b", uint64(2+i))
+	}
+	if held := c.account.Held(); held > 2*maxInvalidationBytes {
+		t.Errorf("%d bytes wait", held)
+	}
+	c.finish(r, "b")
+	c.expect("value-of-b _")
+}
+
+func TestNoLoop_DropsOnlyOwnWritesWheneverTheyArrive(t *testing.T) {
+	h := testHub(t, &testNode{}, nil)
+	c := track(t, h, TrackingOptions{noLoop: true})
+	r := c.Tracker().Begin()
+	change(h, "k", 1) // before the reply
+	r.Wrote([]byte("k"), 1)
+	c.finish(r, "k")
+	r = c.Tracker().Begin()
+	r.Wrote([]byte("k"), 2)
+	c.finish(r, "k")
+	change(h, "k", 2) // after the reply
+	c.expect("value-of-k value-of-k")
+	change(h, "k", 3)
+	c.expect("k")
+}
+
+// testCluster passes the polls of a relay to the hub of a leader.
+type testCluster struct {
+	leader atomic.Pointer[Hub] // nil: no node answers
+	delay  atomic.Int64        // of each request
+}
+
+func (*testCluster) Connect()           {}
+func (*testCluster) Slots() *ring.Table { return ring.Even(1) }
+
+func (*testCluster) ForwardToAll(context.Context, *wire.Request) ([][]byte, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (c *testCluster) Forward(ctx context.Context, p int, req *wire.Request, reply *wire.Response) error {
+	time.Sleep(time.Duration(c.delay.Load()))
+	leader, limits := c.leader.Load(), wire.DefaultLimits()
+	var body wire.WatchBody
+	if err := body.Decode(req.Body, &limits); err != nil || leader == nil {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(body.WaitMs)*time.Millisecond)
+	defer cancel()
+	reply.Body = leader.ReadEvents(ctx, p, body.From.Index)
+	return nil
+}
+
+func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, second := testHub(t, &testNode{}, nil), testHub(t, &testNode{}, nil)
+		cluster := &testCluster{}
+		cluster.leader.Store(first)
+		c := track(t, testHub(t, nil, cluster), TrackingOptions{})
+		after := func(fault func(), want string) {
+			t.Helper()
+			c.finish(c.Tracker().Begin(), "k")
+			fault()
+			time.Sleep(pollWait + pollTimeout + time.Millisecond)
+			c.expect(strings.TrimSpace("value-of-k " + want))
+		}
+		after(func() { time.Sleep(time.Minute) }, "")
+		after(func() { change(first, "k", 1) }, "k")
+		after(func() { cluster.leader.Store(second) }, "_")
+		after(func() { cluster.leader.Store(nil) }, "_")
+		after(func() {}, "_") // again, as long as no leader answers
+		after(func() { cluster.leader.Store(second) }, "_")
+		cluster.delay.Store(int64(time.Second))
+		after(func() {
+			change(second, "other", 2)
+			synctest.Wait() // the next poll is on its way
+			for i := range maxFeedBytes / 1000 {
+				change(second, fmt.Sprintf("%01000d", i), 3)
+			}
+		}, "_")
+
+		c.StopTracking()
+		time.Sleep(2 * feedLifetime)
+		if n := first.feeds.active.Load() + second.feeds.active.Load(); n != 0 {
+			t.Errorf("%d feeds record for nobody", n)
+		}
+	})
+}

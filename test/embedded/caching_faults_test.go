@@ -1,0 +1,163 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// cache is a client that reads a key again only after its invalidation.
+type cache struct {
+	*pushClient
+	values map[string]string
+	hits   int
+}
+
+func (c *cache) get(key string) string {
+	c.ask("PING") // collects the messages that have arrived
+	for _, push := range c.pushes {
+		for _, invalid := range strings.Fields(push)[1:] {
+			if invalid == "nil" {
+				clear(c.values)
+			}
+			delete(c.values, invalid)
+		}
+	}
+	c.pushes = nil
+	if value, ok := c.values[key]; ok {
+		c.hits++
+		return value
+	}
+	value := c.ask("GET " + key)
+	if strings.HasPrefix(value, "round") { // not an error
+		c.values[key] = value
+		c.pushes = withoutKey(c.pushes, key)
+	}
+	return value
+}
+
+// withoutKey drops the invalidations of a key that have arrived before its value.
+func withoutKey(pushes []string, key string) (kept []string) {
+	for _, push := range pushes {
+		if push != "invalidate "+key {
+			kept = append(kept, push)
+		}
+	}
+	return kept
+}
+
+// breakable is a network that can close all accepted connections of some ports.
+type breakable struct {
+	network.Network
+	mu       sync.Mutex
+	accepted []net.Conn
+}
+
+type breakableListener struct {
+	net.Listener
+	of *breakable
+}
+
+func (b *breakable) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
+	l, err := b.Network.Listen(address, keepAlive)
+	return breakableListener{l, b}, err
+}
+
+func (l breakableListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		l.of.mu.Lock()
+		defer l.of.mu.Unlock()
+		l.of.accepted = append(l.of.accepted, conn)
+	}
+	return conn, err
+}
+
+func (b *breakable) cut(addr string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, conn := range b.accepted {
+		if conn.LocalAddr().String() == addr {
+			conn.Close()
+		}
+	}
+}
+
+func TestClientTracking_NoCacheKeepsAnOldValueAfterAFault(t *testing.T) {
+	t.Parallel()
+	const keys = 24
+	wires := &breakable{Network: network.OS()}
+	cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
+		cfg.Partitions = 3
+		cfg.Machine = &node.Machine{Network: wires}
+	})
+	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	var caches []*cache
+	for _, addr := range []string{cluster.Nodes()[0].ProxyAddr(), startRouter(t, cluster.Addrs()...)} {
+		for _, mode := range []string{"", " BCAST"} {
+			c := dialRESP3(t, addr, "VEGA CONSISTENCY local", "CLIENT TRACKING ON"+mode)
+			caches = append(caches, &cache{pushClient: c, values: map[string]string{}})
+		}
+	}
+	admin := func(request string) {
+		eventually(t, func() error {
+			_, err := db.Admin(t.Context(), []byte(request))
+			return err
+		})
+	}
+	for _, fault := range []struct {
+		name  string
+		cause func()
+	}{
+		{"none", func() {}},
+		{"none again", func() {}},
+		{"a split", func() {
+			admin(`{"op":"split","partition":1}`)
+			awaitPartitions(t, db, 4)
+		}},
+		{"lost connections", func() {
+			for _, n := range cluster.Nodes() {
+				wires.cut(n.Addr())
+				wires.cut(n.PeerAddr())
+			}
+		}},
+		{"a failover", func() { cluster.Stop(context.Background(), 1) }},
+	} {
+		fault.cause()
+		want := "round after " + fault.name
+		for i := range keys {
+			eventually(t, func() error {
+				_, err := db.Put(t.Context(), fmt.Sprint("key", i), []byte(want))
+				return err
+			})
+		}
+		for n, c := range caches {
+			// A round without any read at the server shows that the values are really cached.
+			eventually(t, func() error {
+				c.hits = 0
+				for i := range keys {
+					if got := c.get(fmt.Sprint("key", i)); got != want {
+						return fmt.Errorf("cache %d has %q for key%d, want %q", n, got, i, want)
+					}
+				}
+				if c.hits < keys {
+					return fmt.Errorf("after %s, cache %d keeps %d of %d keys", fault.name, n, c.hits, keys)
+				}
+				return nil
+			})
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package embedded
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// cachingCase is a test with a client that tracks keys, and one that writes through another port.
+// Keys with the same {tag} are in one partition, so their invalidations arrive in order. A last
+// invalidation therefore proves that no other is on its way.
+type cachingCase func(t *testing.T, addr string, writer *pushClient)
+
+var cachingCases = map[string]cachingCase{
+	"a value stays cached until it changes": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.expect("MGET {a}kept {a}changed {a}last", "nil nil nil")
+		writer.expect("MSET {a}unread 1 {a}changed 1", "OK")
+		writer.expect("SET {a}changed 2", "OK") // it was not read again
+		writer.expect("SET {a}last 1", "OK")
+		c.next("invalidate {a}changed", "invalidate {a}last")
+	},
+	"keys of all partitions": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		for i := range 16 {
+			key := fmt.Sprint("spread", i)
+			c.expect("HGET "+key+" f", "nil")
+			writer.expect("HSET "+key+" f 1", "1")
+			c.next("invalidate " + key)
+		}
+	},
+	"the reply to an own write comes first": func(t *testing.T, addr string, _ *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.expect("GET own", "nil")
+		c.expect("SET own 1", "OK")
+		if len(c.pushes) > 0 {
+			t.Errorf("%q before the reply", c.pushes)
+		}
+		c.next("invalidate own")
+	},
+	"a transaction, as rueidis sends it": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES", "MULTI")
+		c.expect("PTTL {t}k", "QUEUED")
+		c.expect("GET {t}k", "QUEUED")
+		c.expect("EXEC", "-2 nil")
+		writer.expect("SET {t}k 1", "OK")
+		c.next("invalidate {t}k")
+	},
+	"OPTIN": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES")
+		c.expect("GET {in}yes", "nil")
+		c.expect("GET {in}no", "nil")
+		writer.expect("MSET {in}no 1 {in}yes 1", "OK")
+		c.next("invalidate {in}yes")
+	},
+	"OPTOUT": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON OPTOUT", "CLIENT CACHING NO")
+		c.expect("GET {out}no", "nil")
+		c.expect("GET {out}yes", "nil")
+		writer.expect("MSET {out}no 1 {out}yes 1", "OK")
+		c.next("invalidate {out}yes")
+	},
+	"BCAST with prefixes": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST PREFIX {b}user: PREFIX {b}cart:")
+		writer.expect("MSET {b}other 1 {b}user:1 1", "OK")
+		c.next("invalidate {b}user:1")
+		writer.expect("SET {b}cart:1 1", "OK")
+		c.next("invalidate {b}cart:1")
+	},
+	"NOLOOP": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON NOLOOP")
+		c.expect("MGET {n}own {n}other", "nil nil")
+		c.expect("SET {n}own 1", "OK")
+		c.expect("GET {n}own", "1")
+		writer.expect("SET {n}other 1", "OK")
+		c.next("invalidate {n}other")
+		writer.expect("SET {n}own 2", "OK")
+		c.next("invalidate {n}own")
+	},
+	"BCAST with NOLOOP": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST NOLOOP PREFIX {bn}", "SET {bn}k 1")
+		writer.expect("SET {bn}last 1", "OK")
+		c.next("invalidate {bn}last")
+	},
+	"REDIRECT to a RESP2 client, which then leaves": func(t *testing.T, addr string, writer *pushClient) {
+		listener := &pushClient{t: t, conn: realredis.Dial(t, addr)}
+		id := listener.ask("CLIENT ID")
+		listener.expect("SUBSCRIBE __redis__:invalidate", "subscribe __redis__:invalidate 1")
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON REDIRECT "+id)
+		c.expect("MGET {r}1 {r}2", "nil nil")
+		writer.expect("SET {r}1 1", "OK")
+		listener.next("message __redis__:invalidate {r}1")
+
+		listener.conn.Close()
+		soon(t, "flags on broken_redirect redirect "+id+" prefixes", func() string {
+			return c.ask("CLIENT TRACKINGINFO")
+		})
+		writer.expect("SET {r}2 1", "OK")
+		c.next("tracking-redir-broken " + id)
+	},
+	"new options keep the keys": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.expect("GET before", "nil")
+		c.expect("CLIENT TRACKING ON NOLOOP", "OK")
+		writer.expect("SET before 1", "OK")
+		c.next("invalidate before")
+	},
+	"while the client waits in BLPOP": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.expect("GET beside", "nil")
+		c.conn.Send("BLPOP never 0")
+		writer.expect("SET beside 1", "OK")
+		c.next("invalidate beside")
+	},
+	"expiry and FLUSHALL": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST PREFIX brief")
+		writer.expect("PSETEX brief 200 1", "OK")
+		c.next("invalidate brief", "invalidate brief")
+		writer.expect("FLUSHALL", "OK")
+		c.until("invalidate nil")
+	},
+}
+
+func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
+	single := vegadbtest.Start(t)
+	cluster := vegadbtest.StartCluster(t, 2, oneReplica)
+	nodes := cluster.Nodes()
+	for _, port := range []struct{ name, addr, writer string }{
+		{"single node", single.Addr(), single.Addr()},
+		{"router of a single node", startRouter(t, single.Addr()), single.Addr()},
+		{"proxy port", nodes[0].ProxyAddr(), nodes[1].ProxyAddr()},
+		{"router", startRouter(t, cluster.Addrs()...), nodes[1].ProxyAddr()},
+	} {
+		t.Run(port.name, func(t *testing.T) {
+			writer := dialRESP3(t, port.writer, "FLUSHALL")
+			for name, test := range cachingCases {
+				t.Run(name, func(t *testing.T) {
+					writer.t = t
+					test(t, port.addr, writer)
+				})
+			}
+		})
+	}
+}
+
+func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
+	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Partitions = 4 })
+	for _, addr := range []string{node.Addr(), startRouter(t, node.Addr())} {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.expect("GET k", "nil")
+		dialRESP3(t, node.Addr(), "SWAPDB 0 1")
+		if before := c.until("invalidate nil"); slices.Contains(before, "invalidate k") {
+			t.Errorf("%q, although k itself has not changed", before)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package embedded
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
+	cluster := vegadbtest.StartCluster(t, 2, oneReplica)
+	nodes := cluster.Nodes()
+	ports := map[string]string{"proxy port": nodes[0].ProxyAddr(), "router": startRouter(t, cluster.Addrs()...)}
+	for _, n := range nodes {
+		c := dialRESP3(t, n.Addr())
+		c.conn.Send("SUBSCRIBE news\r\nPSUBSCRIBE n*\r\nSSUBSCRIBE news")
+		c.until("ssubscribe news 1")
+	}
+	for name, addr := range ports {
+		t.Run(name+": receivers", func(t *testing.T) {
+			c := dialRESP3(t, addr)
+			c.expect("PUBLISH news x", "4")
+			c.expect("PUBSUB NUMSUB news", "news 2")
+			c.expect(`EVAL "return redis.call('PUBLISH', 'news', 'x')" 0`, "4")
+			c.expect(`EVAL "return redis.call('SPUBLISH', 'news', 'x')" 0`, "2")
+			c.expect("MULTI", "OK")
+			c.expect("INCR "+name[:5], "QUEUED")
+			c.expect("PUBLISH news x", "QUEUED")
+			c.expect("EXEC", "1 4")
+		})
+		t.Run(name+": keyspace events", func(t *testing.T) {
+			c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events E$m")
+			for _, at := range append(cluster.Addrs(), addr) {
+				dialRESP3(t, at).expect("CONFIG GET notify-keyspace-events", "notify-keyspace-events $Em")
+			}
+			c.conn.Send("PSUBSCRIBE __keyevent@0__:*")
+			c.next("psubscribe __keyevent@0__:* 1")
+			for i := range 16 {
+				key := fmt.Sprint(name[:5], i)
+				c.expect("GET "+key, "nil")
+				c.expect("SET "+key+" 1", "OK")
+				c.next("pmessage __keyevent@0__:* __keyevent@0__:keymiss "+key,
+					"pmessage __keyevent@0__:* __keyevent@0__:set "+key)
+			}
+			if got := c.ask("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got, "ERR CONFIG SET failed") {
+				t.Errorf("an invalid value: %s", got)
+			}
+			c.expect("MULTI", "OK")
+			c.expect(`CONFIG SET notify-keyspace-events ""`, "QUEUED")
+			c.expect("EXEC", "OK")
+			for _, at := range cluster.Addrs() {
+				other := dialRESP3(t, at)
+				soon(t, "notify-keyspace-events ", func() string { return other.ask("CONFIG GET notify-keyspace-events") })
+			}
+		})
+		t.Run(name+": SCAN beside a large database", func(t *testing.T) { testScanBesideALargeDatabase(t, addr) })
+	}
+}
+
+func TestScan_DoesNotPayForOtherDatabases(t *testing.T) {
+	testScanBesideALargeDatabase(t, vegadbtest.Start(t).Addr())
+}
+
+func testScanBesideALargeDatabase(t *testing.T, addr string) {
+	c := dialRESP3(t, addr, "FLUSHALL", "SELECT 1")
+	for batch := range 20 {
+		var pairs strings.Builder
+		for i := range 1000 {
+			fmt.Fprintf(&pairs, " %d.%d 1", batch, i)
+		}
+		c.expect("MSET"+pairs.String(), "OK")
+	}
+	for _, db := range []string{"0", "2"} {
+		c.expect("SELECT "+db, "OK")
+		c.expect("SCAN 0", "0")
+		c.expect("RANDOMKEY", "nil")
+		c.expect("SET a 1", "OK")
+		c.expect("SCAN 0", "0 a")
+		c.expect("KEYS *", "a")
+		c.expect("RANDOMKEY", "a")
+	}
+}
+
+func TestUnsubscribe_DeliversTheMessagesThatWereCounted(t *testing.T) {
+	c := dialRESP3(t, vegadbtest.Start(t).Addr())
+	c.conn.Send("SUBSCRIBE news\r\nPUBLISH news x\r\nUNSUBSCRIBE news")
+	c.next("subscribe news 1", "1", "message news x", "unsubscribe news 0")
+
+	c.conn.Send("SUBSCRIBE news\r\nMULTI\r\nPUBLISH news y\r\nUNSUBSCRIBE news\r\nEXEC")
+	c.next("subscribe news 1", "OK", "QUEUED", "QUEUED", "1 unsubscribe news 0", "message news y")
+}
+
+func TestClientKill_RemovesTheClientFromTheListAtOnce(t *testing.T) {
+	addr := vegadbtest.Start(t).Addr()
+	c := dialRESP3(t, addr)
+	for range 50 {
+		id := dialRESP3(t, addr).ask("CLIENT ID")
+		kill := []string{"CLIENT", "KILL", "ID", id}
+		got := c.conn.Pipeline([][]string{kill, {"CLIENT", "LIST", "ID", id}, kill})
+		if words := wordsOf(strings.Join(got, "")); words != "1 txt: 0" {
+			t.Fatalf("KILL, LIST, KILL: %s", words)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/router"
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+)
+
+// pushClient is a connection that keeps replies and push messages apart. Both are lists of words.
+type pushClient struct {
+	t      *testing.T
+	conn   *realredis.Conn
+	pushes []string // that have arrived before a reply, and were not taken yet
+}
+
+// dialRESP3 connects and sends commands that must answer OK.
+func dialRESP3(t *testing.T, addr string, setup ...string) *pushClient {
+	t.Helper()
+	c := &pushClient{t: t, conn: realredis.Dial(t, addr, "HELLO 3")}
+	for _, line := range setup {
+		c.expect(line, "OK")
+	}
+	return c
+}
+
+func wordsOf(reply string) string { return strings.Join(realredis.Words(reply), " ") }
+
+// ask sends an inline command and returns its reply.
+func (c *pushClient) ask(line string) string {
+	c.conn.Send(line)
+	for {
+		reply := c.conn.Receive()
+		if reply[0] != '>' {
+			return wordsOf(reply)
+		}
+		c.pushes = append(c.pushes, wordsOf(reply))
+	}
+}
+
+func (c *pushClient) expect(line, want string) {
+	c.t.Helper()
+	if got := c.ask(line); got != want {
+		c.t.Fatalf("%s: %q, want %q", line, got, want)
+	}
+}
+
+// until waits for a message, and returns those before it.
+func (c *pushClient) until(want string) (before []string) {
+	c.t.Helper()
+	for !slices.Contains(c.pushes, want) {
+		push := c.conn.Receive()
+		if strings.HasPrefix(push, "lost: ") {
+			c.t.Fatalf("no %q after %q: %s", want, c.pushes, push)
+		}
+		c.pushes = append(c.pushes, wordsOf(push))
+	}
+	i := slices.Index(c.pushes, want)
+	before, c.pushes = c.pushes[:i:i], c.pushes[i+1:]
+	return before
+}
+
+// next checks that these are the next messages.
+func (c *pushClient) next(want ...string) {
+	c.t.Helper()
+	for _, push := range want {
+		if before := c.until(push); len(before) > 0 {
+			c.t.Fatalf("%q before %q", before, push)
+		}
+	}
+}
+
+// startRouter returns the address of a router in front of nodes, once it has reached them.
+func startRouter(t *testing.T, addrs ...string) string {
+	t.Helper()
+	settings := config.DefaultRouter()
+	settings.Front.Addr, settings.Front.AdminAddr = "127.0.0.1:0", ""
+	settings.Cluster = strings.Join(addrs, ",")
+	r, err := router.Start(router.Options{Settings: settings})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close(context.Background()) })
+	eventually(t, func() error {
+		if state := r.State(); !state.Ready {
+			return fmt.Errorf("the router: %+v", state)
+		}
+		return nil
+	})
+	return r.Addr()
+}
+
+// oneReplica lets each node lack the partitions of the others, and leaves leaders where they are.
+func oneReplica(cfg *vegadb.Config) { cfg.Replicas = 1 }

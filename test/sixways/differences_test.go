@@ -1,0 +1,73 @@
+package sixways
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// difference is an aspect in which a way differs from the plain way, for one command.
+type difference struct {
+	way        way
+	aspect     aspect
+	args       []string
+	plain, got outcome
+}
+
+// rule describes differences that the test accepts.
+type rule struct {
+	name     string
+	explains func(d difference) bool
+}
+
+// inRedis are the differences that Redis 8.8 has, too.
+var inRedis = []rule{
+	{"Lua has its own errors for unknown commands and wrong numbers of arguments", func(d difference) bool {
+		return d.way == lua && d.aspect == reply && refusedUnseen.MatchString(d.plain[reply]) &&
+			refusedInLua.MatchString(d.got[reply])
+	}},
+	{"Lua has one kind of null, and its numbers are floating-point numbers", func(d difference) bool {
+		return d.way == lua && d.aspect == reply && throughLua(d.plain[reply]) == d.got[reply]
+	}},
+}
+
+// inNative is the one thing that the native protocol lacks.
+var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference) bool {
+	return d.way == native && d.aspect == trackedKeys
+}}
+
+// knownFaults are differences that VegaDB should not have.
+var knownFaults = []rule{}
+
+func rules() []rule {
+	if *redisServer != "" {
+		return inRedis
+	}
+	return slices.Concat(inRedis, []rule{inNative}, knownFaults)
+}
+
+// explain returns the name of the first rule that accepts a difference, or "".
+func explain(d difference) string {
+	for _, r := range rules() {
+		if r.explains(d) {
+			return r.name
+		}
+	}
+	return ""
+}
+
+var (
+	refusedUnseen = regexp.MustCompile(`^-ERR (unknown (sub)?command|wrong number of arguments)`)
+	refusedInLua  = regexp.MustCompile(`^-ERR (Unknown Redis command|Wrong number of args) call`)
+	integer       = regexp.MustCompile(`(?m)^:-?\d{16,}`)
+)
+
+// throughLua returns a reply after its conversion to Lua and back.
+func throughLua(reply string) string {
+	reply = strings.ReplaceAll(reply, "*-1\r\n", "$-1\r\n")
+	return integer.ReplaceAllStringFunc(reply, func(text string) string {
+		number, _ := strconv.ParseFloat(text[1:], 64)
+		return ":" + strconv.FormatInt(int64(number), 10)
+	})
+}

@@ -1,0 +1,124 @@
+package sixways
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+)
+
+// aspect is one thing that is compared.
+type aspect string
+
+const (
+	reply       aspect = "reply"
+	events      aspect = "keyspace events"
+	statistics  aspect = "statistics"
+	broadcasts  aspect = "invalidations of BCAST"
+	trackedKeys aspect = "invalidations of keys that were read"
+)
+
+var aspects = []aspect{reply, events, statistics, broadcasts, trackedKeys}
+
+// outcome is what one command has caused.
+type outcome map[aspect]string
+
+// marker is written after each command. Its event and its invalidation follow those of the command.
+const marker = "six-ways-marker"
+
+// observer collects what the commands of one connection cause.
+type observer struct {
+	t        *testing.T
+	control  *realredis.Conn // at the leader
+	listener *realredis.Conn // gets keyspace events and the invalidations of all keys
+	redirect *realredis.Conn // gets the invalidations of the keys that the client has read
+}
+
+func newObserver(t *testing.T, s server, client *realredis.Conn) *observer {
+	o := &observer{
+		t:        t,
+		control:  realredis.Dial(t, s.leader),
+		listener: realredis.Dial(t, s.addr, "HELLO 3"),
+		redirect: realredis.Dial(t, s.addr, "HELLO 3"),
+	}
+	o.expectOK(client, "CONFIG SET notify-keyspace-events EAmn")
+	o.expectOK(o.listener, "CLIENT TRACKING ON BCAST")
+	o.listener.Do("PSUBSCRIBE", "__keyevent@0__:*")
+	o.expectOK(o.redirect, "CLIENT TRACKING ON BCAST PREFIX "+marker)
+	id := realredis.Words(o.redirect.Do("CLIENT", "ID"))[0]
+	o.expectOK(client, "CLIENT TRACKING ON REDIRECT "+id)
+	return o
+}
+
+func (o *observer) expectOK(conn *realredis.Conn, line string) {
+	if got := conn.Do(strings.Fields(line)...); got != "+OK\r\n" {
+		o.t.Fatalf("%s: %q", line, got)
+	}
+}
+
+// collect returns what has happened since its last call.
+func (o *observer) collect() outcome {
+	replies := o.control.Pipeline([][]string{
+		{"INFO", "stats", "commandstats"}, {"CONFIG", "RESETSTAT"}, {"SET", marker, "1"},
+	})
+	published, invalidated := o.readPushes(o.listener, true)
+	_, tracked := o.readPushes(o.redirect, false)
+	return outcome{
+		statistics:  counters(replies[0]),
+		events:      strings.Join(published, ", "),
+		broadcasts:  strings.Join(invalidated, ", "),
+		trackedKeys: strings.Join(tracked, ", "),
+	}
+}
+
+// readPushes returns the events in their order and the set of invalidated keys, up to the marker.
+func (o *observer) readPushes(conn *realredis.Conn, awaitEvent bool) (published, invalidated []string) {
+	for awaitInvalidation := true; awaitInvalidation || awaitEvent; {
+		push := conn.Receive()
+		switch words := realredis.Words(push); {
+		case len(words) == 4 && words[0] == "pmessage":
+			event := strings.TrimPrefix(words[2], "__keyevent@0__:")
+			if words[3] != marker {
+				published = append(published, event+" "+words[3])
+			} else if event == "set" {
+				awaitEvent = false
+			}
+		case len(words) > 1 && words[0] == "invalidate":
+			invalidated = append(invalidated, words[1:]...)
+			awaitInvalidation = !slices.Contains(invalidated, marker)
+		default:
+			o.t.Fatalf("unexpected: %q", push)
+		}
+	}
+	invalidated = slices.DeleteFunc(invalidated, func(key string) bool { return key == marker })
+	slices.Sort(invalidated)
+	return published, slices.Compact(invalidated)
+}
+
+// wrappers are the commands with which the ways and the observer do their work.
+var wrappers = []string{"multi", "exec", "eval", "info", "config|resetstat"}
+
+// counters returns the hits, the misses and the calls of each command in a reply to INFO.
+func counters(info string) string {
+	var found []string
+	for line := range strings.Lines(info) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		name, isCommand := strings.CutPrefix(name, "cmdstat_")
+		if !isCommand && name != "keyspace_hits" && name != "keyspace_misses" {
+			continue
+		}
+		value, _, _ = strings.Cut(strings.TrimPrefix(value, "calls="), ",")
+		n, _ := strconv.Atoi(value)
+		if name == "set" {
+			n-- // the marker
+		}
+		if n != 0 && !slices.Contains(wrappers, name) && !strings.HasPrefix(name, "native") {
+			found = append(found, fmt.Sprint(name, "=", n))
+		}
+	}
+	slices.Sort(found)
+	return strings.Join(found, " ")
+}

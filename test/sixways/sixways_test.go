@@ -1,0 +1,157 @@
+package sixways
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+)
+
+// conformanceFiles are the patterns of the files, from the repository's root.
+var conformanceFiles = []string{
+	"internal/*/testdata/conformance/*.txt",
+	"internal/types/*/testdata/conformance/*.txt",
+}
+
+// step is a line of a conformance file.
+type step struct {
+	place   string // file and line
+	first   bool   // of its file, which begins without data
+	args    []string
+	advance time.Duration // instead of a command
+	// late is set after an advance. From then on a background sweep removes keys, at any moment.
+	late bool
+}
+
+func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
+	steps := readSteps(t)
+	now := time.Now().Truncate(time.Second).Round(0)
+	all := ways()
+	outcomes := make([][]outcome, len(all))
+	ran := t.Run("run", func(t *testing.T) {
+		for i, w := range all {
+			t.Run(string(w), func(t *testing.T) {
+				t.Parallel()
+				outcomes[i] = run(t, w, steps, now)
+			})
+		}
+	})
+	if !ran {
+		return
+	}
+	used := map[string]bool{}
+	for i, w := range all[1:] {
+		for _, a := range aspects {
+			compare(t, w, a, steps, outcomes[0], outcomes[i+1], used)
+		}
+	}
+	for _, rule := range rules() {
+		if !used[rule.name] {
+			t.Errorf("remove this difference from its list, because it does not occur: %s", rule.name)
+		}
+	}
+}
+
+// run executes the steps one way, and returns the outcome of each.
+func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
+	s := startServer(t, w, now)
+	conn := realredis.Dial(t, s.addr)
+	o := newObserver(t, s, conn)
+	send := sender(t, w, s, conn)
+	outcomes := make([]outcome, len(steps))
+	for i, st := range steps {
+		if st.first {
+			o.expectOK(conn, "FLUSHALL")
+			o.collect()
+		}
+		if st.args == nil {
+			s.advance(st.advance)
+			continue
+		}
+		answer := send(st.args)
+		outcomes[i] = o.collect()
+		outcomes[i][reply] = answer
+	}
+	return outcomes
+}
+
+// compare reports the differences that no rule explains, and adds the other rules to used.
+func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, used map[string]bool) {
+	const mostShown = 10
+	n := 0
+	for i, st := range steps {
+		if want[i][a] == got[i][a] || st.late && a != reply && a != statistics {
+			continue
+		}
+		if name := explain(difference{way: w, aspect: a, args: st.args, plain: want[i], got: got[i]}); name != "" {
+			used[name] = true
+			continue
+		}
+		n++
+		if n <= mostShown || testing.Verbose() {
+			t.Errorf("%s: %.100q: %s\n\tplain: %.200q\n\t%s: %.200q", st.place, st.args, a, want[i][a], w, got[i][a])
+		}
+	}
+	if n > mostShown {
+		t.Errorf("%s, %s: %d differences in all (-v shows them)", w, a, n)
+	}
+}
+
+// readSteps returns the commands of all conformance files. It ignores the expected replies: the
+// tests beside the files check those.
+func readSteps(t *testing.T) (steps []step) {
+	for _, pattern := range conformanceFiles {
+		paths, _ := filepath.Glob("../../" + pattern) // the patterns are valid
+		for _, path := range paths {
+			steps = append(steps, readFile(t, path)...)
+		}
+	}
+	if len(steps) < 2000 {
+		t.Fatalf("only %d commands in %q: have the files moved?", len(steps), conformanceFiles)
+	}
+	return steps
+}
+
+func readFile(t *testing.T, path string) (steps []step) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inRun, late := false, false
+	for i, line := range strings.Split(string(text), "\n") {
+		st := step{place: fmt.Sprint(filepath.Base(path), ":", i+1), first: len(steps) == 0, late: late}
+		duration, advances := strings.CutPrefix(line, "advance ")
+		switch {
+		case line == "run" || line == "----":
+			inRun = line == "run"
+			continue
+		case inRun:
+			st.args, err = split(line)
+		case advances:
+			st.advance, err = time.ParseDuration(duration)
+			late = true
+		default:
+			continue
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", st.place, err)
+		}
+		steps = append(steps, st)
+	}
+	return steps
+}
+
+// split returns the arguments of an inline command.
+func split(line string) (words []string, err error) {
+	parser := resp.Parser{Limits: resp.DefaultLimits()}
+	args, _, err := parser.Next([]byte(line+"\r\n"), nil)
+	for _, arg := range args {
+		words = append(words, string(arg))
+	}
+	return words, err
+}

@@ -1,0 +1,139 @@
+package sixways
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+var redisServer = flag.String("redis-server", "", "test this Redis program instead of VegaDB")
+
+// way is how a command arrives.
+type way string
+
+const (
+	plain        way = "plain"
+	multi        way = "MULTI"
+	besideScript way = "MULTI beside a script"
+	lua          way = "Lua"
+	native       way = "native"
+	proxy        way = "proxy port"
+)
+
+func ways() []way {
+	if *redisServer != "" {
+		return []way{plain, multi, besideScript, lua}
+	}
+	return []way{plain, multi, besideScript, lua, native, proxy}
+}
+
+// server is a node, a cluster or a real Redis that one way has to itself.
+type server struct {
+	addr    string // for the clients
+	leader  string // of the node that executes the commands, and so counts them
+	advance func(time.Duration)
+}
+
+// startServer returns a server with one partition whose clock stands still at a time.
+func startServer(t *testing.T, w way, now time.Time) server {
+	if *redisServer != "" {
+		addr := realredis.StartProgram(t, *redisServer)
+		return server{addr: addr, leader: addr, advance: time.Sleep}
+	}
+	var advanced atomic.Int64
+	s := server{advance: func(d time.Duration) { advanced.Add(int64(d)) }}
+	settings := func(cfg *vegadb.Config) {
+		cfg.Partitions = 1
+		cfg.Replicas = 1
+		cfg.Machine = &node.Machine{
+			Network: network.OS(),
+			Clock:   func() time.Time { return now.Add(time.Duration(advanced.Load())) },
+		}
+	}
+	if w != proxy {
+		s.addr = vegadbtest.Start(t, settings).Addr()
+		s.leader = s.addr
+		return s
+	}
+	cluster := vegadbtest.StartCluster(t, 2, settings)
+	topology, err := openNative(t, cluster.Addrs()[0]).Topology(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.leader = topology.Nodes[topology.Partitions[0].Leader].Address
+	for _, n := range cluster.Nodes() {
+		if n.Addr() != s.leader {
+			s.addr = n.ProxyAddr()
+		}
+	}
+	return s
+}
+
+func openNative(t *testing.T, addr string) *client.Client {
+	c, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// sender returns the function that sends a command one way, and returns its reply in RESP2.
+func sender(t *testing.T, w way, s server, conn *realredis.Conn) func(args []string) string {
+	switch w {
+	case multi:
+		return func(args []string) string { return transact(conn, args) }
+	case besideScript:
+		return func(args []string) string { return transact(conn, args, []string{"EVAL", "return 1", "0"}) }
+	case lua:
+		return func(args []string) string {
+			return conn.Do(append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...)...)
+		}
+	case native:
+		c := openNative(t, s.addr)
+		return func(args []string) string { return sendNative(t.Context(), c, conn, args) }
+	}
+	return func(args []string) string { return conn.Do(args...) }
+}
+
+// transact sends commands as a transaction, and returns the reply to the first. The others must
+// answer 1.
+func transact(conn *realredis.Conn, commands ...[]string) string {
+	all := append([][]string{{"MULTI"}}, commands...)
+	replies := conn.Pipeline(append(all, []string{"EXEC"}))
+	if replies[1] != "+QUEUED\r\n" {
+		return replies[1]
+	}
+	reply := strings.TrimPrefix(replies[len(replies)-1], fmt.Sprintf("*%d\r\n", len(commands)))
+	return strings.TrimSuffix(reply, strings.Repeat(":1\r\n", len(commands)-1))
+}
+
+// sendNative uses conn for a valid command without keys, which the native protocol does not carry.
+func sendNative(ctx context.Context, c *client.Client, conn *realredis.Conn, words []string) string {
+	args := make([][]byte, len(words))
+	for i, word := range words {
+		args[i] = []byte(word)
+	}
+	spec, err := types.Table().Resolve(args)
+	if err == nil && spec.KeysOf(args).Len() == 0 {
+		return conn.Do(words...)
+	}
+	reply, err := c.Do(ctx, args, err == nil && spec.Kind == command.KindRead, 2)
+	if err != nil {
+		return "failed: " + err.Error()
+	}
+	return string(reply)
+}
