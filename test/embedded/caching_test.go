@@ -126,8 +126,9 @@ var cachingCases = map[string]cachingCase{
 }
 
 func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
+	t.Parallel()
 	single := vegadbtest.Start(t)
-	cluster := vegadbtest.StartCluster(t, 2, oneReplica)
+	cluster := startUnreplicated(t)
 	nodes := cluster.Nodes()
 	for _, port := range []struct{ name, addr, writer string }{
 		{"single node", single.Addr(), single.Addr()},

@@ -9,7 +9,8 @@ import (
 )
 
 func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
-	cluster := vegadbtest.StartCluster(t, 2, oneReplica)
+	t.Parallel()
+	cluster := startUnreplicated(t)
 	nodes := cluster.Nodes()
 	ports := map[string]string{"proxy port": nodes[0].ProxyAddr(), "router": startRouter(t, cluster.Addrs()...)}
 	for _, n := range nodes {

@@ -2,15 +2,19 @@ package embedded
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/router"
 	"github.com/prakashpandey/vegadb/internal/verify/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // pushClient is a connection that keeps replies and push messages apart. Both are lists of words.
@@ -96,5 +100,29 @@ func startRouter(t *testing.T, addrs ...string) string {
 	return r.Addr()
 }
 
-// oneReplica lets each node lack the partitions of the others, and leaves leaders where they are.
-func oneReplica(cfg *vegadb.Config) { cfg.Replicas = 1 }
+// startUnreplicated starts two nodes that each lead two partitions, and have no replica of the others.
+func startUnreplicated(t *testing.T) *vegadb.DevCluster {
+	t.Helper()
+	cluster := vegadbtest.StartCluster(t, 1, func(cfg *vegadb.Config) { cfg.Replicas = 1 })
+	if _, err := cluster.Add(); err != nil {
+		t.Fatal(err)
+	}
+	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	eventually(t, func() error {
+		var status wire.ClusterStatus
+		reply, err := db.Admin(t.Context(), []byte(`{"op":"status"}`))
+		if err == nil {
+			err = json.Unmarshal(reply, &status)
+		}
+		unsettled := func(n wire.NodeStatus) bool { return n.Leads != 2 || n.Replicas != 2 }
+		if err != nil || len(status.Nodes) != 2 || slices.ContainsFunc(status.Nodes, unsettled) {
+			return fmt.Errorf("%+v: %v", status.Nodes, err)
+		}
+		return nil
+	})
+	return cluster
+}

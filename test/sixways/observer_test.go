@@ -90,7 +90,7 @@ func (o *observer) readPushes(conn *realredis.Conn, awaitEvent bool) (published,
 			invalidated = append(invalidated, words[1:]...)
 			awaitInvalidation = !slices.Contains(invalidated, marker)
 		default:
-			o.t.Fatalf("unexpected: %q", push)
+			o.t.Fatalf("%q after the events %q and the invalidations %q", push, published, invalidated)
 		}
 	}
 	invalidated = slices.DeleteFunc(invalidated, func(key string) bool { return key == marker })

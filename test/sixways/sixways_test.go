@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,9 @@ func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 			continue
 		}
 		answer := send(st.args)
+		if strings.EqualFold(st.args[0], "spop") && answer[0] == '*' { // in a random order
+			answer = fmt.Sprint(slices.Sorted(slices.Values(realredis.Words(answer))))
+		}
 		outcomes[i] = o.collect()
 		outcomes[i][reply] = answer
 	}

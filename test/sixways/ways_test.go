@@ -68,17 +68,16 @@ func startServer(t *testing.T, w way, now time.Time) server {
 		s.leader = s.addr
 		return s
 	}
-	cluster := vegadbtest.StartCluster(t, 2, settings)
-	topology, err := openNative(t, cluster.Addrs()[0]).Topology(t.Context())
+	// The second node has no replica. So it gets all events from the leader, in one order.
+	cluster := vegadbtest.StartCluster(t, 1, settings)
+	second, err := cluster.Add()
+	if err == nil {
+		err = second.WaitReady(t.Context())
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.leader = topology.Nodes[topology.Partitions[0].Leader].Address
-	for _, n := range cluster.Nodes() {
-		if n.Addr() != s.leader {
-			s.addr = n.ProxyAddr()
-		}
-	}
+	s.addr, s.leader = second.ProxyAddr(), cluster.Addrs()[0]
 	return s
 }
 
@@ -128,8 +127,10 @@ func sendNative(ctx context.Context, c *client.Client, conn *realredis.Conn, wor
 		args[i] = []byte(word)
 	}
 	spec, err := types.Table().Resolve(args)
-	if err == nil && spec.KeysOf(args).Len() == 0 {
-		return conn.Do(words...)
+	if err == nil {
+		if keys := spec.KeysOf(args); keys.Len() == 0 {
+			return conn.Do(words...)
+		}
 	}
 	reply, err := c.Do(ctx, args, err == nil && spec.Kind == command.KindRead, 2)
 	if err != nil {

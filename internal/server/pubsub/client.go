@@ -58,7 +58,8 @@ func (c *Client) Reset() {
 	c.StopTracking()
 	c.unsubscribeFromAll()
 	c.releaseRelay()
-	c.takeMessages()
+	_, size := c.takeMessages()
+	c.conn.Dequeue(size)
 	c.takeInbox()
 }
 

@@ -215,6 +215,7 @@ func (c *Client) Receive(m *Message) {
 	}
 }
 
+// takeMessages empties the queue. The caller passes size to Connection.Dequeue.
 func (c *Client) takeMessages() (messages []*Message, size int) {
 	c.mu.Lock()
 	messages, size = c.messages, c.messageBytes
@@ -222,7 +223,6 @@ func (c *Client) takeMessages() (messages []*Message, size int) {
 	c.messageBytes = 0
 	c.mu.Unlock()
 	c.spare = nil
-	c.conn.Dequeue(size)
 	return messages, size
 }
 
@@ -233,6 +233,7 @@ func (c *Client) WriteMessages(w *resp.Writer) {
 		start := len(w.Buf)
 		w.Buf = slices.Grow(w.Buf, size) // in one step
 		after := c.writeMessages(w, messages)
+		c.conn.Dequeue(size) // only now, so that the limit covers them while they are copied
 		c.conn.Wrote(len(w.Buf)-start, after)
 	}
 	if cap(messages) <= keepMessages {
