@@ -93,6 +93,14 @@ func (c *cluster) tellLeaders() {
 			frame = binary.LittleEndian.AppendUint64(frame, st.Term)
 		}
 	})
+	// With the setting replicas = 1, a partition that has never moved has no Raft group and no term.
+	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
+		target := view.Placements[i].Target
+		if p.mode.Load() == modeSolo && len(target) == 1 && target[0].Node == c.self {
+			frame = binary.LittleEndian.AppendUint32(frame, groupID(i))
+			frame = binary.LittleEndian.AppendUint64(frame, 0)
+		}
+	}
 	if c.noReplyRoom {
 		frame = binary.LittleEndian.AppendUint32(frame, repliesFullGroup)
 		frame = binary.LittleEndian.AppendUint64(frame, 0)

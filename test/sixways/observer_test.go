@@ -29,6 +29,8 @@ type outcome map[aspect]string
 // marker is written after each command. Its event and its invalidation follow those of the command.
 const marker = "six-ways-marker"
 
+func isMarker(key string) bool { return key == marker }
+
 // observer collects what the commands of one connection cause.
 type observer struct {
 	t        *testing.T
@@ -93,7 +95,7 @@ func (o *observer) readPushes(conn *realredis.Conn, awaitEvent bool) (published,
 			o.t.Fatalf("%q after the events %q and the invalidations %q", push, published, invalidated)
 		}
 	}
-	invalidated = slices.DeleteFunc(invalidated, func(key string) bool { return key == marker })
+	invalidated = slices.DeleteFunc(invalidated, isMarker)
 	slices.Sort(invalidated)
 	return published, slices.Compact(invalidated)
 }

@@ -67,7 +67,9 @@ func run(t *testing.T, w way, steps []step, now time.Time) []outcome {
 	outcomes := make([]outcome, len(steps))
 	for i, st := range steps {
 		if st.first {
-			o.expectOK(conn, "FLUSHALL")
+			// FLUSHALL would invalidate all keys, and that message may replace the marker's.
+			keys := slices.DeleteFunc(realredis.Words(conn.Do("KEYS", "*")), isMarker)
+			conn.Do(append([]string{"DEL"}, keys...)...)
 			o.collect()
 		}
 		if st.args == nil {

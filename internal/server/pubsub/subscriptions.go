@@ -73,10 +73,10 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	}
 	size := subscriptionBytes(kind, name)
 	switch _, known := u.names[kind][string(name)]; {
-	case c.hub.node == nil && !reachesRouter(kind, name):
-		return errRouter
 	case !c.conn.User().AllowsName(prefix):
 		return ErrForbidden
+	case c.hub.node == nil && !reachesRouter(kind, name):
+		return errRouter
 	case known:
 		return nil
 	case int64(size) > maxSubscriptionBytes-u.memory.Held():
