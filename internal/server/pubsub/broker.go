@@ -57,7 +57,8 @@ func New() *Broker {
 	return b
 }
 
-// Subscribe adds a subscription. The caller makes sure that it is new. An error means that the pattern is invalid.
+// Subscribe adds a subscription. The caller makes sure that it is new. An error means that the
+// pattern is invalid.
 func (b *Broker) Subscribe(kind Kind, name string, s Subscriber) error {
 	var pattern *command.Pattern
 	if kind == Pattern {
@@ -100,8 +101,8 @@ func (b *Broker) Unsubscribe(kind Kind, name string, s Subscriber) {
 	}
 }
 
-// Publish passes a message to the subscribers of a channel, and of the patterns that match its name, and returns how many it has.
-// kind is Channel or Sharded. The broker copies channel and payload.
+// Publish passes a message to the subscribers of a channel, and of the patterns that match its
+// name, and returns how many it has. kind is Channel or Sharded. The broker copies channel and payload.
 func (b *Broker) Publish(kind Kind, channel, payload []byte, after uint64) int {
 	return b.publish(Message{Kind: kind, Channel: channel, Payload: payload, After: after})
 }

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -217,4 +220,47 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 			t.Errorf("%d feeds record for nobody", n)
 		}
 	})
+}
+
+// A client reads and caches one key while another goroutine changes it. After each last change, the
+// client must not be left with an older value.
+func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
+	h := testHub(t, &testNode{}, nil)
+	c := track(t, h, TrackingOptions{})
+	var stripe sync.Mutex
+	version, cached := uint64(0), "none"
+	receive := func() {
+		c.WriteInvalidations(&c.w)
+		for _, line := range strings.Fields(string(c.w.Buf)) {
+			if line == "invalidate" {
+				cached = "none"
+			} else if value, ok := strings.CutPrefix(line, "+"); ok {
+				cached = value
+			}
+		}
+		c.w.Buf = nil
+	}
+	for range 5000 {
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			stripe.Lock()
+			defer stripe.Unlock()
+			version++
+			change(h, "k", version)
+		})
+		r := c.Tracker().Begin()
+		stripe.Lock()
+		c.w.Simple(fmt.Sprint(version))
+		stripe.Unlock()
+		if rand.IntN(2) == 0 {
+			runtime.Gosched()
+		}
+		r.Read([]byte("k"))
+		r.Finish(&c.w, 0)
+		writer.Wait()
+		receive()
+		if cached != "none" && cached != fmt.Sprint(version) {
+			t.Fatalf("the cache has version %s, the store has %d", cached, version)
+		}
+	}
 }
