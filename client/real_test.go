@@ -23,7 +23,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -57,6 +57,8 @@ type Applier struct {
 	call    Call        // of the entry's writes
 	// reads is for the entry's reads. Only some replicas execute them, so they have limits of their own.
 	reads   Call
+	lookups Lookups // of the present read
+	reading bool
 	entry   []byte
 	counts  bool // call and reads have the limits of entry
 	limited bool // limits replace those of entry: see ApplyWithin

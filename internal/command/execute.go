@@ -93,6 +93,9 @@ func (a *Applier) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, f
 	h = a.hashOf(key)
 	s = a.table.Stripe(h)
 	_, live := a.find(s, h, key, e)
+	if a.reading {
+		a.lookups.count(key, live, a.table.Observer() != nil)
+	}
 	return s, h, live
 }
 
@@ -110,6 +113,8 @@ func (a *Applier) execCall(i int) {
 			return
 		}
 		c, index = &a.reads, 0
+		a.lookups = Lookups{}
+		a.reading = true
 	}
 	a.reply.Buf, a.reply.Proto = a.reply.Buf[:0], a.h.proto
 	c.MaxValue = a.h.valueLimit
@@ -121,6 +126,10 @@ func (a *Applier) execCall(i int) {
 		a.result.Version = a.index
 	}
 	a.result.Bytes = a.reply.Buf
+	if a.reading {
+		a.reading = false
+		a.result.Lookups = &a.lookups
+	}
 	a.emit(i)
 	if cap(a.reply.Buf) > maxKeptReply {
 		a.reply.Buf = nil

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"bytes"
+
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -36,6 +38,27 @@ type Result struct {
 	Version uint64
 	// ExpireAt is the entry's expiry after the op, unix ms; 0 for none.
 	ExpireAt int64
+	// Lookups is set for a read in an entry, as a transaction has them. It is valid only inside the Sink call.
+	Lookups *Lookups
+}
+
+// Lookups counts the keys that a read has found, and not found.
+type Lookups struct {
+	Hits, Misses uint32
+	// Missed has the first absent keys, if the table has an observer.
+	Missed [][]byte
+}
+
+func (l *Lookups) count(key []byte, found, observed bool) {
+	const mostMissed = 1024
+	if found {
+		l.Hits++
+		return
+	}
+	l.Misses++
+	if observed && len(l.Missed) < mostMissed {
+		l.Missed = append(l.Missed, bytes.Clone(key))
+	}
 }
 
 // Sink receives the results of an entry's ops, in order.

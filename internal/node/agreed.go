@@ -15,6 +15,7 @@ const (
 	versionLimits  = 10 // package command, AppendLimits
 	versionReplies = 10 // package command, KeepReplies
 	versionOrigin  = 10 // package server, VEGA AS ADMIN
+	versionReads   = 11 // package engine: reads of strings, such as GET, as calls in an entry
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
@@ -31,6 +32,11 @@ func (n *Node) MayLimit() bool { return !n.clustered.Load() || n.meta.agreedVers
 // KeepsReplies reports whether sessions store replies of any size (command.KeepReplies), because all nodes can.
 func (n *Node) KeepsReplies() bool {
 	return !n.clustered.Load() || n.meta.agreedVersion() >= versionReplies
+}
+
+// MayLogReads reports whether all nodes can execute every read as a call in an entry (command.AppendCall).
+func (n *Node) MayLogReads() bool {
+	return !n.clustered.Load() || n.meta.agreedVersion() >= versionReads
 }
 
 // MayNameClients reports whether all nodes accept the name and address of an administrator in VEGA AS.

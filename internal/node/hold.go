@@ -38,16 +38,16 @@ func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, 
 	if !h.clustered {
 		return h, nil
 	}
-	if err := n.awaitProposed(ctx, partitions[0]); err != nil {
+	if err := n.AwaitProposed(ctx, partitions[0]); err != nil {
 		h.Release()
 		return nil, err
 	}
 	return h, nil
 }
 
-// awaitProposed waits until this leader has applied all writes that were proposed before. It writes
+// AwaitProposed waits until this leader has applied all writes that were proposed before. It writes
 // nothing to the log, because the owner of a Hold may only read.
-func (n *Node) awaitProposed(ctx context.Context, p *Partition) error {
+func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
 	if p.mode.Load() <= modeConverting {
 		return nil // its writes are applied at once
 	}

@@ -188,7 +188,7 @@ func (a *awaited) try() {
 func (a *awaited) end(n int64, err error) {
 	if n == 1 { // the client will send the command; if it does not, the next one gets its chance
 		t, queues := &a.Ticket, &a.s.srv.keyQueues
-		if queues.Hold(t) {
+		if queues.Keep(t) {
 			time.AfterFunc(holdTime, func() { queues.Leave(t, true) })
 		}
 		a.close()

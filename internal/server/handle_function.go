@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
 // FUNCTION. All of its subcommands but KILL can be sent to any node of a cluster. They are of KindScript, so the proxy port and the router forward

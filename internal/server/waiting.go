@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 

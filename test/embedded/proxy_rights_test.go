@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 // Other nodes execute the requests of the proxy port, and they trust the node that forwards. So that node must check

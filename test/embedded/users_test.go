@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 func TestUsers_ThatAreSetAtDifferentNodesAtTheSameTimeAllExist(t *testing.T) {

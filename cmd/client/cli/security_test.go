@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {

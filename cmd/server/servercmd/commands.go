@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 func newHashPassword(env *Env) *cobra.Command {

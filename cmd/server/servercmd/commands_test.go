@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

@@ -109,7 +109,7 @@
 //	   package server: VEGA AS names the administrator for whom a proxy port forwards a script
 //	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots,
 //	   within the limits of the node (SetRoom)
-//	11 package server: a proxy port sends a whole request as one native frame
+//	11 package engine: the reads of a transaction are calls in its entry, also GET
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
 // fake is a Source whose facts the test writes.

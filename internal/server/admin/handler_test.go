@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/server/auth"
+	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {

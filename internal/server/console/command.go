@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
 var (

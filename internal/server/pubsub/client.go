@@ -3,8 +3,8 @@ package pubsub
 import (
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/server/auth"
 )
 
 // Connection is what this package needs from the session of a client. Its methods must not block.

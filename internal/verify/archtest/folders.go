@@ -34,25 +34,27 @@ var mayImport = map[string]string{
 		"types verify/faultfs",
 
 	// Front ends. They reach the data through a command.Backend.
-	"server": "server/... client cluster/nodeapi cluster/ring command/... engine node script storage/... types",
+	"server": "server/... auth client cluster/nodeapi cluster/ring command/... engine/... node " +
+		"request script storage/... types",
 
-	"server/...":      "command/...",
-	"server/local":    "cluster/nodeapi node",
-	"server/netloop":  "",
-	"server/keyqueue": "storage/store",
-	"server/metrics":  "command/... server/otlp",
-	"server/pubsub":   "cluster/ring command/... server/auth storage/store",
-	"server/session":  "command/... server/auth server/metrics server/netloop",
-	"server/redis":    frontEnd,
-	"server/native":   frontEnd,
-	"server/proxy":    "client cluster/ring command/...",
-	"server/remote":   "client cluster/ring command/...",
-	"server/admin":    "cluster/status server server/auth server/metrics",
-	"server/console":  "server/... cluster/status command/... types",
-	"server/router":   "server/... client command/... types",
+	"server/...":     "command/...",
+	"server/local":   "cluster/nodeapi node",
+	"server/netloop": "",
+	"server/metrics": "command/... server/otlp",
+	"server/pubsub":  "cluster/ring command/... auth storage/store",
+	"server/session": "command/... auth server/metrics server/netloop",
+	"server/redis":   frontEnd,
+	"server/native":  frontEnd,
+	"server/proxy":   "auth request script client cluster/ring command/...",
+	"server/remote":  "client cluster/ring command/...",
+	"server/admin":   "cluster/status server auth server/metrics",
+	"server/console": "auth request server/... cluster/status command/... types",
+	"server/router":  "auth request server/... client command/... types",
 
 	// The middle: from a request to the log. Data types do not import each other.
-	"engine/...":  "engine/... cluster/ring command/... node script storage/store",
+	"auth":        "",
+	"request":     "auth cluster/ring command",
+	"engine/...":  "engine/... auth cluster/ring command node request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -85,7 +87,7 @@ var mayImport = map[string]string{
 }
 
 // frontEnd is what the packages that speak a protocol to clients may import.
-const frontEnd = "cluster/nodeapi cluster/ring command/... server/auth server/metrics " +
+const frontEnd = "cluster/nodeapi cluster/ring command/... auth server/metrics " +
 	"server/pubsub server/session"
 
 const (
@@ -108,7 +110,7 @@ var mustNotImport = map[string]string{
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
-const noDirectFiles = "cluster/replica command engine/... node server/auth storage/... " +
+const noDirectFiles = "cluster/replica command engine/... node auth storage/... " +
 	"tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.

@@ -3,6 +3,7 @@ package keyqueue
 import (
 	"hash/maphash"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -31,6 +32,8 @@ type queue struct {
 	name
 	first, last *place
 	trying      int // tickets that were woken for this key, and those that are removing elements
+	// turns has the woken tickets from the first Remote one on. Wake was called only for the first.
+	turns []*Ticket
 }
 
 // place is the place of a ticket in a queue.
@@ -44,6 +47,9 @@ type place struct {
 type Ticket struct {
 	// Wake is called once when the request should try again. It must not block, and must not use the Queues.
 	Wake func()
+	// Remote is set if the request comes back over the network to fetch its element. Later tickets are
+	// woken only when it has arrived, because they could overtake it.
+	Remote bool
 
 	places  []place
 	waiting bool
@@ -146,10 +152,10 @@ func (q *Queues) Leave(t *Ticket, left bool) {
 	}
 }
 
-// Hold takes a ticket out of the queues, but keeps its element from other tickets until Leave is
+// Keep takes a ticket out of the queues, but keeps its element from other tickets until Leave is
 // called. It is for a client that must come back to fetch the element. It returns false if there
 // are no others.
-func (q *Queues) Hold(t *Ticket) bool {
+func (q *Queues) Keep(t *Ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for i := range t.places {
@@ -214,7 +220,12 @@ func (of *queue) wake(most int) {
 			t.waiting = false
 			t.trying = of
 			of.trying++
-			t.Wake()
+			if t.Remote || len(of.turns) > 0 {
+				of.turns = append(of.turns, t)
+			}
+			if len(of.turns) <= 1 {
+				t.Wake()
+			}
 		}
 	}
 }
@@ -222,6 +233,42 @@ func (of *queue) wake(most int) {
 func (t *Ticket) stopTrying() {
 	if t.trying != nil {
 		t.trying.trying--
+		t.trying.endTurn(t)
 		t.trying = nil
 	}
+}
+
+// endTurn removes a ticket from the turns. If it was the first, the next ones are woken.
+func (of *queue) endTurn(t *Ticket) {
+	i := slices.Index(of.turns, t)
+	if i != 0 {
+		if i > 0 {
+			of.turns = slices.Delete(of.turns, i, i+1)
+		}
+		return
+	}
+	of.turns = of.turns[1:]
+	for len(of.turns) > 0 {
+		next := of.turns[0]
+		next.Wake()
+		if next.Remote {
+			return
+		}
+		of.turns = of.turns[1:]
+	}
+}
+
+// Arrived says that a remote request for a key has its place in the log. The next ticket is woken.
+// Arrived returns the ticket that has kept an element for the request, or nil. Call Leave for it after
+// the request has been executed.
+func (q *Queues) Arrived(kind uint8, key []byte) *Ticket {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	of := q.queues[name{kind, string(key)}]
+	if of == nil || len(of.turns) == 0 || of.turns[0].places != nil {
+		return nil // no ticket has been answered yet: see Keep
+	}
+	t := of.turns[0]
+	of.endTurn(t)
+	return t
 }

@@ -1,0 +1,222 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// The errors of this file are shared, so never change them.
+var (
+	errPatternSlot = &resp.Error{
+		Code: "ERR",
+		Text: "the keys formed by the patterns of SORT may be in different partitions: " +
+			"put the key's hash tag before the *",
+	}
+	errMemoryLimit = &wire.Error{
+		Status: wire.MemoryLimit,
+		Text:   "the memory limit is reached; delete entries or raise memory-limit",
+	}
+	errNotDurable = &wire.Error{
+		Status: wire.Unsupported,
+		Text:   "an in-memory node cannot provide the requested durability",
+	}
+	errClusterDurability = &wire.Error{
+		Status: wire.Unsupported,
+		Text:   "in a cluster, a write cannot request more durability than the fsync setting provides",
+	}
+	errSequence = &wire.Error{
+		Status: wire.InvalidArgument,
+		Text:   "the sequence numbers of a session start at 1 and must be above the acknowledged ones",
+	}
+	errSessionAhead = &wire.Error{
+		Status: wire.SessionExpired,
+		Text:   "the session's start time is in the future: use the time in the server's hello",
+	}
+)
+
+// Admit implements request.Backend.
+func (c *Conn) Admit(r *request.Request) error {
+	e := c.engine
+	c.plan = plan{slot: request.NoSlot, slots: e.slots.Load()}
+	if r.Frame != nil {
+		if err := c.admitFrame(r); err != nil {
+			return err
+		}
+	}
+	maxValue := e.live.Current().MaxValueBytes
+	grows := false
+	for i := range r.Commands {
+		cmd := &r.Commands[i]
+		if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
+			return err
+		}
+		grows = grows || cmd.Spec.Flags&command.FlagDenyOOM != 0
+	}
+	if r.Clustered && len(r.Ops) == 0 {
+		if err := c.locate(r); err != nil {
+			return ClientError(err, c.plan.slot)
+		}
+	}
+	// Only the leader's memory counts, so this comes after the redirection.
+	if grows {
+		if err := c.checkMemory(r); err != nil {
+			return err
+		}
+	}
+	c.plan.strategy = c.choose(r)
+	if c.pending > 0 && r.Ordered() && !c.mayFollow(r) {
+		return request.ErrNotYet
+	}
+	return nil
+}
+
+// checkMemory refuses a request that adds data while the memory is full.
+func (c *Conn) checkMemory(r *request.Request) error {
+	n := c.engine.node
+	switch {
+	case r.Form == request.Single && !n.OverMemoryLimit():
+		return nil // the node also asks the followers when it gets the entry
+	case r.Form != request.Single && !n.OverMemoryLimitIn(c.plan.home):
+		return nil
+	case r.Frame == nil || r.Form == request.AllOrNothing:
+		return request.ErrOutOfMemory
+	case r.Form == request.Transaction:
+		return request.Aborted(request.ErrOutOfMemory)
+	}
+	return errMemoryLimit
+}
+
+// admitFrame checks the options in the header of a native request.
+func (c *Conn) admitFrame(r *request.Request) error {
+	e := c.engine
+	if e.wantsSync(r.Frame) {
+		switch {
+		case !e.node.Persistent():
+			return errNotDurable
+		case r.Clustered:
+			return errClusterDurability
+		}
+	}
+	key, ok := r.IdempotencyKey()
+	switch {
+	case !ok:
+	case key.Seq == 0 || key.Acked >= key.Seq:
+		return errSequence
+	case key.CreatedAt() > r.Now+command.SessionLifetime.Milliseconds():
+		return errSessionAhead // the partition would have to remember the session until then
+	}
+	return nil
+}
+
+// admitOp checks a native write. In a batch, an error concerns only this op.
+func (c *Conn) admitOp(r *request.Request, op *request.Op, p *node.Partition) error {
+	if !r.MayUse(op.Key) {
+		return request.ErrOutsidePrefix
+	}
+	if r.Clustered {
+		if err := c.engine.node.Leader(p); err != nil {
+			return err
+		}
+	}
+	grows := op.Code == wire.OpPut || op.Code == wire.OpIncrement
+	if grows && c.engine.node.OverMemoryLimit() {
+		return errMemoryLimit
+	}
+	return nil
+}
+
+// locate finds the one partition of a request in a cluster, and checks that this node leads it. A
+// single read may also be for a follower: its permit decides that.
+func (c *Conn) locate(r *request.Request) error {
+	for i := range r.Checks {
+		if !c.addSlot(ring.Slot(r.Checks[i].Key)) {
+			return errSeveralPartitions(r)
+		}
+	}
+	for i := range r.Commands {
+		if err := c.locateCommand(r, &r.Commands[i]); err != nil {
+			return err
+		}
+	}
+	if c.plan.home == nil {
+		return nil
+	}
+	onlyReads := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead
+	if onlyReads && !r.AtLeader {
+		return nil
+	}
+	return c.engine.node.Leader(c.plan.home)
+}
+
+func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
+	spec, slots := cmd.Spec, c.plan.slots
+	keys := spec.KeysOf(cmd.Args)
+	if keys.Len() == 0 {
+		if r.Form == request.Single || !request.AboutAllKeys(spec) {
+			return nil
+		}
+		_, err := request.ListedSlot(slots, spec, cmd.Args)
+		return err
+	}
+	first := ring.Slot(keys.At(0))
+	for i := 1; i < keys.Len(); i++ {
+		slot := ring.Slot(keys.At(i))
+		switch {
+		case slot != first && r.Frame == nil: // the rule of Redis Cluster
+			return request.ErrCrossSlot
+		case slots.OfSlot(slot) != slots.OfSlot(first):
+			return errSeveralPartitions(r)
+		}
+	}
+	if !c.addSlot(first) {
+		return errSeveralPartitions(r)
+	}
+	return patternsWithin(slots.OfSlot(first), slots, cmd)
+}
+
+// addSlot makes the partition of a slot the request's home. It returns false if it has another one.
+func (c *Conn) addSlot(slot uint16) bool {
+	p := c.engine.partitions[c.plan.slots.OfSlot(slot)]
+	if c.plan.home == nil {
+		c.plan.home = p
+		c.plan.slot = slot
+	}
+	return p == c.plan.home
+}
+
+func errSeveralPartitions(r *request.Request) error {
+	if r.Frame != nil {
+		return request.ErrOnePartition
+	}
+	return request.ErrTwoPartitions
+}
+
+// patternsWithin returns an error if a command could find keys outside a partition by its patterns.
+// A pattern for one partition has a hash tag before the first star: SORT {shop}ids BY {shop}price_*.
+func patternsWithin(partition int, slots *ring.Table, cmd *request.Command) error {
+	if slots.Len() == 1 {
+		return nil
+	}
+	for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {
+		before, _, _ := bytes.Cut(pattern, []byte("*"))
+		if !ring.HasTag(before) || slots.Of(before) != partition {
+			return errPatternSlot
+		}
+	}
+	return nil
+}
+
+// unknownPartition returns the error for a partition that this node does not know. In a cluster, a
+// recent split may have created the next two: the client then tries again. Other numbers are invalid.
+func (e *Engine) unknownPartition(number int, invalid error) error {
+	if e.node.Clustered() && number < min(len(e.present())+2, len(e.partitions)) {
+		return node.ErrNotHere
+	}
+	return invalid
+}

@@ -1,0 +1,324 @@
+package engine
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// A blocking command, such as BLPOP, never waits in the log. It first looks at its keys, with their
+// stripes locked. If they have nothing for it, it gets a place in their queues (package keyqueue). A
+// change of a key wakes the first place, and the command looks again. If it finds something, it is
+// executed like any other write. So an element is acknowledged in the same way as that of an LPOP.
+
+// waiter is a blocking command on this node. It implements request.Waiter.
+type waiter struct {
+	conn   *Conn
+	ticket keyqueue.Ticket
+	cmd    request.Command
+	// observes is set once the node reports changes of keys, so that the waiter may enter the queues.
+	observes bool
+	// tried is set after an attempt. Keys of other types then count as empty, as in Redis.
+	tried bool
+}
+
+// Await implements request.Backend.
+func (c *Conn) Await(r *request.Request, wake func()) request.Waiter {
+	w := new(waiter)
+	w.init(c, &r.Commands[0], wake)
+	return w
+}
+
+func (w *waiter) init(c *Conn, cmd *request.Command, wake func()) {
+	w.conn = c
+	w.cmd = request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}
+	w.ticket.Wake = wake
+}
+
+// Next implements request.Waiter.
+func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
+	args, refusal = w.look(now)
+	if args == nil && refusal == nil && !w.observes {
+		w.observe()
+		args, refusal = w.look(now)
+	}
+	w.tried = w.tried || args != nil
+	return args, refusal
+}
+
+func (w *waiter) observe() {
+	w.observes = true
+	w.conn.engine.node.Observation().Interest(1)
+}
+
+// look returns the command that would find something now. Otherwise the waiter enters the queues.
+func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
+	e := w.conn.engine
+	rd := &w.conn.reader
+	spec := w.cmd.Spec
+	rd.out = &rd.unused
+	rd.now = now
+	rd.slots = e.slots.Load()
+	rd.counts = false
+	rd.only = place{}
+	rd.addLocks(&w.cmd)
+	rd.locks.lock()
+	rd.locked = true
+	rd.keepsLocks = true
+	defer rd.release()
+
+	found, refusal := rd.call.Ready(spec, w.cmd.Args, rd, now, w.observes || w.tried)
+	if found.Args != nil && e.queues.Take(&w.ticket, spec.Wait.Kind, found.Key, found.N) {
+		return found.Args, nil
+	}
+	if found.Later != nil {
+		w.cmd.Args = found.Later
+	}
+	if refusal == nil && w.observes {
+		e.queues.Wait(&w.ticket, spec.Wait.Kind, sourcesOf(&w.cmd))
+	}
+	return nil, refusal
+}
+
+// sourcesOf returns the keys that a blocking command waits for.
+func sourcesOf(cmd *request.Command) (sources [][]byte) {
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	for i := range cmp.Or(cmd.Spec.Wait.Sources, keys.Len()) {
+		sources = append(sources, keys.At(i))
+	}
+	return sources
+}
+
+// Leave implements request.Waiter.
+func (w *waiter) Leave(served bool) {
+	w.conn.engine.queues.Leave(&w.ticket, !served)
+	w.stopObserving()
+}
+
+func (w *waiter) stopObserving() {
+	if w.observes {
+		w.observes = false
+		w.conn.engine.node.Observation().Interest(-1)
+	}
+}
+
+// await is a native COMMAND with the flag CommandAwait: a proxy or the Go client wants to know when a
+// blocking command would find something. The reply is 1, or 0 when the deadline is near. The request
+// changes nothing, so it can be repeated after any failure. It implements request.Step.
+type await struct {
+	waiter
+	later *request.Reply
+	timer *time.Timer
+
+	delivered atomic.Bool // later is on its way to the connection's goroutine
+	stopped   atomic.Bool // by the deadline or by Interrupt
+	ended     bool
+}
+
+var errNoAwait = &wire.Error{
+	Status: wire.InvalidArgument,
+	Text:   "only commands such as BLPOP can wait, and the request needs a deadline",
+}
+
+// keepElementFor is how long an element is kept for a client that was told of it.
+const keepElementFor = 20 * time.Millisecond
+
+func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool) {
+	const margin = 10 * time.Millisecond // for the way back
+	cmd := &r.Commands[0]
+	if cmd.Spec.Wait == nil || r.Frame.Flags&wire.FlagDeadline == 0 {
+		out.Err = errNoAwait
+		return false
+	}
+	a := &await{later: c.client.Defer()}
+	a.init(c, cmd, a.deliver)
+	a.ticket.Remote = cmd.Spec.Kind == command.KindWrite
+	a.later.Step = a
+	a.later.Waited = true
+	a.observe()
+	limit := max(time.Duration(r.Frame.DeadlineMs)*time.Millisecond-margin, time.Millisecond)
+	a.timer = time.AfterFunc(limit, a.stop)
+	c.awaits.add(a)
+	c.countAwaits(1)
+	if c.client.State().HungUp.Load() || c.engine.draining.Err() != nil {
+		a.stop()
+	} else if a.poll(r.Now) {
+		a.deliver()
+	}
+	return true
+}
+
+func (c *Conn) countAwaits(change int64) {
+	state := c.client.State()
+	state.Waiting.Add(change)
+	if !state.FromNode { // otherwise the proxy port counts its client
+		c.engine.awaiting.Add(change)
+	}
+}
+
+// AwaitingClients returns the number of native requests that wait for keys.
+func (e *Engine) AwaitingClients() int64 { return e.awaiting.Load() }
+
+// AwaitedKeys returns for how many keys commands wait, and for how many of them as a value of a kind.
+func (e *Engine) AwaitedKeys(kind uint8) (all, ofKind int) { return e.queues.Keys(kind) }
+
+func (a *await) deliver() {
+	if !a.delivered.Swap(true) {
+		a.later.Done()
+	}
+}
+
+func (a *await) stop() {
+	a.stopped.Store(true)
+	a.deliver()
+}
+
+// Resume implements request.Step.
+func (a *await) Resume(_ *request.Reply, now int64) (complete bool) {
+	if !a.ended {
+		a.delivered.Store(false)
+		// If another goroutine has delivered the reply again meanwhile, it is complete only then.
+		if !a.poll(now) || a.delivered.Swap(true) {
+			return false
+		}
+	}
+	a.conn.pending--
+	return true
+}
+
+// poll looks at the keys. If the request can be answered, it writes the reply and returns true.
+func (a *await) poll(now int64) (ended bool) {
+	e := a.conn.engine
+	if err := a.check(); err != nil {
+		a.later.Err = ClientError(err, request.NoSlot)
+		a.end(false)
+		return true
+	}
+	if a.stopped.Load() {
+		a.later.W.Int(0)
+		a.end(false)
+		return true
+	}
+	if args, refusal := a.look(now); args == nil && refusal == nil {
+		return false
+	}
+	a.later.W.Int(1)
+	// The client will send the command. If it does not, the next one gets its chance.
+	if e.queues.Keep(&a.ticket) {
+		time.AfterFunc(keepElementFor, func() { e.queues.Leave(&a.ticket, true) })
+	}
+	a.end(true)
+	return true
+}
+
+// check returns an error if the partition's leader or the user's rights have changed.
+func (a *await) check() error {
+	e := a.conn.engine
+	if e.node.Clustered() {
+		keys := a.cmd.Spec.KeysOf(a.cmd.Args)
+		if err := e.node.Leader(e.partition(keys.At(0))); err != nil {
+			return err
+		}
+	}
+	if e.users == nil {
+		return nil
+	}
+	return request.Permit(a.conn.client.PresentUser(), a.cmd.Spec, a.cmd.Args)
+}
+
+func (a *await) end(keepsTicket bool) {
+	a.ended = true
+	a.timer.Stop()
+	a.conn.awaits.remove(a)
+	a.conn.countAwaits(-1)
+	if keepsTicket {
+		a.stopObserving()
+	} else {
+		a.Leave(false)
+	}
+}
+
+// attemptArrived is called when a blocking command of a native client has its place in the log. It
+// wakes the next remote waiter of the key, whose command therefore comes after this one. It returns
+// the ticket that has kept the element, or nil.
+func (e *Engine) attemptArrived(cmd *request.Command) *keyqueue.Ticket {
+	for _, key := range sourcesOf(cmd) {
+		if ticket := e.queues.Arrived(cmd.Spec.Wait.Kind, key); ticket != nil {
+			return ticket
+		}
+	}
+	return nil
+}
+
+// awaitSet has the awaits of a connection. It is safe for concurrent use.
+type awaitSet struct {
+	mu  sync.Mutex
+	all map[*await]struct{} // guarded by mu
+}
+
+func (s *awaitSet) add(a *await) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.all == nil {
+		s.all = map[*await]struct{}{}
+	}
+	s.all[a] = struct{}{}
+}
+
+func (s *awaitSet) remove(a *await) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.all, a)
+}
+
+func (s *awaitSet) list() []*await {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.all))
+}
+
+func (s *awaitSet) interrupt() {
+	for _, a := range s.list() {
+		a.stop()
+	}
+}
+
+// leaveAll ends the awaits of a closed connection, on its goroutine.
+func (s *awaitSet) leaveAll() {
+	for _, a := range s.list() {
+		a.end(false)
+		a.deliver()
+	}
+}
+
+// KeyChanged wakes the blocking commands that wait for a key. Its stripe is locked.
+func (e *Engine) KeyChanged(c *store.Change) {
+	if c.Class != command.ClassNew {
+		e.queues.Changed(c.Kind, c.Key, c.Len, c.Gone)
+	}
+}
+
+// Cleared is called after a flush. All blocking commands look again.
+func (e *Engine) Cleared() { e.queues.WakeIf(func(string) bool { return true }) }
+
+// Swapped is called after SWAPDB.
+func (e *Engine) Swapped() {
+	e.swaps.Add(1)
+	e.Cleared()
+}
+
+// LeadersChanged wakes the blocking commands for partitions that this node no longer leads.
+func (e *Engine) LeadersChanged() {
+	if e.node.Clustered() {
+		e.queues.WakeIf(func(key string) bool { return !e.node.Leads(e.partition([]byte(key))) })
+	}
+}

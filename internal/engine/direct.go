@@ -1,0 +1,241 @@
+package engine
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// The strategy "direct": each command becomes an op in the log entry of its partition, and every
+// replica executes it there. The reads of a transaction become ops, too, so that they see the writes
+// before them and no others.
+
+// write is a direct request from its encoding to its reply. It implements request.Step.
+type write struct {
+	conn *Conn
+	form request.Form
+	slot uint16
+	out  *request.Reply
+
+	items []item // one for each command or native op
+	// replies has the replies of the items of a Transaction or Batch, in the order of their results.
+	replies  resp.Writer
+	messages []message // of PUBLISH in a transaction
+	sinks    []sink    // one for each part
+
+	// mu guards the fields that take results, while several partitions of a cluster apply the parts.
+	mu          sync.Mutex
+	concurrent  bool
+	checkFailed bool
+	refusal     wire.Status // the partition has refused the request, or no longer knows its result
+	failure     error
+	tooLarge    bool // the old values of a batch do not fit into a frame
+
+	deferred bool         // out is from Client.Defer
+	proposed bool         // the results arrive after commit has returned
+	missing  atomic.Int32 // parts without an outcome
+
+	frame   wire.Request // without its body; the zero value for RESP
+	receipt receipt
+	// ticket is the place of the blocked client whose attempt this is; may be nil.
+	ticket *keyqueue.Ticket
+	// tracker is told of the written keys, for a client with a cache; may be nil.
+	tracker request.Tracker
+	written []writtenKey
+
+	encoder encoder
+}
+
+// item is a command or a native op, with its result.
+type item struct {
+	spec *command.Spec // nil: a native op
+	mode uint8         // see Spec.Mode
+	code wire.Op
+	flag uint8 // of the native op
+
+	status   wire.Status
+	version  uint64
+	sum      int64 // of a command with an op for each key
+	from, to int   // the reply is replies.Buf[from:to]
+}
+
+type writtenKey struct {
+	key       []byte
+	partition *node.Partition
+}
+
+// writes has those that outlive Execute, or have several items.
+var writes = sync.Pool{New: func() any { return new(write) }}
+
+// write executes a request with the direct strategy.
+func (c *Conn) write(r *request.Request, out *request.Reply) (pending bool) {
+	e := c.engine
+	if e.reservations.blockRequest(r) {
+		out.Err = request.ErrBusy
+		return false
+	}
+	w := c.newWrite(r, out)
+	parts, err := w.encode(r)
+	if r.Tracker != nil {
+		w.noteWritten(r)
+	}
+	return w.run(r, parts, err)
+}
+
+// writeOp executes a request that is one op of the log without a key, such as SWAPDB. it describes
+// its reply.
+func (c *Conn) writeOp(r *request.Request, out *request.Reply, p *node.Partition, it item,
+	appendOp func(entry []byte) []byte,
+) (pending bool) {
+	w := c.newWrite(r, out)
+	w.items = append(w.items, it)
+	n := w.partOf(r, p)
+	part := &w.encoder.parts[n]
+	part.Entry = appendOp(part.Entry)
+	w.sinks[n].items = append(w.sinks[n].items, 0)
+	return w.run(r, w.finishEntries(), nil)
+}
+
+// run commits the entries, unless their encoding has failed with err.
+func (w *write) run(r *request.Request, parts []node.Part, err error) (pending bool) {
+	out := w.out
+	if err == nil && len(parts) > 0 {
+		pending, err = w.commit(r, parts)
+	}
+	if pending {
+		return true
+	}
+	w.out = out
+	if err == nil {
+		w.finish()
+	} else {
+		out.Err = err
+	}
+	w.release()
+	return false
+}
+
+func (c *Conn) newWrite(r *request.Request, out *request.Reply) *write {
+	deferred := r.Clustered || r.Frame != nil && c.engine.awaitsSync(r.Frame)
+	w := &c.immediate
+	if deferred || len(r.Commands)+len(r.Ops) > 1 || r.Form == request.Batch {
+		w = writes.Get().(*write)
+	}
+	w.conn = c
+	w.form = r.Form
+	w.slot = c.plan.slot
+	w.out = out
+	w.deferred = deferred
+	w.proposed = r.Clustered
+	if r.Frame != nil {
+		w.frame = *r.Frame
+		w.frame.Body = nil
+		w.receipt = receipt{began: timingStart(r.Frame)}
+	}
+	return w
+}
+
+// commit passes the encoded request to the log.
+func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err error) {
+	c, e := w.conn, w.conn.engine
+	if len(parts) == 1 {
+		w.receipt.partition = parts[0].Partition
+	}
+	if w.deferred {
+		w.out = c.client.Defer()
+		w.out.Step = w
+		w.concurrent = w.proposed && len(parts) > 1
+		w.missing.Store(int32(len(parts)) + 1)
+	}
+	// A failed check needs no log entry. But only the partition can tell it from a repeated request.
+	checksFirst := len(r.Checks) > 0 && w.frame.Flags&wire.FlagSession == 0
+	atomic := !r.Clustered && (len(parts) > 1 || checksFirst)
+	position, err := e.commit(submission{now: r.Now, parts: parts, atomic: atomic})
+	switch {
+	case errors.Is(err, node.ErrClustered):
+		return false, request.ErrBusy // the next attempt is planned for a cluster
+	case errors.Is(err, node.ErrCheckFailed):
+		w.checkFailed = true
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	if r.Frame != nil && r.Form == request.Single && r.Commands[0].Spec.Wait != nil {
+		w.ticket = e.attemptArrived(&r.Commands[0])
+	}
+	switch {
+	case w.proposed:
+		w.partDone()
+	case w.deferred:
+		e.node.NotifyDurable(position, w.out.Done)
+	default:
+		w.out.Position = position
+	}
+	return w.deferred, nil
+}
+
+// partDone counts the outcome of one part, or the end of commit.
+func (w *write) partDone() {
+	if w.missing.Add(-1) == 0 {
+		w.out.Done()
+	}
+}
+
+// Resume implements request.Step.
+func (w *write) Resume(out *request.Reply, _ int64) (complete bool) {
+	c := w.conn
+	c.pending--
+	if !w.receipt.began.IsZero() {
+		w.receipt.waited = time.Since(w.receipt.began)
+		w.receipt.began = time.Time{}
+	}
+	w.finish()
+	if out.Err != nil {
+		out.W.Buf = out.W.Buf[:0]
+		out.Err = ClientError(out.Err, w.slot)
+	}
+	c.noteSeen(w.receipt.partition)
+	w.release()
+	return true
+}
+
+// release prepares w for the next request.
+func (w *write) release() {
+	const keepOwn, keepPooled = 4 << 10, 4 << 20 // bytes
+	c := w.conn
+	if w.ticket != nil {
+		c.engine.queues.Leave(w.ticket, true)
+	}
+	own := w == &c.immediate
+	size := w.encoder.size() + cap(w.replies.Buf) + cap(w.items)*int(unsafe.Sizeof(item{}))
+	if size > keepPooled || own && size > keepOwn {
+		*w = write{}
+		return
+	}
+	w.items = w.items[:0]
+	w.replies.Buf = w.replies.Buf[:0]
+	w.sinks = w.sinks[:0]
+	w.encoder.reset()
+	w.messages, w.ticket = nil, nil
+	w.tracker, w.written = nil, nil
+	w.checkFailed, w.tooLarge = false, false
+	w.refusal, w.failure = wire.OK, nil
+	w.frame.Op, w.frame.Flags = 0, 0
+	w.receipt.partition = nil
+	w.receipt.leaderOnly = false
+	if !own {
+		w.conn, w.out = nil, nil
+		w.concurrent = false
+		w.receipt.began = time.Time{}
+		writes.Put(w)
+	}
+}

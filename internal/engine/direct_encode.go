@@ -1,0 +1,325 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// encoder builds the log entries of a direct request, one for each partition.
+type encoder struct {
+	parts []node.Part // in the order of their first use, until finishEntries sorts them
+}
+
+// size returns the memory of the entries, which are kept for reuse.
+func (enc *encoder) size() (bytes int) {
+	for i := range cap(enc.parts) {
+		bytes += cap(enc.parts[:i+1][i].Entry)
+	}
+	return bytes
+}
+
+func (enc *encoder) reset() { enc.parts = enc.parts[:0] }
+
+// noItem is the item of an op that checks a version.
+const noItem = -1
+
+// encode returns the entries of a request, in the order of their partitions.
+func (w *write) encode(r *request.Request) ([]node.Part, error) {
+	e, slots := w.conn.engine, w.conn.plan.slots
+	w.replies.Proto = w.out.W.Proto
+	for _, check := range r.Checks {
+		n := w.partOf(r, e.partitions[slots.Of(check.Key)])
+		part := &w.encoder.parts[n]
+		part.Entry = command.AppendCheck(part.Entry, check.Key, check.Version)
+		w.sinks[n].items = append(w.sinks[n].items, noItem)
+	}
+	for i := range r.Commands {
+		err := w.encodeCommand(r, &r.Commands[i])
+		switch {
+		case err == nil:
+		case r.Form == request.Single:
+			return nil, err
+		default: // as in Redis, only this command fails
+			w.items[i].from = len(w.replies.Buf)
+			request.WriteError(&w.replies, err)
+			w.items[i].to = len(w.replies.Buf)
+		}
+	}
+	if len(r.Ops) > 0 {
+		if err := w.encodeOps(r); err != nil {
+			return nil, err
+		}
+	}
+	return w.finishEntries(), nil
+}
+
+// partOf returns the index of a partition's entry. It begins the entry if there is none yet.
+func (w *write) partOf(r *request.Request, p *node.Partition) int {
+	parts := w.encoder.parts
+	for i := range parts {
+		if parts[i].Partition == p {
+			return i
+		}
+	}
+	n := len(parts)
+	// The elements beyond the length have the buffers of an earlier request.
+	if n == cap(parts) {
+		parts = append(parts, node.Part{})
+	}
+	if n == cap(w.sinks) {
+		w.sinks = append(w.sinks, sink{})
+	}
+	w.encoder.parts = parts[:n+1]
+	w.sinks = w.sinks[:n+1]
+
+	part := &w.encoder.parts[n]
+	part.Partition = p
+	if key, ok := r.IdempotencyKey(); ok {
+		part.Entry = command.BeginSession(part.Entry[:0], key)
+	} else {
+		part.Entry = command.Begin(part.Entry[:0])
+	}
+	command.SetValueLimit(part.Entry, w.conn.engine.live.Current().MaxValueBytes)
+	s := &w.sinks[n]
+	s.write = w
+	s.partition = p
+	s.index = 0
+	s.items = s.items[:0]
+	s.needsLimits, s.mayGrow = false, false
+	return n
+}
+
+// encodeCommand appends the ops of a command to the entries of its keys.
+func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
+	e := w.conn.engine
+	plan := &w.conn.plan
+	spec := cmd.Spec
+	index := int32(len(w.items))
+	w.items = append(w.items, item{spec: spec})
+	switch {
+	case spec.Kind == command.KindServer: // PUBLISH: see chooseForTransaction
+		w.messages = append(w.messages, newMessage(spec, cmd.Args))
+		return nil
+	case spec.Mode != nil:
+		w.items[index].mode = spec.Mode(cmd.Args)
+	}
+
+	if spec.Kind == command.KindWrite && spec.Merge != command.MergeNone {
+		for at := spec.FirstKey; at < len(cmd.Args); at += spec.KeyStep {
+			n := w.partOf(r, e.partitions[plan.slots.Of(cmd.Args[at])])
+			if err := w.encodeInto(n, index, spec, cmd.Args[at:at+spec.KeyStep], r.Now); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	p := plan.home
+	switch {
+	case p != nil:
+	case cmd.Hint.Valid:
+		p = e.partitions[cmd.Hint.Partition]
+	case spec.OneKey():
+		p = e.partitions[plan.slots.Of(cmd.Args[1])]
+	default:
+		keys := spec.KeysOf(cmd.Args)
+		p = e.partitions[plan.slots.Of(keys.At(0))]
+	}
+	return w.encodeInto(w.partOf(r, p), index, spec, cmd.Args, r.Now)
+}
+
+// encodeInto appends one op to an entry.
+func (w *write) encodeInto(n int, index int32, spec *command.Spec, args [][]byte, now int64) error {
+	part, s := &w.encoder.parts[n], &w.sinks[n]
+	if spec.Kind == command.KindRead {
+		part.Entry = command.AppendCall(part.Entry, args)
+		s.needsLimits = s.needsLimits || !spec.ShortRead
+	} else {
+		entry, err := spec.Encode(part.Entry, args, now)
+		if err != nil {
+			return err
+		}
+		part.Entry = entry
+	}
+	if spec.Do != nil {
+		command.SetProto(part.Entry, w.replies.Proto)
+		if spec.Kind == command.KindWrite && spec.NeedsLimits(args) {
+			s.needsLimits, s.mayGrow = true, true
+		}
+	}
+	s.items = append(s.items, index)
+	return nil
+}
+
+// finishEntries completes the headers, and returns the entries that have ops.
+func (w *write) finishEntries() []node.Part {
+	e, parts := w.conn.engine, w.encoder.parts
+	for i := range parts {
+		part, s := &parts[i], &w.sinks[i]
+		part.Sink = s
+		if len(s.items) == 0 { // all its commands were refused, and an entry needs an op
+			part.Entry = command.AppendClock(part.Entry)
+			s.items = append(s.items, noItem)
+		}
+		if len(s.items) > 1 {
+			command.SetCount(part.Entry, len(s.items))
+		}
+		if s.needsLimits && e.node.MayLimit() {
+			part.Entry = command.AppendLimits(part.Entry, w.limitsOf(s))
+		}
+	}
+	if len(parts) > 1 {
+		slices.SortFunc(parts, func(a, b node.Part) int { return a.Partition.Number - b.Partition.Number })
+	}
+	return parts
+}
+
+// limitsOf returns the limits of one entry. The entries whose writes can cause much more than their
+// requests share the limits on growth and reply.
+func (w *write) limitsOf(s *sink) command.Limits {
+	limits := w.conn.engine.writeLimits()
+	if !s.mayGrow {
+		return limits
+	}
+	sharing := int64(0)
+	for i := range w.sinks {
+		if w.sinks[i].mayGrow {
+			sharing++
+		}
+	}
+	limits.Growth = max(limits.Growth/sharing, 1)
+	limits.Reply = max(limits.Reply/sharing, 1)
+	return limits
+}
+
+// encodeOps appends native writes. If one op of a batch is refused, for example because the user has
+// no right to its key, only this op gets an error. The whole batch is refused if an op is invalid, or
+// if this node leads none of the partitions.
+func (w *write) encodeOps(r *request.Request) error {
+	c, e := w.conn, w.conn.engine
+	prefetch := len(r.Ops) > 1 && !r.Clustered && e.memory.Used() > prefetchFrom
+	var loads store.Prefetcher
+	var firstMoved error
+	moved := 0
+	for i := range r.Ops {
+		op := &r.Ops[i]
+		w.items = append(w.items, item{code: op.Code, flag: op.Flags})
+		if err := e.checkOpSize(op); err != nil {
+			return err
+		}
+		p := e.partitions[op.Hint.Partition]
+		if !op.Hint.Valid {
+			p = e.partitions[c.plan.slots.Of(op.Key)]
+		}
+		if err := c.admitOp(r, op, p); err != nil {
+			status := statusOf(err)
+			if r.Form == request.SingleOp {
+				return err
+			}
+			w.items[i].status = status
+			if status == wire.NotLeader || status == wire.Unavailable {
+				moved++
+				firstMoved = cmp.Or(firstMoved, err)
+			}
+			continue
+		}
+		if prefetch {
+			loads.Add(p.Table, p.Table.Hash(op.Key))
+		}
+		n := w.partOf(r, p)
+		part := &w.encoder.parts[n]
+		part.Entry = appendOp(part.Entry, op, r.Now)
+		w.sinks[n].items = append(w.sinks[n].items, int32(i))
+	}
+	if prefetch {
+		loads.Flush()
+	}
+	if moved == len(r.Ops) {
+		return firstMoved
+	}
+	return nil
+}
+
+// checkOpSize refuses a key or a dumped value that could not be stored.
+func (e *Engine) checkOpSize(op *request.Op) error {
+	var err error
+	if op.Code == wire.OpPut || op.Code == wire.OpIncrement {
+		err = command.CheckKey(op.Key)
+	}
+	if err == nil && restores(op.Code, op.Flags) {
+		err = command.CheckPayload(op.Value, e.live.Current().MaxValueBytes)
+	}
+	if err == nil {
+		return nil
+	}
+	return &wire.Error{Status: wire.TooLarge, Text: request.RESPError(err).Text}
+}
+
+// restores reports whether a native write is a PUT of a dumped value, which the command RESTORE executes.
+func restores(code wire.Op, flags uint8) bool {
+	return code == wire.OpPut && flags&wire.WriteDumped != 0
+}
+
+// appendOp appends the log's form of a native write.
+func appendOp(entry []byte, op *request.Op, now int64) []byte {
+	var expireAt int64
+	switch {
+	case op.Flags&wire.WriteTTL != 0:
+		expireAt = now + int64(op.Expiry)
+	case op.Flags&wire.WriteExpireAt != 0:
+		expireAt = int64(op.Expiry)
+	}
+	switch op.Code {
+	case wire.OpPut:
+		if restores(op.Code, op.Flags) {
+			return command.AppendRestore(entry, op.Key, op.Value, expireAt, op.Flags&wire.WriteIfAbsent == 0)
+		}
+		put := command.PutOp{Flags: opFlags(op.Flags, putFlags), ExpireAt: expireAt, IfVersion: op.IfVersion}
+		return command.AppendPut(entry, op.Key, op.Value, put)
+	case wire.OpDelete:
+		del := command.DeleteOp{Flags: opFlags(op.Flags, putFlags), IfVersion: op.IfVersion}
+		return command.AppendDelete(entry, op.Key, del)
+	case wire.OpIncrement:
+		return command.AppendIncr(entry, op.Key, op.Delta, command.IncrOp{ExpireAt: expireAt})
+	case wire.OpExpire:
+		return command.AppendExpire(entry, op.Key, expireAt, opFlags(op.Flags, expireFlags))
+	}
+	return command.AppendPersist(entry, op.Key, 0)
+}
+
+// flagPair is a flag of the native protocol with its equivalent in the log.
+type flagPair struct {
+	native uint8
+	log    command.OpFlags
+}
+
+// These tables are read only.
+var (
+	putFlags = []flagPair{
+		{wire.WriteIfAbsent, command.IfAbsent}, {wire.WriteIfPresent, command.IfPresent},
+		{wire.WriteIfVersion, command.IfVersion}, {wire.WriteKeepTTL, command.KeepTTL},
+		{wire.WriteReturnOld, command.ReturnOld},
+	}
+	expireFlags = []flagPair{
+		{wire.ExpireIfNone, command.ExpireNX}, {wire.ExpireIfSome, command.ExpireXX},
+		{wire.ExpireIfLater, command.ExpireGT}, {wire.ExpireIfEarlier, command.ExpireLT},
+	}
+)
+
+func opFlags(native uint8, pairs []flagPair) (flags command.OpFlags) {
+	if native == 0 {
+		return 0
+	}
+	for _, pair := range pairs {
+		if native&pair.native != 0 {
+			flags |= pair.log
+		}
+	}
+	return flags
+}

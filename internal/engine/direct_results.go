@@ -1,0 +1,307 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// sink takes the results of one entry of a write. It implements node.Waiter. The node may hold locks
+// when it calls the methods, so they must not block and must not call the node.
+type sink struct {
+	write     *write
+	partition *node.Partition
+	index     uint64  // of the entry, if it has changed a key
+	items     []int32 // for each op of the entry, its index in write.items, or noItem
+
+	needsLimits bool // see command.AppendLimits
+	mayGrow     bool // a write of the entry can cause much more than its request has bytes
+}
+
+// Result implements node.Waiter.
+func (s *sink) Result(i int, r *command.Result) {
+	w := s.write
+	if w.concurrent {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+	}
+	if i >= len(s.items) { // the client has repeated a sequence number with another request
+		return
+	}
+	if at := s.items[i]; at != noItem && w.items[at].spec == nil {
+		w.takeOpResult(&w.items[at], r)
+		return
+	}
+	switch {
+	case r.Kind == command.ResultRefused, r.Status == wire.SessionExpired, r.Status == wire.UnknownOutcome:
+		w.refusal = r.Status
+	case r.Status == wire.VersionMismatch:
+		w.checkFailed = true
+	case s.items[i] != noItem:
+		s.index = max(s.index, r.Version)
+		w.takeCommandResult(&w.items[s.items[i]], r)
+	}
+}
+
+// Later implements node.Waiter.
+func (s *sink) Later() bool { return s.write.proposed }
+
+// Done implements node.Waiter.
+func (s *sink) Done() { s.write.partDone() }
+
+// Failed implements node.Waiter.
+func (s *sink) Failed(err error) {
+	w := s.write
+	if w.form == request.Batch {
+		status := statusOf(err)
+		for _, at := range s.items {
+			w.items[at].status = status
+		}
+	} else {
+		w.failure = err // in a cluster, only a batch has several parts
+	}
+	w.partDone()
+}
+
+// LeaderAcks reports whether only the leader must acknowledge the write.
+func (s *sink) LeaderAcks() bool {
+	w := s.write
+	return w.frame.Flags&wire.FlagDurability != 0 && w.frame.Acks == wire.AcksLeader && w.form != request.Batch
+}
+
+// AckedByLeader records that only the leader has acknowledged the write.
+func (s *sink) AckedByLeader() { s.write.receipt.leaderOnly = true }
+
+func (w *write) takeCommandResult(it *item, r *command.Result) {
+	spec, out := it.spec, w.out
+	out.Head.Version = max(out.Head.Version, r.Version)
+	if r.Lookups != nil {
+		w.countLookups(r.Lookups)
+	}
+	switch {
+	case spec.Kind == command.KindWrite && spec.Merge != command.MergeNone:
+		it.addKeyResult(r)
+	case w.form == request.Single:
+		spec.Reply(out.W, r, it.mode)
+		if w.deferred {
+			out.Charge(w.conn.client)
+		}
+	default:
+		it.from = len(w.replies.Buf)
+		w.appendReply(it, r)
+		it.to = len(w.replies.Buf)
+	}
+}
+
+func (w *write) countLookups(l *command.Lookups) {
+	w.out.Hits += l.Hits
+	w.out.Misses += l.Misses
+	for _, key := range l.Missed {
+		w.conn.engine.host.KeyMissed(key)
+	}
+}
+
+// addKeyResult adds the result for one key of a command such as DEL.
+func (it *item) addKeyResult(r *command.Result) {
+	if r.Kind == command.ResultInt {
+		it.sum += r.Int
+	}
+	if r.Status != wire.NotFound && it.status == wire.OK {
+		it.status = r.Status
+	}
+}
+
+// writeMerged writes the reply of a command whose results were added with addKeyResult.
+func (it *item) writeMerged(w *resp.Writer) {
+	switch {
+	case it.status != wire.OK:
+		request.WriteError(w, &wire.Error{Status: it.status, Text: it.status.Description()})
+	case it.spec.Merge == command.MergeSum:
+		w.Int(it.sum)
+	default:
+		w.OK()
+	}
+}
+
+// appendReply stores the reply of one command of a transaction, or an error if there is no room.
+func (w *write) appendReply(it *item, r *command.Result) {
+	isRead := it.spec.Kind == command.KindRead
+	// A write with a ResultReply has counted it before it changed anything: see command.Limits.
+	counted := !isRead && r.Kind == command.ResultReply
+	switch {
+	case counted || len(r.Bytes) <= minReplyRoom || len(r.Bytes) <= w.replyRoom():
+	case isRead:
+		w.replies.Error(command.ErrReplyLimit)
+		return
+	default:
+		request.WriteError(&w.replies, request.ErrReplyDropped)
+		return
+	}
+	if isRead {
+		w.replies.Buf = append(w.replies.Buf, r.Bytes...)
+	} else {
+		it.spec.Reply(&w.replies, r, it.mode)
+	}
+}
+
+// replyRoom returns the size that the next reply of a transaction may have. finish copies all
+// replies once more.
+func (w *write) replyRoom() int {
+	e := w.conn.engine
+	return int(min(e.live.Current().OutputLimit, e.buffers.Room()/2)) - len(w.replies.Buf)
+}
+
+func (w *write) takeOpResult(it *item, r *command.Result) {
+	it.status, it.version = r.Status, r.Version
+	if restores(it.code, it.flag) {
+		it.status = restoreStatus(r)
+	}
+	if w.form != request.Batch {
+		out := w.out
+		out.Head.Status, out.Head.Version = it.status, it.version
+		out.W.Buf = it.appendBody(out.W.Buf, r)
+		if w.deferred {
+			out.Charge(w.conn.client)
+		}
+		return
+	}
+	w.tooLarge = w.tooLarge || len(w.replies.Buf)+len(r.Bytes) > int(w.conn.engine.limits.MaxFrame)
+	if !w.tooLarge && it.status <= wire.VersionMismatch {
+		it.from = len(w.replies.Buf)
+		w.replies.Buf = it.appendBody(w.replies.Buf, r)
+		it.to = len(w.replies.Buf)
+	}
+}
+
+// restoreStatus converts the reply of RESTORE to the status of a PUT.
+func restoreStatus(r *command.Result) wire.Status {
+	switch {
+	case r.Kind != command.ResultReply || r.Status != wire.OK || bytes.HasPrefix(r.Bytes, []byte("+")):
+		return r.Status
+	case bytes.HasPrefix(r.Bytes, []byte("-BUSYKEY")):
+		return wire.AlreadyExists
+	}
+	return wire.InvalidArgument
+}
+
+// appendBody appends the body of the reply to a native write.
+func (it *item) appendBody(dst []byte, r *command.Result) []byte {
+	switch {
+	case it.status > wire.VersionMismatch:
+		return append(dst, it.status.Description()...)
+	case it.code == wire.OpIncrement:
+		return wire.AppendInt(dst, r.Int)
+	case (it.code == wire.OpPut || it.code == wire.OpDelete) && it.flag&wire.WriteReturnOld != 0:
+		if r.Kind != command.ResultBytes {
+			return wire.AppendOld(dst, false, nil)
+		}
+		return wire.AppendOld(dst, true, r.Bytes)
+	}
+	return dst
+}
+
+var errRepliesTooLarge = &resp.Error{
+	Code: "ERR",
+	Text: "the replies of the transaction would exceed max-value-bytes, and nothing was executed",
+}
+
+// finish completes the reply when all results have arrived.
+func (w *write) finish() {
+	out := w.out
+	switch {
+	case out.Err != nil: // the reply was dropped
+	case w.failure != nil:
+		out.Err = w.failure
+	case w.refusal == wire.TooLarge && w.form == request.Transaction:
+		out.W.Error(errRepliesTooLarge) // the partition has stored it, so it is the request's reply
+	case w.refusal != wire.OK:
+		out.Head.Status = w.refusal
+		out.W.Buf = append(out.W.Buf, w.refusal.Description()...)
+	case w.checkFailed:
+		out.Position = w.conn.engine.LatestPosition() // the reply shows that a key has changed
+		out.W.NullArray()
+	case w.form == request.Transaction:
+		w.writeTransaction()
+	case w.form == request.Batch:
+		w.writeBatch()
+	case w.form == request.Single && w.items[0].spec.Merge != command.MergeNone:
+		w.items[0].writeMerged(out.W)
+	}
+	if w.tracker != nil && out.Err == nil {
+		w.reportWritten()
+	}
+	if w.frame.Op != 0 {
+		w.conn.engine.addReceipt(&w.frame, out, w.receipt)
+	}
+}
+
+// writeTransaction writes the reply of EXEC, and sends the transaction's messages.
+func (w *write) writeTransaction() {
+	c := w.conn
+	out := w.out
+	messages := w.messages
+	out.W.Array(len(w.items))
+	for i := range w.items {
+		it, start := &w.items[i], len(out.W.Buf)
+		switch {
+		case it.to > it.from:
+			out.W.Buf = append(out.W.Buf, w.replies.Buf[it.from:it.to]...)
+		case it.spec.Kind == command.KindServer:
+			e, m := c.engine, messages[0]
+			messages = messages[1:]
+			out.W.Int(e.host.Receivers(e.ctx, m.sharded, m.channel))
+			e.host.Publish(e.ctx, m.sharded, m.channel, m.payload, out.Position)
+		default:
+			it.writeMerged(out.W)
+		}
+		c.client.CountCalls(it.spec, 1, countError(out.W.Buf[start:]), false)
+	}
+}
+
+// writeBatch writes the results of a WRITEBATCH in the order of the request.
+func (w *write) writeBatch() {
+	const perItem = 16
+	out := w.out
+	if w.tooLarge || len(w.replies.Buf)+perItem*len(w.items) > int(w.conn.engine.limits.MaxFrame) {
+		out.Err = request.ErrOldValues
+		return
+	}
+	start := len(out.W.Buf)
+	body := wire.BeginBatch(out.W.Buf)
+	for i := range w.items {
+		it := &w.items[i]
+		body = wire.AppendItem(body, it.status, it.version, w.replies.Buf[it.from:it.to])
+	}
+	wire.FinishBatch(body, start, len(w.items))
+	out.W.Buf = body
+}
+
+// noteWritten remembers the keys of all writes for a client with a cache.
+func (w *write) noteWritten(r *request.Request) {
+	w.tracker = r.Tracker
+	for _, c := range r.Commands {
+		if c.Spec.Kind != command.KindWrite {
+			continue
+		}
+		keys := c.Spec.KeysOf(c.Args)
+		for i := range keys.Len() {
+			key := keys.At(i)
+			w.written = append(w.written, writtenKey{bytes.Clone(key), w.conn.engine.partition(key)})
+		}
+	}
+}
+
+// reportWritten tells the tracker in which log entries the keys were written.
+func (w *write) reportWritten() {
+	for _, k := range w.written {
+		for i := range w.sinks {
+			if s := &w.sinks[i]; s.partition == k.partition {
+				w.tracker.Wrote(k.key, s.index)
+			}
+		}
+	}
+}

@@ -1,0 +1,102 @@
+// Package engine executes requests on the data of one node. It is the only way from a client to the
+// tables and to the log: GET, MSET, EXEC, EVAL, a native PUT and an attempt of BLPOP all arrive as a
+// request.Request, whatever protocol or port the client has used.
+//
+//	e := engine.New(options)
+//	conn := e.Connect(client) // one for each connection; it is a request.Backend
+//	if err := conn.Admit(&r); err == nil {
+//		pending := conn.Execute(&r, &reply)
+//	}
+//
+// # The problem
+//
+// A request must take effect at one moment, exactly once, and in the same way on every replica. Redis
+// gets that from a single thread that runs each request to its end. Here, other goroutines read and
+// write at the same time. In a cluster, a write takes effect only when Raft has committed it, which is
+// a millisecond or more after it was sent. And a script cannot run inside Raft: it may be endless, and
+// it may read the clock.
+//
+// One strategy for all requests would be too slow for SET or too weak for EVAL. So Admit checks a
+// request (rights, sizes, leader, memory), and chooses one of three strategies (conn.go):
+//
+//	strategy     when                                      examples
+//	read         no command writes                         GET, MGET, an EXEC of reads
+//	direct       the keys are known, and each command      SET, HSET, MSET, most EXECs,
+//	             stays in one partition                    PUT, WRITEBATCH
+//	optimistic   anything else                             EVAL, VEGA COMMIT, a RENAME from
+//	                                                       one partition to another
+//
+// # Read
+//
+// The engine locks the stripes of all keys, runs the commands on the tables, and unlocks them
+// (read.go). That is the moment of the request. Nothing is written to the log.
+//
+// In a cluster, this node may have lost its leadership without knowing it. So the read first gets a
+// permit: a ReadIndex round or a lease (permit.go). After the read, the engine checks that the permit
+// is still valid. Only then may the value be sent.
+//
+// # Direct
+//
+// The engine does not execute the commands. It encodes them as the ops of one log entry (direct.go):
+//
+//	WATCH stock; MULTI; DECR stock; HGET shop name; EXEC
+//	entry: [check: stock has version 7] [increment stock by -1] [call HGET shop name]
+//
+// This is where EXEC becomes atomic: the transaction is one entry, and command.Applier applies an entry
+// with the stripes of all its keys locked. If a check fails, no op is executed. Every replica applies
+// the same entry to the same data, and the leader passes the results to the request's sink.
+//
+// A single node may get one entry for each partition. It appends them to the log together, and applies
+// them under all their locks. In a cluster, all keys of a request must be in one partition.
+//
+// # Optimistic
+//
+// The commands of a script are known only while it runs. So it runs first, outside the log, as a job:
+//
+//  1. The job runs in a workspace. The first use of a key copies it there, with its version. Commands
+//     read and change the copies (workspace.go).
+//  2. The engine makes an entry with a check for each copied key, followed by the writes that the job
+//     has made. It commits that entry like a direct one (workspace_commit.go).
+//  3. If all checks hold, no other client has changed these keys since step 1. So the job behaves as if
+//     it had run at the moment of the entry. Otherwise nothing is written, and the job runs again.
+//
+// A job that has written nothing needs no entry: a read permit and a comparison of the versions are
+// enough. A killed script has changed nothing, and a slow one holds no lock.
+//
+// Jobs that use the same keys would always conflict with each other. So they wait in a lane, run one
+// after the other in the same workspace, and share one entry (lane.go, optimistic.go). This is group
+// commit: a busy queue pays for one Raft round per batch, not per script.
+//
+// Repeating alone is not enough. A script of 30 ms never ends if another client changes one of its keys
+// every 2 ms. So after its second conflict a job reserves the keys that it has used, and after the third
+// their partitions (reserve.go). Other writes to them wait, for at most five seconds. Reservations only
+// ensure progress; the checks still decide. A job that is slow or waits for a reservation leaves its
+// lane, so it delays only the requests on its own keys.
+//
+// # Commit
+//
+// Both writing strategies end in commit (commit.go). On a single node, the entry is applied before commit
+// returns, and Reply.Position tells the front end how far the log must be safe before it sends the
+// reply. In a cluster, the entry is proposed to Raft, and the reply is deferred until it is applied.
+//
+// A client may repeat a request whose reply it has lost. The entry then has an idempotency key, under
+// which the partition stores the results. A second entry with that key gets them, and changes nothing.
+//
+// # Invariants
+//
+//   - A request takes effect at one moment between its arrival and its reply, or not at all.
+//   - Ordered requests of one connection take effect in their order (Conn.mayFollow).
+//   - Hits, misses, events and statistics are the same in all strategies. A job reports those of the
+//     attempt that commits.
+//
+// # Goroutines and locks
+//
+// A Conn belongs to the goroutine of its connection. The node calls sinks and permits on its own
+// goroutines, perhaps with its locks held, so they only store results and call Reply.Done. Each busy
+// lane has a goroutine, and so has each request that looks through whole partitions (other.go). Close
+// waits for all of them. Stripes are locked in the order of their partitions, and before the lock of
+// the key queues. lane.mu and reservations.mu are never held together, or during a call of the node.
+//
+// Commands are defined in the packages command and types. Blocking commands are explained in
+// blocking.go. See docs/decisions/0051 for the alternatives.
+package engine

@@ -1,0 +1,189 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// The change feed: a native WATCH returns the changes of a key or prefix after a place, and waits for
+// the first one. The changes are in the memory of each replica (package replica). So a client that reads
+// slowly costs no memory here, and it can continue at another replica. See docs/decisions/0037.
+
+const (
+	feedPageBytes = 1 << 20          // size at which a reply ends
+	feedMaxWait   = 30 * time.Second // for the first change
+	// feedLeaderCheck is how often a waiting request checks whether this node still leads the partition.
+	feedLeaderCheck = time.Second
+	// feedKept is how long changes are kept after the last request, in log time. Every feedRenewal, a
+	// request extends that with an entry.
+	feedKept    = 10 * time.Minute
+	feedRenewal = time.Minute
+	// feedRequestBytes is about the memory of a waiting request: its goroutine and timers.
+	feedRequestBytes = 8 << 10
+)
+
+// The errors of this file are shared, so never change them.
+var (
+	errCompacted = &wire.Error{
+		Status: wire.Compacted,
+		Text: "the changes since this place are not known any more, or were never watched: " +
+			"read the keys again, and begin a new watch",
+	}
+	errFeedRoom = &wire.Error{Status: wire.Busy, Text: "buffer-limit has no room for another watch"}
+)
+
+type feedCounters struct {
+	waiting   atomic.Int64
+	sent      atomic.Uint64
+	compacted atomic.Uint64
+}
+
+// FeedStats returns the number of requests that wait for changes now, the changes that were sent, and
+// the requests whose changes were not known any more.
+func (e *Engine) FeedStats() (waiting int64, sent, compacted uint64) {
+	return e.feeds.waiting.Load(), e.feeds.sent.Load(), e.feeds.compacted.Load()
+}
+
+// feedReader waits for the changes of a key or prefix.
+type feedReader struct {
+	engine    *Engine
+	partition *node.Partition
+	key       string
+	prefix    bool
+	from      wire.Place
+}
+
+// readFeed executes a native WATCH.
+func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, err error) {
+	e := c.engine
+	body, err := r.DecodeWatch(&e.limits)
+	if err != nil {
+		return false, err
+	}
+	f := &feedReader{engine: e, partition: e.partition(body.Key), key: string(body.Key), from: body.From}
+	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
+		if uint64(body.Partition) >= uint64(len(e.present())) {
+			return false, e.unknownPartition(int(body.Partition), request.ErrNoPartition)
+		}
+		f.prefix = true
+		f.partition = e.partitions[body.Partition]
+	}
+	if r.Clustered {
+		if err := e.node.Leader(f.partition); err != nil {
+			return false, err
+		}
+	}
+	if r.Frame.OpFlags&wire.WatchBegin != 0 {
+		appendOp := func(entry []byte) []byte { return f.appendBegin(entry, r.Now) }
+		return c.writeOp(r, out, f.partition, item{code: wire.OpWatch}, appendOp), nil
+	}
+
+	limit := min(time.Duration(body.WaitMs)*time.Millisecond, feedMaxWait)
+	size := feedRequestBytes + len(f.key)
+	if !c.client.Take(size) {
+		return false, errFeedRoom
+	}
+	read := f.read
+	if r.Frame.OpFlags&wire.WatchEvents != 0 {
+		read = f.readEvents
+	}
+	c.inBackground(func(later *request.Reply) (err error) {
+		defer c.client.Give(size)
+		e.feeds.waiting.Add(1)
+		defer e.feeds.waiting.Add(-1)
+		later.W.Buf, err = read(limit)
+		later.Waited = true
+		later.Position = f.partition.Latest()
+		return cmp.Or(request.MayStillWatch(c.client, []byte(f.key)), err)
+	})
+	return true, nil
+}
+
+// appendBegin appends the op that begins the feed, or extends it.
+func (f *feedReader) appendBegin(entry []byte, now int64) []byte {
+	return command.AppendWatch(entry, command.Watch{Key: f.key, Prefix: f.prefix, Until: now + feedKept.Milliseconds()})
+}
+
+// read returns the changes after the place, or none after the time limit. It then returns a later
+// place, so that the client keeps up with the log.
+func (f *feedReader) read(limit time.Duration) ([]byte, error) {
+	e := f.engine
+	end := time.NewTimer(limit)
+	defer end.Stop()
+	leaderCheck := time.NewTicker(feedLeaderCheck)
+	defer leaderCheck.Stop()
+	for over := false; ; {
+		changes, err := f.changes()
+		if err != nil {
+			return nil, err
+		}
+		f.renew(changes.Until)
+		if len(changes.Bodies) > 0 || over {
+			e.feeds.sent.Add(uint64(len(changes.Bodies)))
+			return wire.AppendWatchReply(nil, changes.Next, changes.Bodies), nil
+		}
+		select {
+		case <-changes.News:
+		case <-end.C:
+			over = true
+		case <-e.draining.Done():
+			over = true
+		case <-leaderCheck.C:
+			over = !e.node.Leads(f.partition) // the next request goes to the leader
+		}
+	}
+}
+
+// readEvents is read for the keyspace events that a proxy relays to its clients.
+func (f *feedReader) readEvents(limit time.Duration) ([]byte, error) {
+	e := f.engine
+	ctx, cancel := context.WithTimeout(e.draining, limit)
+	defer cancel()
+	reply := e.host.ReadEvents(ctx, f.partition.Number, f.from.Index)
+	if e.draining.Err() != nil {
+		return nil, errShuttingDown // an empty reply would be followed by the next request at once
+	}
+	return reply, nil
+}
+
+// changes returns the changes after the place. A new leader may not have applied the entry that began
+// the feed yet. So a refusal has to wait until it has applied everything that is committed.
+func (f *feedReader) changes() (node.Changes, error) {
+	e := f.engine
+	changes, ok := e.node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
+	if ok {
+		return changes, nil
+	}
+	if _, err := e.awaitPermit(f.partition); err != nil {
+		return changes, err
+	}
+	changes, ok = e.node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
+	switch {
+	case ok:
+		return changes, nil
+	case !f.prefix && e.partition([]byte(f.key)) != f.partition:
+		return changes, node.ErrNoLeader // after a split, the client asks the partition that has the key
+	}
+	e.feeds.compacted.Add(1)
+	return changes, errCompacted
+}
+
+// renew extends the feed if its time is soon over.
+func (f *feedReader) renew(until int64) {
+	e := f.engine
+	now := e.node.Now()
+	if until-now > (feedKept-feedRenewal).Milliseconds() || !e.node.Leads(f.partition) {
+		return
+	}
+	part := node.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
+	if position, err := e.commit(submission{now: now, parts: []node.Part{part}}); err == nil {
+		_ = e.node.Settle(position) // after an error of the log, the process ends
+	}
+}

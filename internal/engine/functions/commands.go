@@ -1,0 +1,290 @@
+package functions
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+// functionCommand executes a subcommand, whose arguments begin with FUNCTION.
+type functionCommand func(ctx context.Context, f access, w *resp.Writer, args [][]byte) error
+
+var functionCommands = map[string]functionCommand{
+	"delete":  functionDelete,
+	"dump":    functionDump,
+	"flush":   functionFlush,
+	"list":    functionList,
+	"load":    functionLoad,
+	"restore": functionRestore,
+	"stats":   functionStats,
+}
+
+// Call is a subcommand of FUNCTION, other than KILL.
+type Call struct {
+	Name    string           // of the subcommand, in lower case
+	Args    [][]byte         // beginning with FUNCTION
+	Session *command.Session // the idempotency key; nil: the client will not repeat the call
+	// SeesOthers is set if the user may see the arguments of other clients' calls.
+	SeesOthers bool
+}
+
+// Execute executes a call, and writes its reply unless it returns an error.
+func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
+	return functionCommands[c.Name](ctx, access{f, c.Session, c.SeesOthers}, w, c.Args)
+}
+
+// Restore adds libraries by their sources, and replaces those with the same name.
+func (f *Libraries) Restore(ctx context.Context, sources [][]byte) error {
+	return access{Libraries: f}.restore(ctx, sources, "replace")
+}
+
+func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+	replace := false
+	for _, option := range args[2 : len(args)-1] {
+		if replace = resp.EqualFold(option, "replace"); !replace {
+			return resp.Errorf("ERR", "Unknown option given: %s", option)
+		}
+	}
+	code := args[len(args)-1]
+	loaded, err := f.o.Scripts.LoadLibrary(string(code))
+	if err != nil {
+		return request.ScriptError(err)
+	}
+	added := library{loaded, node.Library{Name: loaded.Name, Code: code}}
+	err = f.change(ctx, func(all []library) ([]library, error) {
+		at := slices.IndexFunc(all, added.sameName)
+		switch {
+		case at < 0:
+			return append(all, added), nil
+		case !replace:
+			return nil, resp.Errorf("ERR", "Library '%s' already exists", loaded.Name)
+		}
+		all[at] = added
+		return all, nil
+	})
+	if err == nil {
+		w.BulkString(loaded.Name)
+	}
+	return err
+}
+
+func (l library) sameName(other library) bool { return l.Name == other.Name }
+
+func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+	err := f.change(ctx, func(all []library) ([]library, error) {
+		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
+		if len(left) == len(all) {
+			return nil, &resp.Error{Code: "ERR", Text: "Library not found"}
+		}
+		return left, nil
+	})
+	if err == nil {
+		w.OK()
+	}
+	return err
+}
+
+func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+	switch {
+	case len(args) > 3:
+		return functionArguments(args)
+	case len(args) == 3 && !resp.EqualFold(args[2], "async") && !resp.EqualFold(args[2], "sync"):
+		return &resp.Error{Code: "ERR", Text: "FUNCTION FLUSH only supports SYNC|ASYNC option"}
+	}
+	err := f.change(ctx, func([]library) ([]library, error) { return nil, nil })
+	if err == nil {
+		w.OK()
+	}
+	return err
+}
+
+func functionArguments(args [][]byte) error {
+	return resp.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try FUNCTION HELP.", args[1])
+}
+
+func functionDump(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
+	set, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	var sources [][]byte
+	for _, l := range set.all {
+		sources = append(sources, l.source.Code)
+	}
+	w.Bulk(rdb.DumpLibraries(sources))
+	return nil
+}
+
+func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+	policy := "append"
+	if len(args) > 3 {
+		policy = strings.ToLower(string(args[3]))
+	}
+	switch {
+	case len(args) > 4:
+		return functionArguments(args)
+	case policy != "append" && policy != "flush" && policy != "replace":
+		return &resp.Error{
+			Code: "ERR",
+			Text: "Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.",
+		}
+	}
+	sources, err := rdb.RestoreLibraries(args[2])
+	if err != nil {
+		return resp.Errorf("ERR", "%s", err)
+	}
+	if err = f.restore(ctx, sources, policy); err == nil {
+		w.OK()
+	}
+	return err
+}
+
+// restore adds libraries by their sources. The policies are those of FUNCTION RESTORE.
+func (f access) restore(ctx context.Context, sources [][]byte, policy string) error {
+	var restored []library
+	for _, code := range sources {
+		loaded, err := f.o.Scripts.LoadLibrary(string(code))
+		if err != nil {
+			return request.ScriptError(err)
+		}
+		restored = append(restored, library{loaded, node.Library{Name: loaded.Name, Code: bytes.Clone(code)}})
+		if err := f.checkSize(restored, nil); err != nil {
+			return err
+		}
+	}
+	return f.change(ctx, func(all []library) ([]library, error) {
+		if policy == "flush" {
+			all = nil
+		}
+		for _, l := range restored {
+			switch at := slices.IndexFunc(all, l.sameName); {
+			case at < 0:
+				all = append(all, l)
+			case policy == "replace":
+				all[at] = l
+			default:
+				return nil, resp.Errorf("ERR", "Library %s already exists", l.Name)
+			}
+		}
+		return all, nil
+	})
+}
+
+func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+	withCode := false
+	var pattern *command.Pattern
+	for i := 2; i < len(args); i++ {
+		switch {
+		case !withCode && resp.EqualFold(args[i], "withcode"):
+			withCode = true
+		case pattern == nil && resp.EqualFold(args[i], "libraryname"):
+			i++
+			if i == len(args) {
+				return &resp.Error{Code: "ERR", Text: "library name argument was not given"}
+			}
+			compiled, err := command.CompilePattern(bytes.ToLower(args[i]))
+			if err != nil {
+				return err
+			}
+			pattern = compiled
+		default:
+			return resp.Errorf("ERR", "Unknown argument %s", args[i])
+		}
+	}
+	set, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	shown := slices.DeleteFunc(slices.Clone(set.all), func(l library) bool {
+		return pattern != nil && !pattern.Match([]byte(strings.ToLower(l.Name)))
+	})
+	w.Array(len(shown))
+	for _, l := range shown {
+		l.describe(w, withCode)
+	}
+	return nil
+}
+
+func (l library) describe(w *resp.Writer, withCode bool) {
+	fields := 3
+	if withCode {
+		fields++
+	}
+	w.Map(fields)
+	for _, text := range []string{"library_name", l.Name, "engine", "LUA", "functions"} {
+		w.BulkString(text)
+	}
+	w.Array(len(l.Functions))
+	for _, f := range l.Functions {
+		describeFunction(w, f)
+	}
+	if withCode {
+		w.BulkString("library_code")
+		w.Bulk(l.source.Code)
+	}
+}
+
+func describeFunction(w *resp.Writer, f *script.Function) {
+	w.Map(3)
+	w.BulkString("name")
+	w.BulkString(f.Name)
+	w.BulkString("description")
+	if f.Description == "" {
+		w.Null()
+	} else {
+		w.BulkString(f.Description)
+	}
+	w.BulkString("flags")
+	flags := f.Flags()
+	names := flags.Names()
+	w.Set(len(names))
+	for _, name := range names {
+		w.Simple(name)
+	}
+}
+
+func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
+	set, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	w.Map(2)
+	w.BulkString("running_script")
+	if run := f.o.Running(); run == nil {
+		w.Null()
+	} else {
+		w.Map(3)
+		w.BulkString("name")
+		w.BulkString(run.Name)
+		w.BulkString("command")
+		words := run.Command
+		if !f.seesOthers { // keys and arguments belong to another client
+			words = words[:min(len(words), 2)]
+		}
+		w.Array(len(words))
+		for _, arg := range words {
+			_, shown := database.Split(arg)
+			w.Bulk(shown)
+		}
+		w.BulkString("duration_ms")
+		w.Int(run.Duration.Milliseconds())
+	}
+	w.BulkString("engines")
+	w.Map(1)
+	w.BulkString("LUA")
+	w.Map(2)
+	w.BulkString("libraries_count")
+	w.Int(int64(len(set.all)))
+	w.BulkString("functions_count")
+	w.Int(int64(len(set.byName)))
+	return nil
+}

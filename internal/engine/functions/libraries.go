@@ -1,0 +1,199 @@
+package functions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+// Store keeps the sources of the libraries, for the whole cluster. *node.Node implements it.
+type Store interface {
+	Libraries(ctx context.Context) (*node.Libraries, error)
+	LibrariesSetBy(ctx context.Context, by *command.Session) bool
+	SetLibraries(ctx context.Context, by *command.Session, seen *node.Libraries, all []node.Library) error
+}
+
+// Options configure Libraries. All fields are required.
+type Options struct {
+	Store   Store
+	Scripts *script.Engine
+	Buffers *budget.Budget // pays for the compiled code
+	Logger  *slog.Logger
+	// Running returns the function that has run for the longest time; nil: none is running.
+	Running func() *Run
+}
+
+// Run describes a running function.
+type Run struct {
+	Name     string
+	Command  [][]byte // with which the client has called it
+	Duration time.Duration
+}
+
+// Libraries has the libraries of a Store in compiled form. It is safe for concurrent use.
+type Libraries struct {
+	o       Options
+	mu      sync.Mutex
+	present *librarySet // guarded by mu
+	charged int         // its bytes; guarded by mu
+}
+
+// New returns Libraries that compile the Store's libraries whenever it has new ones.
+func New(o Options) *Libraries { return &Libraries{o: o} }
+
+// librarySet is the compiled form of the node's libraries. It never changes.
+type librarySet struct {
+	source *node.Libraries
+	all    []library                   // ascending by name
+	byName map[string]*script.Function // by their names in lower case
+}
+
+// library is a compiled library with its source.
+type library struct {
+	*script.Library
+	source node.Library
+}
+
+// load returns the libraries that the node has now.
+func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
+	source, err := f.o.Store.Libraries(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.present != nil && f.present.source == source {
+		return f.present, nil
+	}
+	set := &librarySet{source: source, byName: map[string]*script.Function{}}
+	for _, l := range source.Clone() {
+		compiled := f.present.find(l)
+		if compiled == nil {
+			var err error
+			if compiled, err = f.o.Scripts.ReloadLibrary(string(l.Code)); err != nil {
+				f.o.Logger.Error("a function library cannot be used by this version of VegaDB",
+					"library", l.Name, "error", err)
+				compiled = &script.Library{Name: l.Name} // without functions, but it stays in the list
+			}
+		}
+		set.add(library{compiled, l})
+	}
+	f.o.Buffers.Add(compiledBytes(set.all) - f.charged)
+	f.charged = compiledBytes(set.all)
+	f.present = set
+	return set, nil
+}
+
+// compiledBytes returns the memory of libraries.
+func compiledBytes(all []library) (n int) {
+	for _, l := range all {
+		n += l.Bytes
+	}
+	return n
+}
+
+// checkSize returns an error if libraries need more memory than compiled code may have, and more
+// than the ones before them.
+func (f *Libraries) checkSize(all, before []library) error {
+	if most := script.CodeBytes(f.o.Buffers.Limit()); compiledBytes(all) > max(most, compiledBytes(before)) {
+		return resp.Errorf("ERR", "the compiled libraries would need more than %d bytes: see buffer-limit", most)
+	}
+	return nil
+}
+
+// find returns the compiled form of a library with the same code; nil: there is none.
+func (s *librarySet) find(l node.Library) *script.Library {
+	if s != nil {
+		for _, old := range s.all {
+			if old.Name == l.Name && string(old.source.Code) == string(l.Code) {
+				return old.Library
+			}
+		}
+	}
+	return nil
+}
+
+func (s *librarySet) add(l library) {
+	s.all = append(s.all, l)
+	for _, f := range l.Functions {
+		s.byName[strings.ToLower(f.Name)] = f
+	}
+}
+
+var errNoFunction = &resp.Error{Code: "ERR", Text: "Function not found"}
+
+// Find returns a function by its name, in upper or lower case.
+func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, error) {
+	set, err := f.load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if found := set.byName[strings.ToLower(string(name))]; found != nil {
+		return &found.Script, nil
+	}
+	return nil, errNoFunction
+}
+
+// access is the access of one request to the libraries.
+type access struct {
+	*Libraries
+	session *command.Session // nil: the client will not repeat the request
+	// seesOthers is set if the user may see the arguments of other clients' calls.
+	seesOthers bool
+}
+
+// change replaces the libraries by the result of edit, which may change the list that it gets. If
+// another client is faster, edit is called again.
+func (f access) change(ctx context.Context, edit func(all []library) ([]library, error)) error {
+	for {
+		now, err := f.load(ctx)
+		if err != nil {
+			return err
+		}
+		if f.session != nil && f.o.Store.LibrariesSetBy(ctx, f.session) {
+			return nil // the reply to an earlier attempt was lost
+		}
+		all, err := edit(slices.Clone(now.all))
+		if err == nil {
+			err = cmp.Or(checkFunctionNames(all), f.checkSize(all, now.all))
+		}
+		if err != nil {
+			return err
+		}
+		slices.SortFunc(all, func(a, b library) int { return strings.Compare(a.Library.Name, b.Library.Name) })
+		sources := make([]node.Library, len(all))
+		for i, l := range all {
+			sources[i] = l.source
+		}
+		err = f.o.Store.SetLibraries(ctx, f.session, now.source, sources)
+		if !errors.Is(err, node.ErrLibrariesChanged) {
+			return err
+		}
+	}
+}
+
+// checkFunctionNames returns an error if two libraries have a function of the same name.
+func checkFunctionNames(all []library) error {
+	owner := map[string]int{}
+	for i, l := range all {
+		for _, f := range l.Functions {
+			name := strings.ToLower(f.Name)
+			if other, taken := owner[name]; taken && other != i {
+				return resp.Errorf("ERR", "Function %s already exists", f.Name)
+			}
+			owner[name] = i
+		}
+	}
+	return nil
+}

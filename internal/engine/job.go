@@ -1,0 +1,314 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// job is an optimistic request: a script, a transaction or a command that runs in a workspace. It
+// implements request.Step.
+type job struct {
+	conn    *Conn
+	request request.Copy
+	// run executes the job and writes its reply. After an error, the error is the reply, and nothing
+	// that the job has written takes effect.
+	run func(ws *workspace, j *job) error
+	// done is called when the reply is complete.
+	done func()
+	w    *resp.Writer
+
+	// home is the partition of its keys in a cluster; nil: the first key that it uses decides.
+	home  *node.Partition
+	slot  uint16      // of its keys, for errors
+	slots *ring.Table // by which home was chosen
+	lane  int
+
+	// session is the idempotency key; nil: the client will not repeat the request.
+	session *command.Session
+	// recorder is the partition that stores the reply under that key.
+	recorder *node.Partition
+	// A script ends when its client has left, or at the deadline: see whyStop. Zero: none.
+	deadline time.Time
+	// readOnly is set if no attempt of the job can write, as for EVAL_RO.
+	readOnly bool
+
+	conflicts int
+	// slow is set if the job has run for slowAfter. Then it runs alone, and beside its lane.
+	slow bool
+	// waitsFor is the reservation of a key that the job wants to write; nil: none.
+	waitsFor *keyReservation
+	// audited are the commands that an earlier attempt has logged.
+	audited []*command.Spec
+
+	jobOutcome
+}
+
+// jobOutcome is the result of a job, beside its reply.
+type jobOutcome struct {
+	failed bool
+	// err is why nothing was executed, unless that is an error of the command itself.
+	err error
+	// fenced is set if the job has failed, and the partition must store its error. Otherwise a late
+	// attempt could still write after the client has got the error.
+	fenced bool
+	// stored is set if the partition has the reply, so that every attempt gets the same one.
+	stored bool
+	// needsReply is set if the job has changed something, so that a large reply must be stored, too.
+	needsReply bool
+	noRoom     bool // the partition has no room for a reply that is not needed
+	// unsure is set if the reply should have been stored, but the log has refused it.
+	unsure   bool
+	position uint64 // in the log, that the reply depends on
+
+	statistics statistics // of the last attempt
+}
+
+// statistics are counted for each attempt, and reported for the one that commits.
+type statistics struct {
+	hits, misses uint32
+	missed       [][]byte // for the event keymiss
+	written      [][]byte // for Caller.Tracker
+	calls        []callCount
+}
+
+type callCount struct {
+	spec          *command.Spec
+	inScript      bool
+	calls, errors uint64
+}
+
+func (s *statistics) countCall(spec *command.Spec, inScript bool, reply []byte) {
+	for i := range s.calls {
+		if c := &s.calls[i]; c.spec == spec && c.inScript == inScript {
+			c.calls++
+			c.errors += countError(reply)
+			return
+		}
+	}
+	s.calls = append(s.calls, callCount{spec: spec, inScript: inScript, calls: 1, errors: countError(reply)})
+}
+
+// newJob returns the job for the request that Admit has planned. The caller sets w and done.
+func (c *Conn) newJob(r *request.Request) *job {
+	e, plan := c.engine, &c.plan
+	j := &job{conn: c, home: plan.home, slot: plan.slot, slots: plan.slots, run: runRequest}
+	j.request.Set(r)
+	j.readOnly = r.Form == request.Single && r.Commands[0].Spec.Flags&command.FlagReadOnly != 0
+	if key, ok := r.IdempotencyKey(); ok {
+		j.session = new(key)
+	}
+	if r.Frame != nil && r.Frame.Flags&wire.FlagDeadline != 0 {
+		j.deadline = time.Now().Add(time.Duration(r.Frame.DeadlineMs) * time.Millisecond)
+	}
+
+	j.recorder = e.partitions[0]
+	if key, ok := j.firstKey(); ok {
+		slot := ring.Slot(key)
+		j.recorder = e.partitions[plan.slots.OfSlot(slot)]
+		j.lane = int(slot)
+		j.slot = slot
+	} else if j.session != nil {
+		j.lane = int(j.session.Seq % laneCount) // all attempts must run one after the other
+	} else {
+		j.lane = e.lanes.anyLane()
+	}
+	if r.Clustered && j.home == nil && plan.slots.Len() == 1 {
+		j.home = e.partitions[0]
+	}
+	if j.home != nil {
+		j.lane = j.home.Number // its jobs share a Raft group
+	}
+	c.hadJobs = true
+	return j
+}
+
+// firstKey returns the first declared key.
+func (j *job) firstKey() (key []byte, ok bool) {
+	r := &j.request
+	if len(r.Checks) > 0 {
+		return r.Checks[0].Key, true
+	}
+	for _, c := range r.Commands {
+		if keys := c.Spec.KeysOf(c.Args); keys.Len() > 0 {
+			return keys.At(0), true
+		}
+	}
+	return nil, false
+}
+
+// startJob executes a request with the optimistic strategy.
+func (c *Conn) startJob(r *request.Request, out *request.Reply) (pending bool) {
+	j := c.newJob(r)
+	if j.home != c.plan.home { // it has no keys, so Admit has not checked the leader
+		if err := c.engine.node.Leader(j.home); err != nil {
+			out.Err = err
+			return false
+		}
+	}
+	later := c.client.Defer()
+	later.Step = j
+	j.w = later.W
+	inPipeline := r.Ordered() && c.plan.strategy == strategyScript
+	if inPipeline {
+		if c.lastJob != nil {
+			j.lane = c.lastJob.lane // so it runs after that one
+		}
+		c.lastJob = j
+		c.scripts.Largest = max(c.scripts.Largest, j.request.Size())
+	}
+	j.done = func() {
+		if inPipeline || !j.request.Ordered() { // others may be pending, with replies of any size
+			later.Charge(c.client)
+		}
+		later.Done()
+	}
+	c.engine.lanes.add(j)
+	return true
+}
+
+// Resume implements request.Step.
+func (j *job) Resume(out *request.Reply, _ int64) (complete bool) {
+	c := j.conn
+	c.pending--
+	if c.lastJob == j {
+		c.lastJob = nil
+	}
+	c.scripts.Note(len(out.W.Buf))
+	c.noteSeen(j.home)
+	out.Position = j.position
+	if j.err != nil {
+		out.W.Buf = out.W.Buf[:0]
+		out.Err = ClientError(j.err, j.slot)
+		return true
+	}
+	if j.session != nil && !j.decided() {
+		out.MarkUnrecorded()
+	}
+	s := &j.statistics
+	out.Hits, out.Misses = s.hits, s.misses
+	for _, count := range s.calls {
+		c.client.CountCalls(count.spec, count.calls, count.errors, count.inScript)
+	}
+	return true
+}
+
+// errEnded is the error of a run that has written its error reply itself.
+var errEnded = errors.New("the script was ended")
+
+// errRolledBack is the error of an AllOrNothing request whose reply is the error of a command. The data
+// has decided that, so the job does not count as failed. Its keys are checked and its reply is stored,
+// like those of a script that writes nothing.
+var errRolledBack = errors.New("the transaction was rolled back")
+
+// fail makes err the reply.
+func (j *job) fail(err error) {
+	j.failed = true
+	j.fenced = false
+	if errors.Is(err, errEnded) {
+		return
+	}
+	j.w.Buf = nil // a large reply may be the reason, and nothing counts it any more
+	request.WriteError(j.w, ClientError(err, j.slot))
+	own, isReply := errors.AsType[*resp.Error](err)
+	switch {
+	case !isReply:
+		j.err = err
+	case own == request.ErrShutdown:
+		// With a status, a native client tries again: an earlier attempt may have been executed.
+		j.err = errShuttingDown
+	}
+}
+
+// storesReply reports whether a commit of the job includes its reply.
+func (j *job) storesReply() bool { return j.session != nil && (!j.failed || j.fenced) }
+
+// replyToStore returns the reply for a commit. It is nil if the job has changed nothing, and the reply
+// is large or has no room.
+func (j *job) replyToStore() []byte {
+	if !j.needsReply && (j.noRoom || len(j.w.Buf) > command.SmallReplyBytes) {
+		return nil
+	}
+	return j.w.Buf
+}
+
+// decided reports whether the reply is true of all attempts of the client, also earlier and later ones.
+func (j *job) decided() bool { return j.stored || j.readOnly || !j.failed && !j.unsure }
+
+// repeats reports whether two jobs are attempts of the same request.
+func (j *job) repeats(other *job) bool {
+	return j.session != nil && other.session != nil &&
+		j.session.Seq == other.session.Seq && j.session.ID == other.session.ID
+}
+
+// runRequest executes the commands of a job.
+func runRequest(ws *workspace, j *job) error {
+	r := &j.request.Request
+	ws.Database = r.Database
+	if r.Form == request.Single {
+		cmd := r.Commands[0]
+		if request.IsScript(cmd.Spec) {
+			return ws.runScript(j.w, cmd)
+		}
+		ws.mayWrite = ws.mayWrite || request.MayWrite(cmd.Spec)
+		ws.execute(j.w, cmd)
+		return nil
+	}
+
+	writes := slices.ContainsFunc(r.Commands, func(c request.Command) bool { return request.MayWrite(c.Spec) })
+	ws.mayWrite = ws.mayWrite || writes && ws.userMayWrite()
+	unchanged, err := ws.unchanged(r.Checks)
+	if err != nil {
+		return err
+	}
+	if !unchanged {
+		j.w.NullArray()
+		return nil
+	}
+	j.w.Array(len(r.Commands))
+	for _, cmd := range r.Commands {
+		start := len(j.w.Buf)
+		if err := ws.runInTransaction(j, cmd); err != nil {
+			return err
+		}
+		j.statistics.countCall(cmd.Spec, false, j.w.Buf[start:])
+		if err := cmp.Or(ws.broken, ws.chargeReply(j)); err != nil {
+			return err
+		}
+		if r.Form == request.AllOrNothing && j.w.Buf[start] == '-' {
+			j.w.Buf = append(j.w.Buf[:0], j.w.Buf[start:]...)
+			return errRolledBack
+		}
+	}
+	return nil
+}
+
+// runInTransaction appends the reply of one command, which may be an error.
+func (ws *workspace) runInTransaction(j *job, cmd request.Command) error {
+	if !request.IsScript(cmd.Spec) {
+		ws.execute(j.w, cmd)
+		return nil
+	}
+	reply := resp.Writer{Proto: j.w.Proto}
+	err := ws.runScript(&reply, cmd)
+	switch {
+	case err == nil:
+		j.w.Buf = append(j.w.Buf, reply.Buf...)
+	case errors.Is(err, request.ErrShutdown), request.LacksBuffers(err), errors.Is(err, errPostponed):
+		return err
+	case errors.Is(err, errEnded): // a killed script has changed nothing, so the transaction has not either
+		j.w.Buf = append(j.w.Buf[:0], reply.Buf...)
+		return err
+	default:
+		request.WriteError(j.w, ClientError(err, j.slot))
+	}
+	return nil
+}

@@ -1,0 +1,265 @@
+package engine
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// laneCount is the number of lanes. On a single node the slot of a job's first key chooses one, and in
+// a cluster its partition.
+const laneCount = 256
+
+// lane holds jobs that would mostly conflict, because they use the same keys. They run one after the
+// other in one workspace, and all their writes become one log entry for each partition (group commit).
+//
+// A job that is slow, or that waits for a reservation, does not stop the lane. Only the jobs that must
+// follow it wait: see jobSet.precedes.
+type lane struct {
+	mu      sync.Mutex
+	waiting []*job    // guarded by mu
+	slow    []*job    // running beside the lane; guarded by mu
+	busy    bool      // a goroutine serves the lane; guarded by mu
+	since   time.Time // since then it waits for a workspace or executes jobs; guarded by mu
+}
+
+// lanes runs the jobs of an engine. It is safe for concurrent use.
+type lanes struct {
+	engine *Engine
+	all    [laneCount]lane
+	next   atomic.Uint64 // see anyLane
+	// workspaces bounds how many batches run at once. An element is nil until it is needed.
+	workspaces chan *workspace
+	starved    atomic.Int32 // lanes that wait for a workspace
+}
+
+func newLanes(e *Engine) *lanes {
+	ls := &lanes{engine: e, workspaces: make(chan *workspace, Workspaces())}
+	for range cap(ls.workspaces) {
+		ls.workspaces <- nil
+	}
+	return ls
+}
+
+// Workspaces returns how many scripts an engine runs at the same time.
+func Workspaces() int { return max(4, 2*runtime.GOMAXPROCS(0)) }
+
+// anyLane returns the lane for a job without keys.
+func (ls *lanes) anyLane() int { return int(ls.next.Add(1) % laneCount) }
+
+func (ls *lanes) of(j *job) *lane { return &ls.all[j.lane%laneCount] }
+
+// add executes a job on another goroutine.
+func (ls *lanes) add(j *job) {
+	l := ls.of(j)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waiting = append(l.waiting, j)
+	ls.wake(l)
+}
+
+// wake starts a goroutine for a lane that has jobs and no goroutine. l.mu is held.
+func (ls *lanes) wake(l *lane) {
+	if l.busy || len(l.waiting) == 0 {
+		return
+	}
+	l.busy = true
+	ls.engine.background.Add(1)
+	go ls.serve(l)
+}
+
+// wakeAll lets all lanes look at their waiting jobs again.
+func (ls *lanes) wakeAll() {
+	for i := range ls.all {
+		l := &ls.all[i]
+		l.mu.Lock()
+		ls.wake(l)
+		l.mu.Unlock()
+	}
+}
+
+// serve executes the jobs of a lane until none can run. Jobs stay in the lane while there is no
+// workspace, so that dropJobs finds them.
+func (ls *lanes) serve(l *lane) {
+	defer ls.engine.background.Done()
+	for l.hasRunnable() {
+		ws := ls.takeWorkspace()
+		jobs := l.takeRunnable()
+		if ws == nil {
+			refuse(jobs, request.ErrShutdown)
+			continue
+		}
+		b := batch{ws: ws, lane: l, taken: jobs}
+		ended := b.execute()
+		ws.release()
+		ls.workspaces <- ws
+		for _, j := range b.taken[:ended] {
+			j.done()
+		}
+		if rest := b.taken[ended:]; len(rest) > 0 || b.besideLane {
+			l.mu.Lock()
+			l.waiting = append(rest, l.waiting...)
+			if b.besideLane {
+				l.slow = slices.DeleteFunc(l.slow, func(j *job) bool { return j == jobs[0] })
+				ls.wake(l)
+			}
+			l.mu.Unlock()
+		}
+		if b.besideLane {
+			return // another goroutine has got the lane
+		}
+	}
+}
+
+// stepAside gives the lane to another goroutine while the first of the taken jobs runs.
+func (ls *lanes) stepAside(l *lane, taken []*job) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.slow = append(l.slow, taken[0])
+	l.waiting = slices.Concat(taken[1:], l.waiting)
+	l.busy = false
+	ls.wake(l)
+}
+
+// hasRunnable reports whether a job can run. If not, the lane is no longer busy.
+func (l *lane) hasRunnable() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	runnable, _ := l.divide()
+	l.busy = len(runnable) > 0
+	l.since = time.Now()
+	return l.busy
+}
+
+// takeRunnable removes the jobs that can run from the lane.
+func (l *lane) takeRunnable() (runnable []*job) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	runnable, l.waiting = l.divide()
+	return runnable
+}
+
+// divide separates the waiting jobs that can run from the others. l.mu is held.
+func (l *lane) divide() (runnable, blocked []*job) {
+	if len(l.slow) == 0 && !slices.ContainsFunc(l.waiting, (*job).waitsForReservation) {
+		return l.waiting, nil
+	}
+	var ahead jobSet
+	for _, j := range l.slow {
+		ahead.add(j, true)
+	}
+	for _, j := range l.waiting {
+		if j.waitsForReservation() || ahead.precedes(j) {
+			blocked = append(blocked, j)
+			ahead.add(j, false)
+		} else {
+			runnable = append(runnable, j)
+		}
+	}
+	return runnable, blocked
+}
+
+func (j *job) waitsForReservation() bool { return j.waitsFor != nil && !j.waitsFor.ended.Load() }
+
+// jobSet describes jobs that others must not overtake.
+type jobSet struct {
+	conns    map[*Conn]bool // with ordered requests
+	sessions map[command.Session]bool
+	keys     map[string]bool
+}
+
+// add adds a job. With withKeys, the jobs that declare one of its keys wait, too: they would only
+// make it run again.
+func (s *jobSet) add(j *job, withKeys bool) {
+	if s.conns == nil {
+		*s = jobSet{conns: map[*Conn]bool{}, sessions: map[command.Session]bool{}, keys: map[string]bool{}}
+	}
+	if j.request.Ordered() {
+		s.conns[j.conn] = true
+	}
+	if j.session != nil {
+		s.sessions[command.Session{ID: j.session.ID, Seq: j.session.Seq}] = true
+	}
+	if !withKeys {
+		return
+	}
+	for key := range j.request.Keys() {
+		s.keys[string(key)] = true
+	}
+}
+
+// precedes reports whether j must wait for a job of the set: for an earlier request of its ordered
+// connection, for another attempt of the same request, or for a job with a common key.
+func (s *jobSet) precedes(j *job) bool {
+	if s.conns[j.conn] {
+		return true
+	}
+	if j.session != nil && s.sessions[command.Session{ID: j.session.ID, Seq: j.session.Seq}] {
+		return true
+	}
+	for key := range j.request.Keys() {
+		if s.keys[string(key)] {
+			return true
+		}
+	}
+	return false
+}
+
+// takeWorkspace waits for a workspace. It returns nil if the engine stops.
+func (ls *lanes) takeWorkspace() *workspace {
+	if len(ls.workspaces) == 0 {
+		ls.starved.Add(1)
+		defer ls.starved.Add(-1)
+	}
+	select {
+	case ws := <-ls.workspaces:
+		if ws == nil {
+			ws = newWorkspace(ls.engine)
+		}
+		return ws
+	case <-ls.engine.ctx.Done():
+		return nil
+	}
+}
+
+// close frees the workspaces. No job may run.
+func (ls *lanes) close() {
+	for range len(ls.workspaces) {
+		if ws := <-ls.workspaces; ws != nil {
+			ws.copies.Close()
+		}
+	}
+}
+
+// refuse answers jobs that were not executed.
+func refuse(jobs []*job, err error) {
+	for _, j := range jobs {
+		j.fail(err)
+		j.done()
+	}
+}
+
+// dropJobs refuses the jobs of a closed connection that wait behind a slow script. Their memory no
+// longer counts for buffer-limit.
+func (ls *lanes) dropJobs(c *Conn) {
+	var dropped []*job
+	for i := range ls.all {
+		l := &ls.all[i]
+		l.mu.Lock()
+		if len(l.waiting) > 0 && (len(l.slow) > 0 || time.Since(l.since) > shortPatience) {
+			l.waiting = slices.DeleteFunc(l.waiting, func(j *job) bool {
+				if j.conn == c {
+					dropped = append(dropped, j)
+				}
+				return j.conn == c
+			})
+		}
+		l.mu.Unlock()
+	}
+	refuse(dropped, errAbandoned)
+}

@@ -1,0 +1,144 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// target is the connection of a MIGRATE to the other server.
+type target struct {
+	network  network.Network
+	address  string
+	database int64
+	login    [][]byte      // arguments of AUTH; nil: none
+	timeout  time.Duration // for connecting, and for each step of reading or writing
+	conn     net.Conn      // nil: not yet connected
+	in       *resp.ReplyReader
+	unhook   func() bool
+}
+
+// Redis's errors.
+var (
+	errMigrateConnect = &resp.Error{Code: "IOERR", Text: "error or timeout connecting to the client"}
+	errMigrateWrite   = &resp.Error{Code: "IOERR", Text: "error or timeout writing to target instance"}
+	errMigrateRead    = &resp.Error{Code: "IOERR", Text: "error or timeout reading to target instance"}
+)
+
+// Read gives the target the whole timeout for every piece.
+func (t *target) Read(p []byte) (int, error) {
+	if err := t.conn.SetReadDeadline(time.Now().Add(t.timeout)); err != nil {
+		return 0, err
+	}
+	return t.conn.Read(p)
+}
+
+func (t *target) write(p []byte) error {
+	const piece = 64 << 10
+	for len(p) > 0 {
+		if err := t.conn.SetWriteDeadline(time.Now().Add(t.timeout)); err != nil {
+			return err
+		}
+		n, err := t.conn.Write(p[:min(len(p), piece)])
+		if err != nil {
+			return err
+		}
+		p = p[n:]
+	}
+	return nil
+}
+
+// connect connects and logs in. refused is set if the target's reply was an error.
+func (t *target) connect(ctx context.Context) (refused, err error) {
+	if t.conn != nil {
+		return nil, nil
+	}
+	dialing, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	t.conn, err = t.network.Dial(dialing, t.address, net.KeepAliveConfig{})
+	if err != nil {
+		t.conn = nil
+		var unknown *net.DNSError
+		var slow net.Error
+		if errors.As(err, &unknown) || errors.As(err, &slow) && slow.Timeout() {
+			return nil, errMigrateConnect
+		}
+		return nil, errMigrateWrite
+	}
+	t.unhook = context.AfterFunc(ctx, func() { t.conn.Close() })
+	t.in = resp.NewReplyReader(t)
+	var w resp.Writer
+	requests := 1
+	if t.login != nil {
+		requests++
+		writeCommand(&w, append([][]byte{[]byte("AUTH")}, t.login...)...)
+	}
+	writeCommand(&w, []byte("SELECT"), strconv.AppendInt(nil, t.database, 10))
+	if t.write(w.Buf) != nil {
+		return nil, errMigrateWrite
+	}
+	for range requests {
+		refusal, err := t.answer()
+		if err != nil {
+			return nil, err
+		}
+		refused = cmp.Or(refused, refusal)
+	}
+	return refused, nil
+}
+
+// answer reads one reply. refusal is the target's error.
+func (t *target) answer() (refusal, err error) {
+	err = t.in.Skip()
+	var refused resp.ServerError
+	if errors.As(err, &refused) {
+		return resp.Errorf("ERR", "Target instance replied with error: %s", refused), nil
+	}
+	if err != nil {
+		return nil, errMigrateRead
+	}
+	return nil, nil
+}
+
+// restore sends keys to the target, and marks those that it has confirmed.
+func (t *target) restore(ctx context.Context, keys []migrant, m *Migration) error {
+	var w resp.Writer
+	var sent []*migrant
+	for i := range keys {
+		if keys[i].appendCommand(&w, m.replace) {
+			sent = append(sent, &keys[i])
+		}
+	}
+	if len(sent) == 0 {
+		return nil
+	}
+	refused, err := t.connect(ctx)
+	if err = cmp.Or(err, refused); err != nil {
+		return err
+	}
+	if t.write(w.Buf) != nil {
+		return errMigrateWrite
+	}
+	for _, k := range sent {
+		refusal, err := t.answer()
+		if err != nil {
+			return err
+		}
+		k.restored = refusal == nil
+		m.refusal = cmp.Or(m.refusal, refusal)
+	}
+	return nil
+}
+
+func (t *target) close() {
+	if t.conn != nil {
+		t.unhook()
+		t.conn.Close()
+	}
+}

@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/functions"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Node is the part of *node.Node that an Engine uses. Package node documents the methods. Tests
+// replace some of them, to decide when a write commits or a read is permitted.
+type Node interface {
+	tables
+	writer
+	leadership
+	functions.Store
+}
+
+type tables interface {
+	Partitions() []*node.Partition
+	Slots() *atomic.Pointer[ring.Table]
+	Memory() *store.Memory
+	Now() int64
+	Observation() *store.Observation
+	Changes(p *node.Partition, key string, prefix bool, from wire.Place, most int) (node.Changes, bool)
+}
+
+type writer interface {
+	SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (pos uint64, err error)
+	Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (pos uint64, err error)
+	SubmitAll(now int64, parts []node.Part) (pos uint64, err error)
+	NewSideload(to *node.Partition, e *store.Entry) *node.Sideload
+	Flush(ctx context.Context, db int) error
+	SwapDatabases(ctx context.Context, a, b int, by *command.Session) error
+
+	Settle(pos uint64) error
+	NotifyDurable(pos uint64, f func())
+	Persistent() bool
+	DurabilityName() string
+
+	HoldWrites(ctx context.Context, partitions []*node.Partition) (*node.Hold, error)
+	AwaitProposed(ctx context.Context, p *node.Partition) error
+
+	OverMemoryLimit() bool
+	OverMemoryLimitIn(p *node.Partition) bool
+	ClaimMemory(c *node.MemoryClaim, bytes int64) bool
+	GrowthLimit() int64
+	HasRoom(p *node.Partition, id command.Session, bytes int) bool
+	Outcome(p *node.Partition, id command.Session) (r command.Result, isNew bool)
+
+	MayLimit() bool
+	KeepsReplies() bool
+	MayLogReads() bool
+}
+
+type leadership interface {
+	Clustered() bool
+	Leads(p *node.Partition) bool
+	Holds(p *node.Partition) bool
+	Leader(p *node.Partition) error
+	BeginRead(p *node.Partition, l wire.Consistency, arg uint64, w node.ReadWaiter) (node.ReadGrant, error)
+	EndRead(p *node.Partition, g node.ReadGrant) error
+	Applied(p *node.Partition) uint64
+	Term(p *node.Partition) uint64
+}
+
+// errShuttingDown is request.ErrShutdown with a status. Never change it.
+var errShuttingDown = &wire.Error{Status: wire.ShuttingDown, Text: request.ErrShutdown.Text}
+
+// ClientError converts an error of the node to one that package request can show to a client. slot
+// is that of the request's keys, or request.NoSlot. Other errors, and nil, stay as they are.
+func ClientError(err error, slot uint16) error {
+	if err == nil {
+		return nil
+	}
+	if moved, ok := errors.AsType[*node.NotLeaderError](err); ok {
+		return &request.MovedError{Address: moved.Addr, Slot: slot, Text: err.Error()}
+	}
+	if errors.Is(err, wal.ErrBusy) {
+		return request.ErrBusy
+	}
+	if status, text, ok := node.StatusOf(err); ok {
+		return &wire.Error{Status: status, Text: text}
+	}
+	return err
+}
+
+// statusOf returns the native status of any error.
+func statusOf(err error) wire.Status {
+	status, _ := request.StatusOf(ClientError(err, request.NoSlot))
+	return status
+}

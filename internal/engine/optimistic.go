@@ -1,0 +1,295 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// The strategy "optimistic": run jobs in a workspace, then commit their writes with a check of each
+// key that they have used. After a conflict they run again, and soon with a reservation.
+
+const (
+	// A batch ends after this time, or when its writes have this size.
+	batchTime  = 2 * time.Millisecond
+	batchBytes = 1 << 20
+	batchJobs  = 512
+
+	// slowAfter is how long a job may delay the other jobs of its lane.
+	slowAfter = 20 * time.Millisecond
+
+	// A job reserves its keys after so many conflicts, and then its partitions.
+	reserveKeysAfter       = 2
+	reservePartitionsAfter = 3
+	// maxConflicts ends a job that even reservations do not help. They do not stop expiry and eviction.
+	maxConflicts = 100
+)
+
+var (
+	// errConflict means that another client has changed a key that the jobs have used.
+	errConflict = errors.New("a key has changed")
+	// errPostponed ends the attempt of a job that goes back to its lane.
+	errPostponed = errors.New("the job runs later")
+
+	errTooManyConflicts = &resp.Error{Code: "TRYAGAIN", Text: "other clients change the script's keys too often"}
+)
+
+// batch is the work of a lane's goroutine in one workspace.
+type batch struct {
+	ws   *workspace
+	lane *lane
+	// taken are the jobs that it has taken from the lane. The first ones run, and the others go back.
+	taken []*job
+	// running is the index of the present job in taken.
+	running int
+	// besideLane is set if the first job is slow, and another goroutine serves the lane.
+	besideLane bool
+}
+
+// execute executes the first jobs together, and repeats them while other clients interfere. It
+// returns how many have their replies.
+func (b *batch) execute() (ended int) {
+	ws := b.ws
+	ws.batch = b
+	for most := min(len(b.taken), batchJobs); most > 0; {
+		began := time.Now()
+		n, again := b.attempt(most)
+		most = n
+		if again {
+			continue
+		}
+		jobs := b.taken[:n]
+		ws.jobs = jobs
+		if ws.refuseWithoutRoom() {
+			continue
+		}
+		tookLong := time.Since(began) > slowAfter
+		err := ws.commit()
+		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !ws.engine.node.Clustered() {
+			jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
+			err = ws.commit()
+		}
+		switch {
+		case errors.Is(err, errConflict):
+			if n == 1 && tookLong {
+				b.stepAside()
+			}
+			err = b.prepareRetry(jobs)
+			if errors.Is(err, errPostponed) {
+				return 0
+			}
+			if err == nil {
+				if ws.home == nil { // on a single node, a shorter batch gives others less time to interfere
+					most = (n + 1) / 2
+				}
+				continue
+			}
+		case n > 1 && (errors.Is(err, wal.ErrTooLarge) || errors.Is(err, node.ErrMemoryLimit)):
+			most = n / 2 // only the jobs that are too large get the error
+			continue
+		}
+		b.end(jobs, err)
+		return n
+	}
+	return 0
+}
+
+// end completes the outcome of jobs whose commit has returned err.
+func (b *batch) end(jobs []*job, err error) {
+	for _, j := range jobs {
+		j.position = max(j.position, b.ws.position)
+		if err != nil && (!j.failed || j.fenced) {
+			j.fail(err)
+		}
+		if j.err != nil {
+			continue
+		}
+		for _, key := range j.statistics.missed {
+			b.ws.engine.host.KeyMissed(key)
+		}
+		for _, key := range j.statistics.written {
+			if !j.failed {
+				j.request.Tracker.Wrote(key, b.ws.indexOfWrite(key))
+			}
+		}
+	}
+}
+
+// prepareRetry handles a conflict. It returns nil if the jobs can run again at once.
+func (b *batch) prepareRetry(jobs []*job) error {
+	ws := b.ws
+	repeated := false
+	for _, j := range jobs {
+		if j.storesReply() && ws.engine.answerFrom(j.recorder, j) {
+			repeated = true
+		}
+	}
+	if repeated { // that was the conflict
+		return nil
+	}
+	if ws.reservationExpired() {
+		return errReservedTooLong
+	}
+	conflicts := 0
+	for _, j := range jobs {
+		j.conflicts++
+		conflicts = max(conflicts, j.conflicts)
+	}
+	switch {
+	case conflicts >= maxConflicts:
+		return errTooManyConflicts
+	case conflicts >= reservePartitionsAfter:
+		ws.releaseKeys()
+		return ws.reservePartitions()
+	case conflicts >= reserveKeysAfter:
+		other, err := ws.reserveUsedKeys()
+		if other != nil {
+			jobs[0].waitsFor = other
+			return errPostponed
+		}
+		return err
+	}
+	return nil
+}
+
+// answerFrom answers a job with the reply that a partition has stored, if it has executed the job before.
+func (e *Engine) answerFrom(p *node.Partition, j *job) (found bool) {
+	r, isNew := e.node.Outcome(p, *j.session)
+	switch {
+	case isNew:
+		return false
+	case r.Status == wire.OK:
+		j.w.Buf = append(j.w.Buf[:0], r.Bytes...)
+		j.failed = true // so it does not run again
+		j.fenced = false
+		j.stored = true
+		j.statistics = statistics{}
+	default:
+		j.fail(&wire.Error{Status: r.Status, Text: r.Status.Description()})
+	}
+	j.position = max(j.position, p.Latest()) // on a single node, the first attempt may not be durable yet
+	return true
+}
+
+// attempt runs up to most jobs on new copies, and returns how many have run. If again is true, the
+// copies are of no use: then n jobs must run again.
+func (b *batch) attempt(most int) (n int, again bool) {
+	ws := b.ws
+	ws.begin(b.taken[0].home)
+	if b.taken[0].slow {
+		b.stepAside()
+	}
+	began := time.Now()
+	for ; n < min(most, len(b.taken)); n++ {
+		j := b.taken[n]
+		if n > 0 && (time.Since(began) > batchTime || !b.mayJoin(n)) {
+			break
+		}
+		if j.failed {
+			continue
+		}
+		b.running = n
+		writes, messages := ws.writes, len(ws.messages)
+		err := ws.runJob(j)
+		switch {
+		case err == nil:
+		case errors.Is(err, errPostponed), errors.Is(err, errRolledBack) && n > 0:
+			return n, true // its writes are mixed with those of the others
+		case errors.Is(err, errRolledBack):
+			ws.dropWrites()
+			return 1, false
+		default:
+			j.fail(err)
+			// In a cluster, any partition could execute a late attempt of a job without keys.
+			known := j.home != nil || !ws.engine.node.Clustered()
+			j.fenced = j.session != nil && j.err == nil && !j.readOnly && known
+			ws.messages = ws.messages[:messages]
+			if ws.writes != writes {
+				return n + 1, true
+			}
+		}
+	}
+	return n, false
+}
+
+// mayJoin reports whether the job at index n can share a commit with those before it.
+func (b *batch) mayJoin(n int) bool {
+	ws, j := b.ws, b.taken[n]
+	switch {
+	case j.slow, j.home != ws.home: // without declared keys, ws.home is known after the first job
+		return false
+	case ws.memory.bytes > batchBytes:
+		return false
+	case ws.claim != node.MemoryClaim{}: // the job must not fail for the memory that the others need
+		return false
+	}
+	return j.session == nil || !slices.ContainsFunc(b.taken[:n], j.repeats)
+}
+
+// stepAside lets the other jobs of the lane go on while the first one runs.
+func (b *batch) stepAside() {
+	if b.besideLane {
+		return
+	}
+	b.besideLane = true
+	b.taken[0].slow = true
+	b.ws.engine.lanes.stepAside(b.lane, b.taken)
+	b.taken = b.taken[:1:1]
+}
+
+// noteSlow is called while the present job has run for longer than slowAfter. It returns errPostponed
+// if earlier jobs wait for their commit.
+func (b *batch) noteSlow() error {
+	if b.running > 0 {
+		b.taken[b.running].slow = true
+		return errPostponed
+	}
+	b.stepAside()
+	return nil
+}
+
+// runJob runs one job on the copies.
+func (ws *workspace) runJob(j *job) error {
+	ws.job = j
+	ws.caller = j.request.Caller
+	ws.caller.User = ws.engine.users.Current(j.request.User) // the job may have waited
+	if j.request.User != nil && ws.caller.User == nil {
+		return request.ErrNoPermission
+	}
+	j.w.Buf = j.w.Buf[:0]
+	j.statistics = statistics{calls: j.statistics.calls[:0]}
+	ws.jobState = jobState{}
+	if err := ws.takeSnapshotForReader(); err != nil {
+		return err
+	}
+
+	writes, messages := ws.writes, len(ws.messages)
+	err := j.run(ws, j)
+	if err == nil {
+		err = ws.chargeReply(j)
+	}
+	if err == nil && ws.home == nil && j.session != nil && len(ws.messages) != messages {
+		// A partition must remember the job, or a retry would publish again.
+		err = ws.pinPartition(ws.engine.partitions[0], 0)
+	}
+	j.needsReply = err == nil && (ws.writes != writes || len(ws.messages) != messages)
+	if ws.listed && ws.partitions.expired.Load() {
+		ws.broken = errReservedTooLong
+	}
+	if ws.broken != nil && (err == nil || errors.Is(err, errRolledBack) || errors.Is(ws.broken, errPostponed)) {
+		err = ws.broken
+	}
+	if err == nil && ws.writes != writes {
+		err = ws.claimMemory()
+	}
+	if ws.wasSplit(j) {
+		return errSplitMeanwhile
+	}
+	return err
+}

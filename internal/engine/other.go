@@ -1,0 +1,249 @@
+package engine
+
+import (
+	"cmp"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/functions"
+	"github.com/prakashpandey/vegadb/internal/engine/migrate"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// Requests that are not about given keys: listings, flushes, libraries of functions, and those that wait.
+
+// executeOther executes a request of strategyOther.
+func (c *Conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
+	var err error
+	switch {
+	case r.Form == request.FrameOnly:
+		pending, err = c.executeFrame(r, out)
+	case r.Frame != nil && r.Frame.OpFlags&wire.CommandAwait != 0:
+		return c.startAwait(r, out)
+	default:
+		pending, err = c.executeCommand(r, out)
+	}
+	if err != nil {
+		out.Err = err
+	}
+	return pending
+}
+
+func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending bool, err error) {
+	e := c.engine
+	if r.Frame.Op == wire.OpWatch {
+		return c.readFeed(r, out)
+	}
+	db, err := wire.DecodeDatabase(r.Frame.Body)
+	if err != nil {
+		return false, err
+	}
+	if r.Frame.Op == wire.OpFlush {
+		c.inBackground(func(*request.Reply) error { return e.node.Flush(e.ctx, db) })
+		return true, nil
+	}
+	out.W.Buf = wire.AppendInt(out.W.Buf, e.CountKeys(db, e.newListing(r.Clustered, false, false).includes))
+	out.Position = e.LatestPosition()
+	return false, nil
+}
+
+func (c *Conn) executeCommand(r *request.Request, out *request.Reply) (pending bool, err error) {
+	e, cmd := c.engine, &r.Commands[0]
+	switch spec := cmd.Spec; {
+	case spec == e.specs.swap:
+		return c.swapDatabases(r, out)
+	case spec == e.specs.migrate:
+		return c.migrate(r)
+	case spec.Kind == command.KindScript:
+		c.manageFunctions(r)
+		return true, nil
+	case spec.Name == "flushdb", spec.Name == "flushall":
+		db, err := request.FlushedDatabase(spec, cmd.Args, r.Database)
+		if err != nil {
+			return false, err
+		}
+		c.inBackground(func(later *request.Reply) error {
+			later.W.OK()
+			return e.node.Flush(e.ctx, db)
+		})
+		return true, nil
+	}
+	return c.executeListing(r, out)
+}
+
+// executeListing executes the commands that list or count keys.
+func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending bool, err error) {
+	e, cmd := c.engine, &r.Commands[0]
+	filter := &keyFilter{table: e.table, now: r.Now, db: r.Database, user: r.Rights()}
+	listing := e.newListing(r.Clustered, r.FromReplicas, true)
+	switch cmd.Spec.Name {
+	case "dbsize":
+		n := e.CountKeys(r.Database, listing.includes)
+		err = listing.failure()
+		if err == nil {
+			out.W.Int(n)
+		}
+	case "randomkey":
+		err = e.randomKey(out.W, filter, listing)
+	case "scan":
+		err = e.scanKeys(out.W, cmd.Args, filter, listing)
+	default:
+		// These look through whole partitions, which must not block other connections.
+		args, all := request.CloneArgs(cmd.Args), cmd.Spec.Name == "keys"
+		c.inBackground(func(later *request.Reply) error {
+			defer func() { later.Position = e.LatestPosition() }()
+			if all {
+				return e.listKeys(later.W, args, filter, listing, c.client)
+			}
+			return e.listSlot(later.W, args, filter, c.client)
+		})
+		return true, nil
+	}
+	out.Position = e.LatestPosition()
+	return false, err
+}
+
+// inBackground completes a deferred reply on a goroutine of its own. After an error, the reply is dropped.
+func (c *Conn) inBackground(work func(later *request.Reply) error) {
+	later, slot := c.client.Defer(), c.plan.slot
+	later.Step = backgroundStep{c}
+	c.engine.background.Go(func() {
+		if err := work(later); err != nil {
+			later.W.Buf = nil
+			later.Err = ClientError(err, slot)
+		}
+		later.Charge(c.client)
+		later.Done()
+	})
+}
+
+// backgroundStep is the request.Step of inBackground.
+type backgroundStep struct{ conn *Conn }
+
+func (s backgroundStep) Resume(*request.Reply, int64) (complete bool) {
+	s.conn.pending--
+	return true
+}
+
+// swapDatabases executes SWAPDB. On a single node, one write to the log exchanges the databases in all
+// partitions, and no reader sees only a part of that. A cluster with one partition needs one entry.
+func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bool, err error) {
+	e := c.engine
+	a, b, invalid := request.ParseSwap(r.Commands[0].Args)
+	switch {
+	case invalid != nil:
+		return false, invalid
+	case a == b:
+		out.W.OK()
+		return false, nil
+	case r.Clustered && c.plan.slots.Len() > 1:
+		return false, request.ErrSwapPartitions
+	case r.Clustered:
+		p := e.partitions[0]
+		if err := e.node.Leader(p); err != nil {
+			return false, err
+		}
+		appendOp := func(entry []byte) []byte { return command.AppendSwap(entry, a, b) }
+		return c.writeOp(r, out, p, item{spec: e.specs.swap}, appendOp), nil
+	}
+	session := idempotencyKeyOf(r)
+	c.inBackground(func(later *request.Reply) error {
+		later.W.OK()
+		return e.node.SwapDatabases(e.ctx, a, b, session)
+	})
+	return true, nil
+}
+
+// idempotencyKeyOf returns nil if the request has none.
+func idempotencyKeyOf(r *request.Request) *command.Session {
+	if key, ok := r.IdempotencyKey(); ok {
+		return new(key)
+	}
+	return nil
+}
+
+// manageFunctions executes a subcommand of FUNCTION.
+func (c *Conn) manageFunctions(r *request.Request) {
+	e := c.engine
+	call := functions.Call{
+		Name:       r.Commands[0].Spec.Name,
+		Args:       request.CloneArgs(r.Commands[0].Args),
+		Session:    idempotencyKeyOf(r),
+		SeesOthers: r.Rights().MayAdmin(),
+	}
+	c.inBackground(func(later *request.Reply) error {
+		if err := e.functions.Execute(e.ctx, later.W, call); err != nil {
+			request.WriteError(later.W, ClientError(err, request.NoSlot))
+			if call.Session != nil {
+				later.MarkUnrecorded()
+			}
+		}
+		return nil
+	})
+}
+
+// migrate executes MIGRATE. Each of its steps is a job.
+func (c *Conn) migrate(r *request.Request) (pending bool, err error) {
+	e := c.engine
+	template := c.newJob(r)
+	repeatable := template.session != nil
+	template.session = nil
+	template.request.User = nil // the user may use the keys, but perhaps not DUMP and DEL
+	cmd := template.request.Commands[0]
+	var position uint64
+	m, err := migrate.New(cmd, e.network, func(step func(migrate.Keys) error) error {
+		j := &job{conn: c, home: template.home, slot: template.slot, slots: template.slots, lane: template.lane}
+		j.request.Request = template.request.Request
+		err := e.runStep(j, step)
+		position = max(position, j.position)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	c.inBackground(func(later *request.Reply) error {
+		if err := m.Run(e.ctx, later.W); err != nil {
+			request.WriteError(later.W, ClientError(err, template.slot))
+		}
+		later.Position = position
+		if repeatable {
+			later.MarkUnrecorded()
+		}
+		return nil
+	})
+	return true, nil
+}
+
+// runStep runs one step of MIGRATE as a job, and waits for its commit.
+func (e *Engine) runStep(j *job, step func(migrate.Keys) error) error {
+	var failure error
+	answered := make(chan struct{})
+	j.w = &resp.Writer{Proto: 2}
+	j.done = func() { close(answered) }
+	j.run = func(ws *workspace, _ *job) error {
+		failure = step(migratingKeys{ws})
+		return failure
+	}
+	e.lanes.add(j)
+	<-answered // always, also when the engine stops
+	if !j.failed {
+		return nil
+	}
+	return cmp.Or(failure, j.err, migrate.ErrorOf(j.w.Buf))
+}
+
+// migratingKeys implements migrate.Keys.
+type migratingKeys struct{ ws *workspace }
+
+func (k migratingKeys) Version(key []byte) (uint64, error) { return k.ws.versionOf(key) }
+
+func (k migratingKeys) Unchanged(key []byte, version uint64) (bool, error) {
+	return k.ws.unchanged([]request.Check{{Key: key, Version: version}})
+}
+
+func (k migratingKeys) Execute(name string, key []byte) (reply []byte) {
+	w := resp.Writer{Proto: 2}
+	k.ws.execute(&w, request.Command{Spec: k.ws.engine.table.Find(name), Args: [][]byte{[]byte(name), key}})
+	return w.Buf
+}

@@ -1,0 +1,378 @@
+package engine
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// In a cluster, a read needs a permit from the node: ReadIndex or a lease confirms that the data is as
+// new as the consistency level requires. A read that must wait for it keeps a copy of its request. It
+// looks at its keys later: when it has the permit, it is its turn, and there is room for the reply. So
+// all reads of a pipeline ask together, and wait only once.
+
+// errPermitEnded is the error if a permit has ended before the value could be returned, and the node
+// knows no other leader. Never change it.
+var errPermitEnded = &wire.Error{
+	Status: wire.Unavailable,
+	Text:   "the read could not be confirmed in time; try again",
+}
+
+// permit is the permission to read one partition. It implements node.ReadWaiter.
+type permit struct {
+	read      *pendingRead
+	partition *node.Partition
+	grant     node.ReadGrant
+	renewed   node.ReadGrant // see renewPermits
+	err       error          // the permit was refused
+}
+
+// Done is called when the partition may be read.
+func (p *permit) Done() { p.read.arrived() }
+
+// Failed is called when the partition may not be read.
+func (p *permit) Failed(err error) {
+	p.err = err
+	p.read.arrived()
+}
+
+// pendingRead is a read in a cluster. It implements request.Step.
+type pendingRead struct {
+	conn    *Conn
+	plan    plan
+	permits []permit
+	missing atomic.Int32 // permits that have not arrived, plus one until later is set
+	later   *request.Reply
+	request request.Copy
+	began   time.Time // zero unless the client has a deadline or wants timing
+
+	at place // of the key, if there is only one
+	// The connection's waiting reads form a list, for prefetching.
+	previous, next *pendingRead
+	prefetched     bool
+}
+
+var pendingReads = sync.Pool{New: func() any { return new(pendingRead) }}
+
+func (rd *pendingRead) arrived() {
+	if rd.missing.Add(-1) == 0 {
+		rd.later.Done()
+	}
+}
+
+// readWithPermit is read for a node in a cluster.
+func (c *Conn) readWithPermit(r *request.Request, out *request.Reply) (pending bool) {
+	rd := pendingReads.Get().(*pendingRead)
+	rd.conn = c
+	rd.plan = c.plan
+	if r.Frame != nil && r.Frame.Flags&(wire.FlagDeadline|wire.FlagTiming) != 0 {
+		rd.began = time.Now()
+	}
+	if err := rd.findPartitions(r); err != nil {
+		rd.recycle()
+		out.Err = err
+		return false
+	}
+	waits := rd.requestPermits(r)
+	if !waits && (c.pending == 0 || !r.Ordered()) {
+		rd.run(r, out)
+		rd.recycle()
+		return false
+	}
+
+	rd.request.Set(r)
+	c.readBytes += rd.request.Size()
+	rd.previous = c.lastRead
+	if c.lastRead != nil {
+		c.lastRead.next = rd
+	}
+	c.lastRead = rd
+	rd.later = c.client.Defer()
+	rd.later.Step = rd
+	rd.later.InTurn = true
+	rd.arrived()
+	return true
+}
+
+// errCursor refuses an invalid scan cursor. Never change it.
+var errCursor = &wire.Error{
+	Status: wire.InvalidArgument,
+	Text:   "the cursor names a partition that does not exist",
+}
+
+// findPartitions adds a permit for each partition that the request reads.
+func (rd *pendingRead) findPartitions(r *request.Request) error {
+	e, slots := rd.conn.engine, rd.plan.slots
+	add := func(p *node.Partition) { rd.permits = append(rd.permits, permit{read: rd, partition: p}) }
+	switch r.Form {
+	case request.SingleOp:
+		op := &r.Ops[0]
+		rd.at = e.placeOf(slots, e.partitions[slots.Of(op.Key)], op.Key, op.Hint)
+		op.Hint = rd.at.hint()
+		add(rd.at.partition)
+	case request.Batch:
+		var added [ring.Slots / 64]uint64 // one bit for each partition
+		for i := range r.Ops {
+			n := slots.Of(r.Ops[i].Key)
+			if added[n/64]&(1<<(n%64)) == 0 {
+				added[n/64] |= 1 << (n % 64)
+				add(e.partitions[n])
+			}
+		}
+	case request.FrameOnly:
+		var scan wire.ScanBody
+		if err := scan.Decode(r.Frame.Body, &e.limits); err != nil {
+			return err
+		}
+		n := request.CursorPartition(scan.Cursor)
+		if n >= slots.Len() {
+			return e.unknownPartition(n, errCursor)
+		}
+		add(e.partitions[n])
+	default:
+		if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
+			cmd := &r.Commands[0]
+			rd.at = e.placeOf(slots, rd.plan.home, cmd.Args[1], cmd.Hint)
+			cmd.Hint = rd.at.hint()
+		}
+		add(rd.plan.home)
+	}
+	return nil
+}
+
+// requestPermits asks the node for all permits, and reports whether the read must wait for any.
+func (rd *pendingRead) requestPermits(r *request.Request) (waits bool) {
+	c := rd.conn
+	rd.missing.Store(1)
+	for i := range rd.permits {
+		p := &rd.permits[i]
+		level, arg := c.levelOf(r, p.partition)
+		rd.missing.Add(1)
+		grant, err := c.engine.node.BeginRead(p.partition, level, arg, p)
+		p.grant = grant
+		if err == nil && grant.Wait {
+			waits = true
+			continue
+		}
+		p.err = err
+		rd.missing.Add(-1)
+	}
+	return waits
+}
+
+// levelOf returns the consistency level of a read of p.
+func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consistency, arg uint64) {
+	level, arg = r.Level, r.LevelArg
+	switch {
+	case r.Form == request.Transaction:
+		return wire.Linearizable, 0
+	case r.AtLeader: // Admit has checked that. An old version can only make EXEC fail.
+		return wire.Local, 0
+	case level != wire.ConsistencyDefault:
+	case r.FromReplicas:
+		return wire.Local, 0
+	default:
+		level, arg = request.DefaultLevel(c.engine.live.Current())
+	}
+	if level == wire.SessionReads && r.Frame == nil {
+		arg = c.seenIndex(p)
+	}
+	return level, arg
+}
+
+// seenIndex returns the log index that a read of p at the level SessionReads must include.
+func (c *Conn) seenIndex(p *node.Partition) uint64 {
+	if c.seen == nil {
+		// The connection has used only this node so far, so it has seen no more than this node has applied.
+		e := c.engine
+		c.seen = make([]uint64, len(e.partitions))
+		for i, p := range e.partitions {
+			c.seen[i] = e.node.Applied(p)
+		}
+	}
+	return c.seen[p.Number]
+}
+
+// noteSeen records that the connection may have seen everything that p has applied.
+func (c *Conn) noteSeen(p *node.Partition) {
+	if c.seen != nil && p != nil {
+		c.seen[p.Number] = max(c.seen[p.Number], c.engine.node.Applied(p))
+	}
+}
+
+// retryDelay is how long a request waits for a partition that is busy for a moment.
+const retryDelay = time.Millisecond
+
+// Resume implements request.Step.
+func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
+	c := rd.conn
+	for i := range rd.permits {
+		// A long entry has locked the partition. The connection's goroutine serves others meanwhile.
+		if p := &rd.permits[i]; p.err == nil && p.partition.Stalled() {
+			time.AfterFunc(retryDelay, rd.later.Done)
+			return false
+		}
+	}
+	if !rd.prefetched && c.engine.memory.Used() > prefetchFrom {
+		rd.prefetchFollowing()
+	}
+	r := &rd.request.Request
+	r.Now = now
+	rd.renewPermits()
+	rd.run(r, out)
+	out.Err = ClientError(out.Err, rd.plan.slot)
+
+	c.pending--
+	c.readBytes -= rd.request.Size()
+	c.forgetRead(rd)
+	rd.recycle()
+	return true
+}
+
+// prefetchFollowing prefetches the keys of this read and of the next ones.
+func (rd *pendingRead) prefetchFollowing() {
+	var loads store.Prefetcher
+	for n := 0; rd != nil && n < request.PrefetchCommands; n++ {
+		if rd.at.partition != nil {
+			loads.Add(rd.at.partition.Table, rd.at.hash)
+		}
+		rd.prefetched = true
+		rd = rd.next
+	}
+	loads.Flush()
+}
+
+// forgetRead takes a finished read out of the connection's list of waiting reads.
+func (c *Conn) forgetRead(rd *pendingRead) {
+	if rd.previous != nil {
+		rd.previous.next = rd.next
+	}
+	if rd.next != nil {
+		rd.next.previous = rd.previous
+	} else {
+		c.lastRead = rd.previous
+	}
+}
+
+// renewPermits checks that the partitions can still be read after a wait. If the node no longer leads,
+// a snapshot may be replacing the replica's data. Otherwise the data is at least as new as permitted.
+func (rd *pendingRead) renewPermits() {
+	for i := range rd.permits {
+		p := &rd.permits[i]
+		if p.err != nil || !p.grant.Wait {
+			continue
+		}
+		p.renewed, p.err = rd.conn.engine.node.BeginRead(p.partition, wire.Local, 0, nil)
+	}
+}
+
+// run reads, and then checks that the permits were valid all the time.
+func (rd *pendingRead) run(r *request.Request, out *request.Reply) {
+	c := rd.conn
+	info := receipt{began: timingStart(r.Frame)}
+	if !rd.began.IsZero() && rd.later != nil {
+		info.waited = time.Since(rd.began)
+	}
+	if err := rd.refusal(r, info.waited); err != nil {
+		out.Err = err
+		return
+	}
+	start := len(out.W.Buf)
+	c.runRead(r, &rd.plan, rd.permits, out)
+	for i := range rd.permits {
+		p := &rd.permits[i]
+		if err := c.engine.endRead(p, rd.plan.slots); err != nil {
+			out.W.Buf = out.W.Buf[:start]
+			out.Err = err
+			return
+		}
+		info.level = max(info.level, p.grant.Level) // levels are numbered from strong to weak
+	}
+	if len(rd.permits) == 1 {
+		info.partition = rd.permits[0].partition
+	}
+	c.noteSeen(info.partition)
+	if r.Frame != nil {
+		c.engine.addReceipt(r.Frame, out, info)
+	}
+}
+
+// refusal returns an error if no partition may be read, or the client no longer waits.
+func (rd *pendingRead) refusal(r *request.Request, waited time.Duration) error {
+	permitted := len(rd.permits) == 0
+	for i := range rd.permits {
+		permitted = permitted || rd.permits[i].err == nil
+	}
+	if !permitted {
+		return rd.permits[0].err
+	}
+	f := r.Frame
+	if f != nil && f.Flags&wire.FlagDeadline != 0 && waited > time.Duration(f.DeadlineMs)*time.Millisecond {
+		return request.ErrDeadline
+	}
+	return nil
+}
+
+// endRead returns an error if the values that were read with a permit must not be returned. slots is
+// the table by which the partition was chosen.
+func (e *Engine) endRead(p *permit, slots *ring.Table) error {
+	if p.err != nil {
+		return nil // nothing was read
+	}
+	if now := e.slots.Load(); now != slots && !ring.Keeps(slots, now, p.partition.Number) {
+		return errPermitEnded
+	}
+	grant := p.grant
+	if grant.Wait {
+		grant = p.renewed
+	}
+	if !grant.Recheck {
+		return nil
+	}
+	err := e.node.EndRead(p.partition, grant)
+	if err == nil {
+		return nil
+	}
+	if _, moved := errors.AsType[*node.NotLeaderError](err); moved {
+		return err
+	}
+	return errPermitEnded
+}
+
+func (rd *pendingRead) recycle() {
+	const keepBytes, keepItems = 4 << 10, 64
+	if rd.request.Size() > keepBytes || len(rd.request.Ops)+len(rd.request.Commands) > keepItems {
+		return
+	}
+	rd.request.Caller = request.Caller{}
+	rd.conn, rd.later = nil, nil
+	rd.next, rd.previous = nil, nil
+	rd.permits = rd.permits[:0]
+	rd.at = place{}
+	rd.began = time.Time{}
+	rd.prefetched = false
+	pendingReads.Put(rd)
+}
+
+// awaitPermit blocks until a linearizable read of p is permitted.
+func (e *Engine) awaitPermit(p *node.Partition) (node.ReadGrant, error) {
+	answer := make(permitChannel, 1)
+	grant, err := e.node.BeginRead(p, wire.Linearizable, 0, answer)
+	if err == nil && grant.Wait {
+		err = <-answer // the node always answers, also when it stops
+	}
+	return grant, err
+}
+
+// permitChannel implements node.ReadWaiter.
+type permitChannel chan error
+
+func (c permitChannel) Done()            { c <- nil }
+func (c permitChannel) Failed(err error) { c <- err }

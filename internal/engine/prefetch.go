@@ -1,0 +1,77 @@
+package engine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// If the data is larger than the processor's cache, waiting for memory is most of the cost of a
+// command. So a front end announces the next few commands of a pipeline, and their waits overlap.
+
+// prefetchFrom is the amount of data from which prefetching helps, in bytes.
+const prefetchFrom = 4 << 20
+
+// WantsPrefetch implements request.Backend.
+func (c *Conn) WantsPrefetch() bool {
+	// The memory of a read that waits for its permit would leave the cache again.
+	return c.engine.memory.Used() > prefetchFrom && c.lastRead == nil
+}
+
+// Prefetch implements request.Backend.
+func (c *Conn) Prefetch(commands []request.Command, ops []request.Op) {
+	e := c.engine
+	slots := e.slots.Load()
+	appliesHere := !e.node.Clustered() // otherwise another goroutine applies the writes, later
+	var loads store.Prefetcher
+	var last place
+	locate := func(key []byte) request.Hint {
+		at := e.placeIn(slots, key)
+		if at != last {
+			loads.Add(at.partition.Table, at.hash)
+			last = at
+		}
+		return at.hint()
+	}
+	for i := range commands {
+		cmd := &commands[i]
+		if cmd.Spec == nil || cmd.Spec.FirstKey == 0 {
+			continue
+		}
+		if kind := cmd.Spec.Kind; kind == command.KindRead || kind == command.KindWrite && appliesHere {
+			cmd.Hint = locate(cmd.Args[cmd.Spec.FirstKey])
+		}
+	}
+	for i := range ops {
+		if op := &ops[i]; op.Code == wire.OpGet || op.Code == wire.OpPut && appliesHere {
+			op.Hint = locate(op.Key)
+		}
+	}
+	loads.Flush()
+
+	for from, to := 0, 1; to <= len(commands); to++ {
+		if to < len(commands) && commands[to].Hint == commands[from].Hint {
+			continue
+		}
+		if to-from > 2 && commands[from].Hint.Valid {
+			e.prefetchElements(commands[from:to])
+		}
+		from = to
+	}
+}
+
+// prefetchElements prefetches within the collection that all commands use.
+func (e *Engine) prefetchElements(commands []request.Command) {
+	var room [store.PrefetchAtOnce][]byte
+	elements := room[:0]
+	for _, cmd := range commands[:min(len(commands), len(room))] {
+		if element := cmd.Spec.ElementOf(cmd.Args); element != nil {
+			elements = append(elements, element)
+		}
+	}
+	if first := &commands[0]; len(elements) > 0 {
+		table := e.partitions[first.Hint.Partition].Table
+		table.PrefetchElements(first.Hint.Hash, first.Args[first.Spec.FirstKey], elements)
+	}
+}

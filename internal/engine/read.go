@@ -1,0 +1,267 @@
+package engine
+
+import (
+	"math/rand/v2"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The strategy "read": lock the stripes of all keys, and run the commands on the tables. Nothing is
+// written to the log. In a cluster, permit.go comes first.
+
+// reader runs the reads of one connection. It implements command.Data.
+type reader struct {
+	engine *Engine
+	call   command.Call
+	entry  store.Entry
+	unused request.Reply // for lookups without a request
+
+	// Of the present request.
+	out   *request.Reply
+	now   int64
+	slots *ring.Table
+	// only is the place of the key if there is only one. Otherwise locks has the stripes.
+	only   place
+	locks  stripeLocks
+	locked bool
+	// version is that of the key that was found last; 0: it was absent.
+	version uint64
+	// counts is false for lookups that are not hits or misses of a client, such as those of WATCH.
+	counts bool
+	// keepsLocks is set in a transaction: its later commands must see the same moment.
+	keepsLocks bool
+	long       bool // the read has a place in Engine.longReads
+}
+
+// read executes a request that changes nothing.
+func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
+	if r.Clustered && (c.plan.home != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
+		return c.readWithPermit(r, out)
+	}
+	if r.Frame == nil {
+		c.runRead(r, &c.plan, nil, out)
+		return false
+	}
+	began := timingStart(r.Frame)
+	p := c.runRead(r, &c.plan, nil, out)
+	c.engine.addReceipt(r.Frame, out, receipt{partition: p, level: wire.Linearizable, began: began})
+	return false
+}
+
+// runRead reads the tables. permits is nil on a single node. runRead returns the partition of a
+// native request; nil if there were several.
+func (c *Conn) runRead(r *request.Request, p *plan, permits []permit, out *request.Reply) *node.Partition {
+	rd := &c.reader
+	rd.out = out
+	rd.now = r.Now
+	rd.slots = p.slots
+	rd.counts = true
+	switch r.Form {
+	case request.Single:
+		return rd.runCommand(r, p.home)
+	case request.Transaction:
+		rd.runTransaction(r, c.client)
+		return p.home
+	case request.SingleOp:
+		return rd.get(r, c.client)
+	case request.Batch:
+		return rd.getBatch(r, permits, c.client)
+	}
+	return c.scanPage(r, permits, out)
+}
+
+func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Partition {
+	e := rd.engine
+	cmd := &r.Commands[0]
+	w := rd.out.W
+	spec := cmd.Spec
+	if spec.OneKey() {
+		rd.only = e.placeOf(rd.slots, home, cmd.Args[1], cmd.Hint)
+		home = rd.only.partition
+		if spec == e.specs.get && rd.getSmallString(cmd.Args[1]) {
+			return home
+		}
+		rd.only.stripe().Lock()
+	} else {
+		rd.only = place{}
+		rd.addLocks(cmd)
+		if len(rd.locks.partitions) == 1 {
+			home = rd.locks.partitions[0].partition
+		}
+		rd.locks.lock()
+		rd.counts = spec != e.specs.version
+	}
+	rd.locked = true
+	rd.version = 0
+	rd.call.Limits = e.readLimits()
+	var seed uint64
+	if !spec.ShortRead {
+		seed = rand.Uint64() | 1
+	}
+	rd.call.Read(spec, cmd.Args, w, rd, rd.now, seed)
+	rd.release()
+	if r.Frame != nil {
+		if keys := spec.KeysOf(cmd.Args); keys.Len() == 1 {
+			rd.out.Head.Version = rd.version
+		}
+	}
+	return home
+}
+
+// getSmallString is a shortcut for the most frequent request: GET of a small string. It returns false
+// if the key holds anything else.
+func (rd *reader) getSmallString(key []byte) bool {
+	at, e := rd.only, &rd.entry
+	stripe := at.stripe()
+	stripe.Lock()
+	if !stripe.Find(at.hash, key, e) || e.Kind != command.KindString || len(e.Value) > budget.Small ||
+		command.Expired(e.ExpireAt, rd.now) {
+		stripe.Unlock()
+		return false
+	}
+	out := rd.out
+	out.W.Bulk(e.Value)
+	out.Position = at.partition.Found(e.Version)
+	stripe.Unlock()
+	out.Hits++
+	out.Head.Version = e.Version
+	return true
+}
+
+// runTransaction executes the commands of a transaction at one moment.
+func (rd *reader) runTransaction(r *request.Request, client request.Client) {
+	e, w := rd.engine, rd.out.W
+	rd.only = place{}
+	for _, check := range r.Checks {
+		rd.locks.add(e.placeIn(rd.slots, check.Key))
+	}
+	for i := range r.Commands {
+		rd.addLocks(&r.Commands[i])
+	}
+	rd.locks.lock()
+	rd.locked = true
+	rd.keepsLocks = true
+	defer rd.release()
+
+	rd.counts = false
+	for _, check := range r.Checks {
+		rd.Find(check.Key, &rd.entry)
+		if rd.version != check.Version {
+			w.NullArray()
+			return
+		}
+	}
+	rd.counts = true
+	w.Array(len(r.Commands))
+	limits := e.readLimits() // for all commands together
+	for _, cmd := range r.Commands {
+		start := len(w.Buf)
+		rd.call.Limits = limits
+		rd.call.Read(cmd.Spec, cmd.Args, w, rd, rd.now, rand.Uint64()|1)
+		used := rd.call.Used()
+		limits.Reply = max(limits.Reply-used.Reply, minReplyRoom)
+		limits.Work = max(limits.Work-used.Work, 1)
+		client.CountCalls(cmd.Spec, 1, countError(w.Buf[start:]), false)
+	}
+}
+
+// minReplyRoom is the size up to which a reply in a transaction is never refused, in bytes.
+const minReplyRoom = 128
+
+// countError returns 1 for an error reply, otherwise 0.
+func countError(reply []byte) uint64 {
+	if len(reply) > 0 && reply[0] == '-' {
+		return 1
+	}
+	return 0
+}
+
+// addLocks adds the stripes that a command needs.
+func (rd *reader) addLocks(cmd *request.Command) {
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	for i := range keys.Len() {
+		rd.locks.add(rd.engine.placeIn(rd.slots, keys.At(i)))
+	}
+	if len(cmd.Spec.PatternsOf(cmd.Args)) > 0 { // they stay in one partition: see spansPartitions
+		p := rd.engine.partitions[rd.slots.Of(keys.At(0))]
+		rd.locks.addStripes(p, p.Table.AllStripes())
+	}
+}
+
+// Find implements command.Data. It uses the slots by which the stripes were locked, also after a split.
+func (rd *reader) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
+	at := rd.only
+	if at.partition == nil {
+		at = rd.engine.placeIn(rd.slots, key)
+	}
+	return at.stripe(), at.hash, rd.lookUp(at, key, e)
+}
+
+// lookUp finds the live entry of a key whose stripe is locked. The reply then depends on the write
+// that has set the entry, also if it has expired, or on the last write that may have removed it.
+func (rd *reader) lookUp(at place, key []byte, e *store.Entry) (found bool) {
+	out := rd.out
+	e.ExpireAt = 0
+	found = at.stripe().Find(at.hash, key, e)
+	if found || e.ExpireAt != 0 {
+		out.Position = max(out.Position, at.partition.Found(e.Version))
+	} else {
+		out.Position = max(out.Position, at.partition.Missing())
+	}
+	if found && !command.Expired(e.ExpireAt, rd.now) {
+		rd.version = e.Version
+		if rd.counts {
+			out.Hits++
+		}
+		return true
+	}
+	rd.version = 0
+	if rd.counts {
+		out.Misses++
+		rd.engine.host.KeyMissed(key)
+	}
+	return false
+}
+
+// longRead is the number of elements from which on reads take turns. They run on goroutines of their
+// own, and many of them would leave no processor for Raft and for short requests.
+const longRead = 50_000
+
+// Unlock lets writers continue while a command reads n elements; see command.Call.Unlock.
+func (rd *reader) Unlock(n int) {
+	if rd.keepsLocks {
+		return
+	}
+	rd.unlock()
+	if n >= longRead && !rd.long {
+		rd.engine.longReads <- struct{}{}
+		rd.long = true
+	}
+}
+
+func (rd *reader) unlock() {
+	switch {
+	case !rd.locked:
+	case rd.only.partition != nil:
+		rd.only.stripe().Unlock()
+	default:
+		rd.locks.unlock()
+	}
+	rd.locked = false
+}
+
+// release ends a read.
+func (rd *reader) release() {
+	rd.unlock()
+	rd.keepsLocks = false
+	if rd.long {
+		<-rd.engine.longReads
+		rd.long = false
+	}
+}

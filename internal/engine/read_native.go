@@ -1,0 +1,152 @@
+package engine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// errWrongType refuses a read of a value that the native protocol cannot show. Never change it.
+var errWrongType = &wire.Error{
+	Status: wire.WrongType,
+	Text:   "the value is not a byte string: use the Redis commands of its type",
+}
+
+// get executes a native GET, and returns the key's partition.
+func (rd *reader) get(r *request.Request, client request.Client) *node.Partition {
+	op := &r.Ops[0]
+	out := rd.out
+	e := &rd.entry
+	if !r.MayUse(op.Key) {
+		out.Err = request.ErrOutsidePrefix
+		return nil
+	}
+	at := rd.engine.placeOf(rd.slots, nil, op.Key, op.Hint)
+	stripe := at.stripe()
+	stripe.Lock()
+	defer stripe.Unlock()
+	if !rd.lookUp(at, op.Key, e) {
+		out.Head.Status = wire.NotFound
+		return at.partition
+	}
+	wantsValue := op.Flags&wire.GetNoValue == 0
+	if wantsValue && e.Kind != command.KindString {
+		out.Err = errWrongType
+		return nil
+	}
+	if wantsValue && len(e.Value) > budget.Small {
+		charge := len(e.Value) + len(e.Value)/4 // the output buffer grows in steps
+		if err := client.Reserve(charge); err != nil {
+			out.Err = err
+			return nil
+		}
+	}
+	out.Head.Version = e.Version
+	if op.Flags&wire.GetMeta != 0 {
+		meta := wire.EntryMeta{RemainingMs: -1, ExpireAt: uint64(e.ExpireAt), ValueLen: uint64(len(e.Value))}
+		if e.ExpireAt > 0 {
+			meta.RemainingMs = e.ExpireAt - rd.now
+		}
+		out.W.Buf = meta.Append(out.W.Buf)
+	}
+	if wantsValue {
+		out.W.Buf = append(out.W.Buf, e.Value...)
+	}
+	return at.partition
+}
+
+// getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the
+// partition of all keys; nil if there are several.
+func (rd *reader) getBatch(r *request.Request, permits []permit, client request.Client) *node.Partition {
+	e, out := rd.engine, rd.out
+	start := len(out.W.Buf)
+	end := start + int(e.limits.MaxFrame) - wire.FrameOverhead
+	body := wire.BeginBatch(out.W.Buf)
+	refused := refusals(permits)
+
+	// The memory of a key is requested two steps before it is looked up.
+	const distance = 2 * store.StepLookups
+	prefetch := e.memory.Used() > prefetchFrom
+	var loads store.Prefetcher
+	var places [2 * distance]place
+	var only *node.Partition
+	for i := range len(r.Ops) + distance {
+		if i < len(r.Ops) {
+			at := e.placeIn(rd.slots, r.Ops[i].Key)
+			places[i%len(places)] = at
+			if prefetch {
+				loads.Add(at.partition.Table, at.hash)
+			}
+		}
+		if prefetch && i%store.StepLookups == store.StepLookups-1 {
+			loads.Step()
+		}
+		n := i - distance
+		if n < 0 {
+			continue
+		}
+		at, capacity := places[n%len(places)], cap(body)
+		body = rd.appendItem(body, r, r.Ops[n].Key, at, refused, end)
+		if body == nil {
+			out.Err = request.ErrFrameSize
+			return nil
+		}
+		if cap(body) != capacity && cap(body) > budget.Small {
+			if err := client.Reserve(cap(body) + cap(body)/4); err != nil {
+				out.Err = err
+				return nil
+			}
+		}
+		if n == 0 {
+			only = at.partition
+		} else if only != at.partition {
+			only = nil
+		}
+	}
+	wire.FinishBatch(body, start, len(r.Ops))
+	out.W.Buf = body
+	return only
+}
+
+// refusals returns the status of each partition that may not be read; nil if there is none.
+func refusals(permits []permit) (refused map[*node.Partition]wire.Status) {
+	for i := range permits {
+		if p := &permits[i]; p.err != nil {
+			if refused == nil {
+				refused = map[*node.Partition]wire.Status{}
+			}
+			refused[p.partition] = statusOf(p.err)
+		}
+	}
+	return refused
+}
+
+// appendItem appends the result for one key of a GETBATCH. It returns nil if dst would grow beyond end.
+func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at place,
+	refused map[*node.Partition]wire.Status, end int,
+) []byte {
+	const head = 16
+	switch {
+	case len(dst)+head > end:
+		return nil
+	case !r.MayUse(key):
+		return wire.AppendItem(dst, wire.PermissionDenied, 0, nil)
+	case refused != nil && refused[at.partition] != wire.OK:
+		return wire.AppendItem(dst, refused[at.partition], 0, nil)
+	}
+	stripe, e := at.stripe(), &rd.entry
+	stripe.Lock()
+	defer stripe.Unlock()
+	switch {
+	case !rd.lookUp(at, key, e):
+		return wire.AppendItem(dst, wire.NotFound, 0, nil)
+	case e.Kind != command.KindString:
+		return wire.AppendItem(dst, wire.WrongType, 0, nil)
+	case len(dst)+head+len(e.Value) > end:
+		return nil
+	}
+	return wire.AppendItem(dst, wire.OK, e.Version, e.Value)
+}

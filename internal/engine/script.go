@@ -1,0 +1,195 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+var (
+	errManyScriptKeys   = &resp.Error{Code: "ERR", Text: "Number of keys can't be greater than number of args"}
+	errNegativeKeys     = &resp.Error{Code: "ERR", Text: "Number of keys can't be negative"}
+	errBadKeyNumber     = &resp.Error{Code: "ERR", Text: "Bad number of keys provided"}
+	errWritesInReadOnly = &resp.Error{Code: "ERR", Text: "Can not execute a script with write flag using *_ro command."}
+	errNoClusterFlag    = &resp.Error{Code: "ERR", Text: "Can not run script on cluster, 'no-cluster' flag is set."}
+)
+
+// runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
+// script begins in the database of its keys.
+func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
+	e, args := ws.engine, cmd.Args
+	run := &scriptRun{command: args}
+	db, keys, invalid := countScriptKeys(args)
+	var s *script.Script
+	var err error
+	switch {
+	case strings.HasPrefix(cmd.Spec.Name, "fcall"): // the first error is that of a missing function
+		run.function = string(args[1])
+		s, err = e.functions.Find(e.ctx, args[1])
+		if errors.Is(invalid, request.ErrNotInteger) {
+			invalid = errBadKeyNumber
+		}
+	case invalid != nil:
+	case strings.HasPrefix(cmd.Spec.Name, "evalsha"):
+		// It is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
+		s = e.scripts.lua.Find(string(args[1]))
+		if s == nil {
+			return ws.answerUnknownScript(w)
+		}
+	default:
+		s, err = e.scripts.lua.Load(string(args[1]))
+		if err != nil {
+			err = request.ScriptError(err)
+		}
+	}
+	if err := cmp.Or(err, invalid); err != nil {
+		return err
+	}
+	readOnly := cmd.Spec.Flags&command.FlagReadOnly != 0
+	if err := ws.checkScriptFlags(s.Flags(), readOnly); err != nil {
+		return err
+	}
+
+	in := script.Input{Keys: make([][]byte, keys), Args: args[3+keys:]}
+	for i := range in.Keys {
+		db, in.Keys[i] = database.Split(args[3+i])
+	}
+	outerDatabase := ws.Database
+	ws.Database = db
+	ws.inScript = true
+	ws.readOnly = readOnly || s.Flags().NoWrites
+	ws.allowOOM = s.Flags().AllowOOM
+	ws.mayWrite = ws.mayWrite || !ws.readOnly && ws.userMayWrite()
+	err = ws.runLua(w, s, in, run)
+	// A transaction goes on with its own state.
+	ws.Database = outerDatabase
+	ws.inScript = false
+	ws.readOnly = false
+	ws.allowOOM = false
+	return err
+}
+
+// countScriptKeys returns the number of keys of EVAL and its relatives, 0 after an error, and the
+// database in which the script begins if it has none.
+func countScriptKeys(args [][]byte) (db, keys int, err error) {
+	db, number := database.Split(args[2]) // see request.Keyspace.StoreKeys
+	n, ok := resp.ParseInt(number)
+	switch {
+	case !ok:
+		return db, 0, request.ErrNotInteger
+	case n > int64(len(args)-3):
+		return db, 0, errManyScriptKeys
+	case n < 0:
+		return db, 0, errNegativeKeys
+	}
+	return db, int(n), nil
+}
+
+// checkScriptFlags returns an error if the flags in a script's first line do not allow this call.
+func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
+	e := ws.engine
+	switch {
+	case !flags.Declared:
+		return nil
+	case readOnly && !flags.NoWrites:
+		return errWritesInReadOnly
+	case !flags.NoWrites && !flags.AllowOOM && e.node.OverMemoryLimitIn(ws.home):
+		return request.ErrOutOfMemory
+	case flags.NoCluster && e.node.Clustered():
+		return errNoClusterFlag
+	}
+	return nil
+}
+
+// answerUnknownScript answers an EVALSHA of a script that this node does not know. The client sends
+// EVAL next. If the request can be a repetition, another leader may have executed it before it failed.
+// So NOSCRIPT is only valid if the partition has not executed it: otherwise the script would run twice.
+func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
+	j := ws.job
+	if j.session != nil && j.home == nil && ws.engine.node.Clustered() && j.request.Form == request.Single {
+		return ws.engine.answerFromAnyPartition(j) // without keys, each one could have executed it
+	}
+	w.Error(request.ErrNoScript)
+	ws.mustConfirm = j.session != nil
+	ws.mayWrite = true
+	return nil
+}
+
+// answerFromAnyPartition answers a job if one of the partitions that this node leads has executed it
+// before. Otherwise it returns NOSCRIPT.
+func (e *Engine) answerFromAnyPartition(j *job) error {
+	for _, p := range e.partitions {
+		if !e.node.Leads(p) {
+			continue
+		}
+		grant, err := e.awaitPermit(p)
+		if err == nil && e.answerFrom(p, j) {
+			return nil
+		}
+		if err == nil && grant.Recheck {
+			err = e.node.EndRead(p, grant)
+		}
+		if _, moved := errors.AsType[*node.NotLeaderError](err); err != nil && !moved {
+			return err
+		}
+	}
+	return request.ErrNoScript
+}
+
+// runLua runs a script once. A script that fails keeps its earlier writes, as in Redis. A script that
+// is killed does not.
+func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input, run *scriptRun) error {
+	scripts, m := ws.engine.scripts, &ws.memory
+	run.account = &m.account
+	control := scripts.begin(run)
+	defer scripts.end(control)
+	m.control = control
+	m.before = m.bytes
+	m.largest = 0
+	defer func() { m.control = nil }()
+	for _, arg := range in.Args {
+		m.noteValue(len(arg))
+	}
+
+	in.Seed = ws.job.seed()
+	in.Call = ws.callFromScript
+	in.Allowed = ws.allowed
+	in.Control = control
+	in.Budget = m
+	in.Elsewhere = m.outsideLua
+	in.Elapsed = scripts.elapsed
+	in.Log = scripts.log
+	in.Stopped = func() error { return scripts.whyStop(ws, run.since) }
+	err := scripts.lua.Run(w, s, in)
+
+	stop, stopped := err.(*script.StopError)
+	switch {
+	case errors.Is(err, request.ErrShutdown), request.LacksBuffers(err), errors.Is(err, errPostponed):
+		return stop.Cause
+	case stopped:
+		return errEnded
+	case control.BeginWrite():
+		return nil
+	case errors.Is(control.Cause(), errPostponed):
+		return errPostponed
+	}
+	return resp.Errorf("ERR", "%s", control.Cause())
+}
+
+// seed returns the seed of math.random. A script without declared keys gets the same one in all attempts
+// of its client. If it draws its first key, it then finds the partition that knows an earlier attempt.
+func (j *job) seed() int32 {
+	if j.session == nil || j.slot != request.NoSlot || j.request.Form != request.Single {
+		return rand.Int32()
+	}
+	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:]), j.session.Seq)).Int32()
+}

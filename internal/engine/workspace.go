@@ -1,0 +1,319 @@
+package engine
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// workspace is the data as a batch of jobs sees it: copies of the keys that they have used, in a table
+// of its own. Commands read and change the copies. Nobody else sees the changes before commit, which
+// writes all of them at once if no other client has changed any of the keys. This is optimistic
+// concurrency control (Kung and Robinson, 1981). So a killed script has changed nothing.
+//
+// One goroutine at a time uses a workspace.
+type workspace struct {
+	engine *Engine
+	batch  *batch
+	jobs   []*job // that share the commit
+
+	// Of the present job.
+	job    *job
+	caller request.Caller // with the user's present rights
+	request.Keyspace
+	jobState
+
+	// Of the present attempt.
+	home     *node.Partition // in a cluster, the partition of all keys; nil: not known yet
+	now      int64           // unix ms
+	time     time.Time       // for TIME: it stands still while a script runs
+	copies   *store.Table
+	used     []usedKey
+	usedAt   map[string]int // index in used
+	position uint64         // in the log, that the results depend on
+	// confirmed is the number of used keys that are known to show one moment: see takeSnapshotForReader.
+	confirmed int
+	// writes is the version of the copies after the last write; 0: they are as they were.
+	writes    uint64
+	logs      []partitionOps
+	sideloads []*node.Sideload // large collections that the writes take
+	messages  []message        // are published after the commit
+	outcomes  []commitOutcome  // of the commit
+	flushed   [database.Count]bool
+	// listed is set if a job has used a command about all keys, so that it depends on partitions.
+	listed bool
+	// mayWrite is set if a job could have written, had it read other values. Its reply is then stored
+	// for retries, even if nothing was written.
+	mayWrite bool
+	// mustConfirm asks for a read permit, also if no key was used.
+	mustConfirm bool
+
+	// Reservations last for all attempts of a batch. nil: none.
+	keys       *keyReservation
+	partitions *partitionReservation
+
+	memory     jobMemory
+	copiesSize store.Memory
+	// copied is the size of the used keys as they were. claim is for what the writes add to it.
+	copied int64
+	claim  node.MemoryClaim
+
+	// Buffers.
+	entry   store.Entry
+	encoded []byte
+	applier *command.Applier
+	call    command.Call
+	reply   resp.Writer
+	limit   resp.Limit
+	finder  finder
+}
+
+// jobState is the part of a workspace that each job begins anew.
+type jobState struct {
+	inScript bool // otherwise the command is the job itself, or part of its transaction
+	readOnly bool
+	allowOOM bool          // the command may run although the memory is full
+	spent    command.Usage // by the job's writes
+	replied  int           // bytes of the job's reply that are charged
+	// broken ends the job without a write, also if a script catches the error.
+	broken error
+}
+
+// usedKey is a key that a job has read or written, as it was in the node's data.
+type usedKey struct {
+	key string
+	place
+	version uint64 // 0: absent or expired
+	large   bool   // a collection with trees
+}
+
+// partitionOps are the writes to one partition so far, without the header of an entry.
+type partitionOps struct {
+	partition *node.Partition
+	ops       []byte
+	count     int
+}
+
+// message is a PUBLISH of a script or transaction.
+type message struct {
+	sharded          bool
+	channel, payload []byte
+}
+
+func newMessage(spec *command.Spec, args [][]byte) message {
+	return message{sharded: spec.Name == "spublish", channel: bytes.Clone(args[1]), payload: bytes.Clone(args[2])}
+}
+
+func newWorkspace(e *Engine) *workspace {
+	ws := &workspace{engine: e, usedAt: map[string]int{}, applier: command.NewApplier(e.table)}
+	ws.copies = ws.newCopies()
+	ws.memory.engine = e
+	ws.memory.account.Open(e.buffers)
+	return ws
+}
+
+func (ws *workspace) newCopies() *store.Table {
+	return store.New(store.Options{Stripes: 1, Memory: &ws.copiesSize})
+}
+
+// begin prepares an attempt. home is the partition of all keys, in a cluster.
+func (ws *workspace) begin(home *node.Partition) {
+	ws.reset()
+	ws.home = home
+	ws.now = ws.engine.node.Now()
+	ws.time = ws.engine.clock()
+}
+
+// release ends a batch.
+func (ws *workspace) release() {
+	ws.releaseKeys()
+	ws.releasePartitions()
+	ws.reset()
+	ws.batch, ws.job = nil, nil
+	ws.caller = request.Caller{}
+}
+
+// reset frees everything of the last attempt.
+func (ws *workspace) reset() {
+	ws.dropWrites()
+	ws.engine.node.ClaimMemory(&ws.claim, 0)
+	clear(ws.usedAt)
+	clear(ws.used)
+	clear(ws.flushed[:])
+	ws.used = ws.used[:0]
+	ws.jobs = nil
+	ws.outcomes = nil
+	ws.copied = 0
+	ws.position = 0
+	ws.confirmed = 0
+	ws.listed = false
+	ws.mayWrite = false
+	ws.mustConfirm = false
+	if ws.memory.bytes > 2*batchBytes { // the buffers of a large job would stay uncounted
+		ws.used = nil
+		ws.usedAt = map[string]int{}
+		ws.messages = nil
+		ws.encoded = nil
+		ws.applier = command.NewApplier(ws.engine.table)
+		ws.call = command.Call{}
+	}
+	ws.memory.reset()
+	ws.memory.copies = int(ws.copiesSize.Used())
+}
+
+// dropWrites frees the copies, writes and messages. It keeps the versions of the used keys, so a commit
+// may follow, but no other job.
+func (ws *workspace) dropWrites() {
+	const keepBytes = 4 << 20 // of an empty table of copies; nothing sweeps it
+	ws.dropCopies(false)
+	for _, s := range ws.sideloads {
+		s.Close()
+	}
+	ws.sideloads = nil
+	if (ws.writes > 0 || ws.memory.charged > 0) && ws.copies.Stats().Mapped > keepBytes {
+		ws.copies.Close()
+		ws.copies = ws.newCopies()
+	}
+	clear(ws.logs)
+	clear(ws.messages)
+	ws.logs = ws.logs[:0]
+	ws.messages = ws.messages[:0]
+	ws.writes = 0
+}
+
+// dropCopies frees the copies, or only those of large collections. While these exist, a write to the
+// original has to copy the nodes of its tree.
+func (ws *workspace) dropCopies(onlyLarge bool) {
+	for i := range ws.used {
+		k := &ws.used[i]
+		if onlyLarge && !k.large {
+			continue
+		}
+		h := ws.copies.Hash([]byte(k.key))
+		stripe := ws.copies.Stripe(h)
+		stripe.Lock()
+		stripe.Delete(h, []byte(k.key))
+		stripe.Unlock()
+	}
+}
+
+// copy makes sure that the workspace has a copy of a key.
+func (ws *workspace) copy(key []byte) error {
+	if _, ok := ws.usedAt[string(key)]; ok {
+		return nil
+	}
+	if err := ws.charge(usedKeyBytes + 2*len(key)); err != nil { // it is in the commit, too
+		return err
+	}
+	at := ws.engine.placeIn(ws.engine.slots.Load(), key)
+	if at.partition != ws.home {
+		if err := ws.pinPartition(at.partition, ring.Slot(key)); err != nil {
+			return err
+		}
+	}
+	k := usedKey{key: string(key), place: at}
+	if err := ws.copyValue(&k, key); err != nil {
+		return err
+	}
+	if k.version != 0 {
+		ws.position = max(ws.position, at.partition.Found(k.version))
+	} else {
+		ws.position = max(ws.position, at.partition.Latest()) // a write may have removed it
+	}
+	ws.usedAt[k.key] = len(ws.used)
+	ws.used = append(ws.used, k)
+	return nil
+}
+
+func (ws *workspace) copyValue(k *usedKey, key []byte) error {
+	stripe, e := k.stripe(), &ws.entry
+	stripe.Lock()
+	defer stripe.Unlock()
+	k.version = liveVersion(k.place, key, e, ws.now)
+	if k.version == 0 {
+		return nil
+	}
+	k.large = e.Large()
+	ws.memory.noteValue(len(e.Value))
+	ws.memory.copies += len(e.Value)
+	ws.copied += int64(len(key)) + e.Bytes()
+	if err := ws.charge(len(e.Value)); err != nil {
+		return err
+	}
+	h := ws.copies.Hash(key)
+	own := ws.copies.Stripe(h)
+	own.Lock()
+	defer own.Unlock()
+	own.PutCopy(h, key, e, store.Meta{ExpireAt: e.ExpireAt})
+	return nil
+}
+
+// pinPartition checks the partition of a key in a cluster: the first key fixes it, and a key of another
+// partition gets CROSSSLOT. If another node leads it, the redirection becomes the job's reply, whatever
+// a script does with the error.
+func (ws *workspace) pinPartition(p *node.Partition, slot uint16) error {
+	switch {
+	case p == ws.home || !ws.engine.node.Clustered():
+		return nil
+	case ws.home != nil:
+		return request.ErrTwoPartitions
+	}
+	if err := ws.engine.node.Leader(p); err != nil {
+		ws.broken = ClientError(err, slot)
+		return err
+	}
+	ws.home = p
+	return nil
+}
+
+// Find implements command.Data for keys that are copied. Nobody else uses the table of copies, so its
+// stripe needs no lock.
+func (ws *workspace) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
+	h = ws.copies.Hash(key)
+	s = ws.copies.Stripe(h)
+	return s, h, s.Find(h, key, e) && !command.Expired(e.ExpireAt, ws.now)
+}
+
+// versionOf returns the version that a key had in the node's data; 0: it was absent.
+func (ws *workspace) versionOf(key []byte) (uint64, error) {
+	if err := ws.copy(key); err != nil {
+		return 0, err
+	}
+	return ws.used[ws.usedAt[string(key)]].version, nil
+}
+
+// unchanged reports whether keys still have their versions, and no earlier job has written them.
+func (ws *workspace) unchanged(checks []request.Check) (bool, error) {
+	for _, check := range checks {
+		version, err := ws.versionOf(check.Key)
+		if err != nil || version != check.Version {
+			return false, err
+		}
+		// A copy has a version only after a write.
+		_, _, found := ws.Find(check.Key, &ws.entry)
+		if found && ws.entry.Version != 0 || !found && version != 0 {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// userMayWrite reports whether the user of the present job has the right to write.
+func (ws *workspace) userMayWrite() bool { return ws.caller.User == nil || ws.caller.User.MayWrite() }
+
+// claimMemory returns an error if the data that the writes add does not fit in the memory limit. The
+// request does not show that size: one script can COPY a large collection a thousand times.
+func (ws *workspace) claimMemory() error {
+	e := ws.engine
+	if e.memory.Limit() > 0 && !e.node.ClaimMemory(&ws.claim, ws.copies.Stats().Data-ws.copied) {
+		return request.ErrOutOfMemory
+	}
+	return nil
+}

@@ -1,0 +1,248 @@
+package engine
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The errors of commands in scripts, as in Redis.
+var (
+	errScriptUnknown  = &resp.Error{Code: "ERR", Text: "Unknown Redis command called from script"}
+	errScriptArity    = &resp.Error{Code: "ERR", Text: "Wrong number of args calling Redis command from script"}
+	errScriptRefused  = &resp.Error{Code: "ERR", Text: "This Redis command is not allowed from script"}
+	errScriptReadOnly = &resp.Error{Code: "ERR", Text: "Write commands are not allowed from read-only scripts."}
+)
+
+// callFromScript is redis.call: it executes a command, and appends its reply to dst.
+func (ws *workspace) callFromScript(dst []byte, proto int, args [][]byte) []byte {
+	w := &ws.reply
+	w.Buf, w.Proto = dst, proto
+	spec, err := ws.engine.table.Resolve(args)
+	switch {
+	case err == nil:
+		ws.StoreKeys(spec, args)
+		ws.execute(w, request.Command{Spec: spec, Args: args})
+		ws.Release()
+		ws.job.statistics.countCall(spec, true, w.Buf[len(dst):])
+	case ws.isCommand(args):
+		w.Error(errScriptArity)
+	default:
+		w.Error(errScriptUnknown)
+	}
+	dst, w.Buf = w.Buf, nil
+	return dst
+}
+
+// isCommand reports whether there is a command, or a subcommand, with the request's name.
+func (ws *workspace) isCommand(args [][]byte) bool {
+	spec := ws.engine.table.Lookup(args[0])
+	return spec != nil && (len(spec.Subs) == 0 || len(args) < 2 || spec.Sub(args[1]) != nil)
+}
+
+// allowed answers redis.acl_check_cmd.
+func (ws *workspace) allowed(args [][]byte) (allowed, known bool) {
+	spec, err := ws.engine.table.Resolve(args)
+	if err != nil {
+		return false, ws.isCommand(args)
+	}
+	return ws.caller.User == nil || request.Permit(ws.caller.User, spec, args) == nil, true
+}
+
+// execute executes a command with stored keys, and appends its reply or its error to w.
+func (ws *workspace) execute(w *resp.Writer, cmd request.Command) {
+	start := len(w.Buf)
+	if err := ws.dispatch(w, cmd); err != nil {
+		w.Buf = w.Buf[:start]
+		request.WriteError(w, ClientError(err, request.NoSlot))
+	}
+	if len(ws.used) > 0 { // an element of a large collection is in no copy
+		ws.memory.noteValue(len(w.Buf) - start)
+	}
+}
+
+func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
+	e := ws.engine
+	if cmd.Spec == e.specs.move {
+		rename, err := request.RewriteMove(e.table, cmd.Args)
+		if err != nil {
+			return err
+		}
+		cmd = rename
+	}
+	if err := ws.admit(cmd); err != nil {
+		return err
+	}
+	if j := ws.job; cmd.Spec.Access == command.AccessAdmin && !slices.Contains(j.audited, cmd.Spec) {
+		j.audited = append(j.audited, cmd.Spec)
+		j.conn.client.Audit(&ws.caller, cmd.Spec, cmd.Args)
+	}
+	if ws.inScript {
+		e.host.ScriptCalled(ws.Database, cmd)
+	}
+	switch cmd.Spec.Kind {
+	case command.KindRead:
+		return ws.read(w, cmd)
+	case command.KindWrite:
+		ws.allowOOM = ws.allowOOM || ws.inScript // as in Redis, full memory does not stop a script halfway
+		return ws.write(w, cmd)
+	}
+	return ws.executeWithoutKeys(w, cmd)
+}
+
+// admit adds the rules of scripts to those of every command.
+func (ws *workspace) admit(cmd request.Command) error {
+	e, flags := ws.engine, cmd.Spec.Flags
+	switch {
+	case flags&command.FlagNoScript != 0 && ws.inScript:
+		return errScriptRefused
+	case flags&command.FlagWrite != 0 && ws.readOnly:
+		return errScriptReadOnly
+	case flags&command.FlagDenyOOM != 0 && ws.inScript && !ws.allowOOM && ws.overMemoryLimit(cmd):
+		return request.ErrOutOfMemory
+	}
+	return ws.caller.Check(cmd.Spec, cmd.Args, e.live.Current().MaxValueBytes)
+}
+
+// overMemoryLimit reports whether the partition of a command refuses more data. If another node leads
+// it, that node decides after the redirection.
+func (ws *workspace) overMemoryLimit(cmd request.Command) bool {
+	n, p := ws.engine.node, ws.home
+	if keys := cmd.Spec.KeysOf(cmd.Args); p == nil && keys.Len() > 0 && n.Clustered() {
+		p = ws.engine.partition(keys.At(0))
+		if !n.Leads(p) {
+			return false
+		}
+	}
+	return n.OverMemoryLimitIn(p)
+}
+
+// executeWithoutKeys executes the commands that depend on the state of the job. The Host has the others.
+func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) error {
+	e, spec := ws.engine, cmd.Spec
+	switch {
+	case request.AboutAllKeys(spec):
+		return ws.executeOnAllKeys(w, cmd)
+	case isPublish(spec):
+		return ws.publish(w, cmd)
+	case spec.Name == "randomkey": // one that other clients see, too
+		return e.randomKey(w, ws.newKeyFilter(), e.newListing(e.node.Clustered(), false, false))
+	case spec.Name == "select": // for the rest of the script or transaction
+		db, err := request.ParseDatabase(cmd.Args[1])
+		if err != nil {
+			return err
+		}
+		ws.Database = db
+		w.OK()
+		return nil
+	}
+	request.BeginLimit(w, &ws.limit, ws.replyRoom(w), jobAccount{&ws.memory})
+	known := e.host.Answer(w, &ws.caller, cmd, ws.time)
+	request.EndLimit(w, &ws.limit)
+	if !known {
+		return errScriptRefused
+	}
+	return nil
+}
+
+// publish keeps a message until the job's writes have happened. The reply is the number of present
+// subscribers.
+func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
+	if ws.readOnly {
+		return errScriptReadOnly
+	}
+	if err := ws.charge(messageBytes + len(cmd.Args[1]) + len(cmd.Args[2])); err != nil {
+		return err
+	}
+	m := newMessage(cmd.Spec, cmd.Args)
+	ws.messages = append(ws.messages, m)
+	w.Int(ws.engine.host.Receivers(ws.engine.ctx, m.sharded, m.channel))
+	return nil
+}
+
+// replyRoom returns the size that the reply of the next command may have. In a transaction, w has the
+// replies of the earlier commands.
+func (ws *workspace) replyRoom(w *resp.Writer) int64 {
+	c := ws.engine.live.Current()
+	room := c.OutputLimit - int64(len(w.Buf))
+	if ws.inScript {
+		room = min(room, script.DefaultMaxMemory+c.MaxValueBytes)
+	}
+	return max(room, 1)
+}
+
+// copyKeys copies the declared keys of a command.
+func (ws *workspace) copyKeys(cmd request.Command) error {
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	for i := range keys.Len() {
+		key := keys.At(i)
+		if cmd.Spec.Kind == command.KindWrite {
+			if err := ws.mayWriteKey(key); err != nil {
+				return err
+			}
+			ws.noteWritten(key)
+		} else if ws.inScript && ws.caller.Tracker != nil {
+			ws.caller.Tracker.Read(key)
+		}
+		if err := ws.copy(key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ws *workspace) read(w *resp.Writer, cmd request.Command) error {
+	if err := ws.copyKeys(cmd); err != nil {
+		return err
+	}
+	ws.finder = finder{ws: ws, counts: true}
+	ws.call.InScript = ws.inScript
+	ws.call.Account = jobAccount{&ws.memory}
+	ws.call.Limits = ws.engine.readLimits()
+	ws.call.Limits.Reply = ws.replyRoom(w)
+	ws.call.Read(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, rand.Uint64()|1)
+	return ws.finder.err
+}
+
+// finder is the data of one command. It copies the keys that the command finds by patterns.
+type finder struct {
+	ws     *workspace
+	counts bool // hits and misses
+	err    error
+}
+
+// Find implements command.Data.
+func (f *finder) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
+	ws := f.ws
+	s, h, found = ws.Find(key, e)
+	if !found && f.err == nil {
+		f.err = ws.copy(key)
+		s, h, found = ws.Find(key, e)
+	}
+	statistics := &ws.job.statistics
+	switch {
+	case !f.counts:
+	case found:
+		statistics.hits++
+	default:
+		statistics.misses++
+		if ws.engine.host.ReportsMisses() && f.err == nil {
+			f.err = ws.charge(messageBytes + len(key))
+			statistics.missed = append(statistics.missed, bytes.Clone(key))
+		}
+	}
+	return s, h, found
+}
+
+// noteWritten remembers a key of a write for a client with a cache.
+func (ws *workspace) noteWritten(key []byte) {
+	if ws.caller.Tracker != nil && ws.charge(messageBytes+len(key)) == nil {
+		ws.job.statistics.written = append(ws.job.statistics.written, bytes.Clone(key))
+	}
+}

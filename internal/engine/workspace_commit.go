@@ -1,0 +1,277 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// The errors of this file are shared, so never change them.
+var (
+	errJoinedMeanwhile = &resp.Error{
+		Code: "TRYAGAIN",
+		Text: "the node has just joined a cluster, and the transaction was not executed: send it again",
+	}
+	// errSplitMeanwhile lets the client send a job again. Its keys may be in the new partition, and
+	// would look like keys of two partitions.
+	errSplitMeanwhile = &wire.Error{
+		Status: wire.Unavailable,
+		Text:   "the partition has just been split, and nothing was executed; try again",
+	}
+)
+
+// commit makes the writes of the jobs take effect. It returns errConflict if another client has
+// changed any of the keys that they have used.
+func (ws *workspace) commit() (err error) {
+	e := ws.engine
+	ws.dropCopies(true)
+	// A job that is repeated must not send a message again.
+	logged := ws.writes > 0 || ws.storesReplies() || len(ws.messages) > 0 && ws.home != nil
+	if logged {
+		err = ws.writeEntries()
+	} else {
+		err = ws.confirmReads()
+	}
+	unsure := false
+	onlyReplies := ws.writes == 0 && len(ws.messages) == 0
+	if onlyReplies && (errors.Is(err, wal.ErrNoSpace) || errors.Is(err, node.ErrMemoryLimit)) {
+		logged, unsure = false, true
+		err = ws.confirmReads() // reading goes on
+	}
+	if err != nil {
+		return err
+	}
+	for _, j := range ws.jobs {
+		if j.storesReply() {
+			j.stored, j.unsure = logged, unsure
+		}
+	}
+	ws.releaseKeys()
+	ws.releasePartitions()
+	for _, m := range ws.messages {
+		e.host.Publish(e.ctx, m.sharded, m.channel, m.payload, ws.position)
+	}
+	return nil
+}
+
+// storesReplies reports whether replies must be stored although nothing was written. A client that
+// repeats a request may get its reply before the first attempt arrives, which must not write then: a
+// script that has answered "the lock is taken" would take it.
+func (ws *workspace) storesReplies() bool {
+	if ws.home == nil && ws.engine.node.Clustered() {
+		return false
+	}
+	return slices.ContainsFunc(ws.jobs, func(j *job) bool { return j.fenced || ws.mayWrite && j.storesReply() })
+}
+
+// refuseWithoutRoom lets the jobs fail that have changed something, and whose replies their partition
+// cannot store now. If it returns true, the other jobs must run again.
+func (ws *workspace) refuseWithoutRoom() (refused bool) {
+	for _, j := range ws.jobs {
+		if ws.home != nil { // without declared keys, it was not known before
+			j.recorder = ws.home
+		}
+		if !j.storesReply() || j.readOnly {
+			continue
+		}
+		switch {
+		case ws.engine.node.HasRoom(j.recorder, *j.session, len(j.replyToStore())):
+		case j.needsReply:
+			j.fail(request.ErrNoReplyRoom)
+			refused = true
+		default:
+			j.noRoom = true
+		}
+	}
+	return refused
+}
+
+// writeEntries writes the entries of the jobs, and waits until they are applied.
+func (ws *workspace) writeEntries() error {
+	e := ws.engine
+	if ws.home != nil && len(ws.sideloads) > 0 {
+		return errJoinedMeanwhile
+	}
+	for {
+		s := submission{now: e.node.Now(), parts: ws.entries(), sideloads: ws.sideloads}
+		s.atomic = ws.home == nil
+		ws.outcomes = make([]commitOutcome, len(s.parts))
+		for i := range s.parts {
+			ws.outcomes[i].partition = s.parts[i].Partition
+			s.parts[i].Sink = &ws.outcomes[i]
+		}
+		outcome := &ws.outcomes[0]
+		if !s.atomic { // there is only one part
+			outcome.done = make(chan error, 1)
+		}
+		position, err := e.commit(s)
+		ws.position = max(ws.position, position)
+		switch {
+		case err == nil && !s.atomic:
+			return <-outcome.done // the node always answers, also when it stops
+		case errors.Is(err, node.ErrCheckFailed):
+			return errConflict
+		case errors.Is(err, node.ErrClustered):
+			return errJoinedMeanwhile
+		case !errors.Is(err, wal.ErrBusy) || e.ctx.Err() != nil:
+			return err
+		}
+		time.Sleep(retryDelay)
+	}
+}
+
+// entries returns an entry for each partition that has a used key, in ascending order. It has the
+// check of each key, the replies to store, the time of the copies, and then the ops.
+func (ws *workspace) entries() []node.Part {
+	var partitions []*node.Partition
+	add := func(p *node.Partition) {
+		if p != nil && !slices.Contains(partitions, p) {
+			partitions = append(partitions, p)
+		}
+	}
+	add(ws.home) // a job that only publishes has used no key
+	for i := range ws.used {
+		add(ws.used[i].partition)
+	}
+	for _, j := range ws.jobs {
+		if j.storesReply() {
+			add(j.recorder)
+		}
+	}
+	slices.SortFunc(partitions, func(a, b *node.Partition) int { return a.Number - b.Number })
+
+	hold := ws.hold()
+	parts := make([]node.Part, len(partitions))
+	for n, p := range partitions {
+		c := command.NewCommit(ws.engine.live.Current().MaxValueBytes)
+		for i := range ws.used {
+			if k := &ws.used[i]; k.partition == p {
+				c.Check([]byte(k.key), k.version)
+			}
+		}
+		for _, j := range ws.jobs {
+			if j.storesReply() && j.recorder == p {
+				c.Once(*j.session, j.replyToStore())
+			}
+		}
+		var writes partitionOps
+		if i := slices.IndexFunc(ws.logs, func(l partitionOps) bool { return l.partition == p }); i >= 0 {
+			writes = ws.logs[i]
+		}
+		c.Execute(ws.now, writes.ops, writes.count)
+		parts[n] = node.Part{Partition: p, Entry: c.Entry(), Hold: hold}
+	}
+	return parts
+}
+
+// commitOutcome takes the results of one entry of a batch. It implements node.Waiter.
+type commitOutcome struct {
+	partition *node.Partition
+	done      chan error // nil on a single node
+	conflict  bool
+	index     uint64 // of the entry
+}
+
+func (o *commitOutcome) Result(_ int, r *command.Result) {
+	o.conflict = o.conflict || r.Status == wire.VersionMismatch
+	o.index = max(o.index, r.Version)
+}
+
+// indexOfWrite returns the index of the log entry that has written a key. It returns 0 if the jobs of
+// several clients share that entry.
+func (ws *workspace) indexOfWrite(key []byte) uint64 {
+	if slices.ContainsFunc(ws.jobs, func(j *job) bool { return j.conn != ws.jobs[0].conn }) {
+		return 0
+	}
+	for i := range ws.outcomes {
+		if o := &ws.outcomes[i]; o.partition == ws.engine.partition(key) {
+			return o.index
+		}
+	}
+	return 0
+}
+
+func (o *commitOutcome) Later() bool      { return o.done != nil }
+func (o *commitOutcome) Failed(err error) { o.done <- err }
+
+func (o *commitOutcome) Done() {
+	if o.conflict {
+		o.done <- errConflict
+		return
+	}
+	o.done <- nil
+}
+
+// confirmReads ends jobs that have written nothing. They need no log entry, but their copies must show
+// one moment, and none of them may have been executed before, at the client's first attempt.
+func (ws *workspace) confirmReads() error {
+	if ws.confirmed == 0 || ws.confirmed != len(ws.used) || ws.listed {
+		if err := ws.confirmCopies(); err != nil {
+			return err
+		}
+	}
+	for _, j := range ws.jobs {
+		if ws.wasSplit(j) {
+			return errPermitEnded
+		}
+		if !j.storesReply() {
+			continue
+		}
+		if _, isNew := ws.engine.node.Outcome(j.recorder, *j.session); !isNew {
+			return errConflict
+		}
+	}
+	return nil
+}
+
+// confirmCopies checks that the used keys are still as they were copied, at a moment at which this
+// node leads their partition.
+func (ws *workspace) confirmCopies() (err error) {
+	e := ws.engine
+	var grant node.ReadGrant
+	if ws.home != nil && (len(ws.used) > 0 || ws.mustConfirm) {
+		grant, err = e.awaitPermit(ws.home)
+		if err != nil {
+			return err
+		}
+	}
+	if (len(ws.used) > 1 || grant.Level != 0 || ws.listed) && !ws.copiesAreCurrent() {
+		return errConflict
+	}
+	if ws.listed && !ws.partitions.Valid() {
+		return errConflict
+	}
+	if grant.Recheck {
+		return e.node.EndRead(ws.home, grant)
+	}
+	return nil
+}
+
+func (ws *workspace) copiesAreCurrent() bool {
+	var locks stripeLocks
+	for i := range ws.used {
+		locks.add(ws.used[i].place)
+	}
+	locks.lock()
+	defer locks.unlock()
+	for i := range ws.used {
+		k := &ws.used[i]
+		if liveVersion(k.place, []byte(k.key), &ws.entry, ws.now) != k.version {
+			return false
+		}
+	}
+	return true
+}
+
+// wasSplit reports whether the partition has given slots away since a job was sent to it.
+func (ws *workspace) wasSplit(j *job) bool {
+	return ws.home != nil && !ring.Keeps(j.slots, ws.engine.slots.Load(), ws.home.Number)
+}

@@ -1,0 +1,143 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// KEYS, SCAN, DBSIZE, FLUSHDB and FLUSHALL in scripts and transactions. They see the node's keys
+// together with the changes of the copies. They depend on keys that do not exist yet, which no check
+// of a version can protect. So the job reserves its partitions. See docs/decisions/0033.
+
+// executeOnAllKeys executes a command for which request.AboutAllKeys is true.
+func (ws *workspace) executeOnAllKeys(w *resp.Writer, cmd request.Command) error {
+	e := ws.engine
+	if e.node.Clustered() {
+		slots := e.slots.Load()
+		slot, err := request.ListedSlot(slots, cmd.Spec, cmd.Args)
+		if err == nil {
+			err = ws.pinPartition(e.partitions[slots.OfSlot(slot)], slot)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !ws.listed {
+		if err := ws.reservePartitions(); err != nil {
+			ws.broken = err
+			return err
+		}
+		ws.listed = true
+	}
+	defer func() { ws.position = max(ws.position, e.LatestPosition()) }()
+
+	switch cmd.Spec.Name {
+	case "keys":
+		return e.listKeys(w, cmd.Args, ws.newKeyFilter(), ws, jobAccount{&ws.memory})
+	case "scan":
+		return e.scanKeys(w, cmd.Args, ws.newKeyFilter(), ws)
+	case "dbsize":
+		w.Int(ws.countKeys())
+		return nil
+	}
+	db, err := request.FlushedDatabase(cmd.Spec, cmd.Args, ws.Database)
+	if err != nil {
+		return err
+	}
+	return ws.flush(w, db)
+}
+
+func (ws *workspace) newKeyFilter() *keyFilter {
+	return &keyFilter{table: ws.engine.table, now: ws.now, db: ws.Database, user: ws.caller.Rights()}
+}
+
+// reaches reports whether the job can use the keys of a partition.
+func (ws *workspace) reaches(p *node.Partition) bool { return ws.home == nil || p == ws.home }
+
+// walk implements keySource. The entries that jobs have created come at the end.
+func (ws *workspace) walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+	visitCopy := func(key []byte) {
+		if _, _, found := ws.Find(key, &ws.entry); found {
+			visit(&ws.entry)
+		}
+	}
+	next = ws.engine.scan(only, cursor, limit, ws.reaches, func(e *store.Entry) {
+		switch _, copied := ws.usedAt[string(e.Key)]; {
+		case command.Expired(e.ExpireAt, ws.now):
+		case copied:
+			visitCopy(e.Key)
+		default:
+			visit(e)
+		}
+	})
+	for i := 0; next == 0 && i < len(ws.used); i++ {
+		if k := &ws.used[i]; k.version == 0 {
+			visitCopy([]byte(k.key))
+		}
+	}
+	return next
+}
+
+// failure implements keySource.
+func (ws *workspace) failure() error {
+	if ws.partitions.expired.Load() {
+		return errReservedTooLong
+	}
+	return nil
+}
+
+// countKeys answers DBSIZE. As outside of a script, it counts expired keys that are not deleted yet,
+// but not after a flush.
+func (ws *workspace) countKeys() (n int64) {
+	flushed := ws.flushed[ws.Database]
+	if !flushed {
+		n = ws.engine.CountKeys(ws.Database, ws.reaches)
+	}
+	for i := range ws.used {
+		k := &ws.used[i]
+		key := []byte(k.key)
+		if db, _ := database.Split(key); db != ws.Database {
+			continue
+		}
+		if _, _, found := ws.Find(key, &ws.entry); found {
+			n++
+		}
+		if k.version != 0 && !flushed {
+			n--
+		}
+	}
+	return n
+}
+
+// flush deletes each key of a database, or of all. If they are too many, the whole job fails.
+func (ws *workspace) flush(w *resp.Writer, db int) error {
+	del := request.Command{Spec: ws.engine.specs.del}
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		del.Args = append(del.Args[:0], []byte("del"))
+		cursor = ws.walk(&store.Filter{Database: db}, cursor, keyStep, func(e *store.Entry) {
+			if its, _ := database.Split(e.Key); its == db || db == database.All {
+				del.Args = append(del.Args, bytes.Clone(e.Key))
+			}
+		})
+		if len(del.Args) > 1 {
+			if err := ws.writeEachKey(&resp.Writer{}, del); err != nil {
+				ws.broken = err
+				return err
+			}
+		}
+		if err := ws.failure(); err != nil {
+			return err
+		}
+	}
+	for i := range ws.flushed {
+		ws.flushed[i] = ws.flushed[i] || i == db || db == database.All
+	}
+	w.OK()
+	return nil
+}

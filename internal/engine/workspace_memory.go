@@ -1,0 +1,129 @@
+package engine
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+const (
+	// valueCopies is how often a script has a value in memory while it reads or writes it. Its limit
+	// is higher by that many times its largest value, so that it can use every value.
+	valueCopies = 5
+	// maxWorkspaceBytes limits the copies, writes and replies of a batch of jobs.
+	maxWorkspaceBytes = 256 << 20
+	// chargeStep is the unit in which jobs charge buffer-limit. Their first step is free, so that small
+	// jobs work when it is used up.
+	chargeStep = 128 << 10
+	// usedKeyBytes is the memory of a used key beside the copies of its name, and messageBytes that of
+	// a message beside its channel and payload.
+	usedKeyBytes = 192
+	messageBytes = 96
+)
+
+var errWorkspaceFull = &resp.Error{Code: "ERR", Text: "the values that the script uses and writes exceed 256 MiB"}
+
+// jobMemory counts the memory of a workspace and of its running script, in bytes. It implements
+// script.Budget.
+type jobMemory struct {
+	engine  *Engine
+	account budget.Account
+	bytes   int // of copies, keys, writes, messages and replies
+	charged int // the part of the account that covers bytes
+	copies  int // the size of the table of copies that bytes includes
+
+	// Of the running script.
+	control *script.Control // nil: none is running
+	before  int             // bytes at its start
+	largest int             // value among its arguments, copies and the replies that it got
+}
+
+// Take implements script.Budget.
+func (m *jobMemory) Take(n int) error { return m.engine.host.TakeBuffers(&m.account, n) }
+
+// TakeSpare implements script.Budget.
+func (m *jobMemory) TakeSpare(n int) bool {
+	buffers := m.engine.buffers
+	return buffers.Used()+int64(n) < buffers.Limit()/4 && m.account.Take(n)
+}
+
+// Give implements script.Budget.
+func (m *jobMemory) Give(n int) { m.account.Give(n) }
+
+// jobAccount is the resp.Account of the replies to a job's reads.
+type jobAccount struct{ *jobMemory }
+
+func (a jobAccount) Take(n int) bool { return a.jobMemory.Take(n) == nil }
+
+// reset returns the memory of all jobs.
+func (m *jobMemory) reset() {
+	if m.charged > 0 {
+		m.Give(m.charged)
+	}
+	m.bytes, m.charged = 0, 0
+}
+
+// noteValue raises the limit of the running script for a value of n bytes.
+func (m *jobMemory) noteValue(n int) {
+	if n > m.largest {
+		m.largest = min(n, int(m.engine.live.Current().MaxValueBytes))
+	}
+}
+
+// outsideLua returns the memory that the running script uses in the workspace: see script.Input.Elsewhere.
+func (m *jobMemory) outsideLua() int { return m.bytes - m.before - valueCopies*m.largest }
+
+// add counts n more bytes, or returns the error of the limit that they would exceed.
+func (m *jobMemory) add(n int) error {
+	switch {
+	case m.control != nil && m.outsideLua()+n > script.DefaultMaxMemory:
+		return script.ErrMemory
+	case m.bytes+n > maxWorkspaceBytes:
+		return errWorkspaceFull
+	}
+	if missing := (m.bytes+n)/chargeStep*chargeStep - m.charged; missing > 0 {
+		if err := m.Take(missing); err != nil {
+			return err
+		}
+		m.charged += missing
+	}
+	m.bytes += n
+	return nil
+}
+
+// charge must be called before a job allocates n bytes that stay until its commit. After an error,
+// the whole job fails.
+func (ws *workspace) charge(n int) error {
+	err := ws.memory.add(n)
+	if err != nil {
+		ws.abort(err)
+	}
+	return err
+}
+
+// abort ends the present job without a write, also if a script catches the error.
+func (ws *workspace) abort(err error) {
+	if ws.memory.control != nil {
+		ws.memory.control.Stop(err)
+	} else {
+		ws.broken = err
+	}
+}
+
+// chargeGrowth counts what a write has added to the copies. That can be much more than the write
+// itself: SETBIT k 100000000 1.
+func (ws *workspace) chargeGrowth() error {
+	grown := int(ws.copiesSize.Used()) - ws.memory.copies
+	if grown <= 0 {
+		return nil
+	}
+	ws.memory.copies += grown
+	return ws.charge(grown)
+}
+
+// chargeReply counts the bytes that were added to the reply of a job.
+func (ws *workspace) chargeReply(j *job) error {
+	added := len(j.w.Buf) - ws.replied
+	ws.replied = len(j.w.Buf)
+	return ws.charge(max(added, 0))
+}

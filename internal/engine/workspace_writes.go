@@ -1,0 +1,234 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// write executes a write on the copies, and keeps its ops for the commit.
+func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
+	e, spec := ws.engine, cmd.Spec
+	if spec.Merge != command.MergeNone {
+		return ws.writeEachKey(w, cmd)
+	}
+	if len(spec.PatternsOf(cmd.Args)) > 0 {
+		return ws.writeWithPatterns(w, cmd)
+	}
+	keys := spec.KeysOf(cmd.Args)
+	p, onePartition := e.partition(keys.At(0)), true
+	for i := 1; i < keys.Len(); i++ {
+		onePartition = onePartition && e.partition(keys.At(i)) == p
+	}
+	// If the keys are in several partitions, none of them can execute the command alone. Then the log
+	// gets the command's steps, or the new value of each key.
+	var steps *[]command.Step
+	if !onePartition {
+		steps = new([]command.Step)
+	}
+	ws.applier.RecordSteps(steps)
+
+	entry, err := ws.encode(spec, cmd.Args, w.Proto)
+	if err == nil {
+		err = ws.copyKeys(cmd)
+	}
+	if err != nil {
+		return err
+	}
+	var mode uint8
+	if spec.Mode != nil {
+		mode = spec.Mode(cmd.Args)
+	}
+	applied, err := ws.apply(w, entry, func(_ int, r *command.Result) { spec.Reply(w, r, mode) })
+	switch {
+	case !applied:
+		return err
+	case onePartition:
+		ws.log(p, entry)
+		return nil
+	case len(*steps) == 0:
+		return ws.logValues(&keys)
+	}
+	for _, step := range *steps {
+		if err := ws.charge(2 * len(step.Entry)); err != nil {
+			return err
+		}
+		ws.log(e.partition(step.Key), step.Entry)
+	}
+	return nil
+}
+
+// writeEachKey executes a command that has an op for each key, such as MSET.
+func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
+	spec := cmd.Spec
+	if err := ws.copyKeys(cmd); err != nil {
+		return err
+	}
+	merged := item{spec: spec}
+	for at := spec.FirstKey; at < len(cmd.Args); at += spec.KeyStep {
+		entry, err := ws.encode(spec, cmd.Args[at:at+spec.KeyStep], w.Proto)
+		if err != nil {
+			return err
+		}
+		if _, err := ws.apply(w, entry, func(_ int, r *command.Result) { merged.addKeyResult(r) }); err != nil {
+			return err
+		}
+		ws.log(ws.engine.partition(cmd.Args[at]), entry)
+	}
+	merged.writeMerged(w)
+	return nil
+}
+
+// writeWithPatterns executes a write that finds keys by patterns. Another partition could not find
+// them, so the log gets the result.
+func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) error {
+	if err := ws.copyKeys(cmd); err != nil {
+		return err
+	}
+	ws.writes++
+	ws.finder = finder{ws: ws}
+	ws.call.Limits = ws.writeLimits(w)
+	maxValue := ws.engine.live.Current().MaxValueBytes
+	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, ws.writes)
+	ws.spend(ws.call.Used())
+	if err := ws.finder.err; err != nil {
+		ws.broken = err
+		return err
+	}
+	keys := cmd.Spec.KeysOf(cmd.Args)
+	return cmp.Or(ws.chargeGrowth(), ws.logValues(&keys))
+}
+
+// encode returns the entry of a write. It is valid until the next call.
+func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byte, error) {
+	const keepBytes = 4 << 10
+	if cap(ws.encoded) > keepBytes {
+		ws.encoded = nil
+	}
+	entry := command.Begin(ws.encoded[:0])
+	command.SetValueLimit(entry, ws.engine.live.Current().MaxValueBytes)
+	command.SetProto(entry, proto)
+	command.SetStamp(entry, ws.now)
+	entry, err := spec.Encode(entry, args, ws.now)
+	ws.encoded = entry
+	return entry, err
+}
+
+// apply applies an entry to the copies. applied is false if it has exceeded its limits or has failed.
+func (ws *workspace) apply(w *resp.Writer, entry []byte, sink command.SinkFunc) (applied bool, err error) {
+	if err := ws.charge(2 * len(entry)); err != nil {
+		return false, err
+	}
+	ws.writes++
+	used, refused, err := ws.applier.ApplyWithin(ws.writeLimits(w), ws.copies, ws.writes, entry, sink)
+	ws.spend(used)
+	if refused || err != nil {
+		return false, err
+	}
+	err = ws.chargeGrowth()
+	return err == nil, err
+}
+
+// writeLimits returns what the present job has left of the limits of a write. The job's entry has no
+// limits: the replicas execute only the commands that have stayed within them here.
+func (ws *workspace) writeLimits(w *resp.Writer) command.Limits {
+	l := ws.engine.writeLimits()
+	l.Reply = min(ws.replyRoom(w), max(ws.engine.buffers.Room()/2, budget.Small))
+	l.Growth = max(l.Growth-ws.spent.Growth, 1)
+	l.Work = max(l.Work-ws.spent.Work, 1)
+	return l
+}
+
+func (ws *workspace) spend(used command.Usage) {
+	ws.spent.Growth += used.Growth
+	ws.spent.Work += used.Work
+}
+
+// log adds the op of an entry to the writes of its partition.
+func (ws *workspace) log(p *node.Partition, entry []byte) {
+	op := entry[command.HeaderBytes:]
+	for i := range ws.logs {
+		if l := &ws.logs[i]; l.partition == p {
+			l.ops = append(l.ops, op...)
+			l.count++
+			return
+		}
+	}
+	ws.logs = append(ws.logs, partitionOps{partition: p, ops: slices.Clone(op), count: 1})
+}
+
+// logValues adds the new values of keys to the writes of their partitions.
+func (ws *workspace) logValues(keys *command.KeyList) error {
+	for i := range keys.Len() {
+		key, e := keys.At(i), &ws.entry
+		s, h, found := ws.Find(key, e)
+		if found && e.Version != ws.writes {
+			continue // the command has not changed it
+		}
+		entry := command.Begin(nil)
+		if !found {
+			entry = command.AppendDelete(entry, key, command.DeleteOp{})
+		} else if load := ws.sideload(key, e); load != nil {
+			entry = command.AppendTake(entry, key, e.Kind, load.Number, e.ExpireAt)
+		} else {
+			entry = command.AppendStore(entry, key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
+		}
+		ws.log(ws.engine.partition(key), entry)
+		if err := ws.charge(2 * len(entry)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// The largest collections that go into the log whole. Other clients wait while the partition builds
+// them, for about 0.2 µs for each element. The limits are higher for a new collection than for a copy,
+// because its client would have to wait for a file.
+const (
+	copyElements, copyBytes     = 2048, 256 << 10
+	resultElements, resultBytes = 32 << 10, 1 << 20
+)
+
+// sideload keeps the new value of a key out of the log, if it is a large collection on a single node.
+// Otherwise it returns nil.
+func (ws *workspace) sideload(key []byte, e *store.Entry) *node.Sideload {
+	if ws.home != nil || !e.Exceeds(copyElements, copyBytes) {
+		return nil
+	}
+	source := ws.sourceOf(e)
+	if source == nil && !e.Exceeds(resultElements, resultBytes) {
+		return nil
+	}
+	load := ws.engine.node.NewSideload(ws.engine.partition(key), e)
+	if source != nil {
+		load.CopyOf(source.partition, []byte(source.key))
+	}
+	ws.sideloads = append(ws.sideloads, load)
+	return load
+}
+
+// sourceOf returns the key of which a large collection is an unchanged copy, or nil. It also returns
+// a key that another client has changed: then the commit fails anyway, and must not write a file first.
+func (ws *workspace) sourceOf(e *store.Entry) *usedKey {
+	var original store.Entry
+	for i := range ws.used {
+		k := &ws.used[i]
+		if !k.large {
+			continue
+		}
+		stripe := k.stripe()
+		stripe.Lock()
+		found := liveVersion(k.place, []byte(k.key), &original, ws.now) != k.version || e.Shares(&original)
+		stripe.Unlock()
+		if found {
+			return k
+		}
+	}
+	return nil
+}

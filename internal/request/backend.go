@@ -1,0 +1,107 @@
+package request
+
+import (
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// Backend executes the requests of one connection. There are two: engine.Conn for the data of this
+// node, and proxy.Conn for the data of a whole cluster.
+//
+// Only the connection's goroutine may call the methods, except Interrupt.
+type Backend interface {
+	// Admit returns an error if r must not run: for its user's rights, its size, the place of its
+	// keys or the memory limit. ErrNotYet means that r must wait for the connection's earlier requests.
+	// Admit changes no data.
+	Admit(r *Request) error
+
+	// Execute runs the request that Admit has just accepted. If it returns false, out is complete.
+	// Otherwise the Backend has called Client.Defer, and completes that Reply instead.
+	Execute(r *Request, out *Reply) (pending bool)
+
+	// Await begins to wait for the keys of a blocking command, such as BLPOP. wake may be called on
+	// any goroutine, and must not block.
+	Await(r *Request, wake func()) Waiter
+
+	// Prefetch loads the memory that the commands and ops will need into the processor's cache, and
+	// sets their Hint. It pays only if WantsPrefetch returns true.
+	Prefetch(commands []Command, ops []Op)
+	WantsPrefetch() bool
+
+	// Full reports whether so many requests are pending that the connection must stop reading.
+	Full() bool
+
+	// Slots returns the partitions of the data. It is never nil.
+	Slots() *ring.Table
+
+	// Interrupt ends the native requests that wait for keys, because the client has hung up or the
+	// server stops. It is safe for concurrent use.
+	Interrupt()
+
+	// Close is called when the connection is closed. Pending replies are still completed.
+	Close()
+}
+
+// PrefetchCommands is the number of commands to prefetch together. More of them would exceed the number
+// of memory loads that a processor can have in progress.
+const PrefetchCommands = 16
+
+// Waiter is the place of a blocking command among those that wait for the same keys. The command
+// itself never waits: it replies with null if its keys are empty. The front end repeats these steps:
+//
+//	args := waiter.Next()  // nil: wait until wake is called
+//	Execute(args)          // if the reply is null, another client was faster
+type Waiter interface {
+	// Next returns the command to execute now, or nil. A refusal, such as WRONGTYPE, is the reply. now
+	// is in unix ms.
+	Next(now int64) (args [][]byte, refusal []byte)
+	// Leave ends the waiting. served says that the client has got an element; otherwise the next
+	// waiter is woken in its place.
+	Leave(served bool)
+}
+
+// Client is the connection, as its Backend sees it. The methods are safe for concurrent use, except
+// Defer and Complete.
+type Client interface {
+	// Defer returns the Reply for a request that Execute cannot answer at once. It counts only if
+	// Execute returns true.
+	Defer() *Reply
+	// Complete is Reply.Done for a Step that completes the replies of later requests, too.
+	Complete(later *Reply)
+
+	// Account pays for replies and scratch memory while they are built.
+	resp.Account
+	// Reserve charges a large reply before it is appended to the output. Only the connection's
+	// goroutine may call it.
+	Reserve(bytes int) error
+	// ChargeOutput changes the charge for a finished reply from *charged to bytes. It returns false
+	// if that exceeds buffer-limit, and this connection has to give way.
+	ChargeOutput(charged *int, bytes int) bool
+
+	// CountCalls adds commands inside a transaction or script to the statistics.
+	CountCalls(spec *command.Spec, calls, errors uint64, inScript bool)
+	// Audit logs an administrator's command inside a transaction or script.
+	Audit(caller *Caller, spec *command.Spec, args [][]byte)
+	// PresentUser returns the connection's user with its present rights; nil if it was removed.
+	PresentUser() *auth.User
+	// State is shared with the Backend's goroutines.
+	State() *ClientState
+}
+
+// ClientState tells a Backend whether a client still waits for its replies.
+type ClientState struct {
+	Closed atomic.Bool // the connection is closed
+	HungUp atomic.Bool // the client sends nothing more, but may still read
+	// Unread is the number of bytes that have arrived and were not executed yet.
+	Unread atomic.Int64
+	// Stalled is set while the server reads no more input, so that it would not notice a hang-up.
+	Stalled atomic.Bool
+	// Waiting counts the requests that wait for keys or for other nodes. The client is not idle then.
+	Waiting atomic.Int64
+	// FromNode is set if another node, or this one, forwards the requests of its clients here.
+	FromNode bool
+}

@@ -1,0 +1,101 @@
+package request
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Copy is a Request with its own bytes. A backend makes one if it needs the request after Execute
+// has returned. The zero value is ready to use, and a Copy can be used again.
+type Copy struct {
+	Request
+	frame wire.Request
+	arena Arena
+}
+
+// Set replaces the contents with a copy of r. The copied ops have only their keys: writes are
+// encoded before Execute returns.
+func (c *Copy) Set(r *Request) {
+	c.arena.Reset()
+	c.Form = r.Form
+	c.Caller = r.Caller
+	c.Commands = append(c.Commands[:0], r.Commands...)
+	for i := range c.Commands {
+		c.Commands[i].Args = c.arena.CopyArgs(r.Commands[i].Args)
+	}
+	c.Checks = append(c.Checks[:0], r.Checks...)
+	for i := range c.Checks {
+		c.Checks[i].Key = c.arena.CopyBytes(r.Checks[i].Key)
+	}
+	c.Ops = c.Ops[:0]
+	for i := range r.Ops {
+		op := &r.Ops[i]
+		key := c.arena.CopyBytes(op.Key)
+		c.Ops = append(c.Ops, Op{Code: op.Code, Flags: op.Flags, Key: key, Hint: op.Hint})
+	}
+	c.Frame = nil
+	if r.Frame == nil {
+		return
+	}
+	c.frame = *r.Frame
+	c.frame.Body = nil
+	if r.Form == FrameOnly {
+		c.frame.Body = c.arena.CopyBytes(r.Frame.Body)
+	}
+	c.Frame = &c.frame
+}
+
+// Size returns the number of copied bytes.
+func (c *Copy) Size() int { return c.arena.Size() }
+
+// Arena copies arguments into few allocations. The zero value is ready to use.
+type Arena struct {
+	bytes []byte
+	args  [][]byte
+	size  int
+}
+
+// arenaBytes is the size above which an argument gets an allocation of its own.
+const arenaBytes = 1 << 10
+
+// CopyBytes returns a copy of b that is valid until Reset.
+func (a *Arena) CopyBytes(b []byte) []byte {
+	a.size += len(b)
+	if len(b) > arenaBytes {
+		return bytes.Clone(b)
+	}
+	if len(b) > cap(a.bytes)-len(a.bytes) || a.bytes == nil {
+		// Earlier copies keep the old array.
+		a.bytes = make([]byte, 0, min(2*cap(a.bytes)+len(b)+64, 8*arenaBytes))
+	}
+	start := len(a.bytes)
+	a.bytes = append(a.bytes, b...)
+	return a.bytes[start:len(a.bytes):len(a.bytes)]
+}
+
+// CopyArgs returns a copy of a command's arguments that is valid until Reset.
+func (a *Arena) CopyArgs(args [][]byte) [][]byte {
+	if len(args) > cap(a.args)-len(a.args) {
+		a.args = make([][]byte, 0, min(2*cap(a.args), 256)+len(args))
+	}
+	start := len(a.args)
+	for _, arg := range args {
+		a.args = append(a.args, a.CopyBytes(arg))
+	}
+	return a.args[start:len(a.args):len(a.args)]
+}
+
+// Size returns the number of bytes that were copied since Reset.
+func (a *Arena) Size() int { return a.size }
+
+// Reset frees all copies.
+func (a *Arena) Reset() {
+	clear(a.args)
+	a.bytes = a.bytes[:0]
+	a.args = a.args[:0]
+	a.size = 0
+}
+
+// CloneArgs returns a copy of a command's arguments.
+func CloneArgs(args [][]byte) [][]byte { return new(Arena).CopyArgs(args) }

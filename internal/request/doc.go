@@ -1,0 +1,29 @@
+// Package request is the contract between the front ends and the backends of a server.
+//
+//	RESP    (server/redis)  ─┐                ┌─▶ engine.Conn   the data of this node
+//	                         ├─▶  Request  ───┤
+//	native  (server/native) ─┘                └─▶ proxy.Conn    the data of a whole cluster
+//
+// A front end turns whatever its client sends for data into a Request, and shows the Reply in its own
+// protocol. It does not know which Backend it has:
+//
+//	r := request.Request{Commands: []request.Command{{Spec: hset, Args: args}}}
+//	if err := backend.Admit(&r); err != nil {
+//		request.WriteError(w, err)
+//	} else if out := (request.Reply{W: w}); backend.Execute(&r, &out) {
+//		// The reply comes later: the backend has called Client.Defer, and will call Reply.Done.
+//	}
+//
+// The package also has the rules that both backends share, so that each exists once: the rights of a
+// user (rights.go), the errors and their forms in both protocols (errors.go), databases (databases.go),
+// the arguments of listings (listing.go), and the form in which a Request travels to another node
+// (envelope.go).
+//
+// # Invariants
+//
+//   - Every Request that Execute gets has exactly one Reply.
+//   - A Reply with Err has no bytes. The status of Err says whether the request may have taken effect.
+//   - A request that is answered at once needs no allocation.
+//
+// Sockets, logins and the order of replies belong to package session.
+package request

@@ -1,0 +1,252 @@
+package request
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// A Request travels as the arguments of one command, its envelope. A proxy sends it so to the leader,
+// and the Go client its transactions. The receiver gets the same Request back, so it executes it in
+// the same way as for its own clients.
+//
+//	VEGA EXEC numkeys [key version]... [count argument...]...
+//	VEGA COMMIT ...                                              the same, for AllOrNothing
+//
+// The version of a key without a check is *. The commands and keys of a script are only known where
+// it runs, so a second envelope carries the user's role and prefixes:
+//
+//	VEGA AS write 2 shop: cart: EVAL "return redis.call('GET', KEYS[1])" 1 shop:1
+//
+// An administrator has no prefixes. Its name and address take their place, for the audit log:
+//
+//	VEGA AS admin 2 ops 10.0.0.7:50112 EVAL "return redis.call('FLUSHALL')" 0
+
+var (
+	errNotRestricted = &resp.Error{
+		Code: "ERR",
+		Text: "VEGA AS needs a role, the number of key prefixes, the prefixes, and a script or VEGA EXEC",
+	}
+	errNotTransaction = &resp.Error{
+		Code: "ERR",
+		Text: "a transaction needs the number of keys, each with its version or *, " +
+			"and commands, each after the number of its arguments",
+	}
+)
+
+const anyVersion = "*"
+
+// IsEnvelope reports whether a command is VEGA EXEC, VEGA COMMIT or VEGA AS.
+func IsEnvelope(spec *command.Spec) bool {
+	return spec.Kind == command.KindScript && spec.Parent != nil && spec.Keyed()
+}
+
+// Unwrap replaces a Single request whose command IsEnvelope with the request inside.
+func (r *Request) Unwrap(table *command.Table) error {
+	outer := r.Commands[0]
+	if r.User != nil {
+		if err := Permit(r.User, outer.Spec, outer.Args); err != nil {
+			return err
+		}
+	}
+	if outer.Spec.Name == "as" {
+		inner, err := r.restrict(table, outer.Args)
+		if err != nil {
+			return err
+		}
+		r.Commands[0] = inner
+		if IsScript(inner.Spec) {
+			return nil
+		}
+		outer = inner
+	}
+	r.Form = Transaction
+	if outer.Spec.Name == "commit" {
+		r.Form = AllOrNothing
+	}
+	r.Database = 0
+	rest, err := r.decodeChecks(outer.Args[2:])
+	if err != nil {
+		return err
+	}
+	return r.decodeCommands(table, rest)
+}
+
+// restrict decodes the arguments of VEGA AS. The caller gains no right by them.
+func (c *Caller) restrict(table *command.Table, args [][]byte) (inner Command, err error) {
+	const firstWord = 4
+	at := command.Restricted(args)
+	role, err := auth.ParseRole(string(bytes.ToLower(args[2])))
+	if at == 0 || err != nil {
+		return inner, errNotRestricted
+	}
+	user := &auth.User{Name: "restricted", Role: role}
+	switch words := args[firstWord:at]; {
+	case role != auth.Admin:
+		user.Prefixes = CloneArgs(words)
+	case len(words) == 2:
+		c.OnBehalfOf = &Origin{User: string(words[0]), Address: string(words[1])}
+	case len(words) != 0:
+		return inner, errNotRestricted
+	}
+	if c.User != nil {
+		user = c.User.Narrow(user)
+	}
+	if user == nil {
+		return inner, ErrNoPermission
+	}
+	c.User = user
+
+	spec, err := table.Resolve(args[at:])
+	if err != nil {
+		return inner, err
+	}
+	if !IsScript(spec) && (!IsEnvelope(spec) || spec.Name == "as") {
+		return inner, errNotRestricted
+	}
+	return Command{Spec: spec, Args: args[at:]}, nil
+}
+
+// decodeChecks reads the keys of a transaction, and returns the arguments after them.
+func (r *Request) decodeChecks(args [][]byte) (rest [][]byte, err error) {
+	keys, ok := resp.ParseInt(args[0])
+	rest = args[1:]
+	if !ok || keys < 0 || keys > int64(len(rest)/2) {
+		return nil, errNotTransaction
+	}
+	r.Checks = nil
+	for range keys {
+		key, version := rest[0], rest[1]
+		rest = rest[2:]
+		if string(version) == anyVersion {
+			continue
+		}
+		number, err := strconv.ParseUint(string(version), 10, 64)
+		if err != nil {
+			return nil, errNotTransaction
+		}
+		r.Checks = append(r.Checks, Check{Key: key, Version: number})
+	}
+	return rest, nil
+}
+
+func (r *Request) decodeCommands(table *command.Table, args [][]byte) error {
+	r.Commands = nil
+	for len(args) > 0 {
+		n, ok := resp.ParseInt(args[0])
+		args = args[1:]
+		if !ok || n < 1 || n > int64(len(args)) {
+			return errNotTransaction
+		}
+		spec, err := table.Resolve(args[:n])
+		if err != nil {
+			return err
+		}
+		if role := RoleInTransaction(spec); role == Refused || role == NeedsConnection {
+			return ErrNotInMulti
+		}
+		r.Commands = append(r.Commands, Command{Spec: spec, Args: args[:n:n]})
+		args = args[n:]
+	}
+	return nil
+}
+
+// Wrap returns the arguments of one command that stands for the request, without its rights.
+func (r *Request) Wrap() [][]byte {
+	if r.Form == Single {
+		return r.Commands[0].Args
+	}
+	number := func(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
+	args := [][]byte{[]byte("vega"), []byte("exec"), nil}
+	if r.Form == AllOrNothing {
+		args[1] = []byte("commit")
+	}
+	for _, check := range r.Checks {
+		args = append(args, check.Key, number(check.Version))
+	}
+	unchecked := []byte(anyVersion)
+	for _, c := range r.Commands {
+		keys := c.Spec.KeysOf(c.Args)
+		for i := range keys.Len() {
+			args = append(args, keys.At(i), unchecked)
+		}
+	}
+	args[2] = number(uint64(len(args)-3) / 2)
+	for _, c := range r.Commands {
+		args = append(args, number(uint64(len(c.Args))))
+		args = append(args, c.Args...)
+	}
+	return args
+}
+
+// WrapRights puts a script, or the result of Wrap for a transaction, into VEGA AS. An administrator is
+// named by origin, if that is not nil.
+func WrapRights(user *auth.User, origin *Origin, args [][]byte) [][]byte {
+	var words [][]byte
+	role := "none" // a removed user: the receiver refuses this role
+	switch {
+	case user.MayAdmin():
+		role = user.Role.String()
+		if origin != nil {
+			words = [][]byte{[]byte(origin.User), []byte(origin.Address)}
+		}
+	case user.MayRead():
+		role = user.Role.String()
+		words = user.Prefixes
+	}
+	head := [][]byte{[]byte("vega"), []byte("as"), []byte(role), []byte(strconv.Itoa(len(words)))}
+	return slices.Concat(head, words, args)
+}
+
+// Role says who executes a command inside a transaction.
+type Role uint8
+
+const (
+	// Refused commands cannot be part of a transaction. Example: SAVE.
+	Refused Role = iota
+	// OnData commands are executed by the Backend, in their turn. Examples: GET, EVAL, KEYS, PUBLISH.
+	OnData
+	// Anywhere commands need neither data nor the connection. Example: PING.
+	Anywhere
+	// NeedsConnection commands are executed by the front end, after the others. Example: CLIENT SETNAME.
+	NeedsConnection
+)
+
+// roles has the commands without keys that a transaction may contain. A name stands for its
+// subcommands, too. Read only.
+var roles = map[string]Role{
+	"keys": OnData, "scan": OnData, "dbsize": OnData, "randomkey": OnData, "flushdb": OnData,
+	"flushall": OnData, "publish": OnData, "spublish": OnData, "script|load": OnData,
+	"script|exists": OnData, "script|flush": OnData, "pubsub": OnData, "waitaof": OnData,
+
+	"ping": Anywhere, "echo": Anywhere, "time": Anywhere, "select": Anywhere, "unwatch": Anywhere,
+	"lastsave": Anywhere, "wait": Anywhere,
+
+	"subscribe": NeedsConnection, "unsubscribe": NeedsConnection, "psubscribe": NeedsConnection,
+	"punsubscribe": NeedsConnection, "ssubscribe": NeedsConnection, "sunsubscribe": NeedsConnection,
+	"info": NeedsConnection, "role": NeedsConnection, "command": NeedsConnection,
+	"slowlog": NeedsConnection, "vega|info": NeedsConnection, "cluster|info": NeedsConnection,
+	"config|get": NeedsConnection, "config|set": NeedsConnection, "config|resetstat": NeedsConnection,
+	"client|getname": NeedsConnection, "client|setname": NeedsConnection, "client|id": NeedsConnection,
+	"client|setinfo": NeedsConnection, "client|info": NeedsConnection, "client|list": NeedsConnection,
+	"move": NeedsConnection, // only with a wrong database: see RewriteMove
+}
+
+// RoleInTransaction returns who executes a command inside a transaction.
+func RoleInTransaction(spec *command.Spec) Role {
+	switch {
+	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite, IsScript(spec):
+		return OnData
+	case spec.Kind == command.KindScript:
+		return Refused
+	}
+	role, ok := roles[spec.FullName()]
+	if !ok && spec.Parent != nil {
+		return roles[spec.Parent.Name]
+	}
+	return role
+}

@@ -1,0 +1,180 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// The errors of this file are shared, so never change them.
+
+// Errors that make a RESP connection repeat the request by itself (backpressure).
+var (
+	// ErrNotYet is an error of Admit: the request must wait for the connection's earlier ones.
+	ErrNotYet = errors.New("earlier requests are pending")
+	// ErrBusy is an error of Execute: the request may be repeated in a moment. A native client gets it.
+	ErrBusy = &wire.Error{
+		Status: wire.Busy,
+		Text:   "the log's queue is full, memory is being freed, or a key is reserved; try again in a moment",
+	}
+)
+
+// Errors with the texts of Redis.
+var (
+	ErrNoPermission = &resp.Error{Code: "NOPERM", Text: "this user has no permissions to run this command"}
+	ErrKeyDenied    = &resp.Error{Code: "NOPERM", Text: "No permissions to access a key"}
+	ErrOutOfMemory  = &resp.Error{Code: "OOM", Text: "command not allowed when used memory > 'maxmemory'."}
+	ErrSyntax       = &resp.Error{Code: "ERR", Text: "syntax error"}
+	ErrNotInteger   = &resp.Error{Code: "ERR", Text: "value is not an integer or out of range"}
+	ErrNoScript     = &resp.Error{Code: "NOSCRIPT", Text: "No matching script. Please use EVAL."}
+	ErrNotInMulti   = &resp.Error{Code: "ERR", Text: "Command not allowed inside a transaction"}
+	ErrCrossSlot    = &resp.Error{Code: "CROSSSLOT", Text: "Keys in request don't hash to the same slot"}
+	ErrClusterDown  = &resp.Error{Code: "CLUSTERDOWN", Text: "The cluster is down"}
+)
+
+// Other errors of RESP commands.
+var (
+	ErrChannel  = &resp.Error{Code: "NOPERM", Text: "the channel is outside the user's prefixes"}
+	ErrShutdown = &resp.Error{Code: "SHUTDOWN", Text: "the server is shutting down"}
+	ErrTryAgain = &resp.Error{
+		Code: "TRYAGAIN",
+		Text: "The partition's leader is changing, or its address is not known yet: try again in a moment",
+	}
+	ErrTwoPartitions = &resp.Error{
+		Code: "CROSSSLOT",
+		Text: ErrCrossSlot.Text + ": in a cluster, the keys of a transaction must be in one partition",
+	}
+	ErrBusyScript = &resp.Error{
+		Code: "BUSY",
+		Text: "a script has been running for too long, and this command has to wait for it. " +
+			"SCRIPT KILL or FUNCTION KILL ends it.",
+	}
+)
+
+// Errors with a status of the native protocol.
+var (
+	ErrDeadline      = statusError(wire.Timeout, "the deadline had passed before the request was executed")
+	ErrUserRemoved   = statusError(wire.Unauthenticated, "the user was removed; connect again")
+	ErrOutsidePrefix = statusError(wire.PermissionDenied, "the key is outside the user's prefixes")
+	ErrFrameSize     = statusError(wire.TooLarge, "the reply exceeds the maximum frame size: request less at once")
+	ErrOldValues     = statusError(wire.UnknownOutcome,
+		"executed, but the requested old values exceed the maximum frame size")
+	ErrOnePartition = statusError(wire.InvalidArgument,
+		"the keys are in several partitions of the cluster: use a common {tag}, or send a command for each key")
+	ErrReplyDropped = statusError(wire.UnknownOutcome,
+		"executed, but the reply was dropped, because too many large replies are waiting (buffer-limit)")
+	// ErrNoReplyRoom has no suggested delay. By that, a client knows that it waits for room.
+	ErrNoReplyRoom = statusError(wire.Busy,
+		"too many replies wait for their clients, and nothing was executed; try again in a moment")
+)
+
+// Errors of requests for which buffer-limit has no room.
+var (
+	ErrBuffersFull = statusError(wire.Busy,
+		"buffer-limit is used up, and the request was not executed; try again in a moment")
+	ErrBuffersTooSmall = statusError(wire.TooLarge,
+		"the request needs more memory than buffer-limit has room for, and was not executed")
+	ErrEvicted = statusError(wire.TooLarge, "buffer-limit is used up, and this client holds the most memory")
+)
+
+func statusError(status wire.Status, text string) *wire.Error {
+	return &wire.Error{Status: status, Text: text}
+}
+
+// Aborted returns the reply of an EXEC that is refused.
+func Aborted(cause error) *resp.Error {
+	return resp.Errorf("EXECABORT", "Transaction discarded because of: %s", RESPError(cause))
+}
+
+// LacksBuffers reports whether a request has failed for lack of room in buffer-limit.
+func LacksBuffers(err error) bool {
+	return errors.Is(err, ErrBuffersFull) || errors.Is(err, ErrBuffersTooSmall) || errors.Is(err, ErrEvicted)
+}
+
+// ScriptError converts an error of package script, whose text begins with the code.
+func ScriptError(err error) error {
+	if LacksBuffers(err) {
+		return errors.Unwrap(err)
+	}
+	code, text, _ := strings.Cut(err.Error(), " ")
+	return resp.Errorf(code, "%s", text)
+}
+
+// NoSlot is the slot of a request without keys.
+const NoSlot = 0xFFFF
+
+// MovedError says that another node leads the partition of the request's keys.
+type MovedError struct {
+	Address string // of that node; "": not known yet
+	Slot    uint16 // of the keys; may be NoSlot
+	Text    string
+}
+
+func (e *MovedError) Error() string { return e.Text }
+
+// StatusOf returns the status and the text of an error for a native client.
+func StatusOf(err error) (wire.Status, string) {
+	if coded, ok := errors.AsType[*wire.Error](err); ok {
+		if coded.Status == wire.UnknownOutcome {
+			return coded.Status, wire.UnknownText(coded.Text)
+		}
+		return coded.Status, coded.Text
+	}
+	if _, ok := errors.AsType[*MovedError](err); ok {
+		return wire.NotLeader, err.Error()
+	}
+	if _, ok := errors.AsType[*auth.LimitedError](err); ok {
+		return wire.Busy, "too many failed logins from this address; try again later"
+	}
+	switch {
+	case errors.Is(err, auth.ErrWrong):
+		return wire.Unauthenticated, "wrong user name or password"
+	case errors.Is(err, context.Canceled):
+		return wire.ShuttingDown, ErrShutdown.Text
+	}
+	return wire.Internal, err.Error()
+}
+
+// RESPError returns the form of an error for a RESP client.
+//
+// A client of Redis Cluster is redirected with MOVED. There is no ASK. Redis needs it while the keys
+// of a slot move from one node to another. Here a partition moves as a replica that catches up with
+// the log, so one leader always has all keys.
+func RESPError(err error) *resp.Error {
+	if e, ok := errors.AsType[*resp.Error](err); ok {
+		return e
+	}
+	if moved, ok := errors.AsType[*MovedError](err); ok && moved.Address != "" && moved.Slot != NoSlot {
+		return resp.Errorf("MOVED", "%d %s", moved.Slot, RedisAddress(moved.Address))
+	}
+	status, text := StatusOf(err)
+	switch status {
+	case wire.NotLeader:
+		return ErrTryAgain
+	case wire.Unavailable:
+		return ErrClusterDown
+	}
+	return &resp.Error{Code: status.RESPCode(), Text: text}
+}
+
+// WriteError writes any error as a RESP error.
+func WriteError(w *resp.Writer, err error) { w.Error(RESPError(err)) }
+
+// RedisAddress returns host:port in the form that Redis uses: IPv6 addresses have no brackets.
+func RedisAddress(address string) string {
+	host, port := SplitAddress(address)
+	return host + ":" + port
+}
+
+// SplitAddress splits host:port. If there is no port, everything is the host.
+func SplitAddress(address string) (host, port string) {
+	i := strings.LastIndexByte(address, ':')
+	if i < 0 {
+		return address, "0"
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(address[:i], "["), "]"), address[i+1:]
+}

@@ -1,0 +1,227 @@
+package request
+
+import (
+	"math"
+	"math/bits"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// The arguments and replies of commands that list keys. Both backends need them.
+
+// CursorBits is the number of bits below the partition in a scan cursor: see docs/protocol.md.
+const CursorBits = 48
+
+// CursorPartition returns the partition of a scan cursor.
+func CursorPartition(cursor uint64) int { return int(cursor >> CursorBits) }
+
+// maxCursor is the largest cursor for RESP clients: 2^53 - 1. JavaScript clients such as node-redis 4
+// convert cursors to numbers, which are exact only up to there. With larger cursors they would scan
+// forever.
+const maxCursor = 1<<53 - 1
+
+// CursorSpare returns how many of the lowest bits are always 0 in the cursors of a scan with this
+// number of partitions. RESP clients get cursors without these bits, so that they do not exceed 2^53.
+func CursorSpare(partitions int) int {
+	const exact = 53
+	return max(0, bits.Len(uint(partitions-1))+CursorBits-exact)
+}
+
+// ScanPageBytes is the size at which a page of a scan ends.
+const ScanPageBytes = 1 << 20
+
+// maxScanCount limits the work of one SCAN, even if COUNT is higher.
+const maxScanCount = 10_000
+
+// Scan holds the arguments of SCAN.
+type Scan struct {
+	Cursor  uint64           // in the form of the native protocol
+	Count   int              // at least 1
+	Pattern []byte           // nil: all keys
+	Glob    *command.Pattern // Pattern, compiled
+	Type    []byte           // nil: all types
+}
+
+// ParseScan parses the arguments of SCAN.
+func ParseScan(args [][]byte, partitions int) (s Scan, err *resp.Error) {
+	cursor, bad := strconv.ParseUint(string(args[1]), 10, 64)
+	if bad != nil || cursor > maxCursor {
+		return s, &resp.Error{Code: "ERR", Text: "invalid cursor"}
+	}
+	s = Scan{Cursor: cursor << CursorSpare(partitions), Count: 10}
+	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) < 2 {
+			return s, ErrSyntax
+		}
+		switch strings.ToLower(string(rest[0])) {
+		case "count":
+			n, ok := resp.ParseInt(rest[1])
+			if !ok {
+				return s, ErrNotInteger
+			}
+			if n < 1 {
+				return s, ErrSyntax
+			}
+			s.Count = int(min(n, maxScanCount))
+		case "match":
+			s.Pattern = rest[1]
+			s.Glob, err = command.CompilePattern(s.Pattern)
+			if err != nil {
+				return s, err
+			}
+		case "type":
+			s.Type = rest[1]
+		default:
+			return s, ErrSyntax
+		}
+	}
+	return s, nil
+}
+
+// ParseSlotListing parses CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT. limit is the number of
+// keys to visit.
+func ParseSlotListing(args [][]byte) (slot uint16, limit int, err *resp.Error) {
+	n, ok := resp.ParseInt(args[2])
+	if !ok || n < 0 || n >= ring.Slots {
+		return 0, 0, resp.Errorf("ERR", "Invalid slot")
+	}
+	if len(args) == 3 {
+		return uint16(n), math.MaxInt, nil
+	}
+	count, ok := resp.ParseInt(args[3])
+	if !ok || count < 0 {
+		return 0, 0, resp.Errorf("ERR", "Invalid number of keys")
+	}
+	return uint16(n), int(min(count, math.MaxInt)), nil
+}
+
+// KeyList collects the keys of a reply.
+type KeyList struct {
+	N       int
+	encoded resp.Writer
+	charged int
+}
+
+// Add appends a key.
+func (l *KeyList) Add(key []byte) {
+	l.encoded.Bulk(key)
+	l.N++
+}
+
+// Size returns the size of the encoded keys in bytes.
+func (l *KeyList) Size() int { return len(l.encoded.Buf) }
+
+// Charge pays for the list, for extra bytes that may be added to it, and for its copy in the reply.
+// It returns an error if the list exceeds limit bytes, or the account has no room.
+func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
+	const step = 16 << 10
+	if limit > 0 && int64(l.Size()) > limit {
+		return resp.Errorf("ERR", "the keys that match exceed output-limit (%d bytes): use SCAN", limit)
+	}
+	missing := 2*(l.Size()+extra)/step*step - l.charged
+	if missing <= 0 {
+		return nil
+	}
+	if !account.Take(missing) {
+		return ErrBuffersFull
+	}
+	l.charged += missing
+	return nil
+}
+
+// Release ends the charge.
+func (l *KeyList) Release(account resp.Account) {
+	account.Give(l.charged)
+	l.charged = 0
+}
+
+// Write writes the keys as an array.
+func (l *KeyList) Write(w *resp.Writer) {
+	w.Array(l.N)
+	w.Buf = append(w.Buf, l.encoded.Buf...)
+}
+
+// WriteScan writes the reply of SCAN: the next cursor and the keys.
+func (l *KeyList) WriteScan(w *resp.Writer, next uint64, partitions int) {
+	w.Array(2)
+	w.BulkString(strconv.FormatUint(next>>CursorSpare(partitions), 10))
+	l.Write(w)
+}
+
+// AboutAllKeys reports whether a command lists, counts or deletes all keys of a database.
+func AboutAllKeys(spec *command.Spec) bool {
+	switch spec.Name {
+	case "keys", "scan", "dbsize", "flushdb", "flushall":
+		return spec.Parent == nil
+	}
+	return false
+}
+
+var errListPartitions = &resp.Error{
+	Code: "CROSSSLOT",
+	Text: "a script or transaction reaches one partition of this cluster: " +
+		"it can only list keys with a pattern that begins with a {tag}",
+}
+
+// ListedSlot returns a slot of the one partition that has all keys which an AboutAllKeys command is
+// about. Example: KEYS {shop}:* is about the slot of "shop".
+func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, error) {
+	var pattern []byte
+	switch spec.Name {
+	case "keys":
+		pattern = args[1]
+	case "scan":
+		scan, _ := ParseScan(args, 1) // the command itself reports wrong arguments
+		pattern = scan.Pattern
+	}
+	prefix := command.LiteralPrefix(pattern)
+	if slots.Len() > 1 && !ring.HasTag(prefix) {
+		return 0, errListPartitions
+	}
+	return SlotOfKey(prefix), nil
+}
+
+// maxWatchedKeyBytes limits a key or prefix of the change feed. Every replica keeps up to 4,096 of
+// them for each partition, so they take at most 8 MiB, as their changes do.
+const maxWatchedKeyBytes = 2 << 10
+
+var (
+	errWatchedKey = statusError(wire.TooLarge, "a watched key or prefix may have 2 KiB")
+	// ErrNoPartition refuses a native WATCH of a partition that does not exist. Never change it.
+	ErrNoPartition = statusError(wire.InvalidArgument, "there is no such partition")
+)
+
+// DecodeWatch decodes a native WATCH, and checks the caller's right to all keys that it can show.
+func (r *Request) DecodeWatch(limits *wire.Limits) (body wire.WatchBody, err error) {
+	err = body.Decode(r.Frame.Body, limits)
+	switch {
+	case err != nil:
+		return body, err
+	case !r.MayUse(body.Key):
+		return body, ErrOutsidePrefix
+	case len(body.Key) > maxWatchedKeyBytes:
+		return body, errWatchedKey
+	}
+	flags := r.Frame.OpFlags
+	if flags&wire.WatchEvents != 0 && (flags != wire.WatchEvents|wire.WatchPrefix || len(body.Key) > 0) {
+		return body, wire.ErrConflict
+	}
+	return body, nil
+}
+
+// MayStillWatch checks a client's right to a key again, after its native WATCH has waited.
+func MayStillWatch(client Client, key []byte) error {
+	user := client.PresentUser()
+	switch {
+	case user == nil:
+		return ErrUserRemoved
+	case !user.AllowsKey(key):
+		return ErrOutsidePrefix
+	}
+	return nil
+}

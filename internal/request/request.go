@@ -1,0 +1,180 @@
+package request
+
+import (
+	"cmp"
+	"iter"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Form says what a Request contains, and what its reply looks like.
+type Form uint8
+
+const (
+	// Single is one command. The reply is that of the command.
+	Single Form = iota
+	// Transaction is any number of commands and checks, as in EXEC. The reply is an array, or null if
+	// a check has failed. A command that fails does not undo the others.
+	Transaction
+	// AllOrNothing is a Transaction that changes nothing if a command fails, as in VEGA COMMIT. The
+	// reply is then the error of that command.
+	AllOrNothing
+	// SingleOp is one native operation on a key, such as PUT.
+	SingleOp
+	// Batch is a native GETBATCH or WRITEBATCH. Its writes are atomic within each partition.
+	Batch
+	// FrameOnly is any other native operation on data: SCAN, COUNT, FLUSH or WATCH.
+	FrameOnly
+)
+
+// Request is a unit of work that takes effect at one moment. Examples: GET, MSET, EXEC, EVAL, a
+// native PUT, one attempt of BLPOP. All keys are stored keys (package database).
+//
+// The bytes belong to the front end, and are valid only during a call of the Backend.
+type Request struct {
+	Form     Form
+	Commands []Command
+	Checks   []Check
+	Ops      []Op
+	// Frame is the native request that the client has sent; nil for RESP. It has the idempotency key,
+	// the deadline and the wishes for durability and receipts.
+	Frame *wire.Request
+	Caller
+}
+
+// Command is a command that was looked up in the table.
+type Command struct {
+	Spec *command.Spec
+	Args [][]byte // with the command's name
+	Hint Hint
+}
+
+// Hint is the location of a request's first key, as Backend.Prefetch has computed it.
+type Hint struct {
+	Hash      uint64
+	Partition int32
+	Valid     bool
+}
+
+// Check is a condition of a transaction: the key still has this version. 0: it is still absent.
+type Check struct {
+	Key     []byte
+	Version uint64
+}
+
+// Op is a decoded native operation on one key.
+type Op struct {
+	Code       wire.Op
+	Flags      uint8
+	Key, Value []byte
+	Expiry     uint64 // relative or absolute, in ms, as Flags say
+	IfVersion  uint64
+	Delta      int64
+	Body       []byte // the encoded form of the fields above
+	Hint       Hint
+}
+
+// Caller describes the client of a request.
+type Caller struct {
+	// User has the rights that count; nil: the server has no users.
+	User *auth.User
+	// OnBehalfOf is the client of another server's proxy port, for the audit log; nil: none.
+	OnBehalfOf *Origin
+	// Database is the one of commands without keys, such as KEYS.
+	Database int
+
+	// Level is the consistency level of reads. LevelArg is the age in ms for wire.Bounded, and the
+	// log index of a native request for wire.SessionReads.
+	Level    wire.Consistency
+	LevelArg uint64
+	// FromReplicas is set after READONLY.
+	FromReplicas bool
+	// AtLeader sends a read to the leader whatever its level is, as WATCH needs it.
+	AtLeader bool
+	// Tracker learns which keys the request really uses, for client-side caching. It may be nil.
+	Tracker Tracker
+
+	// Now (unix ms) and Clustered are the node's state when the input arrived. They are read once for
+	// a whole pipeline. A node that joins a cluster meanwhile refuses the writes with ErrBusy.
+	Now       int64
+	Clustered bool
+}
+
+// Tracker is told the keys of a request before its reply is complete. It is safe for concurrent use.
+type Tracker interface {
+	Read(key []byte)
+	// Wrote reports a write in the log entry with this index; 0: the index is not known.
+	Wrote(key []byte, index uint64)
+}
+
+// TrackReads reports the keys of all commands that only read.
+func (r *Request) TrackReads() {
+	for _, c := range r.Commands {
+		if c.Spec.Kind != command.KindRead {
+			continue
+		}
+		keys := c.Spec.KeysOf(c.Args)
+		for i := range keys.Len() {
+			r.Tracker.Read(keys.At(i))
+		}
+	}
+}
+
+// Origin names a client in the audit log.
+type Origin struct{ User, Address string }
+
+// Ordered reports whether the request must take effect after the earlier ones of its connection.
+// That is so in RESP. Native requests have no order.
+func (r *Request) Ordered() bool { return r.Frame == nil }
+
+// IdempotencyKey returns the session and sequence number under which the client may repeat the
+// request. ok is false if it will not.
+func (r *Request) IdempotencyKey() (key command.Session, ok bool) {
+	f := r.Frame
+	if f == nil || f.Flags&wire.FlagSession == 0 {
+		return key, false
+	}
+	return command.Session{ID: f.Session, Seq: f.Sequence, Acked: f.Acknowledged}, true
+}
+
+// Keys returns the declared keys of the checks, commands and ops, with repetitions.
+func (r *Request) Keys() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for i := range r.Checks {
+			if !yield(r.Checks[i].Key) {
+				return
+			}
+		}
+		for i := range r.Commands {
+			keys := r.Commands[i].Spec.KeysOf(r.Commands[i].Args)
+			for k := range keys.Len() {
+				if !yield(keys.At(k)) {
+					return
+				}
+			}
+		}
+		for i := range r.Ops {
+			if !yield(r.Ops[i].Key) {
+				return
+			}
+		}
+	}
+}
+
+// MayUse reports whether the caller has the right to a stored key.
+func (c *Caller) MayUse(key []byte) bool { return c.User == nil || c.User.AllowsKey(key) }
+
+// Rights returns the caller's user, or one with all rights if the server has no users.
+func (c *Caller) Rights() *auth.User { return cmp.Or(c.User, auth.Everybody()) }
+
+// IsScript reports whether a command calls a script or a function: EVAL, FCALL and their relatives.
+func IsScript(spec *command.Spec) bool {
+	return spec.Kind == command.KindScript && spec.Group == "scripting" && spec.Keyed()
+}
+
+// MayWrite reports whether a command can change data.
+func MayWrite(spec *command.Spec) bool {
+	return spec.Flags&command.FlagWrite != 0 || IsScript(spec) && spec.Flags&command.FlagReadOnly == 0
+}

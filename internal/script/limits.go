@@ -1,0 +1,9 @@
+package script
+
+// DefaultMaxMemory limits one script of a server: its Lua values, its reply, and its copies of keys.
+// Valkey's test of cmsgpack keeps about 70 MiB in gopher-lua's tables.
+const DefaultMaxMemory = 80 << 20
+
+// CodeBytes returns the limit of a server's script cache, and that of its function libraries, for the
+// setting buffer-limit.
+func CodeBytes(bufferLimit int64) int { return int(min(64<<20, bufferLimit/8)) }
