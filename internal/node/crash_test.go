@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 // crash is the disk as a power cut left it, with the states it may hold.
@@ -52,13 +52,9 @@ func (c *crasher) hook(op vfs.Op) error {
 // acknowledged and at most the write in flight, each whole or not at all; with
 // everysec and never, a state that once was, no older than the last sync.
 func TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
-	seeds := 1
-	if invariants.Enabled { // in make check
-		seeds = 3
-	}
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
-			for range seeds {
+			for range suite.Size(1, 3) {
 				powerCuts(t, policy, rand.Uint64())
 			}
 		})

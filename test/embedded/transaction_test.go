@@ -11,7 +11,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -20,11 +19,7 @@ func TestWatch_GuardsTransactionsInACluster(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cluster.Close(context.Background()) })
+	cluster := vegadbtest.StartCluster(t, 3)
 	for port, c := range map[string]redis.UniversalClient{
 		"data":  redis.NewClusterClient(&redis.ClusterOptions{Addrs: cluster.Addrs()}),
 		"proxy": redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()}),
@@ -42,11 +37,7 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: vegadb.DefaultConfig()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cluster.Close(context.Background()) })
+	cluster := vegadbtest.StartCluster(t, 3)
 	c := redis.NewClient(&redis.Options{Addr: cluster.Nodes()[0].ProxyAddr()})
 	defer c.Close()
 	waitForWatch(ctx, t, c)

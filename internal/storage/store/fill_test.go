@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
 func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 	smallNodes(t)
-	for seed := range uint64(3000) {
+	for seed := range suite.Size[uint64](600, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		kind := []uint8{KindHash, KindSet, KindSorted, KindList}[seed%4]
 		elements := make([]Element, rng.IntN([]int{5, 130, 400}[rng.IntN(3)]))

@@ -82,24 +82,3 @@ func TestPieces_StreamIsReadInPiecesAsDumpReturnsIt(t *testing.T) {
 		t.Errorf("%d bytes differ from the %d of DUMP: %v, %v", len(got), len(want), k.err, err)
 	}
 }
-
-func TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
-	db, v := openNode(t), rdb.Value{Type: rdb.List}
-	for i := range 130 {
-		v.Elements = append(v.Elements, rdb.Element{Value: bytes.Repeat([]byte{byte(i)}, 1<<20)})
-	}
-	r := Record{Key: []byte("large"), Value: rdb.Dump(&v), Typed: true, ExpireAt: farFuture}
-	if err := StoreIn(db, false)(t.Context(), []Record{r}, func(_ int, err error) { t.Fatal(err) }); err != nil {
-		t.Fatal(err)
-	}
-	found := false
-	for e, err := range Entries(t.Context(), db) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		found = bytes.Equal(e.Value, r.Value) && e.ExpiresAt.UnixMilli() == farFuture
-	}
-	if !found {
-		t.Error("the list is missing or has changed")
-	}
-}

@@ -1,0 +1,31 @@
+//go:build long
+
+package loader
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+)
+
+func TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
+	db, v := openNode(t), rdb.Value{Type: rdb.List}
+	for i := range 130 {
+		v.Elements = append(v.Elements, rdb.Element{Value: bytes.Repeat([]byte{byte(i)}, 1<<20)})
+	}
+	r := Record{Key: []byte("large"), Value: rdb.Dump(&v), Typed: true, ExpireAt: farFuture}
+	if err := StoreIn(db, false)(t.Context(), []Record{r}, func(_ int, err error) { t.Fatal(err) }); err != nil {
+		t.Fatal(err)
+	}
+	found := false
+	for e, err := range Entries(t.Context(), db) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		found = bytes.Equal(e.Value, r.Value) && e.ExpiresAt.UnixMilli() == farFuture
+	}
+	if !found {
+		t.Error("the list is missing or has changed")
+	}
+}
