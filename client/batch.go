@@ -117,7 +117,7 @@ func (r *Result) Err() error {
 // the same time.
 type BatchBuffer struct {
 	results []Result
-	// A batch has one reply from each node that it asks. The results point into the used replies.
+	// A batch has one reply from each node involved. The results point into the used replies.
 	used, unused [][]byte
 }
 
@@ -134,8 +134,8 @@ func (b *BatchBuffer) begin(n int) []Result {
 	return b.results
 }
 
-// lend returns memory for one reply, or nil if there is none.
-func (b *BatchBuffer) lend() []byte {
+// get returns memory for one reply, or nil if there is none.
+func (b *BatchBuffer) get() []byte {
 	if b == nil || len(b.unused) == 0 {
 		return nil
 	}
@@ -145,8 +145,8 @@ func (b *BatchBuffer) lend() []byte {
 	return reply[:0]
 }
 
-// keep takes the memory of a reply, and lends it again after the next begin.
-func (b *BatchBuffer) keep(reply []byte) {
+// put stores the memory of a reply. get returns it again after the next begin.
+func (b *BatchBuffer) put(reply []byte) {
 	if b != nil && reply != nil {
 		b.used = append(b.used, reply)
 	}

@@ -8,64 +8,64 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// call is one request and its outcome. Calls are pooled. The caller takes a call, fills it, passes it to a
-// connection, and waits on done. One other goroutine settles the call: it stores the outcome and sends to
-// done exactly once. This is the connection's reader, the sweeper, or the code that closes the connection.
-// After that, the call belongs to the caller again.
+// call is one request and its outcome. Calls are pooled. The caller takes a call, fills it, passes
+// it to a connection, and waits on done. One other goroutine completes the call: it stores the
+// outcome and sends to done exactly once. This is the connection's reader, the sweeper, or the code
+// that closes the connection. After that, the call belongs to the caller again.
 type call struct {
 	done chan struct{} // capacity 1
 	lane uint32        // fixed number that spreads calls over a node's connections
 
 	// The request. The caller writes it before submit.
-	req       wire.Request
-	key       string
-	value     []byte // PUT: the value; batches and PING: the encoded body
-	expiry    uint64
-	ifVersion uint64
-	delta     int64
-	cursor    uint64
-	limit     uint32
-	tag       []byte      // COMMAND: the key that determines the partition
-	name      string      // COMMAND: the Redis command, for people; it may be empty
-	raw       bool        // value is the whole body of any operation: see Forward
-	partition int         // target partition, or AnyPartition, or unplaced
-	slots     *ring.Table // by which it was placed in the partition; nil: by the caller
-	placed    bool        // by its key
-	renews    uint64      // see tokens.prepare; 0: nothing
-	target    *node       // send only to this node; nil: the routes decide
-	fixed     bool        // only one attempt, on the present connection
-	pin       *conn       // send only on this connection
-	receipt   *Receipt
-	previous  *Previous
-	dst       []byte // buffer for the reply's body; nil: allocate one
+	req             wire.Request
+	key             string
+	value           []byte // PUT: the value; batches and PING: the encoded body
+	expiry          uint64
+	ifVersion       uint64
+	delta           int64
+	cursor          uint64
+	limit           uint32
+	tag             []byte      // COMMAND: the key that determines the partition
+	name            string      // COMMAND: the Redis command, for error messages; may be empty
+	raw             bool        // value is the whole body of any operation: see Forward
+	partition       int         // target partition, or AnyPartition, or unplaced
+	slots           *ring.Table // the table that determined partition; nil: the caller has set it
+	placed          bool        // partition was computed from the key
+	tokenGeneration uint64      // see tokens.prepare; 0: the call renews no token
+	target          *node       // send only to this node; nil: the routes decide
+	singleAttempt   bool        // only one attempt, on the present connection
+	pin             *conn       // send only on this connection
+	receipt         *Receipt
+	previous        *Previous
+	dst             []byte // buffer for the reply's body; nil: allocate one
 
-	// The outcome. The goroutine that settles the call writes it.
-	try     retry.State
-	node    string // address of the node that was asked last
-	via     *conn  // connection that was used last
-	version uint64
-	reply   wire.Response // without Body; valid only if extra is set
-	extra   bool          // the reply holds more than a version
-	text    string        // the server's error message
-	leader  string        // leader that was named by a node which does not lead
-	cause   error
+	// The outcome. The goroutine that completes the call writes it.
+	try            retry.State
+	node           string // address of the node that was asked last
+	via            *conn  // connection that was used last
+	version        uint64
+	reply          wire.Response // without Body; valid only if extra is set
+	hasReplyFields bool          // the reply contains more than a version
+	text           string        // the server's error message
+	leader         string        // leader that was named by a node which does not lead
+	cause          error
 
 	// Kept between attempts.
-	hint    *node    // next node to ask if the routes do not cover the call
-	turn    uint32   // for choosing among replicas in turn
-	session *session // session of a write; nil: none, or the outcome is known
-	plain   bool     // send without a session
-	copies  []copyOf // earlier attempts in a session that may still be answered
+	hint       *node         // next node to ask if the routes do not cover the call
+	turn       uint32        // for choosing among replicas in turn
+	session    *session      // session of a write; nil: none, or the outcome is known
+	noSession  bool          // send without a session
+	unanswered []sentAttempt // earlier attempts in a session that may still be answered
 
 	// Position of the call. Guarded by the connection's mu.
-	state      callState
-	slot       uint32
-	position   uint64 // end of its frame in the connection's stream of bytes
-	expires    uint32 // sweeper tick at which it times out
-	mayExpire  bool
-	covered    bool   // the connection watches its context, see sharedContext
-	frame      []byte // a large request, already encoded
-	prev, next *call  // neighbours in the waiting list
+	state         callState
+	slot          uint32
+	position      uint64 // end of its frame in the connection's stream of bytes
+	expires       uint32 // sweeper tick at which it times out
+	mayExpire     bool
+	sharesContext bool   // the connection cancels it with its context, see sharedContext
+	frame         []byte // a large request, already encoded
+	prev, next    *call  // neighbours in the waiting list
 
 	body    []byte                   // buffer for the body of GETBATCH; kept for later calls
 	scratch [wire.EntryMetaSize]byte // buffer for short bodies
@@ -74,17 +74,17 @@ type call struct {
 type callState uint8
 
 const (
-	callIdle    callState = iota
-	callWaiting           // waits until the window has room
-	callSent              // has a slot; its frame is buffered or sent
-	callSettled           // a goroutine is settling it
+	callIdle       callState = iota
+	callWaiting              // waits until the window has room
+	callSent                 // has a slot; its frame is buffered or sent
+	callCompleting           // a goroutine is completing it
 )
 
 // largeFrame is the size from which a request is encoded outside the connection's lock and written
 // separately. So copying it delays no other request.
 const largeFrame = 16 << 10
 
-// reset clears all references, so that a pooled call keeps no memory of others alive.
+// reset clears all references, so that a pooled call does not keep the caller's memory alive.
 func (cl *call) reset() {
 	cl.req.Flags = 0
 	cl.req.OpFlags = 0
@@ -99,21 +99,21 @@ func (cl *call) reset() {
 	cl.cause = nil
 	cl.text = ""
 	cl.state = callIdle
-	cl.extra, cl.raw = false, false
+	cl.hasReplyFields, cl.raw = false, false
 	cl.slots = nil
 	cl.placed = false
-	cl.renews = 0
+	cl.tokenGeneration = 0
 	cl.try = retry.State{}
 	cl.node = ""
 	cl.via = nil
 	cl.leader = ""
 	cl.target = nil
 	cl.pin = nil
-	cl.fixed = false
+	cl.singleAttempt = false
 	cl.hint = nil
 	cl.session = nil
-	cl.plain = false
-	cl.copies = nil
+	cl.noSession = false
+	cl.unanswered = nil
 }
 
 // ifSent chooses the outcome of an open call that ends without a reply. Needs the connection's mu.
@@ -124,21 +124,21 @@ func (cl *call) ifSent(sent, unsent retry.Outcome) retry.Outcome {
 	return unsent
 }
 
-// relaxed reports whether the call is a read that any replica may answer.
-func (cl *call) relaxed() bool {
+// allowsFollower reports whether the call is a read that any replica may answer.
+func (cl *call) allowsFollower() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency >= wire.SessionReads && !cl.try.AtLeader
 }
 
-// request returns what package retry needs to know about the call.
+// request describes the call for package retry.
 func (cl *call) request() retry.Request {
 	return retry.Request{
 		Writes: cl.req.Writes(), Numbered: cl.req.Flags&wire.FlagSession != 0, Own: cl.session != nil,
-		Stays: cl.stays(), Pinned: cl.pin != nil,
+		Stays: cl.boundToNode(), Pinned: cl.pin != nil,
 	}
 }
 
-// stays reports whether the call cannot be sent to another node.
-func (cl *call) stays() bool {
+// boundToNode reports whether the call cannot be sent to another node.
+func (cl *call) boundToNode() bool {
 	return cl.pin != nil || cl.partition < 0 && (cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch)
 }
 
@@ -188,12 +188,12 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 	for i := range opts {
 		o := &opts[i]
 		if o.kind&allowed == 0 {
-			return cl.refuse("option " + o.kind.String() + " does not apply here")
+			return cl.invalidArgument("option " + o.kind.String() + " does not apply here")
 		}
 		switch o.kind {
 		case optTTL, optExpireAt:
 			if o.n == 0 {
-				return cl.refuse("WithTTL needs a positive duration")
+				return cl.invalidArgument("WithTTL needs a positive duration")
 			}
 			flag := wire.WriteTTL
 			if o.kind == optExpireAt {
@@ -285,11 +285,11 @@ func (cl *call) setDurability() {
 	}
 }
 
-func (cl *call) refuse(message string) error {
+func (cl *call) invalidArgument(message string) error {
 	return &Error{Op: cl.opName(), Key: cl.errorKey(), Status: Status(wire.InvalidArgument), Message: message}
 }
 
-// opName returns the name of the operation for people.
+// opName returns the name of the operation for error messages and observers.
 func (cl *call) opName() string {
 	if cl.name != "" {
 		return cl.name

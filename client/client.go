@@ -15,8 +15,8 @@ type Entry struct {
 	Value     []byte
 	Version   uint64    // changes with every write of the entry
 	ExpiresAt time.Time // zero if it never expires
-	// Typed says that the value is a hash, a list or of another type, and that Value is what the
-	// command DUMP returns for it. Only Scan with WithAllTypes sets it.
+	// Typed is set if the value is a hash, a list or of another type. Value is then the payload of
+	// the command DUMP. Only Scan with WithAllTypes sets it.
 	Typed bool
 }
 

@@ -84,7 +84,7 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	for _, cl := range calls {
 		cl.dst = cl.scratch[:0]
 	}
-	errs := c.together(ctx, calls)
+	errs := c.doAll(ctx, calls)
 	for _, cl := range calls {
 		c.release(cl)
 	}
@@ -107,7 +107,7 @@ func (c *Client) applyAt(cl *call, opts []Option, allowed optionKind) error {
 		}
 		cl.target = c.nodeNamed(opts[i].text)
 		if cl.target == nil {
-			return cl.refuse("the topology does not contain node " + opts[i].text)
+			return cl.invalidArgument("the topology does not contain node " + opts[i].text)
 		}
 	}
 	return nil
@@ -145,20 +145,20 @@ func distinct(nodes []*node) (all []*node) {
 	return all
 }
 
-// together executes calls in parallel and returns their errors. The caller must not release any of them
+// doAll executes calls in parallel and returns their errors. The caller must not release any of them
 // before it returns.
-func (c *Client) together(ctx context.Context, calls []*call) []error {
+func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	errs := make([]error, len(calls))
 	conns := make([]*conn, len(calls))
 	deadlines := make([]time.Time, len(calls))
-	bound := make([]bool, len(calls))
+	inTime := make([]bool, len(calls))
 	for i, cl := range calls {
 		if c.opts.Observer != nil {
 			end := c.observe(ctx, cl)
 			defer func() { end(errs[i]) }()
 		}
-		deadlines[i], bound[i] = c.bound(ctx, cl)
-		if bound[i] {
+		deadlines[i], inTime[i] = c.applyDeadline(ctx, cl)
+		if inTime[i] {
 			conns[i] = c.launch(ctx, cl)
 		} else {
 			errs[i] = c.failure(cl, nil)
@@ -166,7 +166,7 @@ func (c *Client) together(ctx context.Context, calls []*call) []error {
 	}
 	var wg sync.WaitGroup
 	for i, cl := range calls {
-		if !bound[i] {
+		if !inTime[i] {
 			continue
 		}
 		if conns[i] != nil {
@@ -175,12 +175,12 @@ func (c *Client) together(ctx context.Context, calls []*call) []error {
 				continue
 			}
 		}
-		wg.Go(func() { errs[i] = c.goOn(ctx, cl, deadlines[i]) })
+		wg.Go(func() { errs[i] = c.retryOrFail(ctx, cl, deadlines[i]) })
 	}
 	wg.Wait()
 	for _, cl := range calls {
 		if cl.session != nil {
-			cl.conclude()
+			cl.leaveSession()
 		}
 	}
 	return errs
@@ -256,26 +256,26 @@ func (c *Client) onLeadersOnce(
 		}
 		if n != nil {
 			cl.target = n
-			cl.fixed = true
+			cl.singleAttempt = true
 			cl.partition = slices.Index(leaders, n)
 		}
 		cl.dst = cl.scratch[:0]
 	}
-	errs := c.together(ctx, calls)
-	*partly = *partly || slices.Contains(errs, nil) || slices.ContainsFunc(calls, (*call).uncertain)
+	errs := c.doAll(ctx, calls)
+	*partly = *partly || slices.Contains(errs, nil) || slices.ContainsFunc(calls, (*call).outcomeUnknown)
 	for i, err := range errs {
 		if err == nil {
 			continue
 		}
 		cl := calls[i]
-		retry := cl.fixed && !cl.uncertain() &&
+		retry := cl.singleAttempt && !cl.outcomeUnknown() &&
 			(cl.try.Outcome == retry.Untried || c.worthRetrying(cl)) && ctx.Err() == nil
 		return retry, err
 	}
-	// A node counts only the partitions that it leads, so a new one could be missing: see
-	// learnPartitions. In a flush, the nodes look for it themselves.
+	// A node counts only the partitions that it leads, so a new partition could be missing: see
+	// discoverPartitions. In a flush, the nodes check this themselves.
 	if op == wire.OpCount && r != nil &&
-		slices.ContainsFunc(calls, func(cl *call) bool { return !c.askOn(ctx, cl.via) }) {
+		slices.ContainsFunc(calls, func(cl *call) bool { return !c.requestTopologyOn(ctx, cl.via) }) {
 		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Cause: errNoTopology}
 	}
 	if after, _ := c.routes.Load().leaders(); !slices.Equal(leaders, after) {

@@ -9,27 +9,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// collection is what Hash, List, Set, SortedSet and Stream have in common. A method of theirs is
-// the arguments of a Redis command and the form of its reply: read and write do the rest, with the
-// sessions, retries and routes of all calls.
+// collection is the common part of Hash, List, Set, SortedSet and Stream. Each of their methods
+// passes the arguments of a Redis command and a parser of its reply to read or write. These use the
+// same sessions, retries and routes as all other calls.
 type collection struct {
 	c    *Client
-	txn  *Txn // notes the versions of all that is read; nil: not in a transaction
+	txn  *Txn // records the versions of the keys that are read; nil: not in a transaction
 	key  string
 	opts []Option
 }
 
 // read executes a command that only reads.
 func read[T any](ctx context.Context, v *collection, as func(*reply) T, args ...string) (T, error) {
-	return ask(ctx, v, wire.CommandReads, as, args)
+	return runCommand(ctx, v, wire.CommandReads, as, args)
 }
 
 // write executes a command that may write.
 func write[T any](ctx context.Context, v *collection, as func(*reply) T, args ...string) (T, error) {
-	return ask(ctx, v, 0, as, args)
+	return runCommand(ctx, v, 0, as, args)
 }
 
-func ask[T any](
+func runCommand[T any](
 	ctx context.Context, v *collection, opFlags uint8, as func(*reply) T, args []string,
 ) (value T, err error) {
 	if args == nil {
@@ -41,7 +41,7 @@ func ask[T any](
 	cl := v.c.begin(wire.OpCommand, v.key)
 	defer v.c.release(cl)
 	cl.req.OpFlags = opFlags
-	if err := cl.applyFitting(v.opts); err != nil {
+	if err := cl.applyMatching(v.opts); err != nil {
 		return value, err
 	}
 	cl.setCommand(args)
@@ -50,10 +50,10 @@ func ask[T any](
 	}
 	r := reply{rest: cl.dst}
 	if value = as(&r); r.err != nil {
-		err = v.c.located(cl, r.err)
+		err = v.c.annotate(cl, r.err)
 	}
 	if v.txn != nil {
-		v.txn.saw(v.key, cl.version)
+		v.txn.recordRead(v.key, cl.version)
 	}
 	return value, err
 }
@@ -69,32 +69,32 @@ func (cl *call) setCommand(args []string) {
 	cl.value, cl.dst = cl.body, cl.scratch[:0]
 }
 
-// applyFitting applies those options of a collection that fit to reads or to writes.
-func (cl *call) applyFitting(opts []Option) error {
-	fitting, other := writeOptions, readOptions
+// applyMatching applies a collection's read options to a read, and its write options to a write.
+func (cl *call) applyMatching(opts []Option) error {
+	matching, other := writeOptions, readOptions
 	if cl.req.OpFlags&wire.CommandReads != 0 {
-		fitting, other = other, fitting
+		matching, other = other, matching
 	}
 	for i := range opts {
-		if opts[i].kind&fitting == 0 && opts[i].kind&other != 0 {
+		if opts[i].kind&matching == 0 && opts[i].kind&other != 0 {
 			continue
 		}
-		if err := cl.apply(opts[i:i+1], fitting); err != nil {
+		if err := cl.apply(opts[i:i+1], matching); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// awaitTime is how long one request waits at a server. Then the client sends another one, in case
-// the server has gone without a trace.
-const awaitTime = 30 * time.Second
+// blockTimeout is how long one request waits at a server. Then the client sends another one, in
+// case the server has died without closing the connection.
+const blockTimeout = 30 * time.Second
 
-// take executes a command that removes or reads elements. With the option WithWait it waits until
-// there are some: blocking is the command that waits in Redis, such as BLPOP for LPOP. VegaDB does
-// not execute it, but answers when it would find something. So an element is never on its way to a
-// client that has given up.
-func take[T any](
+// popOrWait executes a command that removes or reads elements. With the option WithWait it waits
+// until there are elements. blocking is the command that waits in Redis, such as BLPOP for LPOP.
+// VegaDB does not execute that command, but answers when it would find an element. So no element is
+// sent to a client that has stopped waiting.
+func popOrWait[T any](
 	ctx context.Context,
 	v *collection,
 	opts []Option,
@@ -115,12 +115,12 @@ func take[T any](
 		}
 	}
 	for {
-		value, err := ask(ctx, v, opFlags, as, args)
+		value, err := runCommand(ctx, v, opFlags, as, args)
 		if !wait || !errors.Is(err, ErrNotFound) {
 			return value, err
 		}
-		limit, cancel := context.WithTimeout(ctx, awaitTime)
-		_, err = ask(limit, v, wire.CommandReads|wire.CommandAwait, asInt, blocking)
+		limit, cancel := context.WithTimeout(ctx, blockTimeout)
+		_, err = runCommand(limit, v, wire.CommandReads|wire.CommandAwait, asInt, blocking)
 		cancel()
 		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout)) {
 			return value, err
@@ -128,16 +128,16 @@ func take[T any](
 	}
 }
 
-// with returns a command's arguments with those of a list behind them. It returns nil for an empty
-// list: there is nothing to do, and ask sends nothing.
-func with(list []string, args ...string) []string {
+// withList appends a list to a command's arguments. It returns nil for an empty list, and
+// runCommand then sends nothing.
+func withList(list []string, args ...string) []string {
 	if len(list) == 0 {
 		return nil
 	}
 	return append(args, list...)
 }
 
-func text(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
 // noResult is for methods that return only an error.
 func noResult(_ struct{}, err error) error { return err }

@@ -38,10 +38,10 @@ func (c *Client) DoKey(
 		return nil, err
 	}
 	if len(args) == 0 {
-		return nil, cl.refuse("the command is empty")
+		return nil, cl.invalidArgument("the command is empty")
 	}
 	if respVersion != 2 && respVersion != 3 {
-		return nil, cl.refuse("the RESP version must be 2 or 3")
+		return nil, cl.invalidArgument("the RESP version must be 2 or 3")
 	}
 	cl.tag = key
 	cl.body = wire.BeginCommand(cl.body[:0], uint8(respVersion))

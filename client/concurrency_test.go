@@ -131,7 +131,7 @@ func TestConcurrency_NoSlotIsLost(t *testing.T) {
 	cn := c.seeds[0].links[0].conn.Load()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		cn.mu.Lock()
-		unsettled, bytes, waiting, free := cn.unsettled, cn.bytes, cn.waiting.first, len(cn.slots)-len(cn.free)
+		unsettled, bytes, waiting, free := cn.inFlight, cn.inFlightBytes, cn.waiting.first, len(cn.slots)-len(cn.free)
 		cn.mu.Unlock()
 		if unsettled == 0 && bytes == 0 && waiting == nil && free == 0 {
 			return

@@ -12,62 +12,62 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// conn is an open connection, shared by all goroutines. Callers encode their requests into one buffer under
-// mu. The writer goroutine writes the whole buffer at once. The reader goroutine settles many calls at
-// once.
+// conn is an open connection, shared by all goroutines. Callers encode their requests into one
+// buffer under mu. The writer goroutine writes the whole buffer at once. The reader goroutine
+// completes many calls at once.
 //
 // Invariants, all under mu:
 //
-//   - A call is in exactly one place: in the waiting list, in one slot, or with the goroutine that settles
-//     it. Only that goroutine may change its outcome.
+//   - A call is in exactly one place: in the waiting list, in one slot, or with the goroutine that
+//     completes it. Only that goroutine may change its outcome.
 //   - A slot stays in use until its reply has arrived, even if the caller has stopped waiting. So a late
 //     reply never reaches another call, and the window counts all requests that the server still has to
 //     answer.
 //   - taken ≤ appended. A frame that ends after taken has certainly not been sent.
-//   - After err is set, no calls are added, and every call is settled.
+//   - After err is set, no calls are added, and every call is completed.
 type conn struct {
-	link     *link
-	nc       net.Conn
-	limits   wire.Limits
-	nodeID   string
-	pushes   bool        // the server sends a new topology without a request
-	sessions bool        // the server supports sessions
-	clock    retry.Clock // the server's clock, from its hello
-	rest     []byte      // bytes that were read after the handshake
+	link       *link
+	nc         net.Conn
+	limits     wire.Limits
+	nodeID     string
+	pushes     bool        // the server sends a new topology without a request
+	sessions   bool        // the server supports sessions
+	clock      retry.Clock // the server's clock, from its hello
+	afterHello []byte      // bytes that were read after the handshake
 
-	mu        sync.Mutex
-	out       []byte   // small frames for the writer
-	large     [][]byte // large frames for the writer
-	appended  uint64   // number of bytes ever added to out and large
-	taken     uint64   // number of these bytes that the writer has taken
-	slots     []slot   // index: lower half of the request id
-	free      []uint32 // unused slots, the last used one on top
-	unsettled int      // slots in use
-	bytes     int      // total size of the frames in slots
-	window    int      // maximum of unsettled
-	waiting   callList // calls that wait for room in the window
-	err       error    // reason why the connection is closed
-	session   *session // session for new writes; nil: none yet
-	shared    sharedContext
+	mu            sync.Mutex
+	out           []byte   // small frames for the writer
+	large         [][]byte // large frames for the writer
+	appended      uint64   // number of bytes ever added to out and large
+	taken         uint64   // number of these bytes that the writer has taken
+	slots         []slot   // index: lower half of the request id
+	free          []uint32 // unused slots, the last used one on top
+	inFlight      int      // slots in use
+	inFlightBytes int      // total size of the frames in slots
+	window        int      // maximum of inFlight
+	waiting       callList // calls that wait for room in the window
+	err           error    // reason why the connection is closed
+	session       *session // session for new writes; nil: none yet
+	shared        sharedContext
 
 	writerIdle bool          // the writer waits on wake
 	wake       chan struct{} // capacity 1
 	room       chan struct{} // unbuffered; wakes one write that waits for room, see awaitRoom
 
-	silent   atomic.Bool   // replies are missing, and nothing has arrived for silentAfter
-	reads    atomic.Uint32 // number of reads; grows as long as the peer sends something
-	probe    call          // PING of the sweeper to a silent peer
-	lastSeen uint32        // value of reads at the sweeper's last check
-	quietFor time.Duration // time since reads changed, measured by the sweeper
+	silent    atomic.Bool   // replies are missing, and nothing has arrived for silentAfter
+	reads     atomic.Uint32 // number of reads; grows as long as the peer sends something
+	probe     call          // PING of the sweeper to a silent peer
+	lastSeen  uint32        // value of reads at the sweeper's last check
+	silentFor time.Duration // time since reads changed, measured by the sweeper
 }
 
-// slot holds a request that the server has not answered yet.
+// slot stores a request that the server has not answered yet.
 type slot struct {
-	call  *call // nil: the caller has stopped waiting
-	left  *debt // the write that such a caller has left behind, if it has a session
-	size  int
-	turn  uint16 // upper half of the request id; it differs for each use of the slot
-	taken bool
+	call       *call           // nil: the caller has stopped waiting
+	abandoned  *abandonedWrite // the write of such a caller, if it has a session
+	size       int
+	generation uint16 // upper half of the request id; it differs for each use of the slot
+	inUse      bool
 }
 
 // minMaxFrame is the smallest frame limit of a server that the client accepts.
@@ -80,10 +80,10 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *conn {
 		window = min(window, int(min(hello.Limits.MaxInFlight, maxMaxInFlight)))
 	}
 	cn := &conn{link: l, nc: nc, limits: hello.Limits, nodeID: hello.NodeID,
-		pushes:   hello.Features&wire.FeaturePush != 0,
-		sessions: hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
-		clock:    retry.Clock{Ms: hello.TimeMs, At: time.Now()},
-		rest:     rest, window: window, wake: make(chan struct{}, 1), room: make(chan struct{})}
+		pushes:     hello.Features&wire.FeaturePush != 0,
+		sessions:   hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
+		clock:      retry.Clock{Ms: hello.TimeMs, At: time.Now()},
+		afterHello: rest, window: window, wake: make(chan struct{}, 1), room: make(chan struct{})}
 	cn.probe.done = make(chan struct{}, 1)
 	cn.probe.partition = AnyPartition
 	return cn
@@ -99,7 +99,7 @@ func (cn *conn) roundTrip(ctx context.Context, cl *call) {
 // await waits for the outcome of a call that was submitted with ctx.
 func (cn *conn) await(ctx context.Context, cl *call) {
 	ended := ctx.Done()
-	if ended == nil || cl.covered {
+	if ended == nil || cl.sharesContext {
 		<-cl.done
 		return
 	}
@@ -110,13 +110,13 @@ func (cn *conn) await(ctx context.Context, cl *call) {
 	}
 }
 
-// submit adds the call's frame to the buffer, or the call to the waiting list if the window is full. It
-// returns false if the connection is closed; then the call holds the outcome.
+// submit adds the call's frame to the buffer, or the call to the waiting list if the window is
+// full. It returns false if the connection is closed; then the outcome is in the call.
 func (cn *conn) submit(ctx context.Context, cl *call) bool {
 	ended := ctx.Done()
 	cl.frame = nil
 	if cl.bodySize() >= largeFrame {
-		cn.enlistLarge(cl)
+		cn.assignSessionLarge(cl)
 		cl.frame = cl.appendFrame(make([]byte, 0, cl.bodySize()+256))
 	}
 	cn.mu.Lock()
@@ -125,12 +125,12 @@ func (cn *conn) submit(ctx context.Context, cl *call) bool {
 		cn.mu.Unlock()
 		return false
 	}
-	cl.covered = cn.covers(ctx, ended)
-	if cn.waiting.first != nil || !cn.admits(cl) {
+	cl.sharesContext = cn.sharesContext(ctx, ended)
+	if cn.waiting.first != nil || !cn.windowHasRoom(cl) {
 		cl.state = callWaiting
 		cn.waiting.push(cl)
 		cn.mu.Unlock()
-		cn.link.node.client.sweeper.rouse()
+		cn.link.node.client.sweeper.notify()
 		return true
 	}
 	cn.send(cl)
@@ -140,16 +140,16 @@ func (cn *conn) submit(ctx context.Context, cl *call) bool {
 	if idle {
 		cn.wake <- struct{}{}
 	}
-	cn.link.node.client.sweeper.rouse()
+	cn.link.node.client.sweeper.notify()
 	return true
 }
 
-// admits reports whether the window has room for the call. Needs mu.
-func (cn *conn) admits(cl *call) bool {
-	if cn.unsettled >= cn.window {
+// windowHasRoom reports whether the window has room for the call. Needs mu.
+func (cn *conn) windowHasRoom(cl *call) bool {
+	if cn.inFlight >= cn.window {
 		return false
 	}
-	return cn.bytes == 0 || cn.bytes+cl.bodySize() <= cn.link.node.client.opts.MaxInFlightBytes
+	return cn.inFlightBytes == 0 || cn.inFlightBytes+cl.bodySize() <= cn.link.node.client.opts.MaxInFlightBytes
 }
 
 // send assigns a slot to the call and adds its frame to the buffer. Needs mu and room in the window.
@@ -160,10 +160,10 @@ func (cn *conn) send(cl *call) {
 	at := cn.free[len(cn.free)-1]
 	cn.free = cn.free[:len(cn.free)-1]
 	s := &cn.slots[at]
-	s.turn++
-	s.call, s.taken = cl, true
+	s.generation++
+	s.call, s.inUse = cl, true
 	cl.slot, cl.state = at, callSent
-	id := uint32(s.turn)<<16 | at
+	id := uint32(s.generation)<<16 | at
 	if cl.frame != nil {
 		setFrameID(cl.frame, id)
 		s.size = len(cl.frame)
@@ -171,13 +171,13 @@ func (cn *conn) send(cl *call) {
 		cl.frame = nil
 	} else {
 		cl.req.ID = id
-		cn.enlist(cl)
+		cn.assignSession(cl)
 		before := len(cn.out)
 		cn.out = cl.appendFrame(cn.out)
 		s.size = len(cn.out) - before
 	}
-	cn.unsettled++
-	cn.bytes += s.size
+	cn.inFlight++
+	cn.inFlightBytes += s.size
 	cn.appended += uint64(s.size)
 	cl.position = cn.appended
 }
@@ -196,18 +196,18 @@ func (cn *conn) growSlots() {
 // freeSlot marks a slot as unused. Needs mu.
 func (cn *conn) freeSlot(at uint32) {
 	s := &cn.slots[at]
-	cn.unsettled--
-	cn.bytes -= s.size
+	cn.inFlight--
+	cn.inFlightBytes -= s.size
 	s.call = nil
-	s.left = nil
-	s.taken = false
+	s.abandoned = nil
+	s.inUse = false
 	cn.free = append(cn.free, at)
 }
 
 // admitWaiting sends as many waiting calls as the window has room for. Needs mu. It reports whether the
 // writer must be woken.
 func (cn *conn) admitWaiting() (wakeWriter bool) {
-	for cn.waiting.first != nil && cn.admits(cn.waiting.first) {
+	for cn.waiting.first != nil && cn.windowHasRoom(cn.waiting.first) {
 		cl := cn.waiting.first
 		cn.waiting.remove(cl)
 		cn.send(cl)
@@ -217,8 +217,8 @@ func (cn *conn) admitWaiting() (wakeWriter bool) {
 	return wakeWriter
 }
 
-// abandon ends a call whose context has ended. If another goroutine is settling the call at this moment,
-// that outcome counts.
+// abandon ends a call whose context has ended. If another goroutine is completing the call at this
+// moment, that outcome counts.
 func (cn *conn) abandon(cl *call, cause error) {
 	cn.mu.Lock()
 	switch cl.state {
@@ -226,35 +226,35 @@ func (cn *conn) abandon(cl *call, cause error) {
 		cn.waiting.remove(cl)
 		cl.try.Outcome = retry.Canceled
 	case callSent:
-		cn.leave(cl)
+		cn.detach(cl)
 		cl.try.Outcome = retry.CanceledSent
 	default:
 		cn.mu.Unlock()
 		<-cl.done
 		return
 	}
-	cl.state = callSettled
+	cl.state = callCompleting
 	cl.cause = cause
 	cn.mu.Unlock()
 }
 
-// leave removes a call from its slot before the reply has arrived. The slot stays in use until then. Needs
+// detach removes a call from its slot before the reply has arrived. The slot stays in use until then. Needs
 // mu.
-func (cn *conn) leave(cl *call) {
+func (cn *conn) detach(cl *call) {
 	s := &cn.slots[cl.slot]
 	s.call = nil
 	if cl.session != nil {
-		cl.copies = append(cl.copies, copyOf{conn: cn, slot: cl.slot, turn: s.turn})
+		cl.unanswered = append(cl.unanswered, sentAttempt{conn: cn, slot: cl.slot, generation: s.generation})
 	}
 }
 
-// withdraw ends the open calls for which judge returns an outcome other than Untried. Needs mu. The
+// endCalls ends the open calls for which outcomeOf returns anything but Untried. Needs mu. The
 // caller must wake the calls after it has released mu.
-func (cn *conn) withdraw(judge func(*call) retry.Outcome) (ended []*call) {
+func (cn *conn) endCalls(outcomeOf func(*call) retry.Outcome) (ended []*call) {
 	end := func(cl *call, remove func(*call)) {
-		if outcome := judge(cl); outcome != retry.Untried {
+		if outcome := outcomeOf(cl); outcome != retry.Untried {
 			remove(cl)
-			cl.try.Outcome, cl.state = outcome, callSettled
+			cl.try.Outcome, cl.state = outcome, callCompleting
 			ended = append(ended, cl)
 		}
 	}
@@ -265,21 +265,21 @@ func (cn *conn) withdraw(judge func(*call) retry.Outcome) (ended []*call) {
 	}
 	for i := range cn.slots {
 		if cl := cn.slots[i].call; cl != nil {
-			end(cl, cn.leave)
+			end(cl, cn.detach)
 		}
 	}
 	return ended
 }
 
-// wake returns settled calls to their callers.
+// wake returns completed calls to their callers.
 func wake(calls []*call) {
 	for _, cl := range calls {
 		cl.done <- struct{}{}
 	}
 }
 
-// quiet reports whether the connection has no open requests.
-func (cn *conn) quiet() bool {
+// idle reports whether the connection has no open requests.
+func (cn *conn) idle() bool {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if cn.waiting.first != nil {
@@ -293,7 +293,8 @@ func (cn *conn) quiet() bool {
 	return true
 }
 
-// fail closes the connection because of err, and settles all its calls. Only the first call has an effect.
+// fail closes the connection because of err, and completes all its calls. Only the first call has
+// an effect.
 func (cn *conn) fail(err error) {
 	cn.mu.Lock()
 	if cn.err != nil {
@@ -302,7 +303,7 @@ func (cn *conn) fail(err error) {
 	}
 	cn.err = err
 	var lost []*call
-	var debts []*debt
+	var abandoned []*abandonedWrite
 	for cl := cn.waiting.first; cl != nil; cl = cn.waiting.first {
 		cn.waiting.remove(cl)
 		cl.try.Outcome = retry.LostUnsent
@@ -310,9 +311,9 @@ func (cn *conn) fail(err error) {
 	}
 	for i := range cn.slots {
 		cl := cn.slots[i].call
-		if debt := cn.slots[i].left; debt != nil {
-			debts = append(debts, debt)
-			cn.slots[i].left = nil
+		if w := cn.slots[i].abandoned; w != nil {
+			abandoned = append(abandoned, w)
+			cn.slots[i].abandoned = nil
 		}
 		if cl == nil {
 			continue
@@ -325,18 +326,18 @@ func (cn *conn) fail(err error) {
 		lost = append(lost, cl)
 	}
 	for _, cl := range lost {
-		cl.state, cl.cause = callSettled, err
+		cl.state, cl.cause = callCompleting, err
 	}
 	cn.out, cn.large = nil, nil
-	cn.shared.forget()
+	cn.shared.reset()
 	if cn.session != nil {
 		cn.session.timer.Stop()
 		cn.session = nil
 	}
 	cn.mu.Unlock()
 	cn.close(err)
-	for _, d := range debts {
-		d.pay()
+	for _, d := range abandoned {
+		d.release()
 	}
 	select {
 	case cn.wake <- struct{}{}:
@@ -361,8 +362,8 @@ func (cn *conn) cause() error {
 	return cn.err
 }
 
-// check refuses a request that is too large for the server. The outcome is the same as from the server.
-func (cn *conn) check(cl *call) bool {
+// checkLimits refuses a request that is too large for the server. The outcome is the same as from the server.
+func (cn *conn) checkLimits(cl *call) bool {
 	size := uint64(len(cl.key))
 	limit := cn.limits.MaxKey
 	what := "key"
@@ -386,7 +387,7 @@ func (cn *conn) check(cl *call) bool {
 	}
 	cl.try.Outcome = retry.Replied
 	cl.try.Status = wire.TooLarge
-	cl.extra = false
+	cl.hasReplyFields = false
 	cl.text = fmt.Sprintf("size of the %s is %d, the server's limit is %d", what, size, limit)
 	return false
 }

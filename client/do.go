@@ -22,26 +22,26 @@ func (c *Client) do(ctx context.Context, cl *call) error {
 }
 
 func (c *Client) execute(ctx context.Context, cl *call) error {
-	deadline, ok := c.bound(ctx, cl)
+	deadline, ok := c.applyDeadline(ctx, cl)
 	if !ok {
 		return c.failure(cl, nil)
 	}
 	err := c.attempt(ctx, cl, deadline)
 	if cl.session != nil {
-		cl.conclude()
+		cl.leaveSession()
 	}
 	op := cl.req.Op
 	if (op == wire.OpScan || op == wire.OpBackup || op == wire.OpWatch) && err == nil && cl.coversPartition() {
-		return c.learnPartitions(ctx, cl, deadline)
+		return c.discoverPartitions(ctx, cl, deadline)
 	}
 	return err
 }
 
-// bound returns the deadline of the context, or zero if there is none, and stores it in the call. ok is
+// applyDeadline returns the deadline of the context, or zero if there is none, and stores it in the call. ok is
 // false if the deadline has already passed.
-func (c *Client) bound(ctx context.Context, cl *call) (deadline time.Time, ok bool) {
+func (c *Client) applyDeadline(ctx context.Context, cl *call) (deadline time.Time, ok bool) {
 	if ctx.Done() == nil {
-		c.sweeper.stamp(cl, false)
+		c.sweeper.setTimeout(cl, false)
 		return time.Time{}, true
 	}
 	if err := ctx.Err(); err != nil {
@@ -49,7 +49,7 @@ func (c *Client) bound(ctx context.Context, cl *call) (deadline time.Time, ok bo
 		return time.Time{}, false
 	}
 	deadline, ok = ctx.Deadline()
-	c.sweeper.stamp(cl, ok)
+	c.sweeper.setTimeout(cl, ok)
 	if ok && !cl.setDeadline(deadline) {
 		cl.try.Outcome = retry.TimedOut
 		return deadline, false
@@ -76,7 +76,7 @@ func (c *Client) attempt(ctx context.Context, cl *call, deadline time.Time) erro
 // launch sends the call on an open connection and returns the connection. It returns nil if the call could
 // not be sent.
 func (c *Client) launch(ctx context.Context, cl *call) *conn {
-	n := c.first(c.route(cl))
+	n := c.firstNode(c.route(cl))
 	cl.node = n.address
 	cn := n.linkOf(cl).conn.Load()
 	if cn == nil || cl.pin != nil && cn != cl.pin || !c.send(ctx, cl, cn) {
@@ -85,17 +85,17 @@ func (c *Client) launch(ctx context.Context, cl *call) *conn {
 	return cn
 }
 
-// send submits the call. If that is not possible, it returns false, and the call holds the outcome.
+// send submits the call. If that is not possible, it returns false, and the outcome is in the call.
 func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	cl.node = cn.link.node.address
 	cl.via = cn
 	cl.hint = nil
-	if !cn.check(cl) {
+	if !cn.checkLimits(cl) {
 		return false
 	}
 	if cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads && !cl.raw {
 		cl.req.ConsistencyArg = 0
-		if seen := c.seen.Load(); seen != nil {
+		if seen := c.tokens.Load(); seen != nil {
 			cl.req.ConsistencyArg = seen.of(cl.partition)
 		}
 	}
@@ -111,12 +111,12 @@ func (c *Client) finish(ctx context.Context, cl *call, deadline time.Time, cn *c
 			return nil
 		}
 	}
-	return c.goOn(ctx, cl, deadline)
+	return c.retryOrFail(ctx, cl, deadline)
 }
 
-// goOn handles a first attempt that failed or was not possible.
-func (c *Client) goOn(ctx context.Context, cl *call, deadline time.Time) error {
-	if cl.fixed || cl.try.Outcome != retry.Untried && !c.worthRetrying(cl) {
+// retryOrFail handles a first attempt that failed or was not possible.
+func (c *Client) retryOrFail(ctx context.Context, cl *call, deadline time.Time) error {
+	if cl.singleAttempt || cl.try.Outcome != retry.Untried && !c.worthRetrying(cl) {
 		return c.failure(cl, nil)
 	}
 	return c.retry(ctx, cl, deadline)
@@ -127,8 +127,8 @@ func (c *Client) succeeded(cl *call) bool {
 	if cl.try.Outcome != retry.Replied {
 		return false
 	}
-	if seen := c.seen.Load(); seen != nil {
-		cl.witness(seen)
+	if seen := c.tokens.Load(); seen != nil {
+		cl.recordIndex(seen)
 	}
 	if cl.try.Status != wire.OK {
 		return false
@@ -146,20 +146,20 @@ func (c *Client) succeeded(cl *call) bool {
 	return true
 }
 
-// witness records in tokens which log index a reply has shown. For a batch in one partition, it also finds
-// the common status of items that were all refused.
-func (cl *call) witness(seen *tokens) {
-	if cl.fixed { // the items may belong to many partitions
+// recordIndex stores the log index of a reply in the tokens. For a batch in one partition, it also
+// finds the common status of items that were all refused.
+func (cl *call) recordIndex(seen *tokens) {
+	if cl.singleAttempt { // the items may belong to many partitions
 		return
 	}
-	index, told := cl.version, cl.extra && cl.reply.Flags&wire.ReplyIndex != 0
-	if told {
+	index, hasIndex := cl.version, cl.hasReplyFields && cl.reply.Flags&wire.ReplyIndex != 0
+	if hasIndex {
 		index = max(index, cl.reply.Index)
 	}
 	if index != 0 && !cl.raw {
-		seen.saw(cl, index)
+		seen.record(cl, index)
 	}
-	if told && cl.renews != 0 {
+	if hasIndex && cl.tokenGeneration != 0 {
 		seen.renewed(cl)
 	}
 	if cl.try.Status == wire.OK && cl.partition >= 0 &&
@@ -170,7 +170,7 @@ func (cl *call) witness(seen *tokens) {
 
 func (cl *call) fillReceipt() {
 	*cl.receipt = Receipt{Node: cl.node, Version: cl.version}
-	if !cl.extra {
+	if !cl.hasReplyFields {
 		return
 	}
 	r := &cl.reply
@@ -216,26 +216,26 @@ func (c *Client) failure(cl *call, cause error) error {
 			e.Status = Status(wire.Timeout)
 		}
 	}
-	return c.located(cl, e)
+	return c.annotate(cl, e)
 }
 
-// located adds the operation, key and node to e. If a write may have been executed in one of its attempts,
+// annotate adds the operation, key and node to e. If a write may have been executed in one of its attempts,
 // it also sets the status to unknown outcome.
-func (c *Client) located(cl *call, e *Error) error {
-	located := *e
-	located.Op = cl.opName()
-	located.Key = cl.errorKey()
-	located.Node = cl.node
-	if cl.uncertain() || located.Status.class() == Status(wire.UnknownOutcome) {
-		located.makeUnknown()
+func (c *Client) annotate(cl *call, e *Error) error {
+	annotated := *e
+	annotated.Op = cl.opName()
+	annotated.Key = cl.errorKey()
+	annotated.Node = cl.node
+	if cl.outcomeUnknown() || annotated.Status.class() == Status(wire.UnknownOutcome) {
+		annotated.makeUnknown()
 	}
-	return &located
+	return &annotated
 }
 
-// uncertain reports whether the call is a write that may have been executed although there was no answer.
-func (cl *call) uncertain() bool { return cl.try.Unknown(cl.request()) }
+// outcomeUnknown reports whether the call is a write that may have been executed although there was no answer.
+func (cl *call) outcomeUnknown() bool { return cl.try.Unknown(cl.request()) }
 
 // malformed returns the error for a reply with an invalid body.
 func (c *Client) malformed(cl *call, cause error) error {
-	return c.located(cl, &Error{Status: Status(wire.ProtocolError), Cause: cause})
+	return c.annotate(cl, &Error{Status: Status(wire.ProtocolError), Cause: cause})
 }

@@ -23,10 +23,10 @@
 //
 // # Clusters
 //
-// The address of one node is enough. The client then learns the topology: which node leads which partition.
-// It connects to all nodes and sends each request to the leader of the key's partition. When leaders
-// change, the nodes tell the client. A slow or dead node delays only requests for its own partitions, until
-// another node leads them.
+// The address of one node is enough. The client then fetches the topology: which node leads which
+// partition. It connects to all nodes and sends each request to the leader of the key's partition.
+// When leaders change, the nodes push a new topology. A slow or dead node delays only requests for
+// its own partitions, until another node leads them.
 //
 // SessionReads, BoundedReads and LocalReads do not need the leader. The client sends them to any replica,
 // and prefers replicas in Options.Zone. With SessionReads, a read never returns older data than this client

@@ -135,8 +135,8 @@ func (e *Error) Is(target error) bool {
 	return s.status == e.Status.class()
 }
 
-// makeUnknown turns the error of the last attempt into that of a write with an unknown outcome.
-// It removes every part that says "nothing was executed", because that is true of one attempt only.
+// makeUnknown turns the error of the last attempt into that of a write with an unknown outcome. It
+// removes every statement that nothing was executed, because that is true of one attempt only.
 func (e *Error) makeUnknown() {
 	if e.Status != Status(wire.UnknownOutcome) {
 		e.Message = ""

@@ -77,13 +77,13 @@ func (c *Client) GetAndExpire(
 	if err := cl.apply(opts, writeOptions); err != nil {
 		return nil, 0, err
 	}
-	cl.setCommand([]string{"GETEX", key, "PX", text(int64(ttlMs(ttl)))})
+	cl.setCommand([]string{"GETEX", key, "PX", formatInt(int64(ttlMs(ttl)))})
 	if err := c.do(ctx, cl); err != nil {
 		return nil, 0, err
 	}
 	r := reply{rest: cl.dst}
 	if value = []byte(asText(&r)); r.err != nil {
-		return nil, 0, c.located(cl, r.err)
+		return nil, 0, c.annotate(cl, r.err)
 	}
 	return value, cl.version, nil
 }

@@ -2,6 +2,6 @@
 
 package client
 
-// first returns the node for the first attempt of a call. Only a simulation can choose another one
-// than route has.
-func (c *Client) first(routed *node) *node { return routed }
+// firstNode returns the node for the first attempt of a call. Only a simulation overrides the
+// result of route.
+func (c *Client) firstNode(routed *node) *node { return routed }

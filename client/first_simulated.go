@@ -2,9 +2,9 @@
 
 package client
 
-// first lets a scenario of internal/verify/world choose the node for the first attempt of a call,
+// firstNode lets a scenario of internal/verify/world choose the node for the first attempt of a call,
 // as an outdated topology would.
-func (c *Client) first(routed *node) *node {
+func (c *Client) firstNode(routed *node) *node {
 	if o, ok := c.opts.Observer.(interface{ FirstAddress() string }); ok {
 		for _, n := range *c.all.Load() {
 			if n.address == o.FirstAddress() {

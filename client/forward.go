@@ -27,8 +27,8 @@ const AnyPartition = -1
 // the request. Ignore the id in reply. If no node answered, Forward returns an *Error. ErrUnknownOutcome
 // means that req may have been executed.
 func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
-	if req.Op == wire.OpScan && c.lookFor(ctx, partition) && ctx.Err() == nil {
-		// the cursor is behind the last partition
+	if req.Op == wire.OpScan && c.searchPartition(ctx, partition) && ctx.Err() == nil {
+		// the cursor is past the last partition
 		*reply = wire.Response{Status: wire.OK, Body: wire.BeginScanPage(nil)}
 		wire.FinishScanPage(reply.Body, 0, 0, 0)
 		return nil
@@ -42,11 +42,11 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 	cl.req.Body = nil
 	cl.req.Flags &^= wire.FlagDeadline | wire.FlagEpoch
 	err := c.do(ctx, cl)
-	if cl.try.Outcome != retry.Replied || cl.uncertain() {
+	if cl.try.Outcome != retry.Replied || cl.outcomeUnknown() {
 		return err
 	}
 	*reply = wire.Response{}
-	if cl.extra {
+	if cl.hasReplyFields {
 		*reply = cl.reply
 	} else if cl.version != 0 {
 		reply.Flags = wire.ReplyVersion
@@ -65,10 +65,10 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 // It returns the body of each successful reply that arrives within a second, or an error if there
 // is none. Like Forward, it is for proxies of this module.
 func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, publishPatience)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	calls := c.callsToAll(ctx, req.Op, req.OpFlags, req.Body)
-	errs := c.together(ctx, calls)
+	errs := c.doAll(ctx, calls)
 	for i, cl := range calls {
 		if errs[i] == nil {
 			replies = append(replies, bytes.Clone(cl.dst))
@@ -81,8 +81,8 @@ func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [
 	return replies, nil
 }
 
-// Offer holds what a server has announced in its handshake. A proxy can announce the same to its own
-// clients.
+// Offer contains the values that a server has announced in its handshake. A proxy can announce the
+// same to its own clients.
 type Offer struct {
 	Limits   wire.Limits
 	Sessions bool   // the server supports sessions

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// gatherers is the maximum number of calls that Gather makes at the same time.
-const gatherers = 128
+// maxGatherCalls is the maximum number of calls that Gather makes at the same time.
+const maxGatherCalls = 128
 
 // Gather calls fn for each item, many at the same time, and returns the results in the order of the
 // items. The client sends the requests of all goroutines together, so this is its pipeline, for
@@ -22,7 +22,7 @@ func Gather[I, R any](ctx context.Context, items []I, fn func(ctx context.Contex
 	results, errs := make([]R, len(items)), make([]error, len(items))
 	next := make(chan int)
 	var wg sync.WaitGroup
-	for range min(gatherers, len(items)) {
+	for range min(maxGatherCalls, len(items)) {
 		wg.Go(func() {
 			for i := range next {
 				results[i], errs[i] = fn(ctx, items[i])

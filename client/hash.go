@@ -39,7 +39,7 @@ func (h HashReader) GetMany(ctx context.Context, fields ...string) (map[string]s
 			}
 		}
 		return found
-	}, with(fields, "HMGET", h.v.key)...)
+	}, withList(fields, "HMGET", h.v.key)...)
 }
 
 // All returns all fields. It is empty if the key does not exist.
@@ -69,7 +69,7 @@ func (h Hash) Set(ctx context.Context, field, value string) error {
 
 // SetMany stores the values of several fields at once. The others stay.
 func (h Hash) SetMany(ctx context.Context, fields map[string]string) error {
-	return noResult(write(ctx, &h.v, asNothing, with(pairs(fields), "HSET", h.v.key)...))
+	return noResult(write(ctx, &h.v, asNothing, withList(pairs(fields), "HSET", h.v.key)...))
 }
 
 // SetIfAbsent stores the value only if the field does not exist, and reports whether it did.
@@ -80,23 +80,23 @@ func (h Hash) SetIfAbsent(ctx context.Context, field, value string) (bool, error
 // Delete removes fields and returns how many of them existed. Without its last field, the key does
 // not exist any more.
 func (h Hash) Delete(ctx context.Context, fields ...string) (int64, error) {
-	return write(ctx, &h.v, asInt, with(fields, "HDEL", h.v.key)...)
+	return write(ctx, &h.v, asInt, withList(fields, "HDEL", h.v.key)...)
 }
 
 // Increment adds delta to the decimal integer in a field, and returns the sum. If the field does
 // not exist, it starts at 0.
 func (h Hash) Increment(ctx context.Context, field string, delta int64) (int64, error) {
-	return write(ctx, &h.v, asInt, "HINCRBY", h.v.key, field, text(delta))
+	return write(ctx, &h.v, asInt, "HINCRBY", h.v.key, field, formatInt(delta))
 }
 
 // ExpireFields sets the time to live of some fields. Client.Expire sets that of the whole hash.
 func (h Hash) ExpireFields(ctx context.Context, ttl time.Duration, fields ...string) error {
 	_, err := write(ctx, &h.v, func(r *reply) []int64 { return listOf(r, asInt) },
-		with(fields, "HPEXPIRE", h.v.key, text(int64(ttlMs(ttl))), "FIELDS", text(int64(len(fields))))...)
+		withList(fields, "HPEXPIRE", h.v.key, formatInt(int64(ttlMs(ttl))), "FIELDS", formatInt(int64(len(fields))))...)
 	return err
 }
 
-// pairs returns names and values that take turns.
+// pairs returns the fields as a list: name, value, name, value, …
 func pairs(fields map[string]string) []string {
 	all := make([]string, 0, 2*len(fields))
 	for name, value := range fields {

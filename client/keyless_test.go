@@ -33,7 +33,7 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 		began := time.Now()
 		for p := range 6 {
 			evalWith(t, c, "0", fc.keyIn(p))
-			if c.routes.Load().isMoved() {
+			if c.routes.Load().hasRedirects() {
 				t.Errorf("the redirect to partition %d has changed the routes", p)
 			}
 		}

@@ -2,8 +2,8 @@ package client
 
 import "context"
 
-// List is a list of strings under one key. Its left end is its beginning. Places count from 0; -1
-// is the last one.
+// List is a list of strings under one key. Its left end is its beginning. Places are indexes that
+// count from 0; -1 is the last element.
 //
 //	_, err := c.List("jobs").PushRight(ctx, "a", "b")
 //	job, err := c.List("jobs").PopLeft(ctx, client.WithWait())
@@ -24,47 +24,47 @@ func (l ListReader) Len(ctx context.Context) (int64, error) {
 
 // At returns the element at a place, or ErrNotFound.
 func (l ListReader) At(ctx context.Context, place int64) (string, error) {
-	return read(ctx, &l.v, asText, "LINDEX", l.v.key, text(place))
+	return read(ctx, &l.v, asText, "LINDEX", l.v.key, formatInt(place))
 }
 
 // Range returns the elements from one place to another, both included. Range(ctx, 0, -1) returns all.
 func (l ListReader) Range(ctx context.Context, from, to int64) ([]string, error) {
-	return read(ctx, &l.v, asTexts, "LRANGE", l.v.key, text(from), text(to))
+	return read(ctx, &l.v, asTexts, "LRANGE", l.v.key, formatInt(from), formatInt(to))
 }
 
 // PushLeft adds elements at the left end, one after the other, and returns the new length.
 func (l List) PushLeft(ctx context.Context, elements ...string) (int64, error) {
-	return write(ctx, &l.v, asInt, with(elements, "LPUSH", l.v.key)...)
+	return write(ctx, &l.v, asInt, withList(elements, "LPUSH", l.v.key)...)
 }
 
 // PushRight adds elements at the right end and returns the new length.
 func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) {
-	return write(ctx, &l.v, asInt, with(elements, "RPUSH", l.v.key)...)
+	return write(ctx, &l.v, asInt, withList(elements, "RPUSH", l.v.key)...)
 }
 
 // PopLeft removes the first element and returns it, or ErrNotFound if there is none. With the
 // option WithWait it waits for one until ctx ends. No element is lost if the wait is cancelled.
 // After ErrUnknownOutcome, one may have been removed.
 func (l List) PopLeft(ctx context.Context, opts ...Option) (string, error) {
-	return take(ctx, &l.v, opts, 0, asText, []string{"LPOP", l.v.key}, []string{"BLPOP", l.v.key, "0"})
+	return popOrWait(ctx, &l.v, opts, 0, asText, []string{"LPOP", l.v.key}, []string{"BLPOP", l.v.key, "0"})
 }
 
 // PopRight is PopLeft for the last element.
 func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
-	return take(ctx, &l.v, opts, 0, asText, []string{"RPOP", l.v.key}, []string{"BRPOP", l.v.key, "0"})
+	return popOrWait(ctx, &l.v, opts, 0, asText, []string{"RPOP", l.v.key}, []string{"BRPOP", l.v.key, "0"})
 }
 
 // PopLeftTo removes the first element, adds it at the right end of another list, and returns it. So
-// a job stays in a list while somebody works on it, and is not lost if that process dies. In a
+// a job stays in a list while a worker processes it, and is not lost if the worker dies. In a
 // cluster, both keys must be in one partition, which a common {tag} ensures. Option: WithWait.
 func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (string, error) {
-	return take(ctx, &l.v, opts, 0, asText, []string{"LMOVE", l.v.key, other, "LEFT", "RIGHT"},
+	return popOrWait(ctx, &l.v, opts, 0, asText, []string{"LMOVE", l.v.key, other, "LEFT", "RIGHT"},
 		[]string{"BLMOVE", l.v.key, other, "LEFT", "RIGHT", "0"})
 }
 
 // SetAt replaces the element at a place.
 func (l List) SetAt(ctx context.Context, place int64, element string) error {
-	return noResult(write(ctx, &l.v, asNothing, "LSET", l.v.key, text(place), element))
+	return noResult(write(ctx, &l.v, asNothing, "LSET", l.v.key, formatInt(place), element))
 }
 
 // Remove removes all elements that are equal to element, and returns how many there were.
@@ -74,5 +74,5 @@ func (l List) Remove(ctx context.Context, element string) (int64, error) {
 
 // Trim removes all elements but those from one place to another, both included.
 func (l List) Trim(ctx context.Context, from, to int64) error {
-	return noResult(write(ctx, &l.v, asNothing, "LTRIM", l.v.key, text(from), text(to)))
+	return noResult(write(ctx, &l.v, asNothing, "LTRIM", l.v.key, formatInt(from), formatInt(to)))
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// Counts, scans, backups and watches of a prefix visit all partitions. If one of them was just
-// split, it no longer shows the keys of the new partition, which only its own replicas know of yet.
-// So the client asks the node that has answered for its topology, before it relies on the number of
-// partitions.
+// Counts, scans, backups and watches of a prefix visit all partitions. After a split, the old
+// partition no longer has the keys of the new one, and at first only its own replicas know the new
+// partition. So the client requests the topology from the node that has answered, before it relies
+// on the number of partitions.
 
 // coversPartition reports whether the successful call is the last page of a partition, or the
 // beginning of its backup or of a watch of a prefix.
@@ -33,15 +33,15 @@ func (cl *call) coversPartition() bool {
 
 var errNoTopology = errors.New("the node has not sent its topology")
 
-// learnPartitions follows a call that covers a partition. Without the node's topology the reply
-// counts as lost, and the call is repeated once.
-func (c *Client) learnPartitions(ctx context.Context, cl *call, deadline time.Time) error {
-	for repeated := false; c.routes.Load() != nil && !c.askOn(ctx, cl.via); repeated = true {
+// discoverPartitions runs after a call that covers a partition. If the node does not send its
+// topology, the reply counts as lost, and the call is repeated once.
+func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time.Time) error {
+	for repeated := false; c.routes.Load() != nil && !c.requestTopologyOn(ctx, cl.via); repeated = true {
 		cl.try.Outcome, cl.cause = retry.LostSent, errNoTopology
 		if repeated {
 			return c.failure(cl, nil)
 		}
-		if err := c.goOn(ctx, cl, deadline); err != nil {
+		if err := c.retryOrFail(ctx, cl, deadline); err != nil {
 			return err
 		}
 	}
@@ -51,7 +51,7 @@ func (c *Client) learnPartitions(ctx context.Context, cl *call, deadline time.Ti
 		return nil
 	}
 	if cl.raw {
-		c.lookFor(ctx, cl.partition+1)
+		c.searchPartition(ctx, cl.partition+1)
 	}
 	if r := c.routes.Load(); r != nil && cl.partition+1 < len(r.parts) {
 		// this node does not know the next partition yet
@@ -60,10 +60,10 @@ func (c *Client) learnPartitions(ctx context.Context, cl *call, deadline time.Ti
 	return nil
 }
 
-// lookFor asks all reachable nodes for their topology if the client does not know a partition, and
-// reports whether the partition is still missing. A proxy needs that before it ends a scan: the
-// earlier pages may have come through another proxy, which alone has heard of a split.
-func (c *Client) lookFor(ctx context.Context, partition int) (missing bool) {
+// searchPartition requests the topology from all reachable nodes if the client does not know a
+// partition. It reports whether the partition is still missing. A proxy needs this before it ends a
+// scan: the earlier pages may have come through another proxy, which already knew of a split.
+func (c *Client) searchPartition(ctx context.Context, partition int) (missing bool) {
 	unknown := func() bool {
 		r := c.routes.Load()
 		return r != nil && partition >= len(r.parts)
@@ -74,7 +74,7 @@ func (c *Client) lookFor(ctx context.Context, partition int) (missing bool) {
 	var wg sync.WaitGroup
 	for _, n := range c.reachableNodes() {
 		if !n.silent() {
-			wg.Go(func() { c.ask(ctx, n) })
+			wg.Go(func() { c.requestTopology(ctx, n) })
 		}
 	}
 	wg.Wait()

@@ -124,8 +124,8 @@ func TestSplit_ClientOfANodeThatWasLoadingUsesTheTopologyThatItAsksFor(t *testin
 		c := fc.open(t)
 		defer c.Close()
 		fc.on(nil, nil)
-		if _, err := c.Topology(t.Context()); err != nil || len(c.reachable()) != 3 {
-			t.Errorf("a message would reach %d of 3 nodes: %v", len(c.reachable()), err)
+		if _, err := c.Topology(t.Context()); err != nil || len(c.nodesNotDown()) != 3 {
+			t.Errorf("a message would reach %d of 3 nodes: %v", len(c.nodesNotDown()), err)
 		}
 	})
 }

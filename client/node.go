@@ -27,13 +27,13 @@ type node struct {
 	links   []*link
 	seed    bool // from Options.Addresses
 
-	started atomic.Bool // changed under client.mu
-	retired atomic.Bool // changed under client.mu
-	named   bool        // the present topology contains it; guarded by client.mu
+	started    atomic.Bool // changed under client.mu
+	retired    atomic.Bool // changed under client.mu
+	inTopology bool        // the present topology contains it; guarded by client.mu
 }
 
-// link maintains one connection to a node. One goroutine (run) connects, reads from the connection, and
-// connects again after it has broken, with growing pauses.
+// link maintains one connection to a node. One goroutine (run) connects, reads from the connection,
+// and reconnects with exponential backoff after it has broken.
 type link struct {
 	node *node
 	conn atomic.Pointer[conn] // nil: not connected
@@ -41,15 +41,15 @@ type link struct {
 	mu      sync.Mutex
 	lastErr error // why there is no connection; nil before the first attempt; guarded by mu
 
-	revived chan struct{}   // capacity 1: a call needs the node again
-	ctx     context.Context // ends when the node is removed
-	cancel  context.CancelFunc
+	needed chan struct{}   // capacity 1: a call needs the node again
+	ctx    context.Context // ends when the node is removed
+	cancel context.CancelFunc
 }
 
 func newNode(c *Client, address string) *node {
 	n := &node{client: c, address: address}
 	for range c.opts.Connections {
-		l := &link{node: n, revived: make(chan struct{}, 1)}
+		l := &link{node: n, needed: make(chan struct{}, 1)}
 		l.ctx, l.cancel = context.WithCancel(context.Background())
 		n.links = append(n.links, l)
 	}
@@ -82,7 +82,7 @@ func (n *node) startLocked() {
 	if n.retired.CompareAndSwap(true, false) {
 		for _, l := range n.links {
 			select {
-			case l.revived <- struct{}{}:
+			case l.needed <- struct{}{}:
 			default:
 			}
 		}
@@ -92,22 +92,23 @@ func (n *node) startLocked() {
 // retire stops the use of the node. The sweeper closes its connections. Needs client.mu.
 func (n *node) retire() {
 	if n.started.Load() && n.retired.CompareAndSwap(false, true) {
-		n.client.sweeper.rouse()
+		n.client.sweeper.notify()
 	}
 }
 
-// rest closes the connections of a retired node that have no open calls. It reports whether all are closed.
-func (n *node) rest() (quiet bool) {
-	quiet = true
+// closeIdle closes the connections of a retired node that have no open calls. It reports whether
+// all are closed.
+func (n *node) closeIdle() (allClosed bool) {
+	allClosed = true
 	for _, l := range n.links {
 		if cn := l.conn.Load(); cn != nil {
-			quiet = false
-			if cn.quiet() {
+			allClosed = false
+			if cn.idle() {
 				cn.fail(errRetired)
 			}
 		}
 	}
-	return quiet
+	return allClosed
 }
 
 // errRetired is the reason for closing the connections of a node that is no longer in the topology.
@@ -134,7 +135,7 @@ func (n *node) firstAttempt(ctx context.Context) (ended bool, err error) {
 	if l.conn.Load() != nil {
 		return true, nil
 	}
-	if err = l.why(); err == nil && ctx.Err() != nil {
+	if err = l.lastError(); err == nil && ctx.Err() != nil {
 		err = &Error{Op: "OPEN", Node: n.address, Status: Status(wire.Timeout), Cause: ctx.Err()}
 	}
 	return err != nil, err
@@ -203,8 +204,8 @@ func (n *node) linkOf(cl *call) *link {
 	return n.link(cl.lane)
 }
 
-// why returns the error of the last connection or attempt; nil before the first.
-func (l *link) why() error {
+// lastError returns the error of the last connection or attempt; nil before the first.
+func (l *link) lastError() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lastErr
@@ -216,7 +217,7 @@ func (l *link) publish(cn *conn, err error) {
 	l.conn.Store(cn)
 	l.lastErr = err
 	l.mu.Unlock()
-	l.node.client.announce()
+	l.node.client.notifyChange()
 	if cn != nil {
 		l.node.client.connected(cn)
 	}
@@ -226,7 +227,7 @@ func (l *link) publish(cn *conn, err error) {
 func (l *link) park() {
 	for l.node.retired.Load() && l.ctx.Err() == nil {
 		select {
-		case <-l.revived:
+		case <-l.needed:
 		case <-l.ctx.Done():
 		}
 	}
@@ -261,7 +262,7 @@ func (l *link) run() {
 		timer := time.NewTimer(wait)
 		select {
 		case <-timer.C:
-		case <-l.revived:
+		case <-l.needed:
 			pause.Reset()
 		case <-l.ctx.Done():
 		}
@@ -313,7 +314,8 @@ func (l *link) dial() (*conn, error) {
 	return newConn(l, nc, hello, rest), nil
 }
 
-// handshake sends the client's hello and reads the server's. rest holds the bytes that were read after it.
+// handshake sends the client's hello and reads the server's. rest contains the bytes that were read
+// after it.
 func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err error) {
 	opts := &l.node.client.opts
 	ours := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
@@ -342,7 +344,7 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 			if err := hello.Decode(payload); err != nil {
 				return hello, nil, l.dialError(wire.ProtocolError, err)
 			}
-			return hello, buf[n:], l.judge(&hello)
+			return hello, buf[n:], l.checkHello(&hello)
 		}
 		if len(buf) == cap(buf) {
 			buf = append(buf, make([]byte, len(buf))...)[:len(buf)]
@@ -355,8 +357,8 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 	}
 }
 
-// judge returns an error if the server's hello refuses the client.
-func (l *link) judge(h *wire.ServerHello) error {
+// checkHello returns an error if the server's hello refuses the client.
+func (l *link) checkHello(h *wire.ServerHello) error {
 	if h.Status != wire.OK {
 		return &Error{Op: "CONNECT", Node: l.node.address, Status: Status(h.Status), Message: h.Message,
 			RetryAfter: time.Duration(h.RetryAfterMs) * time.Millisecond}
@@ -369,7 +371,7 @@ func (l *link) judge(h *wire.ServerHello) error {
 		return l.dialError(wire.ProtocolError,
 			fmt.Errorf("the server's frame limit of %d bytes is too small", h.Limits.MaxFrame))
 	}
-	if err := l.node.client.joinCluster(l.node, h.ClusterID); err != nil {
+	if err := l.node.client.checkCluster(l.node, h.ClusterID); err != nil {
 		return l.dialError(wire.InvalidArgument, err)
 	}
 	return nil

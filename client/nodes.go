@@ -38,9 +38,9 @@ func (c *Client) nodeAt(address string) *node {
 	return n
 }
 
-// dismiss parks or removes a retired node after its calls have ended. It returns true when it is done.
-func (c *Client) dismiss(n *node) bool {
-	if !n.rest() {
+// releaseRetired parks or removes a retired node after its calls have ended. It returns true when it is done.
+func (c *Client) releaseRetired(n *node) bool {
+	if !n.closeIdle() {
 		return false
 	}
 	if n.seed {
@@ -58,18 +58,18 @@ func (c *Client) dismiss(n *node) bool {
 	return true
 }
 
-// tidy retires nodes that are no longer in the topology, as soon as one node of the topology can be
+// retireUnused retires nodes that are no longer in the topology, as soon as one node of the topology can be
 // reached. Needs mu.
-func (c *Client) tidy() {
+func (c *Client) retireUnused() {
 	if c.routes.Load() == nil {
 		return
 	}
 	all := *c.all.Load()
-	if !slices.ContainsFunc(all, func(n *node) bool { return n.named && n.reachable() }) {
+	if !slices.ContainsFunc(all, func(n *node) bool { return n.inTopology && n.reachable() }) {
 		return
 	}
 	for _, n := range all {
-		if !n.named {
+		if !n.inTopology {
 			n.retire()
 		}
 	}
@@ -83,9 +83,9 @@ func (c *Client) connected(cn *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if cn.link.node.retired.Load() {
-		c.sweeper.rouse()
+		c.sweeper.notify()
 	}
-	c.tidy()
+	c.retireUnused()
 }
 
 // pick returns the node for requests that any node can execute, and for all requests to a single server.
@@ -120,7 +120,7 @@ func (c *Client) reachableNodes() (nodes []*node) {
 		}
 	}
 	if len(nodes) > 1 { // do not always start with the same node
-		at := int(c.asked.Add(1)) % len(nodes)
+		at := int(c.topologyRequests.Add(1)) % len(nodes)
 		nodes = slices.Concat(nodes[at:], nodes[:at])
 	}
 	return append(nodes, silent...)

@@ -29,22 +29,22 @@ type Outcome struct {
 	Sequence uint64
 }
 
-// observe tells the observer that a request begins, and returns what must be called at its end.
+// observe reports the start of a request to the observer, and returns the function to call at its end.
 func (c *Client) observe(ctx context.Context, cl *call) (end func(err error)) {
-	told := c.opts.Observer.Begin(ctx, cl.opName(), cl.errorKey())
+	onEnd := c.opts.Observer.Begin(ctx, cl.opName(), cl.errorKey())
 	return func(err error) {
-		if told == nil {
+		if onEnd == nil {
 			return
 		}
 		if err == nil && cl.req.Op == wire.OpCommand && len(cl.dst) > 0 && cl.dst[0] == '-' { // the command's own error
 			r := reply{rest: cl.dst}
 			r.next()
-			err = c.located(cl, r.err)
+			err = c.annotate(cl, r.err)
 		}
 		o := Outcome{Node: cl.node, Err: err}
 		if cl.req.Flags&wire.FlagSession != 0 {
 			o.Session, o.Sequence = cl.req.Session, cl.req.Sequence
 		}
-		told(o)
+		onEnd(o)
 	}
 }

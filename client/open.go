@@ -24,7 +24,7 @@ type Client struct {
 	seeds     []*node                 // one per Options.Addresses
 	preferred atomic.Int32            // index of the seed that gets all calls while there are no routes
 	routes    atomic.Pointer[routes]  // nil: a single server, or not known yet
-	seen      atomic.Pointer[tokens]  // see tokens; nil without routes
+	tokens    atomic.Pointer[tokens]  // nil without routes
 	all       atomic.Pointer[[]*node] // all nodes that are not removed; replaced under mu
 
 	mu          sync.Mutex
@@ -32,17 +32,17 @@ type Client struct {
 	topology    *wire.Topology   // newest topology; never modified; guarded by mu
 	slots       *ring.Table      // of topology; guarded by mu
 	encoded     []byte           // topology as it was received; guarded by mu
-	views       uint64           // number of changes of the result of Topology; guarded by mu
+	changeCount uint64           // number of changes of the result of Topology; guarded by mu
 	clusterID   string           // of the first server; guarded by mu
 	clusterFrom *node            // that server; guarded by mu
 	changed     chan struct{}    // closed and replaced when a link's state or a route changes; guarded by mu
 	closed      bool             // guarded by mu
 
-	calls   sync.Pool // pool of *call
-	lanes   atomic.Uint32
-	sweeper sweeper
-	stale   chan struct{} // capacity 1: request the topology
-	asked   atomic.Uint32 // counter that spreads topology requests over the nodes
+	calls            sync.Pool // pool of *call
+	lanes            atomic.Uint32
+	sweeper          sweeper
+	stale            chan struct{} // capacity 1: request the topology
+	topologyRequests atomic.Uint32 // counter that spreads topology requests over the nodes
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -114,7 +114,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	c.addSeeds()
 	c.wg.Add(2)
 	go c.sweep()
-	go c.keepFresh()
+	go c.refreshLoop()
 	first, err := c.connectSeeds(ctx)
 	if err != nil {
 		c.Close()
@@ -126,8 +126,8 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 }
 
 // nextSeedAfter is how long an address may be silent before Open also tries the next one. A machine
-// that is switched off refuses nothing, and would use up the caller's time. The method is that of
-// RFC 8305, section 5.
+// that is switched off does not refuse connections, and would use up the caller's time. The method
+// is that of RFC 8305, section 5.
 const nextSeedAfter = time.Second
 
 // connectSeeds starts the seeds one after another, and returns the index of the first that has a connection.
@@ -138,7 +138,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	for started, due := 1, false; ; {
 		changed := c.changes()
 		failures, waiting := make([]error, started), false
-		var refusal error // of the credentials; it helps the caller more than the silence of other addresses
+		var refusal error // wrong credentials: more useful to the caller than the timeouts of other addresses
 		for i, n := range c.seeds[:started] {
 			ended, err := n.firstAttempt(ctx)
 			if ended && err == nil {
@@ -187,10 +187,10 @@ func (c *Client) Close() error {
 // isClosed reports whether Close was called.
 func (c *Client) isClosed() bool { return c.ctx.Err() != nil }
 
-// joinCluster refuses a server of another cluster than the first one, because it has other data. There is
+// checkCluster refuses a server of another cluster than the first one, because it has other data. There is
 // one exception: a single server at the first address may come back with a new cluster id, after its data
 // was deleted.
-func (c *Client) joinCluster(n *node, id string) error {
+func (c *Client) checkCluster(n *node, id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.clusterFrom == nil || c.clusterFrom == n && c.routes.Load() == nil {
@@ -213,15 +213,15 @@ func (c *Client) changes() <-chan struct{} {
 	return c.changed
 }
 
-// announce wakes all goroutines that wait on changes.
-func (c *Client) announce() {
+// notifyChange wakes all goroutines that wait on changes.
+func (c *Client) notifyChange() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.announceLocked()
+	c.notifyChangeLocked()
 }
 
-// announceLocked is like announce, but needs mu.
-func (c *Client) announceLocked() {
+// notifyChangeLocked is like announce, but needs mu.
+func (c *Client) notifyChangeLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }

@@ -230,7 +230,8 @@ func WithWait() Option { return Option{kind: optWait} }
 func WithNode(node string) Option { return Option{kind: optNode, text: node} }
 
 // WithDatabase limits Count and Flush to one of the 16 databases that Redis clients choose with
-// SELECT. The other calls use database 0; docs/protocol.md says how the keys of the others are stored.
+// SELECT. The other calls use database 0; docs/protocol.md describes how the keys of the other
+// databases are stored.
 func WithDatabase(n int) Option { return Option{kind: optDatabase, n: uint64(n)} }
 
 // Receipt holds details about how a call was executed. If several nodes took part, it describes one of

@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// publishPatience is how long Publish waits for a node that does not answer.
-const publishPatience = time.Second
+// publishTimeout is how long Publish waits for a node that does not answer.
+const publishTimeout = time.Second
 
 // Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
 // PSUBSCRIBE in the Redis protocol), whichever node they are connected to. It returns how many
@@ -33,10 +33,10 @@ func (c *Client) PublishSharded(ctx context.Context, channel string, message []b
 func (c *Client) publish(
 	ctx context.Context, flags uint8, channel string, message []byte,
 ) (receivers int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, publishPatience)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
-	errs := c.together(ctx, calls)
+	errs := c.doAll(ctx, calls)
 	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) &&
 		timeutil.Sleep(ctx, 50*time.Millisecond) {
 		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
@@ -61,7 +61,7 @@ func (c *Client) publish(
 
 // callsToAll returns the same call for each reachable node.
 func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body []byte) (calls []*call) {
-	nodes := c.reachable()
+	nodes := c.nodesNotDown()
 	awaitConnections(ctx, nodes)
 	for _, n := range nodes {
 		cl := c.begin(op, "")
@@ -69,7 +69,7 @@ func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body [
 		cl.value = body
 		cl.raw = true
 		cl.target = n
-		cl.fixed = n != nil
+		cl.singleAttempt = n != nil
 		cl.dst = cl.scratch[:0]
 		calls = append(calls, cl)
 	}
@@ -83,7 +83,7 @@ func awaitConnections(ctx context.Context, nodes []*node) {
 	if !slices.ContainsFunc(nodes, missing) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, publishPatience/2)
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout/2)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range nodes {
@@ -94,8 +94,9 @@ func awaitConnections(ctx context.Context, nodes []*node) {
 	wg.Wait()
 }
 
-// reachable returns the nodes that are not known to be down. A single server is nil: the routes decide.
-func (c *Client) reachable() (all []*node) {
+// nodesNotDown returns the nodes that are not known to be down. For a single server it returns one
+// nil node, so that route chooses.
+func (c *Client) nodesNotDown() (all []*node) {
 	r := c.routes.Load()
 	if r == nil {
 		return []*node{nil}

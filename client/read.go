@@ -11,31 +11,31 @@ import (
 
 const (
 	readBuffer = 64 << 10
-	// maxSettled is the maximum number of replies that are processed under one lock.
-	maxSettled = 64
+	// maxRepliesAtOnce is the maximum number of replies that are processed under one lock.
+	maxRepliesAtOnce = 64
 )
 
-// errStray is the reason for closing a connection whose server answers a request that does not exist.
-var errStray = errors.New("the server answered an unknown request, or answered one twice")
+// errUnexpectedReply is the reason for closing a connection whose server answers a request that does not exist.
+var errUnexpectedReply = errors.New("the server answered an unknown request, or answered one twice")
 
 // reader is the state of the reader goroutine.
 type reader struct {
-	cn      *conn
-	buf     []byte
-	start   int // start of the unread bytes in buf
-	end     int
-	frames  [maxSettled][]byte
-	calls   [maxSettled]*call
-	scratch wire.Response
-	pushed  []byte  // newest topology among the frames
-	debts   []*debt // writes whose callers have stopped waiting
+	cn        *conn
+	buf       []byte
+	start     int // start of the unread bytes in buf
+	end       int
+	frames    [maxRepliesAtOnce][]byte
+	calls     [maxRepliesAtOnce]*call
+	scratch   wire.Response
+	pushed    []byte            // newest topology among the frames
+	abandoned []*abandonedWrite // writes whose callers have stopped waiting
 }
 
-// read is the reader goroutine. It reads replies and settles their calls until the connection breaks.
+// read is the reader goroutine. It reads replies and completes their calls until the connection breaks.
 func (cn *conn) read() {
 	r := &reader{cn: cn, buf: make([]byte, readBuffer)}
-	r.end = copy(r.buf, cn.rest)
-	cn.rest = nil
+	r.end = copy(r.buf, cn.afterHello)
+	cn.afterHello = nil
 	for {
 		if err := r.consume(); err != nil {
 			cn.fail(err)
@@ -83,7 +83,7 @@ func (r *reader) makeRoom() {
 func (r *reader) consume() error {
 	for {
 		count := 0
-		for count < maxSettled {
+		for count < maxRepliesAtOnce {
 			frame, n, err := wire.ParseFrame(r.buf[r.start:r.end], r.cn.limits.MaxFrame)
 			if err != nil {
 				return fmt.Errorf("invalid reply: %w", err)
@@ -98,15 +98,15 @@ func (r *reader) consume() error {
 		if count == 0 {
 			return nil
 		}
-		if err := r.settle(count); err != nil {
+		if err := r.complete(count); err != nil {
 			return err
 		}
 	}
 }
 
-// settle finds the calls for the first count frames under one lock. Then it fills and wakes each call
+// complete finds the calls for the first count frames under one lock. Then it fills and wakes each call
 // without the lock.
-func (r *reader) settle(count int) error {
+func (r *reader) complete(count int) error {
 	cn := r.cn
 	var failed error
 	cn.mu.Lock()
@@ -123,8 +123,8 @@ func (r *reader) settle(count int) error {
 	if wakeWriter {
 		cn.wake <- struct{}{}
 	}
-	if r.pushed != nil || r.debts != nil {
-		r.settleRare()
+	if r.pushed != nil || r.abandoned != nil {
+		r.completeRare()
 	}
 	for i := range count {
 		cl := r.calls[i]
@@ -143,17 +143,17 @@ func (r *reader) settle(count int) error {
 	return failed
 }
 
-// settleRare processes rare frames: topologies without a request, and replies whose callers have stopped
+// completeRare processes rare frames: topologies without a request, and replies whose callers have stopped
 // waiting. Needs no lock.
-func (r *reader) settleRare() {
-	for _, d := range r.debts {
-		d.pay()
+func (r *reader) completeRare() {
+	for _, d := range r.abandoned {
+		d.release()
 	}
-	r.debts = nil
+	r.abandoned = nil
 	if r.pushed == nil {
 		return
 	}
-	r.cn.link.node.client.learn(r.pushed[wire.HeaderSize:], r.cn)
+	r.cn.link.node.client.receiveTopology(r.pushed[wire.HeaderSize:], r.cn)
 	r.pushed = nil
 }
 
@@ -169,32 +169,32 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		return nil, nil
 	}
 	at := id & 0xFFFF
-	if int(at) >= len(cn.slots) || !cn.slots[at].taken || cn.slots[at].turn != uint16(id>>16) {
-		return nil, cn.stray(frame)
+	if int(at) >= len(cn.slots) || !cn.slots[at].inUse || cn.slots[at].generation != uint16(id>>16) {
+		return nil, cn.unexpectedReply(frame)
 	}
 	cl := cn.slots[at].call
-	if d := cn.slots[at].left; d != nil {
-		r.debts = append(r.debts, d)
+	if d := cn.slots[at].abandoned; d != nil {
+		r.abandoned = append(r.abandoned, d)
 	}
 	cn.freeSlot(at)
 	if cl == nil {
 		return nil, nil
 	}
-	cl.state = callSettled
+	cl.state = callCompleting
 	s := cl.session
 	if s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
 		s.Settle(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {
-			cn.offerRoom()
+			cn.signalRoom()
 		}
 	}
 	return cl, nil
 }
 
-// stray returns the error for a reply without a request. With id 0, the server sends the reason before it
-// closes the connection.
-func (cn *conn) stray(frame []byte) error {
+// unexpectedReply returns the error for a reply without a request. With id 0, the server sends the
+// reason before it closes the connection.
+func (cn *conn) unexpectedReply(frame []byte) error {
 	var r wire.Response
 	if err := r.Decode(frame); err != nil {
 		return fmt.Errorf("invalid reply: %w", err)
@@ -202,7 +202,7 @@ func (cn *conn) stray(frame []byte) error {
 	if r.ID == 0 && r.Status != wire.OK {
 		return &Error{Op: "CONNECTION", Node: cn.link.node.address, Status: Status(r.Status), Message: string(r.Body)}
 	}
-	return errStray
+	return errUnexpectedReply
 }
 
 // fill stores the reply in its call. If the reply is malformed, it returns an error, and the call counts as
@@ -215,8 +215,8 @@ func (cl *call) fill(frame []byte, r *wire.Response) error {
 	cl.try.Outcome = retry.Replied
 	cl.try.Status = r.Status
 	cl.version = r.Version
-	cl.extra = r.Flags&^wire.ReplyVersion != 0
-	if cl.extra {
+	cl.hasReplyFields = r.Flags&^wire.ReplyVersion != 0
+	if cl.hasReplyFields {
 		cl.reply = *r
 		cl.reply.Body, cl.reply.Leader = nil, nil
 		if r.Flags&wire.ReplyLeader != 0 {

@@ -6,32 +6,32 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// innerStatus looks into the body of a reply with the status OK, for refusals that the retry policy
-// has to know of. It returns OK if there is none.
+// innerStatus searches the body of a reply with the status OK for refusals that matter to the retry
+// policy. It returns OK if there is none.
 func (cl *call) innerStatus() wire.Status {
 	switch {
 	case cl.req.Op == wire.OpWriteBatch:
 		return cl.batchStatus()
 	case cl.req.Op != wire.OpCommand || !cl.req.Writes() || !cl.try.Doubt:
 		return wire.OK
-	case refusedForNow(cl.dst):
+	case isTransientError(cl.dst):
 		return wire.UnknownOutcome // only this attempt was refused: an earlier one may have been executed
-	case cl.extra && cl.reply.Flags&wire.ReplyRetryAfter != 0:
+	case cl.hasReplyFields && cl.reply.Flags&wire.ReplyRetryAfter != 0:
 		return wire.SessionExpired // the server has not stored this reply, so no retry can decide
 	}
 	return wire.OK
 }
 
-// refusedForNow reports whether a RESP reply is an error that depends on the state of the server,
+// isTransientError reports whether a RESP reply is an error that depends on the state of the server,
 // and not on the data.
-func refusedForNow(reply []byte) bool {
+func isTransientError(reply []byte) bool {
 	code, _, _ := bytes.Cut(reply, []byte(" "))
 	return string(code) == "-BUSY" || string(code) == "-TRYAGAIN" || string(code) == "-OOM"
 }
 
-// batchStatus returns SessionExpired or Busy if every write of a batch has that status. If only some
-// have expired, the next batch gets a new session. It returns UnknownOutcome if a write was refused
-// for now, but an earlier attempt may have executed it.
+// batchStatus returns SessionExpired or Busy if every write of a batch has that status. If only
+// some have expired, the next batch gets a new session. It returns UnknownOutcome if a write got a
+// transient error, but an earlier attempt may have executed it.
 func (cl *call) batchStatus() wire.Status {
 	var items wire.ItemResults
 	if cl.session == nil && !cl.try.Doubt || items.Decode(cl.dst) != nil {
@@ -67,8 +67,8 @@ func (cl *call) batchStatus() wire.Status {
 	return wire.OK
 }
 
-// refusesConnections reports whether a server has answered the handshake with a RESP error that
-// will pass. It sends these before it knows the protocol.
+// refusesConnections reports whether a server has answered the handshake with a transient RESP
+// error. The server sends these errors before it knows the client's protocol.
 func refusesConnections(reply []byte) bool {
 	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
 		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))

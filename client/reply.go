@@ -39,7 +39,7 @@ func (r *reply) malformed() {
 	}
 }
 
-// missing marks the reply as "there is nothing".
+// missing sets the error to ErrNotFound.
 func (r *reply) missing() {
 	if r.err == nil {
 		r.err = &Error{Status: Status(wire.NotFound)}
@@ -68,7 +68,7 @@ func (r *reply) array() (n int, ok bool) {
 	return value.Following(), !value.Null
 }
 
-// The functions below each read one kind of reply, for ask and later.
+// The functions below each read one kind of reply, for runCommand and queueWrite.
 
 func asInt(r *reply) int64 { return r.expect(':').N }
 
@@ -110,7 +110,7 @@ func listOf[T any](r *reply, as func(*reply) T) []T {
 	return all
 }
 
-// asMap reads names and values that take turns.
+// asMap reads a list of name, value, name, value, …
 func asMap(r *reply) map[string]string {
 	n, ok := r.array()
 	if !ok {

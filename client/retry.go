@@ -14,8 +14,8 @@ import (
 // worthRetrying reports whether the request may be sent again and another attempt may succeed.
 func (c *Client) worthRetrying(cl *call) bool { return cl.try.Retriable(cl.request(), !c.isClosed()) }
 
-// retry repeats a call whose first attempt failed, until it succeeds, fails for good, or the deadline
-// passes.
+// retry repeats a call whose first attempt failed, until it succeeds, fails permanently, or the
+// deadline passes.
 func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error {
 	bounded := !deadline.IsZero()
 	if !bounded && cl.mayExpire {
@@ -27,7 +27,7 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 	}
 	began := time.Now()
 	for {
-		wait, again := c.between(cl)
+		wait, again := c.nextAttempt(cl)
 		if !again {
 			return c.failure(cl, nil)
 		}
@@ -61,9 +61,9 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 	}
 }
 
-// between evaluates the last attempt. It returns how long to wait before the next one; again is false if
+// nextAttempt evaluates the last attempt. It returns how long to wait before the next one; again is false if
 // there must be no other attempt.
-func (c *Client) between(cl *call) (wait time.Duration, again bool) {
+func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 	elsewhere := cl.try.Outcome == retry.Replied && cl.try.Status == wire.NotLeader &&
 		c.redirect(cl, cl.via.link.node, cl.leader)
 	decision := cl.try.Next(elsewhere, cl.retryAfter(), rand.Uint64())
@@ -71,20 +71,20 @@ func (c *Client) between(cl *call) (wait time.Duration, again bool) {
 		c.refreshSoon()
 	}
 	if cl.lacksRoom() && !cl.try.Doubt && cl.session != nil {
-		cl.unlist() // its number would keep later replies from being acknowledged, and the server may wait for that
+		cl.clearSession() // its sequence number would block the acknowledgement of later replies, which frees room
 	}
 	if decision.Renew != retry.Keep {
-		c.renew(cl, decision.Renew == retry.Plain)
+		c.renewSession(cl, decision.Renew == retry.Plain)
 	}
 	return decision.Wait, decision.Again
 }
 
-// renew handles a write that the server refused because of its session and did not execute. The write gets
-// a new session, or no session if plain is set.
-func (c *Client) renew(cl *call, plain bool) {
+// renewSession handles a write that the server refused because of its session and did not execute.
+// The write gets a new session, or none if noSession is set.
+func (c *Client) renewSession(cl *call, noSession bool) {
 	old := cl.session
-	cl.unlist()
-	cl.plain = plain
+	cl.clearSession()
+	cl.noSession = noSession
 	cn := old.conn
 	cn.dropSession(old)
 	if cn.clock.Doubted(&old.Session, retry.DefaultAges(), time.Now()) {
@@ -97,10 +97,10 @@ var errPin = errors.New("the scan has lost the connection on which its cursor is
 
 var errClock = errors.New("the server's clock has jumped")
 
-// unlist removes the call from its session. No attempt may be in progress.
-func (cl *call) unlist() {
+// clearSession removes the call from its session. No attempt may be in progress.
+func (cl *call) clearSession() {
 	if cl.session != nil {
-		cl.conclude()
+		cl.leaveSession()
 	}
 	cl.req.Flags &^= wire.FlagSession
 }
@@ -113,7 +113,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 	}
 	permission := cl.try.Resend(cl.request(), place, cn.sessions, retry.DefaultAges(), time.Now())
 	if permission == retry.Renumber {
-		cl.unlist()
+		cl.clearSession()
 	}
 	if s := cl.session; s != nil { // the server may need the room of acknowledged replies
 		s.conn.mu.Lock()
@@ -135,17 +135,18 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			cl.try.Outcome, cl.cause = retry.LostUnsent, errPin
 			return nil, c.failure(cl, nil)
 		}
-		if cn != nil && cn.cause() == nil { // the link's goroutine takes a failed connection away soon: changed
+		if cn != nil && cn.cause() == nil {
+			// otherwise the link's goroutine soon removes the connection, and closes changed
 			return cn, nil
 		}
 		cl.node = n.address
-		err := l.why()
+		err := l.lastError()
 		if c.isClosed() {
-			return nil, c.located(cl, &Error{Status: statusClosed})
+			return nil, c.annotate(cl, &Error{Status: statusClosed})
 		}
 		clustered := c.routes.Load() != nil
 		if e, ok := errors.AsType[*Error](err); ok && retry.Permanent(wire.Status(e.Status), clustered) {
-			return nil, c.located(cl, e)
+			return nil, c.annotate(cl, e)
 		}
 		n.start()
 		var timer *time.Timer
@@ -174,14 +175,14 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			if err != nil {
 				e.Message = "not connected: " + err.Error()
 			}
-			return nil, c.located(cl, e)
+			return nil, c.annotate(cl, e)
 		}
 	}
 }
 
 // retryAfter returns how long the server asks to wait; 0: no value.
 func (cl *call) retryAfter() time.Duration {
-	if !cl.extra || cl.reply.Flags&wire.ReplyRetryAfter == 0 {
+	if !cl.hasReplyFields || cl.reply.Flags&wire.ReplyRetryAfter == 0 {
 		return 0
 	}
 	return time.Duration(cl.reply.RetryAfterMs) * time.Millisecond

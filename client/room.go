@@ -14,15 +14,15 @@ import (
 // smallReplyBytes is the size up to which replies rarely use up their room.
 const smallReplyBytes = 4 << 10
 
-// lacksRoom reports whether the last attempt was refused for that reason. A full queue is BUSY too,
-// but its reply has a time to wait.
+// lacksRoom reports whether the last attempt was refused for lack of room for its reply. A full
+// queue is BUSY too, but that reply has a time to wait.
 func (cl *call) lacksRoom() bool {
 	return cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && cl.retryAfter() == 0
 }
 
-// offerRoom wakes the write that has waited longest, after a large reply has arrived. Otherwise the
+// signalRoom wakes the write that has waited longest, after a large reply has arrived. Otherwise the
 // receiver of that reply would take the room again with its next write.
-func (cn *conn) offerRoom() {
+func (cn *conn) signalRoom() {
 	select {
 	case cn.room <- struct{}{}:
 	default:
@@ -30,10 +30,10 @@ func (cn *conn) offerRoom() {
 }
 
 // awaitRoom waits before the next attempt of a write that has been retried since began. It returns
-// an error if there must be none. That is so shortly before the deadline, because an attempt that
-// times out may pop a job that nobody gets.
-func (cn *conn) awaitRoom(ctx context.Context, most time.Duration, began time.Time) error {
-	timer := time.NewTimer(most)
+// an error shortly before the deadline, because an attempt that times out may pop a job that no
+// client receives.
+func (cn *conn) awaitRoom(ctx context.Context, maxWait time.Duration, began time.Time) error {
+	timer := time.NewTimer(maxWait)
 	defer timer.Stop()
 	select {
 	case <-cn.room:

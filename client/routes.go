@@ -23,8 +23,8 @@ type routes struct {
 // unplaced is the partition of a call before it is computed.
 const unplaced = -2
 
-// cursorBits is the number of low bits in a scan cursor that belong to the server. The client stores the
-// partition above them.
+// cursorBits is the number of low bits in a scan cursor that belong to the server. The client
+// stores the partition above them.
 const cursorBits = 48
 
 // route returns the node for the call. That node may not be connected.
@@ -48,7 +48,7 @@ func (c *Client) route(cl *call) *node {
 		cl.placed = true
 	}
 	if cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads && !cl.raw {
-		if seen := c.seen.Load(); seen != nil {
+		if seen := c.tokens.Load(); seen != nil {
 			seen.prepare(cl)
 		}
 	}
@@ -60,7 +60,7 @@ func (c *Client) route(cl *call) *node {
 	if cl.partition < 0 || cl.partition >= len(r.parts) {
 		return c.anyNode(r)
 	}
-	if n := r.parts[cl.partition].Pick(cl.relaxed(), &cl.turn, rand.Uint64, (*node).health); n != nil {
+	if n := r.parts[cl.partition].Pick(cl.allowsFollower(), &cl.turn, rand.Uint64, (*node).health); n != nil {
 		return n
 	}
 	return c.anyNode(r)
@@ -92,11 +92,11 @@ func (c *Client) anyNode(r *routes) *node {
 	return c.pick()
 }
 
-// learn uses an encoded topology from a connection if it is newer. It returns false if the encoding is
-// invalid.
-func (c *Client) learn(encoded []byte, from *conn) bool {
+// receiveTopology uses an encoded topology from a connection if it is newer. It returns false if
+// the encoding is invalid.
+func (c *Client) receiveTopology(encoded []byte, from *conn) bool {
 	c.mu.Lock()
-	known := c.knows(encoded)
+	known := c.hasTopology(encoded)
 	c.mu.Unlock()
 	if known { // every node sends the same topology
 		return true
@@ -108,7 +108,7 @@ func (c *Client) learn(encoded []byte, from *conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || len(t.Nodes) == 0 || len(t.Partitions) == 0 ||
-		t.ClusterID != c.clusterID || c.hasNewer(t, from) || c.knows(encoded) {
+		t.ClusterID != c.clusterID || c.hasNewer(t, from) || c.hasTopology(encoded) {
 		return true
 	}
 	slots, err := ring.FromFirsts(len(t.Partitions), t.Firsts)
@@ -118,7 +118,7 @@ func (c *Client) learn(encoded []byte, from *conn) bool {
 	if old := c.slots; old != nil && slices.Equal(old.Firsts(), slots.Firsts()) && old.Len() == slots.Len() {
 		slots = old // equal pointers mean that nothing has changed
 	}
-	c.adopt(t, slots, from)
+	c.setTopology(t, slots, from)
 	c.encoded = append(c.encoded[:0], encoded...)
 	return true
 }
@@ -129,48 +129,48 @@ func (c *Client) hasNewer(t *wire.Topology, from *conn) bool {
 	switch {
 	case c.topology == nil:
 		return false
-	case len(t.Partitions) != len(c.topology.Partitions) && !isLone(t, from) && c.routes.Load() != nil:
+	case len(t.Partitions) != len(c.topology.Partitions) && !isSingleServer(t, from) && c.routes.Load() != nil:
 		return len(t.Partitions) < len(c.topology.Partitions)
 	}
 	return t.Epoch < c.topology.Epoch
 }
 
-// knows reports whether the client already uses this encoded topology. Needs mu.
-func (c *Client) knows(encoded []byte) bool {
-	return c.topology != nil && bytes.Equal(encoded, c.encoded) && !c.routes.Load().isMoved()
+// hasTopology reports whether the client already uses this encoded topology. Needs mu.
+func (c *Client) hasTopology(encoded []byte) bool {
+	return c.topology != nil && bytes.Equal(encoded, c.encoded) && !c.routes.Load().hasRedirects()
 }
 
-// adopt replaces the present topology. Needs mu.
-func (c *Client) adopt(t *wire.Topology, slots *ring.Table, from *conn) {
+// setTopology replaces the present topology. Needs mu.
+func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *conn) {
 	old := c.routes.Load()
-	if isLone(t, from) {
+	if isSingleServer(t, from) {
 		if old != nil { // it has been a cluster before
 			for _, n := range *c.all.Load() {
-				n.named = false
+				n.inTopology = false
 				if !n.seed {
 					n.retire()
 				}
 			}
 			from.link.node.startLocked()
 			c.preferred.Store(int32(slices.Index(c.seeds, from.link.node)))
-			c.seen.Store(nil)
+			c.tokens.Store(nil)
 			c.routes.Store(nil)
 		}
 	} else {
 		r := c.newRoutes(t, slots, from, old)
-		if seen := c.seen.Load(); seen == nil || seen.slots != r.slots {
-			c.seen.Store(newTokens(r.slots, seen != nil))
+		if seen := c.tokens.Load(); seen == nil || seen.slots != r.slots {
+			c.tokens.Store(newTokens(r.slots, seen != nil))
 		}
 		c.routes.Store(r)
 	}
 	c.topology, c.slots = t, slots
-	c.views++
-	c.tidy()
-	c.announceLocked()
+	c.changeCount++
+	c.retireUnused()
+	c.notifyChangeLocked()
 }
 
-// isMoved reports whether any leader was changed in place. Needs client.mu.
-func (r *routes) isMoved() bool {
+// hasRedirects reports whether any leader was changed in place. Needs client.mu.
+func (r *routes) hasRedirects() bool {
 	if r == nil {
 		return false
 	}
@@ -182,9 +182,9 @@ func (r *routes) isMoved() bool {
 	return false
 }
 
-// isLone reports whether the topology describes a single server. The client keeps the address that it has
-// used so far, even if the server advertises another one.
-func isLone(t *wire.Topology, from *conn) bool {
+// isSingleServer reports whether the topology describes a single server. The client keeps the
+// address that it has used so far, even if the server advertises another one.
+func isSingleServer(t *wire.Topology, from *conn) bool {
 	if len(t.Nodes) != 1 || !from.link.node.seed {
 		return false
 	}
@@ -205,7 +205,7 @@ func dialable(address string) bool {
 // newRoutes returns the routes for a topology. old are the present routes. Needs mu.
 func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old *routes) *routes {
 	for _, n := range *c.all.Load() {
-		n.named = false
+		n.inTopology = false
 	}
 	r := &routes{
 		nodes: make([]*node, len(t.Nodes)),
@@ -217,15 +217,15 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old 
 		inZone[i] = c.opts.Zone != "" && t.Nodes[i].Zone == c.opts.Zone
 		r.nodes[i] = c.nodeOf(&t.Nodes[i], from)
 		if r.nodes[i] != nil {
-			r.nodes[i].named = true
+			r.nodes[i].inTopology = true
 			r.nodes[i].startLocked()
 		}
 	}
 	for p := range r.parts {
-		part, told := &r.parts[p], &t.Partitions[p]
+		part, described := &r.parts[p], &t.Partitions[p]
 		var leader *node
 		var replicas, near []*node
-		for _, i := range told.Replicas {
+		for _, i := range described.Replicas {
 			n := r.nodes[i]
 			if n == nil {
 				continue
@@ -235,12 +235,12 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old 
 				near = append(near, n)
 			}
 		}
-		if told.Leader != wire.NoLeader {
-			leader = r.nodes[told.Leader]
+		if described.Leader != wire.NoLeader {
+			leader = r.nodes[described.Leader]
 		}
-		part.Set(leader, told.Term, replicas, near)
+		part.Set(leader, described.Term, replicas, near)
 		if old != nil && p < len(old.parts) {
-			part.KeepNewer(&old.parts[p], func(n *node) bool { return n.named }, (*node).health)
+			part.KeepNewer(&old.parts[p], func(n *node) bool { return n.inTopology }, (*node).health)
 		}
 	}
 	return r
@@ -276,7 +276,7 @@ func (c *Client) redirect(cl *call, from *node, address string) bool {
 	var n *node
 	if dialable(address) && !c.closed {
 		if n = c.nodeAt(c.mapped(address)); n != nil {
-			n.named = true // until the next topology
+			n.inTopology = true // until the next topology
 			n.startLocked()
 		}
 	}
@@ -287,8 +287,8 @@ func (c *Client) redirect(cl *call, from *node, address string) bool {
 	}
 	elsewhere, changed := r.parts[cl.partition].Redirect(from, n)
 	if changed {
-		c.views++
-		c.announceLocked()
+		c.changeCount++
+		c.notifyChangeLocked()
 	}
 	return elsewhere
 }

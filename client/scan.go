@@ -111,7 +111,7 @@ func (c *Client) scanPageOnce(
 		cl.partition = int(at.cursor >> cursorBits)
 	}
 	if err := c.do(ctx, cl); err != nil {
-		return page, cl.pin != nil && !c.isClosed() && cl.misplaced(), err
+		return page, cl.pin != nil && !c.isClosed() && cl.wrongNode(), err
 	}
 	at.via = cl.via
 	if err := page.Decode(cl.req.OpFlags, cl.dst); err != nil {
@@ -120,8 +120,8 @@ func (c *Client) scanPageOnce(
 	return page, false, nil
 }
 
-// misplaced reports whether the call failed because it went to the wrong node or connection.
-func (cl *call) misplaced() bool {
+// wrongNode reports whether the call failed because it went to the wrong node or connection.
+func (cl *call) wrongNode() bool {
 	return cl.try.Outcome.Lost() ||
 		cl.try.Outcome == retry.Replied && (cl.try.Status == wire.NotLeader || cl.try.Status == wire.WrongEpoch)
 }

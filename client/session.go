@@ -17,10 +17,10 @@ type session struct {
 	timer *time.Timer // ends the session for new writes
 }
 
-// enlist adds a write without a session to the connection's session. It ignores all other requests. Needs
-// mu.
-func (cn *conn) enlist(cl *call) {
-	if !cn.sessions || cl.session != nil || cl.plain || !cl.enlists() {
+// assignSession adds a write without a session to the connection's session. It ignores all other
+// requests. Needs mu.
+func (cn *conn) assignSession(cl *call) {
+	if !cn.sessions || cl.session != nil || cl.noSession || !cl.usesSession() {
 		return
 	}
 	s := cn.session
@@ -33,12 +33,12 @@ func (cn *conn) enlist(cl *call) {
 	cl.req.Sequence, cl.req.Acknowledged = s.Number()
 }
 
-// enlistLarge calls enlist for a large request, before it is encoded outside the lock.
-func (cn *conn) enlistLarge(cl *call) {
+// assignSessionLarge calls assignSession for a large request, before it is encoded outside the lock.
+func (cn *conn) assignSessionLarge(cl *call) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if cn.err == nil {
-		cn.enlist(cl)
+		cn.assignSession(cl)
 	}
 }
 
@@ -64,63 +64,63 @@ func (cn *conn) dropSession(s *session) {
 	}
 }
 
-// copyOf is a sent request whose reply no caller waits for.
-type copyOf struct {
-	conn *conn
-	slot uint32
-	turn uint16
+// sentAttempt is a sent request whose reply no caller waits for.
+type sentAttempt struct {
+	conn       *conn
+	slot       uint32
+	generation uint16
 }
 
-// debt is a write whose caller stopped waiting before the reply. The session may forget the write when
-// every sent copy is answered or lost.
-type debt struct {
-	session  *session
-	sequence uint64
-	copies   atomic.Int32
+// abandonedWrite is a write whose caller stopped waiting before the reply. The session may
+// acknowledge the write when every sent attempt is answered or lost.
+type abandonedWrite struct {
+	session    *session
+	sequence   uint64
+	references atomic.Int32
 }
 
-// pay records that one copy is answered or lost. Needs no lock.
-func (d *debt) pay() {
-	if d.copies.Add(-1) == 0 {
+// release records that one attempt is answered or lost. Needs no lock.
+func (d *abandonedWrite) release() {
+	if d.references.Add(-1) == 0 {
 		d.session.conn.mu.Lock()
 		d.session.Settle(d.sequence)
 		d.session.conn.mu.Unlock()
 	}
 }
 
-// conclude removes a write from its session, after the caller has the outcome or has stopped waiting.
-func (cl *call) conclude() {
-	d := &debt{session: cl.session, sequence: cl.req.Sequence}
+// leaveSession removes a write from its session, after the caller has the outcome or has stopped waiting.
+func (cl *call) leaveSession() {
+	d := &abandonedWrite{session: cl.session, sequence: cl.req.Sequence}
 	cl.session = nil
-	d.copies.Store(1)
+	d.references.Store(1)
 	if !cl.try.Decided() {
-		for _, cp := range cl.copies {
-			cp.conn.owe(cp, d)
+		for _, attempt := range cl.unanswered {
+			attempt.conn.attachAbandoned(attempt, d)
 		}
 	}
-	d.pay()
+	d.release()
 }
 
-// owe connects the debt with a copy that is not answered yet.
-func (cn *conn) owe(cp copyOf, d *debt) {
+// attachAbandoned makes an abandoned write wait for an attempt that is not answered yet.
+func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
-	if s := &cn.slots[cp.slot]; cn.err == nil && s.taken && s.turn == cp.turn {
-		d.copies.Add(1)
-		s.left = d
+	if s := &cn.slots[attempt.slot]; cn.err == nil && s.inUse && s.generation == attempt.generation {
+		d.references.Add(1)
+		s.abandoned = d
 	}
 }
 
-// enlists reports whether the call is a write that may use a session.
-func (cl *call) enlists() bool {
+// usesSession reports whether the call is a write that may use a session.
+func (cl *call) usesSession() bool {
 	op := cl.req.Op
-	return cl.req.Flags&wire.FlagSession == 0 && !cl.early() &&
+	return cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly() &&
 		(op >= 32 && op < 64 || op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0)
 }
 
-// early reports whether the call is a Put that only the leader must acknowledge. Such a write may be lost
-// anyway, so it does not need a session, and the leader can answer faster without one.
-func (cl *call) early() bool {
+// acksLeaderOnly reports whether the call is a Put that only the leader must acknowledge. Such a
+// write may be lost anyway, so it does not need a session, and the leader can answer faster without one.
+func (cl *call) acksLeaderOnly() bool {
 	return cl.req.Flags&wire.FlagDurability != 0 && cl.req.Acks == wire.AcksLeader && cl.req.Op == wire.OpPut &&
 		cl.req.OpFlags&^(wire.WriteTTL|wire.WriteExpireAt|wire.WriteKeepTTL) == 0
 }

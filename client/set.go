@@ -34,7 +34,7 @@ func (s SetReader) Members(ctx context.Context) ([]string, error) {
 
 // Random returns up to n different members, chosen at random.
 func (s SetReader) Random(ctx context.Context, n int64) ([]string, error) {
-	return read(ctx, &s.v, asTexts, "SRANDMEMBER", s.v.key, text(max(n, 0)))
+	return read(ctx, &s.v, asTexts, "SRANDMEMBER", s.v.key, formatInt(max(n, 0)))
 }
 
 // Union returns the members of this set and of the sets at other keys. In a cluster, all keys must
@@ -55,12 +55,12 @@ func (s SetReader) Difference(ctx context.Context, others ...string) ([]string, 
 
 // Add adds members and returns how many are new.
 func (s Set) Add(ctx context.Context, members ...string) (int64, error) {
-	return write(ctx, &s.v, asInt, with(members, "SADD", s.v.key)...)
+	return write(ctx, &s.v, asInt, withList(members, "SADD", s.v.key)...)
 }
 
 // Remove removes members and returns how many there were.
 func (s Set) Remove(ctx context.Context, members ...string) (int64, error) {
-	return write(ctx, &s.v, asInt, with(members, "SREM", s.v.key)...)
+	return write(ctx, &s.v, asInt, withList(members, "SREM", s.v.key)...)
 }
 
 // Pop removes a random member and returns it, or ErrNotFound if the set is empty.

@@ -6,28 +6,28 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// sharedContext watches a context that many calls on a connection have in common, such as that of a
-// pool of workers.
+// sharedContext handles the cancellation of a context that many calls on a connection have in
+// common, such as that of a pool of workers.
 //
 // A call usually waits in a select, for its reply and for the end of its context. Each select locks
 // the context's channel twice, and with a thousand callers that takes a seventh of the client's
 // time. A call with the shared context waits only for its reply. If the context ends, the
-// connection settles all of these calls.
+// connection completes all of these calls.
 //
 // The fields are guarded by the connection's mu. Contexts are compared by their Done channel.
 type sharedContext struct {
-	ended  <-chan struct{} // of the watched context, or of the last call if none is watched
+	ended  <-chan struct{} // of the shared context, or of the last call if no context is shared
 	streak int             // number of calls in a row with that context
-	stop   func() bool     // ends the watch; nil: no context is watched
+	stop   func() bool     // unregisters the context's callback; nil: no context is shared
 }
 
-// sharedAfter is the number of calls in a row after which their context counts as shared. To watch
-// it costs as much as a few selects.
+// sharedAfter is the number of calls in a row after which their context counts as shared.
+// Registering a callback costs as much as a few selects.
 const sharedAfter = 32
 
-// covers reports whether the connection settles a call with this context when the context ends.
-// ended is ctx.Done(). Needs mu.
-func (cn *conn) covers(ctx context.Context, ended <-chan struct{}) bool {
+// sharesContext reports whether the connection completes a call with this context when the context
+// ends. ended is ctx.Done(). Needs mu.
+func (cn *conn) sharesContext(ctx context.Context, ended <-chan struct{}) bool {
 	s := &cn.shared
 	switch {
 	case ended == nil:
@@ -45,22 +45,22 @@ func (cn *conn) covers(ctx context.Context, ended <-chan struct{}) bool {
 	return true
 }
 
-// forget ends the watch. No open call may depend on it.
-func (s *sharedContext) forget() {
+// reset stops sharing the context. No open call may depend on it.
+func (s *sharedContext) reset() {
 	if s.stop != nil {
 		s.stop()
 		*s = sharedContext{}
 	}
 }
 
-// cancelShared settles the calls that depend on the shared context, which has ended.
+// cancelShared completes the calls that depend on the shared context, which has ended.
 func (cn *conn) cancelShared(ended <-chan struct{}, cause error) {
 	cn.mu.Lock()
 	var canceled []*call
-	if cn.shared.ended == ended { // otherwise the watch was forgotten meanwhile, and covered calls have another context
-		cn.shared.forget()
-		canceled = cn.withdraw(func(cl *call) retry.Outcome {
-			if !cl.covered {
+	if cn.shared.ended == ended { // otherwise another context is shared by now
+		cn.shared.reset()
+		canceled = cn.endCalls(func(cl *call) retry.Outcome {
+			if !cl.sharesContext {
 				return retry.Untried
 			}
 			cl.cause = cause

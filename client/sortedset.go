@@ -48,12 +48,12 @@ func (s SortedSetReader) Len(ctx context.Context) (int64, error) {
 
 // Count returns the number of members with scores from low to high, both included. math.Inf is "no limit".
 func (s SortedSetReader) Count(ctx context.Context, low, high float64) (int64, error) {
-	return read(ctx, &s.v, asInt, "ZCOUNT", s.v.key, number(low), number(high))
+	return read(ctx, &s.v, asInt, "ZCOUNT", s.v.key, formatFloat(low), formatFloat(high))
 }
 
 // Range returns the members from one rank to another, both included, with the lowest score first.
 func (s SortedSetReader) Range(ctx context.Context, from, to int64) ([]Scored, error) {
-	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, text(from), text(to), "WITHSCORES")
+	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, formatInt(from), formatInt(to), "WITHSCORES")
 }
 
 // Highest returns the n members with the highest scores, the highest first.
@@ -61,14 +61,14 @@ func (s SortedSetReader) Highest(ctx context.Context, n int64) ([]Scored, error)
 	if n <= 0 {
 		return nil, nil
 	}
-	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, "0", text(n-1), "REV", "WITHSCORES")
+	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, "0", formatInt(n-1), "REV", "WITHSCORES")
 }
 
 // Between returns up to limit members with scores from low to high, both included, with the lowest
 // score first. math.Inf is "no limit" for a score, and a negative limit for the number.
 func (s SortedSetReader) Between(ctx context.Context, low, high float64, limit int64) ([]Scored, error) {
-	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, number(low),
-		number(high), "BYSCORE", "LIMIT", "0", text(limit), "WITHSCORES")
+	return read(ctx, &s.v, asScored, "ZRANGE", s.v.key, formatFloat(low),
+		formatFloat(high), "BYSCORE", "LIMIT", "0", formatInt(limit), "WITHSCORES")
 }
 
 // Add stores a member with its score. If it exists, it gets this score.
@@ -78,43 +78,43 @@ func (s SortedSet) Add(ctx context.Context, member string, score float64) error 
 
 // AddMany stores several members at once.
 func (s SortedSet) AddMany(ctx context.Context, members ...Scored) error {
-	return noResult(write(ctx, &s.v, asNothing, with(scores(members), "ZADD", s.v.key)...))
+	return noResult(write(ctx, &s.v, asNothing, withList(scores(members), "ZADD", s.v.key)...))
 }
 
 // Increment adds delta to the score of a member, and returns the sum. If the member does not exist,
 // it starts at 0.
 func (s SortedSet) Increment(ctx context.Context, member string, delta float64) (float64, error) {
-	return write(ctx, &s.v, asFloat, "ZINCRBY", s.v.key, number(delta), member)
+	return write(ctx, &s.v, asFloat, "ZINCRBY", s.v.key, formatFloat(delta), member)
 }
 
 // Remove removes members and returns how many there were.
 func (s SortedSet) Remove(ctx context.Context, members ...string) (int64, error) {
-	return write(ctx, &s.v, asInt, with(members, "ZREM", s.v.key)...)
+	return write(ctx, &s.v, asInt, withList(members, "ZREM", s.v.key)...)
 }
 
 // RemoveBetween removes all members with scores from low to high, both included, and returns how
 // many there were.
 func (s SortedSet) RemoveBetween(ctx context.Context, low, high float64) (int64, error) {
-	return write(ctx, &s.v, asInt, "ZREMRANGEBYSCORE", s.v.key, number(low), number(high))
+	return write(ctx, &s.v, asInt, "ZREMRANGEBYSCORE", s.v.key, formatFloat(low), formatFloat(high))
 }
 
 // PopLowest removes the member with the lowest score and returns it, or ErrNotFound if there is
 // none. Option: WithWait, see List.PopLeft.
 func (s SortedSet) PopLowest(ctx context.Context, opts ...Option) (Scored, error) {
-	return take(ctx, &s.v, opts, 0, asOneScored, []string{"ZPOPMIN", s.v.key}, []string{"BZPOPMIN", s.v.key, "0"})
+	return popOrWait(ctx, &s.v, opts, 0, asOneScored, []string{"ZPOPMIN", s.v.key}, []string{"BZPOPMIN", s.v.key, "0"})
 }
 
 // PopHighest is PopLowest for the highest score.
 func (s SortedSet) PopHighest(ctx context.Context, opts ...Option) (Scored, error) {
-	return take(ctx, &s.v, opts, 0, asOneScored, []string{"ZPOPMAX", s.v.key}, []string{"BZPOPMAX", s.v.key, "0"})
+	return popOrWait(ctx, &s.v, opts, 0, asOneScored, []string{"ZPOPMAX", s.v.key}, []string{"BZPOPMAX", s.v.key, "0"})
 }
 
-func number(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }
+func formatFloat(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }
 
 func scores(members []Scored) []string {
 	all := make([]string, 0, 2*len(members))
 	for _, m := range members {
-		all = append(all, number(m.Score), m.Member)
+		all = append(all, formatFloat(m.Score), m.Member)
 	}
 	return all
 }
@@ -129,7 +129,7 @@ func asRank(r *reply) int64 {
 	return asInt(r)
 }
 
-// asScored reads members and scores that take turns.
+// asScored reads a list of member, score, member, score, …
 func asScored(r *reply) []Scored {
 	n, _ := r.array()
 	all := make([]Scored, n/2)

@@ -33,7 +33,7 @@ func (c *Client) Batch(ctx context.Context, b *Batch, opts ...Option) ([]Result,
 		opts:    opts,
 		allowed: writeOptions,
 		results: make([]Result, len(b.items)),
-		whole:   b.buf,
+		encoded: b.buf,
 		item:    func(dst []byte, i int) []byte { return append(dst, b.item(i)...) },
 		key:     func(i int) []byte { return wire.KeyOfItem(b.item(i)) },
 		isInt:   func(i int) bool { return wire.Op(b.item(i)[0]) == wire.OpIncrement },
@@ -63,7 +63,7 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	fetchKeys(keys)
+	prefetchKeys(keys)
 	run := batchRun{
 		c: c, op: wire.OpGetBatch, opts: opts, allowed: readOptions, buf: buf, results: buf.begin(len(keys)),
 		item:  func(dst []byte, i int) []byte { return wire.AppendBatchKey(dst, keys[i]) },
@@ -73,9 +73,9 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	return run.do(ctx)
 }
 
-// fetchKeys loads the keys into the processor's cache. In so short a loop the waits for memory
-// overlap, which they do not while the keys are encoded.
-func fetchKeys(keys []string) {
+// prefetchKeys loads the keys into the processor's cache. In this short loop the cache misses
+// overlap; during the encoding of the keys they would not.
+func prefetchKeys(keys []string) {
 	var sum byte
 	for _, key := range keys {
 		if key != "" {
@@ -94,18 +94,18 @@ type batchRun struct {
 	op      wire.Op
 	opts    []Option
 	allowed optionKind
-	whole   []byte // body with all items, if it already exists
+	encoded []byte // body with all items, if it already exists
 
 	item  func(dst []byte, i int) []byte // appends the encoded item
 	key   func(i int) []byte
 	isInt func(i int) bool // the result of the item is an integer; nil: a value
 
-	buf     *BatchBuffer // memory for the replies; nil: allocate it
-	results []Result
-	receipt *Receipt
-	done    bool  // at least one part was answered
-	failed  int   // items in failed parts
-	err     error // error of a failed part, preferably one with unknown outcome
+	buf      *BatchBuffer // memory for the replies; nil: allocate it
+	results  []Result
+	receipt  *Receipt
+	answered bool  // at least one part has a reply
+	failed   int   // items in failed parts
+	err      error // error of a failed part, preferably one with unknown outcome
 }
 
 // batchPart is one request of a batch.
@@ -120,9 +120,9 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 	var moved []int // items that were sent to the wrong node
 	if r := c.routes.Load(); r != nil {
 		began = time.Now()
-		moved = b.carry(ctx, b.split(r, b.all(), b.op == wire.OpGetBatch && !b.wantsToken()))
+		moved = b.send(ctx, b.split(r, b.all(), b.op == wire.OpGetBatch && !b.wantsToken()))
 	} else {
-		moved = b.carry(ctx, []batchPart{{cl: c.begin(b.op, "")}})
+		moved = b.send(ctx, []batchPart{{cl: c.begin(b.op, "")}})
 	}
 	if len(moved) > 0 {
 		if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 {
@@ -135,14 +135,14 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 			defer cancel()
 		}
 		if r := c.awaitRoutes(ctx); r != nil {
-			moved = b.carry(ctx, b.split(r, moved, false))
+			moved = b.send(ctx, b.split(r, moved, false))
 		}
 		for _, i := range moved {
 			b.fail(i, &Error{Op: b.op.Name(), Status: Status(wire.Unavailable), Cause: ctx.Err(),
 				Message: "the leader of the key's partition is not known"})
 		}
 	}
-	return b.verdict()
+	return b.outcome()
 }
 
 // all returns the indexes of all items.
@@ -188,7 +188,7 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 		cl := b.c.begin(b.op, "")
 		cl.partition, cl.slots = group, r.slots
 		if group >= len(r.parts) {
-			cl.target, cl.fixed = r.nodes[group-len(r.parts)], true
+			cl.target, cl.singleAttempt = r.nodes[group-len(r.parts)], true
 			cl.partition = r.slots.Of(b.key(int(uint32(order[first]))))
 		}
 		parts = append(parts, batchPart{cl: cl, items: order[first:last]})
@@ -213,31 +213,31 @@ func (r *routes) server(partition int, relaxed bool) int {
 	return slices.Index(r.nodes, n)
 }
 
-// carry sends the parts and stores their results. It returns the items that were sent to the wrong node,
+// send sends the parts and stores their results. It returns the items that were sent to the wrong node,
 // and releases the calls.
-func (b *batchRun) carry(ctx context.Context, parts []batchPart) (moved []int) {
+func (b *batchRun) send(ctx context.Context, parts []batchPart) (moved []int) {
 	defer func() {
 		for i := range parts {
-			b.buf.keep(parts[i].cl.dst)
+			b.buf.put(parts[i].cl.dst)
 			b.c.release(parts[i].cl)
 		}
 	}()
 	for i := range parts {
-		parts[i].cl.dst = b.buf.lend()
+		parts[i].cl.dst = b.buf.get()
 		if err := b.encode(&parts[i]); err != nil {
 			b.err = err // an error in the options, which is the same for all parts
 			return nil
 		}
 	}
 	if len(parts) == 1 {
-		return b.take(&parts[0], b.c.do(ctx, parts[0].cl), nil)
+		return b.storeOutcome(&parts[0], b.c.do(ctx, parts[0].cl), nil)
 	}
 	calls := make([]*call, len(parts))
 	for i := range parts {
 		calls[i] = parts[i].cl
 	}
-	for i, err := range b.c.together(ctx, calls) {
-		moved = b.take(&parts[i], err, moved)
+	for i, err := range b.c.doAll(ctx, calls) {
+		moved = b.storeOutcome(&parts[i], err, moved)
 	}
 	return moved
 }
@@ -252,8 +252,8 @@ func (b *batchRun) encode(p *batchPart) error {
 		b.receipt, cl.receipt = cl.receipt, &p.receipt
 	}
 	cl.limit = uint32(p.len(b))
-	if p.items == nil && b.whole != nil {
-		cl.value = b.whole
+	if p.items == nil && b.encoded != nil {
+		cl.value = b.encoded
 		return nil
 	}
 	cl.body = wire.BeginBatch(cl.body[:0])
@@ -281,23 +281,23 @@ func (p *batchPart) index(at int) int {
 	return int(uint32(p.items[at]))
 }
 
-// take stores the outcome of a part.
-func (b *batchRun) take(p *batchPart, err error, moved []int) []int {
+// storeOutcome stores the outcome of a part.
+func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 	cl := p.cl
 	if err == nil {
 		moved, err = b.decode(p, moved)
 	}
 	switch {
 	case err == nil:
-		b.done = true
+		b.answered = true
 		if b.receipt != nil {
 			*b.receipt = p.receipt
 		}
 		return moved
-	case cl.uncertain():
+	case cl.outcomeUnknown():
 		b.err = err
-	case cl.fixed && (cl.try.Outcome == retry.Untried || b.c.worthRetrying(cl)),
-		cl.try.Outcome == retry.Replied && cl.stays() && cl.misplaced():
+	case cl.singleAttempt && (cl.try.Outcome == retry.Untried || b.c.worthRetrying(cl)),
+		cl.try.Outcome == retry.Replied && cl.boundToNode() && cl.wrongNode():
 		for at := range p.len(b) {
 			moved = append(moved, p.index(at))
 		}
@@ -330,7 +330,7 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 	if items.Len() != p.len(b) {
 		return moved, c.malformed(cl, wire.ErrTruncated)
 	}
-	seen := c.seen.Load()
+	seen := c.tokens.Load()
 	var item wire.ItemResult
 	for at := range items.Len() {
 		if _, err := items.Next(&item); err != nil {
@@ -341,8 +341,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		r.Status, r.Version = Status(item.Status), item.Version
 		switch {
 		case item.Status == wire.NotLeader || item.Status == wire.WrongEpoch ||
-			item.Status == wire.Unavailable && cl.fixed:
-			if cl.partition < 0 || cl.fixed {
+			item.Status == wire.Unavailable && cl.singleAttempt:
+			if cl.partition < 0 || cl.singleAttempt {
 				moved = append(moved, i)
 			}
 		case item.Status != wire.OK:
@@ -355,19 +355,19 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 			}
 			r.Int = sum
 		}
-		if seen != nil && !cl.fixed {
-			seen.saw(cl, item.Version)
+		if seen != nil && !cl.singleAttempt {
+			seen.record(cl, item.Version)
 		}
 	}
 	return moved, nil
 }
 
-// verdict returns the results and the error of the whole batch.
-func (b *batchRun) verdict() ([]Result, error) {
+// outcome returns the results and the error of the whole batch.
+func (b *batchRun) outcome() ([]Result, error) {
 	switch {
 	case b.err == nil:
 		return b.results, nil
-	case !b.done:
+	case !b.answered:
 		return nil, b.err
 	case b.op == wire.OpGetBatch:
 		return b.results, b.err

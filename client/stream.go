@@ -37,19 +37,19 @@ func (s StreamReader) Len(ctx context.Context) (int64, error) {
 // Range returns up to limit messages whose IDs are from first to last, both included. "-" is the
 // first message of the stream and "+" its last.
 func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]Message, error) {
-	return read(ctx, &s.v, asMessages, "XRANGE", s.v.key, first, last, "COUNT", text(limit))
+	return read(ctx, &s.v, asMessages, "XRANGE", s.v.key, first, last, "COUNT", formatInt(limit))
 }
 
 // Newest returns the last n messages, the newest first.
 func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
-	return read(ctx, &s.v, asMessages, "XREVRANGE", s.v.key, "+", "-", "COUNT", text(n))
+	return read(ctx, &s.v, asMessages, "XREVRANGE", s.v.key, "+", "-", "COUNT", formatInt(n))
 }
 
 // After returns up to limit messages that follow the one with an ID; "0" is the beginning. If there
 // are none, it returns ErrNotFound. With the option WithWait, it waits for one until ctx ends.
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]Message, error) {
-	return take(ctx, &s.v, opts, wire.CommandReads, asRead,
-		[]string{"XREAD", "COUNT", text(limit), "STREAMS", s.v.key, id},
+	return popOrWait(ctx, &s.v, opts, wire.CommandReads, asRead,
+		[]string{"XREAD", "COUNT", formatInt(limit), "STREAMS", s.v.key, id},
 		[]string{"XREAD", "BLOCK", "0", "STREAMS", s.v.key, id})
 }
 
@@ -60,16 +60,16 @@ func (s Stream) Add(ctx context.Context, fields map[string]string) (id string, e
 
 // Trim removes the oldest messages until at most n are left, and returns how many it has removed.
 func (s Stream) Trim(ctx context.Context, n int64) (int64, error) {
-	return write(ctx, &s.v, asInt, "XTRIM", s.v.key, "MAXLEN", text(n))
+	return write(ctx, &s.v, asInt, "XTRIM", s.v.key, "MAXLEN", formatInt(n))
 }
 
 // Delete removes messages and returns how many there were.
 func (s Stream) Delete(ctx context.Context, ids ...string) (int64, error) {
-	return write(ctx, &s.v, asInt, with(ids, "XDEL", s.v.key)...)
+	return write(ctx, &s.v, asInt, withList(ids, "XDEL", s.v.key)...)
 }
 
-// Group is a group of consumers of a stream. Each message goes to one of them, who acknowledges it
-// after the work.
+// Group is a group of consumers of a stream. Each message goes to one consumer, which acknowledges
+// it after the work.
 //
 //	mailers := c.Stream("events").Group("mailers")
 //	err := mailers.Create(ctx, "0")
@@ -91,32 +91,32 @@ func (g Group) Create(ctx context.Context, after string) error {
 	return noResult(write(ctx, &g.v, asNothing, "XGROUP", "CREATE", g.v.key, g.name, after, "MKSTREAM"))
 }
 
-// Read returns up to limit messages that no consumer has got yet, and assigns them to this one,
-// whose name is of your choice. If there are none, it returns ErrNotFound. With the option
+// Read returns up to limit messages that no consumer has received yet, and assigns them to
+// consumer, which can be any name. If there are none, it returns ErrNotFound. With the option
 // WithWait, it waits for one until ctx ends.
 func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]Message, error) {
-	return take(ctx, &g.v, opts, 0, asRead,
-		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", text(limit), "STREAMS", g.v.key, ">"},
+	return popOrWait(ctx, &g.v, opts, 0, asRead,
+		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "STREAMS", g.v.key, ">"},
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "BLOCK", "0", "STREAMS", g.v.key, ">"})
 }
 
-// Ack tells the group that the work on messages is done. It returns how many of them were not
+// Ack acknowledges that messages have been processed. It returns how many of them were not
 // acknowledged before.
 func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
-	return write(ctx, &g.v, asInt, with(ids, "XACK", g.v.key, g.name)...)
+	return write(ctx, &g.v, asInt, withList(ids, "XACK", g.v.key, g.name)...)
 }
 
-// Claim assigns up to limit messages to a consumer that others got at least idle ago and have not
-// acknowledged, for example because they have died.
+// Claim takes over up to limit messages that other consumers received at least idle ago and have
+// not acknowledged, for example because they have died. It assigns them to consumer.
 func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, limit int64) ([]Message, error) {
 	return write(ctx, &g.v, func(r *reply) []Message {
 		if n, _ := r.array(); n < 2 {
 			r.malformed()
 			return nil
 		}
-		asText(r) // where the next call could go on
+		asText(r) // the cursor for another call
 		return asMessages(r)
-	}, "XAUTOCLAIM", g.v.key, g.name, consumer, text(idle.Milliseconds()), "0", "COUNT", text(limit))
+	}, "XAUTOCLAIM", g.v.key, g.name, consumer, formatInt(idle.Milliseconds()), "0", "COUNT", formatInt(limit))
 }
 
 func asMessages(r *reply) []Message { return listOf(r, asMessage) }

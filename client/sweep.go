@@ -15,11 +15,11 @@ import (
 // the tick at which it times out. At every tick, the sweeper checks the calls of all connections. It sleeps
 // while there are none.
 type sweeper struct {
-	tick    time.Duration
-	patient uint32        // Options.Timeout in ticks; 0: none
-	now     atomic.Uint32 // number of ticks so far
-	awake   atomic.Bool
-	wake    chan struct{} // capacity 1
+	tick         time.Duration
+	timeoutTicks uint32        // Options.Timeout in ticks; 0: none
+	now          atomic.Uint32 // number of ticks so far
+	awake        atomic.Bool
+	wake         chan struct{} // capacity 1
 }
 
 const (
@@ -27,8 +27,8 @@ const (
 	ticksPerTimeout = 64
 	minTick         = time.Millisecond
 	maxTick         = 50 * time.Millisecond
-	// After quietTicks ticks without a call, the sweeper sleeps.
-	quietTicks = 20
+	// After idleTicks ticks without a call, the sweeper sleeps.
+	idleTicks = 20
 	// If replies are missing and nothing arrives for probeAfter, the client sends a PING. After the same
 	// time again, it closes the connection.
 	probeAfter = 5 * time.Second
@@ -43,19 +43,19 @@ func (s *sweeper) init(timeout time.Duration) {
 	if timeout > 0 {
 		s.tick = min(max(timeout/ticksPerTimeout, minTick), maxTick)
 		// Add one, because the present tick has already begun.
-		s.patient = uint32(min((timeout+s.tick-1)/s.tick+1, 1<<30))
+		s.timeoutTicks = uint32(min((timeout+s.tick-1)/s.tick+1, 1<<30))
 	}
 }
 
-// stamp sets the tick at which the call times out, unless its context has a deadline.
-func (s *sweeper) stamp(cl *call, bounded bool) {
-	cl.mayExpire = !bounded && s.patient > 0
-	cl.expires = s.now.Load() + s.patient
+// setTimeout sets the tick at which the call times out, unless its context has a deadline.
+func (s *sweeper) setTimeout(cl *call, bounded bool) {
+	cl.mayExpire = !bounded && s.timeoutTicks > 0
+	cl.expires = s.now.Load() + s.timeoutTicks
 }
 
-// rouse wakes the sweeper. Call it after submitting a call. Then either the sweeper sees the call before it
+// notify wakes the sweeper. Call it after submitting a call. Then either the sweeper sees the call before it
 // sleeps, or the caller sees that it sleeps.
-func (s *sweeper) rouse() {
+func (s *sweeper) notify() {
 	if !s.awake.Load() && s.awake.CompareAndSwap(false, true) {
 		s.wake <- struct{}{}
 	}
@@ -63,7 +63,7 @@ func (s *sweeper) rouse() {
 
 // spent returns how much of its time the call has used.
 func (s *sweeper) spent(cl *call) time.Duration {
-	return time.Duration(s.now.Load()-(cl.expires-s.patient)) * s.tick
+	return time.Duration(s.now.Load()-(cl.expires-s.timeoutTicks)) * s.tick
 }
 
 // sweep is the sweeper's goroutine.
@@ -80,7 +80,7 @@ func (c *Client) sweep() {
 			return
 		}
 		ticker.Reset(s.tick)
-		for quiet := 0; quiet < quietTicks; {
+		for idle := 0; idle < idleTicks; {
 			select {
 			case <-ticker.C:
 			case <-c.closing:
@@ -94,13 +94,13 @@ func (c *Client) sweep() {
 						busy = true
 					}
 				}
-				if n.retired.Load() && !c.dismiss(n) {
+				if n.retired.Load() && !c.releaseRetired(n) {
 					busy = true
 				}
 			}
-			quiet++
+			idle++
 			if busy {
-				quiet = 0
+				idle = 0
 			}
 		}
 		ticker.Stop()
@@ -119,7 +119,7 @@ func (c *Client) busy() bool {
 		for _, l := range n.links {
 			if cn := l.conn.Load(); cn != nil {
 				cn.mu.Lock()
-				busy := cn.unsettled > 0
+				busy := cn.inFlight > 0
 				cn.mu.Unlock()
 				if busy {
 					return true
@@ -130,60 +130,61 @@ func (c *Client) busy() bool {
 	return false
 }
 
-// expire settles the calls whose time is up, and closes a connection that was silent for too long. It
-// reports whether the connection has open calls.
+// expire completes the calls whose time is up, and closes a connection that was silent for too
+// long. It reports whether the connection has open calls.
 func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	client := cn.link.node.client
 	silent := cn.silent.Load()
 	covered := false
 	cn.mu.Lock()
-	busy = cn.unsettled > 0
-	late := cn.withdraw(func(cl *call) retry.Outcome {
-		covered = covered || cl.covered
+	busy = cn.inFlight > 0
+	late := cn.endCalls(func(cl *call) retry.Outcome {
+		covered = covered || cl.sharesContext
 		switch {
-		case cl.late(now):
+		case cl.timedOut(now):
 			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
-		case silent && (cl.state == callWaiting || cl.request().Repeatable()) && client.betterServed(cl, cn):
+		case silent && (cl.state == callWaiting || cl.request().Repeatable()) && client.hasOtherNode(cl, cn):
 			cl.cause = errSilent
 			return cl.ifSent(retry.Stalled, retry.LostUnsent)
 		}
 		return retry.Untried
 	})
 	if !covered {
-		cn.shared.forget() // another context may be shared now
+		cn.shared.reset() // another context may be shared now
 	}
 	cn.mu.Unlock()
 	wake(late)
 	if busy {
-		cn.watch(tick)
+		cn.checkSilence(tick)
 	} else {
-		cn.quietFor = 0
+		cn.silentFor = 0
 		cn.silent.Store(false)
 	}
 	return busy
 }
 
-func (cl *call) late(now uint32) bool {
+func (cl *call) timedOut(now uint32) bool {
 	return cl.mayExpire && int32(now-cl.expires) >= 0
 }
 
-// watch checks a peer that has not answered all requests. A request may just be slow, so the client sends a
-// PING before it closes the connection.
-func (cn *conn) watch(tick time.Duration) {
+// checkSilence checks a peer that has not answered all requests. A request may just be slow, so the
+// client sends a PING before it closes the connection.
+func (cn *conn) checkSilence(tick time.Duration) {
 	if seen := cn.reads.Load(); seen != cn.lastSeen {
-		cn.lastSeen, cn.quietFor = seen, 0
+		cn.lastSeen, cn.silentFor = seen, 0
 		cn.silent.Store(false)
 		return
 	}
-	before := cn.quietFor
-	cn.quietFor += tick
-	if cn.quietFor >= silentAfter && cn.silent.CompareAndSwap(false, true) && cn.link.node.client.routes.Load() != nil {
+	before := cn.silentFor
+	cn.silentFor += tick
+	if cn.silentFor >= silentAfter && cn.silent.CompareAndSwap(false, true) &&
+		cn.link.node.client.routes.Load() != nil {
 		cn.link.node.client.refreshSoon() // the leader may have changed
 	}
 	switch {
-	case before < probeAfter && cn.quietFor >= probeAfter:
+	case before < probeAfter && cn.silentFor >= probeAfter:
 		cn.sendProbe()
-	case cn.quietFor >= 2*probeAfter:
+	case cn.silentFor >= 2*probeAfter:
 		cn.fail(fmt.Errorf("the server has not answered for %v", 2*probeAfter))
 	}
 }
@@ -191,8 +192,8 @@ func (cn *conn) watch(tick time.Duration) {
 // errSilent is the error of an attempt on a silent node, when another node leads the partition.
 var errSilent = errors.New("the node does not answer, and another node leads the partition now")
 
-// betterServed reports whether another node can execute a call that waits on a silent connection.
-func (c *Client) betterServed(cl *call, cn *conn) bool {
+// hasOtherNode reports whether another node can execute a call that waits on a silent connection.
+func (c *Client) hasOtherNode(cl *call, cn *conn) bool {
 	r := c.routes.Load()
 	if r != nil && cl.keyless() {
 		return r.replaced(cn.link.node)
@@ -200,7 +201,7 @@ func (c *Client) betterServed(cl *call, cn *conn) bool {
 	if r == nil || cl.partition < 0 || cl.partition >= len(r.parts) {
 		return false
 	}
-	return r.parts[cl.partition].Elsewhere(cl.relaxed(), cn.link.node, (*node).health)
+	return r.parts[cl.partition].Elsewhere(cl.allowsFollower(), cn.link.node, (*node).health)
 }
 
 // sendProbe sends a PING without waiting for the reply.

@@ -10,20 +10,20 @@ import (
 // tokens holds, for each partition, the highest log index that the client has seen in a reply.
 // Reads with SessionReads must not return older data.
 //
-// An index means something only in its partition. So when the slots change, because a partition was
-// split, all tokens become invalid. The next SessionReads read of each partition is made
-// linearizable, and its reply brings a new token.
+// An index is valid only in its partition. So when the slots change, because a partition was split,
+// all tokens become invalid. The next SessionReads read of each partition is made linearizable, and
+// its reply brings a new token.
 type tokens struct {
-	slots *ring.Table // by which calls were placed in the partitions
-	// invalid counts how often the tokens have become invalid: at the beginning, if the slots were
-	// others before, and with each reply to a call that was placed by them.
+	slots *ring.Table // the table with which calls are assigned to partitions
+	// invalid counts how often the tokens have become invalid: once if they replace the tokens of
+	// an older table, and once for each reply to a call that was routed by that table.
 	invalid atomic.Uint64
 	parts   []token
 }
 
 type token struct {
 	index atomic.Uint64
-	valid atomic.Uint64 // tokens.invalid when the read was sent that has brought the token
+	valid atomic.Uint64 // the value of tokens.invalid when the read that renewed this token was sent
 }
 
 // newTokens returns the tokens for a table of slots. changed: the client has used another one before.
@@ -35,8 +35,8 @@ func newTokens(slots *ring.Table, changed bool) *tokens {
 	return t
 }
 
-// saw records an index from the reply to a call.
-func (t *tokens) saw(cl *call, index uint64) {
+// record records an index from the reply to a call.
+func (t *tokens) record(cl *call, index uint64) {
 	if cl.partition < 0 || cl.partition >= len(t.parts) {
 		return
 	}
@@ -59,7 +59,7 @@ func (t *tokens) prepare(cl *call) {
 		return
 	}
 	if invalid := t.invalid.Load(); t.parts[cl.partition].valid.Load() < invalid {
-		cl.req.Consistency, cl.renews = wire.Linearizable, invalid
+		cl.req.Consistency, cl.tokenGeneration = wire.Linearizable, invalid
 		cl.req.Flags |= wire.FlagReceipt // the reply has the log index
 	}
 }
@@ -67,7 +67,7 @@ func (t *tokens) prepare(cl *call) {
 // renewed records that the reply to a call of prepare has brought a token.
 func (t *tokens) renewed(cl *call) {
 	if cl.slots == t.slots {
-		raise(&t.parts[cl.partition].valid, cl.renews)
+		raise(&t.parts[cl.partition].valid, cl.tokenGeneration)
 	}
 }
 

@@ -62,7 +62,7 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 		return Topology{}, c.malformed(cl, err)
 	}
 	if cl.via.pushes {
-		c.learn(cl.dst, cl.via) // the server will not push a topology that it has sent as a reply
+		c.receiveTopology(cl.dst, cl.via) // the server will not push a topology that it has sent as a reply
 	}
 	return publicTopology(&w, slots), nil
 }
@@ -104,7 +104,7 @@ func (c *Client) view() (t Topology, number uint64, ok bool) {
 		if t.Nodes[0].Address == "" { // a single server may not know its address
 			t.Nodes[0].Address = c.seeds[c.preferred.Load()].address
 		}
-		return t, c.views, true
+		return t, c.changeCount, true
 	}
 	for p := range t.Partitions {
 		leader := r.parts[p].Leader()
@@ -113,7 +113,7 @@ func (c *Client) view() (t Topology, number uint64, ok bool) {
 			t.Partitions[p].Leader = slices.Index(r.nodes, leader)
 		}
 	}
-	return t, c.views, true
+	return t, c.changeCount, true
 }
 
 func publicTopology(w *wire.Topology, slots *ring.Table) Topology {

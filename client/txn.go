@@ -20,7 +20,7 @@ type Txn struct {
 	commands []byte // the arguments of VEGA COMMIT after the keys
 	args     int    // their number
 	results  []func(*reply)
-	moved    bool  // two reads have shown different versions of a key
+	conflict bool  // two reads have shown different versions of a key
 	err      error // of the first invalid write
 }
 
@@ -53,10 +53,10 @@ type txnKey struct {
 // is written, and Transact calls fn again. So fn must not have effects of its own. If it returns an
 // error, Transact returns it, and nothing is written.
 //
-// If one of the writes fails, for example with ErrWrongType, none happens. After ErrTimeout other
-// clients have changed the keys all the time, and nothing was written. Only after ErrUnknownOutcome
-// may the transaction have been committed. As for other writes, a lost reply does not cause it: the
-// client asks again, and the transaction takes effect once.
+// If one of the writes fails, for example with ErrWrongType, none happens. ErrTimeout means that
+// other clients kept changing the keys, and nothing was written. Only after ErrUnknownOutcome may
+// the transaction have been committed. As for other writes, a lost reply does not cause that error:
+// the client retries, and the transaction takes effect once.
 //
 // In a cluster, all keys must be in one partition, which a common {tag} ensures. A single node
 // accepts any keys.
@@ -74,7 +74,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 			return err
 		}
 		if !timeutil.Sleep(ctx, pause.Take(txnPauses(), rand.Uint64())) {
-			return tx.failed(&Error{
+			return tx.annotate(&Error{
 				Status:  Status(wire.Timeout),
 				Cause:   ctx.Err(),
 				Message: "other clients keep changing the keys",
@@ -88,15 +88,15 @@ func txnPauses() retry.Bounds {
 	return retry.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
 }
 
-// end commits what fn has collected, if fn has returned no error. again is true if another client
+// end commits the collected writes, if fn has returned no error. again is true if another client
 // has changed a key.
 func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	switch {
-	case tx.moved:
+	case tx.conflict:
 		err := tx.checkRequired(ctx)
 		return err == nil, err
 	case result != nil:
-		if len(tx.keys) > 1 { // what fn has read may not fit together, and have caused the error
+		if len(tx.keys) > 1 { // inconsistent reads may have caused the error, so check their versions
 			tx.commands = nil
 			tx.args = 0
 			tx.results = nil
@@ -148,10 +148,11 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	case r.err.Status == Status(wire.Busy): // there were too many conflicts at the server
 		return false, nil
 	}
-	return false, tx.c.located(cl, r.err)
+	return false, tx.c.annotate(cl, r.err)
 }
 
-// checkRequired returns an error if a conflict is due to Require: then it would come again and again.
+// checkRequired returns an error if a conflict is due to Require, because every retry would have
+// the same conflict.
 func (tx *Txn) checkRequired(ctx context.Context) error {
 	for _, k := range tx.keys {
 		if !k.required {
@@ -175,7 +176,7 @@ func (tx *Txn) checkRequired(ctx context.Context) error {
 
 const txnName = "TRANSACT"
 
-func (tx *Txn) failed(e *Error) error {
+func (tx *Txn) annotate(e *Error) error {
 	e.Op = txnName
 	if len(tx.keys) > 0 {
 		e.Key = tx.keys[0].key
@@ -183,8 +184,8 @@ func (tx *Txn) failed(e *Error) error {
 	return e
 }
 
-// at returns the transaction's notes about a key.
-func (tx *Txn) at(key string) *txnKey {
+// keyState returns the transaction's state of a key, and adds it if necessary.
+func (tx *Txn) keyState(key string) *txnKey {
 	for i := range tx.keys {
 		if tx.keys[i].key == key {
 			return &tx.keys[i]
@@ -194,11 +195,11 @@ func (tx *Txn) at(key string) *txnKey {
 	return &tx.keys[len(tx.keys)-1]
 }
 
-// saw notes the version with which a key was read.
-func (tx *Txn) saw(key string, version uint64) {
-	k := tx.at(key)
+// recordRead stores the version with which a key was read.
+func (tx *Txn) recordRead(key string, version uint64) {
+	k := tx.keyState(key)
 	if k.read {
-		tx.moved = tx.moved || k.version != version
+		tx.conflict = tx.conflict || k.version != version
 		return
 	}
 	k.read, k.version = true, version
@@ -207,7 +208,7 @@ func (tx *Txn) saw(key string, version uint64) {
 // mayRead returns an error if the transaction has already written the key, because the read would
 // not show that.
 func (tx *Txn) mayRead(key string) error {
-	if tx == nil || !tx.at(key).written {
+	if tx == nil || !tx.keyState(key).written {
 		return nil
 	}
 	return &Error{
@@ -231,14 +232,14 @@ func (l *Later[T]) Result() (T, error) { return l.value, l.err }
 
 var errNotCommitted = errors.New("vegadb: the transaction was not committed")
 
-// later adds a command to the transaction.
-func later[T any](tx *Txn, key string, as func(*reply) T, args ...string) *Later[T] {
+// queueWrite adds a command to the transaction.
+func queueWrite[T any](tx *Txn, key string, as func(*reply) T, args ...string) *Later[T] {
 	l := &Later[T]{err: errNotCommitted}
 	if args == nil { // nothing to do
 		l.err = nil
 		return l
 	}
-	tx.at(key).written = true
+	tx.keyState(key).written = true
 	tx.commands = wire.AppendCommandArg(tx.commands, strconv.Itoa(len(args)))
 	for _, arg := range args {
 		tx.commands = wire.AppendCommandArg(tx.commands, arg)

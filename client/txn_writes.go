@@ -11,10 +11,10 @@ import (
 // Require lets the transaction take effect only if the entry of key still has this version; 0 means
 // "no entry". Otherwise Transact returns ErrVersionMismatch, with the present version in
 // Error.Version, and does not call the function again. It is a condition on all writes at once.
-// Example: the version of a lock proves that nobody else has taken it since.
+// Example: the version of a lock proves that no other client has taken it since.
 func (tx *Txn) Require(key string, version uint64) {
-	k := tx.at(key)
-	tx.moved = tx.moved || k.read && k.version != version
+	k := tx.keyState(key)
+	tx.conflict = tx.conflict || k.read && k.version != version
 	k.read = true
 	k.required = true
 	k.version = version
@@ -27,7 +27,7 @@ func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
 	}
 	e, err := tx.c.GetEntry(ctx, key)
 	if err == nil || errors.Is(err, ErrNotFound) {
-		tx.saw(key, e.Version)
+		tx.recordRead(key, e.Version)
 	}
 	return e.Value, err
 }
@@ -47,15 +47,15 @@ func (tx *Txn) Put(key string, value []byte, opts ...Option) {
 	case cl.req.OpFlags&wire.WriteKeepTTL != 0:
 		args = append(args, "KEEPTTL")
 	}
-	later(tx, key, asNothing, args...)
+	queueWrite(tx, key, asNothing, args...)
 }
 
 // Delete removes the entry of key, of any type. The result is whether there was one.
-func (tx *Txn) Delete(key string) *Later[bool] { return later(tx, key, asBool, "DEL", key) }
+func (tx *Txn) Delete(key string) *Later[bool] { return queueWrite(tx, key, asBool, "DEL", key) }
 
 // Increment adds delta to the decimal integer in key. The result is the sum.
 func (tx *Txn) Increment(key string, delta int64) *Later[int64] {
-	return later(tx, key, asInt, "INCRBY", key, text(delta))
+	return queueWrite(tx, key, asInt, "INCRBY", key, formatInt(delta))
 }
 
 // TxnHash is a Hash in a transaction.
@@ -71,22 +71,22 @@ func (tx *Txn) collection(key string) collection { return collection{c: tx.c, tx
 
 // Set stores the value of a field.
 func (h TxnHash) Set(field, value string) {
-	later(h.tx, h.v.key, asNothing, "HSET", h.v.key, field, value)
+	queueWrite(h.tx, h.v.key, asNothing, "HSET", h.v.key, field, value)
 }
 
 // SetMany stores the values of several fields.
 func (h TxnHash) SetMany(fields map[string]string) {
-	later(h.tx, h.v.key, asNothing, with(pairs(fields), "HSET", h.v.key)...)
+	queueWrite(h.tx, h.v.key, asNothing, withList(pairs(fields), "HSET", h.v.key)...)
 }
 
 // Delete removes fields. The result is how many there were.
 func (h TxnHash) Delete(fields ...string) *Later[int64] {
-	return later(h.tx, h.v.key, asInt, with(fields, "HDEL", h.v.key)...)
+	return queueWrite(h.tx, h.v.key, asInt, withList(fields, "HDEL", h.v.key)...)
 }
 
 // Increment adds delta to the integer in a field. The result is the sum.
 func (h TxnHash) Increment(field string, delta int64) *Later[int64] {
-	return later(h.tx, h.v.key, asInt, "HINCRBY", h.v.key, field, text(delta))
+	return queueWrite(h.tx, h.v.key, asInt, "HINCRBY", h.v.key, field, formatInt(delta))
 }
 
 // TxnList is a List in a transaction.
@@ -100,23 +100,23 @@ func (tx *Txn) List(key string) TxnList { return TxnList{ListReader{tx.collectio
 
 // PushLeft adds elements at the left end. The result is the new length.
 func (l TxnList) PushLeft(elements ...string) *Later[int64] {
-	return later(l.tx, l.v.key, asInt, with(elements, "LPUSH", l.v.key)...)
+	return queueWrite(l.tx, l.v.key, asInt, withList(elements, "LPUSH", l.v.key)...)
 }
 
 // PushRight adds elements at the right end. The result is the new length.
 func (l TxnList) PushRight(elements ...string) *Later[int64] {
-	return later(l.tx, l.v.key, asInt, with(elements, "RPUSH", l.v.key)...)
+	return queueWrite(l.tx, l.v.key, asInt, withList(elements, "RPUSH", l.v.key)...)
 }
 
 // PopLeft removes the first element. The result is the element, or ErrNotFound.
-func (l TxnList) PopLeft() *Later[string] { return later(l.tx, l.v.key, asText, "LPOP", l.v.key) }
+func (l TxnList) PopLeft() *Later[string] { return queueWrite(l.tx, l.v.key, asText, "LPOP", l.v.key) }
 
 // PopRight removes the last element. The result is the element, or ErrNotFound.
-func (l TxnList) PopRight() *Later[string] { return later(l.tx, l.v.key, asText, "RPOP", l.v.key) }
+func (l TxnList) PopRight() *Later[string] { return queueWrite(l.tx, l.v.key, asText, "RPOP", l.v.key) }
 
 // Remove removes all elements that are equal to element. The result is how many there were.
 func (l TxnList) Remove(element string) *Later[int64] {
-	return later(l.tx, l.v.key, asInt, "LREM", l.v.key, "0", element)
+	return queueWrite(l.tx, l.v.key, asInt, "LREM", l.v.key, "0", element)
 }
 
 // TxnSet is a Set in a transaction.
@@ -130,12 +130,12 @@ func (tx *Txn) Set(key string) TxnSet { return TxnSet{SetReader{tx.collection(ke
 
 // Add adds members. The result is how many are new.
 func (s TxnSet) Add(members ...string) *Later[int64] {
-	return later(s.tx, s.v.key, asInt, with(members, "SADD", s.v.key)...)
+	return queueWrite(s.tx, s.v.key, asInt, withList(members, "SADD", s.v.key)...)
 }
 
 // Remove removes members. The result is how many there were.
 func (s TxnSet) Remove(members ...string) *Later[int64] {
-	return later(s.tx, s.v.key, asInt, with(members, "SREM", s.v.key)...)
+	return queueWrite(s.tx, s.v.key, asInt, withList(members, "SREM", s.v.key)...)
 }
 
 // TxnSortedSet is a SortedSet in a transaction.
@@ -151,17 +151,17 @@ func (tx *Txn) SortedSet(key string) TxnSortedSet {
 
 // Add stores members with their scores.
 func (s TxnSortedSet) Add(members ...Scored) {
-	later(s.tx, s.v.key, asNothing, with(scores(members), "ZADD", s.v.key)...)
+	queueWrite(s.tx, s.v.key, asNothing, withList(scores(members), "ZADD", s.v.key)...)
 }
 
 // Increment adds delta to the score of a member. The result is the sum.
 func (s TxnSortedSet) Increment(member string, delta float64) *Later[float64] {
-	return later(s.tx, s.v.key, asFloat, "ZINCRBY", s.v.key, number(delta), member)
+	return queueWrite(s.tx, s.v.key, asFloat, "ZINCRBY", s.v.key, formatFloat(delta), member)
 }
 
 // Remove removes members. The result is how many there were.
 func (s TxnSortedSet) Remove(members ...string) *Later[int64] {
-	return later(s.tx, s.v.key, asInt, with(members, "ZREM", s.v.key)...)
+	return queueWrite(s.tx, s.v.key, asInt, withList(members, "ZREM", s.v.key)...)
 }
 
 // TxnStream is a Stream in a transaction.
@@ -175,10 +175,10 @@ func (tx *Txn) Stream(key string) TxnStream { return TxnStream{StreamReader{tx.c
 
 // Add appends a message. The result is its ID.
 func (s TxnStream) Add(fields map[string]string) *Later[string] {
-	return later(s.tx, s.v.key, asText, append([]string{"XADD", s.v.key, "*"}, pairs(fields)...)...)
+	return queueWrite(s.tx, s.v.key, asText, append([]string{"XADD", s.v.key, "*"}, pairs(fields)...)...)
 }
 
-// Ack tells a group that the work on messages is done, together with the results of the work.
+// Ack acknowledges messages of a group, atomically with the other writes of the transaction.
 func (s TxnStream) Ack(group string, ids ...string) *Later[int64] {
-	return later(s.tx, s.v.key, asInt, with(ids, "XACK", s.v.key, group)...)
+	return queueWrite(s.tx, s.v.key, asInt, withList(ids, "XACK", s.v.key, group)...)
 }

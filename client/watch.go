@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ChangeType says what has happened to a key.
+// ChangeType is the kind of a change of a key.
 type ChangeType uint8
 
 // The types of changes.
@@ -54,7 +54,7 @@ type Change struct {
 	PreviousVersion uint64
 }
 
-// Watcher follows the changes of a key or of a prefix. Use its Changes in one goroutine; Position
+// Watcher receives the changes of a key or of a prefix. Use its Changes in one goroutine; Position
 // is safe for concurrent use.
 type Watcher struct {
 	c      *Client
@@ -67,19 +67,19 @@ type Watcher struct {
 
 type watchedPartition struct {
 	number int
-	at     wire.Place // behind the last change that Changes has returned
+	at     wire.Place // after the last change that Changes has returned
 }
 
 const (
 	// watchWait is how long a server waits for a change before it answers without one.
 	watchWait = 5 * time.Second
-	// watchPatience is how much longer the client waits for that answer, if Options.Timeout is not set.
-	watchPatience = 10 * time.Second
-	// watchAgain is the pause after a failure that may pass.
-	watchAgain = 200 * time.Millisecond
+	// watchTimeout is how much longer the client waits for that answer, if Options.Timeout is not set.
+	watchTimeout = 10 * time.Second
+	// watchRetryPause is the pause after a transient failure.
+	watchRetryPause = 200 * time.Millisecond
 )
 
-// Watch follows the changes of a key:
+// Watch subscribes to the changes of a key:
 //
 //	w, err := c.Watch(ctx, "config")
 //	if err != nil { return err }
@@ -112,7 +112,7 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	after := ""
 	for i := range opts {
 		if opts[i].kind != optAfter {
-			return nil, w.refuse("option " + opts[i].kind.String() + " does not apply here")
+			return nil, w.invalidArgument("option " + opts[i].kind.String() + " does not apply here")
 		}
 		after = opts[i].text
 	}
@@ -135,23 +135,23 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	for i := range w.parts {
 		all.Go(func() {
 			var reply wire.Response
-			errs[i] = w.ask(ctx, w.parts[i], wire.WatchBegin, 0, &reply)
+			errs[i] = w.request(ctx, w.parts[i], wire.WatchBegin, 0, &reply)
 			w.parts[i].at = wire.Place{Index: reply.Version + 1}
 		})
 	}
 	all.Wait()
-	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) { // see learnPartitions
+	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) { // see discoverPartitions
 		return c.watch(ctx, w, opts)
 	}
 	return w, errors.Join(errs...)
 }
 
-func (w *Watcher) refuse(message string) error {
+func (w *Watcher) invalidArgument(message string) error {
 	return &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: Status(wire.InvalidArgument), Message: message}
 }
 
-// ask sends a request to the leader of a partition.
-func (w *Watcher) ask(
+// request sends a request to the leader of a partition.
+func (w *Watcher) request(
 	ctx context.Context, p watchedPartition, flags uint8, wait time.Duration, reply *wire.Response,
 ) error {
 	if w.prefix {
@@ -165,11 +165,11 @@ func (w *Watcher) ask(
 		From:      p.at,
 		Key:       []byte(w.key),
 	}
-	patience := w.c.opts.Timeout
-	if patience <= 0 {
-		patience = watchPatience
+	timeout := w.c.opts.Timeout
+	if timeout <= 0 {
+		timeout = watchTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait+patience)
+	ctx, cancel := context.WithTimeout(ctx, wait+timeout)
 	defer cancel()
 	err := w.c.Forward(ctx, p.number, &wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}, reply)
 	if err == nil && reply.Status != wire.OK {
@@ -201,7 +201,7 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 		for {
 			select {
 			case page := <-pages:
-				if !w.pass(&page, yield) {
+				if !w.yieldPage(&page, yield) {
 					return
 				}
 			case <-ctx.Done():
@@ -212,16 +212,16 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	}
 }
 
-// fetch passes on the pages of one partition, until ctx ends or there is an error that does not
-// pass. It fetches a page when the loop has taken the one before. So a slow loop needs little memory.
+// fetch sends the pages of one partition to a channel, until ctx ends or there is a permanent
+// error. It fetches a page when the loop has taken the previous one, so a slow loop needs little memory.
 func (w *Watcher) fetch(ctx context.Context, part int, pages chan<- watchPage) {
 	p := w.parts[part]
 	for {
 		var reply wire.Response
 		page := watchPage{part: part}
-		page.err = w.ask(ctx, p, 0, watchWait, &reply)
-		if passes(page.err) {
-			if !timeutil.Sleep(ctx, watchAgain) {
+		page.err = w.request(ctx, p, 0, watchWait, &reply)
+		if isTransient(page.err) {
+			if !timeutil.Sleep(ctx, watchRetryPause) {
 				return
 			}
 			continue
@@ -241,14 +241,14 @@ func (w *Watcher) fetch(ctx context.Context, part int, pages chan<- watchPage) {
 	}
 }
 
-// passes reports whether the cluster may recover from an error.
-func passes(err error) bool {
+// isTransient reports whether the cluster may recover from an error.
+func isTransient(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, ErrTimeout) ||
 		errors.Is(err, ErrBusy) || errors.Is(err, ErrNoSpace)
 }
 
-// pass gives the changes of a page to the loop. It returns false if the loop ends.
-func (w *Watcher) pass(page *watchPage, yield func(Change, error) bool) bool {
+// yieldPage gives the changes of a page to the loop. It returns false if the loop ends.
+func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) bool {
 	for rest := page.changes; page.err == nil && len(rest) > 0; {
 		var c wire.Change
 		rest, page.err = c.Decode(rest)
@@ -259,7 +259,7 @@ func (w *Watcher) pass(page *watchPage, yield func(Change, error) bool) bool {
 		if !w.prefix && c.Type != wire.ChangeExpire {
 			at = wire.Place{Index: c.At.Index + 1} // an entry of the log changes a key once
 		}
-		w.reached(page.part, at)
+		w.advance(page.part, at)
 		if !yield(changeOf(&c), nil) {
 			return false
 		}
@@ -268,7 +268,7 @@ func (w *Watcher) pass(page *watchPage, yield func(Change, error) bool) bool {
 		yield(Change{}, page.err)
 		return false
 	}
-	w.reached(page.part, page.next)
+	w.advance(page.part, page.next)
 	return true
 }
 
@@ -299,15 +299,15 @@ func changeOf(c *wire.Change) Change {
 	return change
 }
 
-func (w *Watcher) reached(part int, at wire.Place) {
+func (w *Watcher) advance(part int, at wire.Place) {
 	w.mu.Lock()
 	w.parts[part].at = at
 	w.mu.Unlock()
 }
 
-// Position returns the position behind the last change that Changes has returned, for After. It
-// also moves on when the key does not change. Store it with what you derive from the changes, so
-// that a restarted program neither misses a change nor sees one twice.
+// Position returns the position after the last change that Changes has returned, for After. It also
+// advances when the key does not change. Store it with the data that you derive from the changes,
+// so that a restarted program neither misses a change nor sees one twice.
 //
 // The position of a key is the version up to which all changes are known, such as 17. That of a
 // prefix has one for each partition.
@@ -338,21 +338,21 @@ func (w *Watcher) setPosition(text string) error {
 		}
 	}
 	if len(texts) != len(w.parts) {
-		return w.refuse(fmt.Sprintf("the position %q is not one of this prefix in this cluster", text))
+		return w.invalidArgument(fmt.Sprintf("the position %q is not one of this prefix in this cluster", text))
 	}
 	for i := range w.parts {
 		number, place, _ := strings.Cut(texts[i], ":")
 		at, err := placeOf(place)
 		if err != nil || w.prefix && number != strconv.Itoa(i) {
-			return w.refuse(fmt.Sprintf("%q is not a position of a Watcher", text))
+			return w.invalidArgument(fmt.Sprintf("%q is not a position of a Watcher", text))
 		}
 		w.parts[i].at = at
 	}
 	return nil
 }
 
-// placeText returns a place as text: 17 is behind all changes up to version 17, and 17+2 also
-// behind two of the next entry.
+// placeText returns a place as text: 17 is after all changes up to version 17, and 17+2 also after
+// two changes of the next entry.
 func placeText(p wire.Place) string {
 	text := strconv.FormatUint(p.Index-1, 10)
 	if p.Seen > 0 {
@@ -376,6 +376,6 @@ func placeOf(text string) (p wire.Place, err error) {
 	return p, err
 }
 
-// After lets Watch and WatchPrefix continue behind a position: see Watcher.Position. For a key, it
+// After lets Watch and WatchPrefix continue after a position: see Watcher.Position. For a key, it
 // can also be the version of an entry.
 func After(position string) Option { return Option{kind: optAfter, text: position} }

@@ -24,7 +24,7 @@ func (cn *conn) write() {
 		}
 		if err != nil {
 			if written == 0 {
-				cn.untake(out, large)
+				cn.markUnsent(out, large)
 			}
 			cn.fail(err)
 			return
@@ -36,9 +36,9 @@ func (cn *conn) write() {
 	}
 }
 
-// untake returns requests to the buffer if no byte of them was written. These requests have certainly not
+// markUnsent returns requests to the buffer if no byte of them was written. These requests have certainly not
 // been sent.
-func (cn *conn) untake(out []byte, large [][]byte) {
+func (cn *conn) markUnsent(out []byte, large [][]byte) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	cn.taken -= uint64(len(out))
@@ -55,7 +55,7 @@ func (cn *conn) take(spare []byte) (out []byte, large [][]byte, ok bool) {
 		cn.writerIdle = true
 		cn.mu.Unlock()
 		<-cn.wake
-		cn.gather()
+		cn.yieldToCallers()
 		cn.mu.Lock()
 	}
 	if cn.err != nil {
@@ -72,11 +72,11 @@ func (cn *conn) take(spare []byte) (out []byte, large [][]byte, ok bool) {
 // maxYields is how often the writer waits for more requests.
 const maxYields = 4
 
-// gather lets other goroutines run first, so that they can add more requests to this write. The replies to
-// the last write have just woken many callers, and the first of them has woken the writer. Without gather,
-// each request would be written alone. If no other goroutine can run, this costs a fraction of a
-// microsecond.
-func (cn *conn) gather() {
+// yieldToCallers lets other goroutines run first, so that they can add more requests to this write.
+// The replies to the last write have just woken many callers, and the first of them has woken the
+// writer. Without yielding, each request would be written alone. If no other goroutine can run,
+// this costs a fraction of a microsecond.
+func (cn *conn) yieldToCallers() {
 	before := uint64(0)
 	for range maxYields {
 		runtime.Gosched()

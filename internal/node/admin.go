@@ -36,7 +36,7 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 func (a *admin) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*callPatience)
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
 	var node ring.NodeID
 	if r.Node != "" {
@@ -207,7 +207,7 @@ func (a *admin) users(ctx context.Context, r *wire.AdminRequest) ([]byte, error)
 	return json.Marshal(reply)
 }
 
-// adminToken returns the secret that a node needs to join.
+// token returns the secret that a node needs to join.
 func (a *admin) token() ([]byte, error) {
 	secret := a.o.Secret
 	if secret == nil {
@@ -240,11 +240,11 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	if err != nil {
 		return nil, err
 	}
-	// Tell the new leader first. Otherwise it would give the partition back at once.
+	// Pin the new leader first. Otherwise it would transfer the leadership back at once.
 	if node == a.self {
-		err = a.answerHold(body)
+		err = a.handlePinLeader(body)
 	} else {
-		_, err = a.transport.CallNode(ctx, node, callHold, body)
+		_, err = a.transport.CallNode(ctx, node, callPinLeader, body)
 	}
 	if err != nil {
 		return nil, &wire.Error{
@@ -255,7 +255,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	var to *NotLeaderError
 	switch err := a.leaderOf(a.partitions[partition]); {
 	case err == nil:
-		err = a.answerTransfer(body)
+		err = a.handleTransfer(body)
 		if err != nil {
 			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
 		}
@@ -266,7 +266,7 @@ func (a *admin) transfer(ctx context.Context, partition int, node ring.NodeID) (
 	default:
 		return nil, err
 	}
-	deadline := time.After(callPatience)
+	deadline := time.After(callTimeout)
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -294,30 +294,30 @@ func (a *admin) decodeTransfer(body []byte) (r transferRequest, err error) {
 	return r, nil
 }
 
-// answerHold lets this node keep a partition that it is about to lead, even if placement prefers another
-// replica.
-func (a *admin) answerHold(body []byte) error {
+// handlePinLeader lets this node keep the leadership that it is about to get, even if the placement
+// prefers another replica.
+func (a *admin) handlePinLeader(body []byte) error {
 	r, err := a.decodeTransfer(body)
-	if err == nil && !a.worker.ask(func() { a.hold(groupID(r.Partition)) }) {
+	if err == nil && !a.worker.doAndWait(func() { a.pinLeader(groupID(r.Partition)) }) {
 		return ErrClosed
 	}
 	return err
 }
 
-// hold prevents for a while that a group's leadership goes to the preferred replica. On the worker.
-func (a *admin) hold(group uint32) {
-	a.mover.Hold(group, time.Now().Add(holdTransfer))
+// pinLeader suspends the balancing of a group's leadership for pinLeaderFor. On the worker.
+func (a *admin) pinLeader(group uint32) {
+	a.mover.Hold(group, time.Now().Add(pinLeaderFor))
 }
 
-// answerTransfer starts to transfer a partition that this node leads. The new leader keeps it for
-// holdTransfer.
-func (a *admin) answerTransfer(body []byte) error {
+// handleTransfer starts the leader transfer of a partition that this node leads. The new leader
+// keeps the partition for pinLeaderFor.
+func (a *admin) handleTransfer(body []byte) error {
 	r, err := a.decodeTransfer(body)
 	if err != nil {
 		return err
 	}
 	group := groupID(r.Partition)
-	asked := a.worker.ask(func() {
+	ran := a.worker.doAndWait(func() {
 		st, ok := a.worker.host.Status(group)
 		if !ok || !st.Leads {
 			err = fmt.Errorf("this node does not lead partition %d", r.Partition)
@@ -325,18 +325,18 @@ func (a *admin) answerTransfer(body []byte) error {
 		}
 		for _, rep := range st.Conf.Replicas() {
 			if rep.Node == r.Node && rep.Role == replica.Voter {
-				a.hold(group)
+				a.pinLeader(group)
 				a.worker.transfer(group, rep.ID)
 				return
 			}
 		}
 		err = fmt.Errorf("node %v has no voting replica of partition %d", r.Node, r.Partition)
 	})
-	if !asked {
+	if !ran {
 		return ErrClosed
 	}
 	return err
 }
 
-// holdTransfer is how long a partition stays with a leader that an operator has chosen.
-const holdTransfer = time.Minute
+// pinLeaderFor is how long a partition stays with a leader that an operator has chosen.
+const pinLeaderFor = time.Minute

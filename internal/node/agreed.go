@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
 
-// Versions of the peer protocol that brought messages which older nodes cannot read. They are sent
-// once [metaReplica.agreedVersion] is as high.
+// Versions of the peer protocol with messages that older nodes cannot read. A node sends these
+// messages only after [metaReplica.agreedVersion] has reached their version.
 const (
 	versionLimits  = 10 // package command, AppendLimits
 	versionReplies = 10 // package command, KeepReplies

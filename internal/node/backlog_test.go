@@ -39,7 +39,7 @@ func (c *peers) holdRecords(i int) (release func()) {
 	c.t.Cleanup(end)
 	eventually(c.t, "records wait for room", func() bool {
 		waits := false
-		n.worker.ask(func() { waits = n.worker.driver.Waits() })
+		n.worker.doAndWait(func() { waits = n.worker.driver.Waits() })
 		return waits
 	})
 	return func() {
@@ -106,7 +106,7 @@ func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 		recs[i] = wal.Record{Group: unknownGroup, Type: 200, Index: 1, Payload: make([]byte, 100)}
 	}
 	var err error
-	n.worker.ask(func() { err = n.worker.driver.Record(recs...) })
+	n.worker.doAndWait(func() { err = n.worker.driver.Record(recs...) })
 	if err != nil {
 		t.Errorf("%d records: %v", len(recs), err)
 	}

@@ -29,7 +29,7 @@ var (
 	}
 )
 
-// backups gives clients the files of backups. They read them in parts, and close them at the end.
+// backups serves the files of backups. A client reads a file in parts, and then closes it.
 type backups struct {
 	open      openBackups
 	files     *snapshotFiles
@@ -55,21 +55,21 @@ func (b *backups) begin(ctx context.Context, p *Partition) (nodeapi.BackupInfo, 
 	if err := b.awaitRead(ctx, p); err != nil {
 		return nodeapi.BackupInfo{}, err
 	}
-	most := mostBackups
+	limit := maxBackups
 	if b.files.dir == nil {
-		most = mostBackupsInMemory
+		limit = maxBackupsInMemory
 	}
 	clock := b.files.opts.Clock
-	if err := b.open.Reserve(most, clock()); err != nil {
+	if err := b.open.Reserve(limit, clock()); err != nil {
 		return nodeapi.BackupInfo{}, err
 	}
-	least := p.State().Index
+	minIndex := p.State().Index
 	img, err := b.create(ctx, p)
-	if err == nil && !recentForBackup(img.Index, least) {
+	if err == nil && !recentForBackup(img.Index, minIndex) {
 		err = ErrNoLeader
 	}
 	if err == nil {
-		img.Token, err = b.drawToken()
+		img.Token, err = b.newToken()
 	}
 	if err := b.open.Add(img, err, clock()); err != nil {
 		return nodeapi.BackupInfo{}, err
@@ -79,13 +79,13 @@ func (b *backups) begin(ctx context.Context, p *Partition) (nodeapi.BackupInfo, 
 
 // awaitRead waits until a linearizable read of p may be executed.
 func (n *Node) awaitRead(ctx context.Context, p *Partition) error {
-	told := make(readSignal, 1)
-	grant, err := n.BeginRead(p, wire.Linearizable, 0, told)
+	signal := make(readSignal, 1)
+	grant, err := n.BeginRead(p, wire.Linearizable, 0, signal)
 	if err != nil || !grant.Wait {
 		return err
 	}
 	select {
-	case err := <-told:
+	case err := <-signal:
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
@@ -166,7 +166,7 @@ func (b *backups) createInMemory(ctx context.Context, p *Partition) (*backupImag
 	return openSnapshot(fs, info.Path, p.Number)
 }
 
-func (b *backups) drawToken() (uint64, error) {
+func (b *backups) newToken() (uint64, error) {
 	for {
 		var random [8]byte
 		if _, err := io.ReadFull(b.files.opts.Rand, random[:]); err != nil {
@@ -185,11 +185,11 @@ func (n *Node) ReadBackup(ctx context.Context, token uint64, off int64, buf []by
 }
 
 func (b *backups) read(ctx context.Context, token uint64, off int64, buf []byte) (nodeapi.BackupInfo, int, error) {
-	img := b.open.Take(token)
+	img := b.open.Acquire(token)
 	if img == nil {
 		return nodeapi.BackupInfo{}, 0, ErrBackupGone
 	}
-	defer func() { b.open.GiveBack(img, b.files.opts.Clock()) }()
+	defer func() { b.open.Release(img, b.files.opts.Clock()) }()
 	buf = buf[:min(int64(len(buf)), max(img.Size-off, 0))]
 	if err := b.files.pacer.Wait(ctx, len(buf)); err != nil {
 		return nodeapi.BackupInfo{}, 0, err

@@ -197,7 +197,7 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 	n := open(t, o)
 	defer n.Close()
 	var infos []nodeapi.BackupInfo
-	for range mostBackups {
+	for range maxBackups {
 		info, err := n.BeginBackup(t.Context(), n.partitions[1])
 		if err != nil {
 			t.Fatal(err)
@@ -220,7 +220,7 @@ func TestBackup_OpenBackupsAreBounded(t *testing.T) {
 	if _, _, err := n.ReadBackup(t.Context(), infos[1].Token, 0, make([]byte, 1)); err != nil {
 		t.Error(err)
 	}
-	for range mostBackups - 1 {
+	for range maxBackups - 1 {
 		if _, err := n.BeginBackup(t.Context(), n.partitions[2]); err != nil {
 			t.Fatal(err)
 		}
@@ -242,18 +242,18 @@ func TestBackup_ThatNobodyReadsIsLetGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bs.Expire(now.Add(backupPatience / 2))
-	b := bs.Take(info.Token) // being read
-	bs.Expire(now.Add(10 * backupPatience))
+	bs.Expire(now.Add(backupTimeout / 2))
+	b := bs.Acquire(info.Token) // being read
+	bs.Expire(now.Add(10 * backupTimeout))
 	if b == nil || n.OpenBackups() != 1 {
 		t.Fatal("let go too early")
 	}
-	bs.GiveBack(b, now.Add(10*backupPatience))
-	bs.Expire(now.Add(10*backupPatience + backupPatience/2))
+	bs.Release(b, now.Add(10*backupTimeout))
+	bs.Expire(now.Add(10*backupTimeout + backupTimeout/2))
 	if n.OpenBackups() != 1 {
 		t.Fatal("let go too early after a read")
 	}
-	bs.Expire(now.Add(12 * backupPatience))
+	bs.Expire(now.Add(12 * backupTimeout))
 	if _, _, err := n.ReadBackup(t.Context(), info.Token, 0, make([]byte, 1)); !errors.Is(err, ErrBackupGone) {
 		t.Errorf("%v", err)
 	}

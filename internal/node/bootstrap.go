@@ -24,19 +24,19 @@ import (
 // are new nodes with the same list. See docs/decisions/0022-who-begins-a-cluster.md.
 
 const (
-	joinPatience  = time.Minute     // limit for a node whose own address is not in the list
-	seedPatience  = time.Second     // limit for a node that already has a cluster
-	callPatience  = 5 * time.Second // for one call
-	helloPatience = 2 * time.Second // limit for the first answer, because the address may not belong to a node
+	joinTimeout   = time.Minute     // limit for a node whose own address is not in the list
+	seedTimeout   = time.Second     // limit for a node that already has a cluster
+	callTimeout   = 5 * time.Second // for one call
+	helloTimeout  = 2 * time.Second // limit for the first answer, because the address may not belong to a node
 	joinPause     = 200 * time.Millisecond
 	seedsLogEvery = time.Minute // minimum time between two log lines about addresses that do not answer
 )
 
-// A new cluster of up to enoughFor nodes gets at most as many partitions as a machine with
-// enoughCPUs. On a single node, more CPUs need more partitions, because each write locks its
-// partition. In a cluster, one goroutine of each node applies all writes, and more partitions only
-// give it more to do. See docs/decisions/0028-number-of-partitions.md.
-const enoughFor, enoughCPUs = 12, 16
+// A new cluster of up to smallClusterNodes nodes gets at most as many partitions as a machine with
+// smallClusterCPUs. On a single node, more CPUs need more partitions, because each write locks its
+// partition. In a cluster, one goroutine of each node applies all writes, so more partitions only
+// add work. See docs/decisions/0028-number-of-partitions.md.
+const smallClusterNodes, smallClusterCPUs = 12, 16
 
 // clusterInfo is the answer to callInfo.
 type clusterInfo struct {
@@ -65,9 +65,9 @@ func findCluster(opts *Options, want *datadir.Want) error {
 	if exists {
 		// This node knows its cluster and finds its peers without --join. But if the addresses belong to
 		// another cluster, that is a mistake.
-		ctx, cancel := context.WithTimeout(context.Background(), seedPatience)
+		ctx, cancel := context.WithTimeout(context.Background(), seedTimeout)
 		defer cancel()
-		if info, _ := s.ask(ctx); info != nil {
+		if info, _ := s.querySeeds(ctx); info != nil {
 			want.Cluster = datadir.ID(info.Cluster)
 		}
 		return nil
@@ -77,8 +77,8 @@ func findCluster(opts *Options, want *datadir.Want) error {
 		return err
 	}
 	if info == nil { // this node creates the cluster
-		if len(o.Join) <= enoughFor {
-			want.CPUs = min(want.CPUs, enoughCPUs)
+		if len(o.Join) <= smallClusterNodes {
+			want.CPUs = min(want.CPUs, smallClusterCPUs)
 		}
 		return nil
 	}
@@ -90,9 +90,9 @@ func findCluster(opts *Options, want *datadir.Want) error {
 	return nil
 }
 
-// search is a new node's search for its cluster. It also answers other new nodes.
-type search struct {
-	nobody
+// seedSearch is a new node's search for its cluster. It also answers other new nodes.
+type seedSearch struct {
+	noHandler
 	logger    *slog.Logger
 	transport *transport.Transport
 	id        ring.NodeID // temporary id for the search
@@ -102,9 +102,9 @@ type search struct {
 }
 
 // newSearch listens at the peer address, unless the node already has a data directory.
-func newSearch(opts *Options, exists bool) (*search, error) {
+func newSearch(opts *Options, exists bool) (*seedSearch, error) {
 	o := opts.Cluster
-	s := &search{
+	s := &seedSearch{
 		logger: opts.Logger,
 		seeds:  o.Join,
 		own:    slices.Index(o.Join, o.peerAddr()),
@@ -121,7 +121,7 @@ func newSearch(opts *Options, exists bool) (*search, error) {
 	s.transport, err = transport.New(transport.Options{
 		Node: s.id, Boot: 1, Listen: listen, Network: opts.Network, Secret: o.Secret, TLS: o.TLS, Logger: opts.Logger,
 		Resolve: func(ring.NodeID) (string, bool) { return "", false }, Handler: s,
-		Limits: transport.Limits{Handshake: helloPatience},
+		Limits: transport.Limits{Handshake: helloTimeout},
 	})
 	return s, err
 }
@@ -134,8 +134,8 @@ func (o *ClusterOptions) peerAddr() string {
 	return o.PeerAddr
 }
 
-// Call tells other new nodes that this node is new too.
-func (s *search) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte) ([]byte, error) {
+// Call answers the seed search of another new node.
+func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte) ([]byte, error) {
 	if kind != callInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
@@ -144,17 +144,17 @@ func (s *search) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte) ([
 
 // run asks the addresses until one of them belongs to a cluster, and returns that cluster. It returns nil
 // if this node must create the cluster. A node whose own address is in the list waits for the others
-// without a time limit. Any other node gives up after joinPatience.
-func (s *search) run() (*clusterInfo, error) {
+// without a time limit. Any other node gives up after joinTimeout.
+func (s *seedSearch) run() (*clusterInfo, error) {
 	ctx := context.Background()
 	if s.own < 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, joinPatience)
+		ctx, cancel = context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 	}
-	var told time.Time
+	var logged time.Time
 	for {
-		info, err := s.ask(ctx)
+		info, err := s.querySeeds(ctx)
 		if info != nil || err != nil {
 			return info, err
 		}
@@ -164,9 +164,9 @@ func (s *search) run() (*clusterInfo, error) {
 				"join", s.seeds)
 			return nil, nil
 		}
-		if time.Since(told) >= seedsLogEvery {
-			told = time.Now()
-			s.tellWaiting()
+		if time.Since(logged) >= seedsLogEvery {
+			logged = time.Now()
+			s.logWaiting()
 		}
 		select {
 		case <-time.After(joinPause):
@@ -183,8 +183,8 @@ func (s *search) run() (*clusterInfo, error) {
 	}
 }
 
-// tellWaiting logs what the node is waiting for.
-func (s *search) tellWaiting() {
+// logWaiting logs the seeds for which the node is waiting.
+func (s *seedSearch) logWaiting() {
 	for i, err := range s.failed {
 		if err != nil {
 			s.logger.Warn("waiting for a seed to answer", "seed", s.seeds[i], "err", err)
@@ -196,25 +196,25 @@ func (s *search) tellWaiting() {
 	}
 }
 
-// ask asks every address once. It returns the first cluster that it finds. It returns an error if another
-// attempt would not help.
-func (s *search) ask(ctx context.Context) (*clusterInfo, error) {
+// querySeeds asks every address once. It returns the first cluster that it finds. It returns an
+// error if another attempt would not help.
+func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	answered := map[ring.NodeID]string{}
 	for i, addr := range s.seeds {
 		if i == s.own {
 			continue
 		}
-		info, err := s.askOne(ctx, addr)
+		info, err := s.querySeed(ctx, addr)
 		if err == nil && !info.Cluster.IsZero() {
 			return info, nil
 		}
 		if err == nil {
-			err = s.sameSeeds(info, addr, answered)
+			err = s.checkSeeds(info, addr, answered)
 		}
 		if ctx.Err() == nil || s.failed[i] == nil { // otherwise keep the earlier error, which is more helpful
 			s.failed[i] = err
 		}
-		if hopeless(err) {
+		if isPermanent(err) {
 			return nil, fmt.Errorf("cannot join a cluster: %w", err)
 		}
 	}
@@ -226,10 +226,10 @@ func (s *search) ask(ctx context.Context) (*clusterInfo, error) {
 	return nil, nil
 }
 
-func (s *search) askOne(ctx context.Context, addr string) (*clusterInfo, error) {
+func (s *seedSearch) querySeed(ctx context.Context, addr string) (*clusterInfo, error) {
 	reply, err := call(ctx, s.transport, addr, callInfo, nil)
 	if err != nil {
-		return nil, aboutSeed(addr, err)
+		return nil, withAddress(addr, err)
 	}
 	info := new(clusterInfo)
 	if err := json.Unmarshal(reply, info); err != nil {
@@ -238,10 +238,10 @@ func (s *search) askOne(ctx context.Context, addr string) (*clusterInfo, error) 
 	return info, nil
 }
 
-// sameSeeds checks that a new node has the same --join list, so that both choose the same node to create
-// the cluster. It also checks that no node answers at two addresses: a name that leads to different nodes
-// says nothing about each of them.
-func (s *search) sameSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
+// checkSeeds checks that a new node has the same --join list, so that both nodes choose the same
+// founder of the cluster. It also checks that no node answers at two addresses: a name with several
+// nodes behind it gives no information about each of them.
+func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
 	if s.own >= 0 && !slices.Equal(info.Join, s.seeds) {
 		return fmt.Errorf("%s is a new node with another list of seeds (%s): "+
 			"--join must be the same on all nodes that begin a cluster together",
@@ -254,9 +254,9 @@ func (s *search) sameSeeds(info *clusterInfo, addr string, answered map[ring.Nod
 	return nil
 }
 
-// hopeless reports whether another attempt would give the same error: the other node refuses this one, or a
+// isPermanent reports whether another attempt would give the same error: the other node refuses this one, or a
 // certificate is not trusted.
-func hopeless(err error) bool {
+func isPermanent(err error) bool {
 	var refused *transport.RefusedError
 	var authority x509.UnknownAuthorityError
 	var certificate x509.CertificateInvalidError
@@ -266,8 +266,8 @@ func hopeless(err error) bool {
 		errors.As(err, &authority) || errors.As(err, &certificate) || errors.As(err, &alert) || errors.As(err, &record)
 }
 
-// aboutSeed adds the address to err, if err does not contain it.
-func aboutSeed(addr string, err error) error {
+// withAddress adds the address to err, if err does not contain it.
+func withAddress(addr string, err error) error {
 	if strings.Contains(err.Error(), addr) {
 		return err
 	}

@@ -84,7 +84,7 @@ func beginTogether(t *testing.T, cpus []int, partitions int) {
 }
 
 // startSearch begins the search of a new node that waits for others.
-func startSearch(t *testing.T, addr string, seeds []string) *search {
+func startSearch(t *testing.T, addr string, seeds []string) *seedSearch {
 	t.Helper()
 	n := &Node{opts: withDefaults(seeded(addr, seeds))}
 	n.logger = n.opts.Logger
@@ -102,7 +102,7 @@ func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
 	first := startSearch(t, addrs[0], addrs)
 	mustWait := func(when, why string) {
 		t.Helper()
-		info, err := first.ask(t.Context())
+		info, err := first.querySeeds(t.Context())
 		if waits := errors.Join(first.failed...); info != nil || err != nil || waits == nil || !strings.Contains(waits.Error(), why) {
 			t.Errorf("%s: %v, %v; it waits because of %v", when, info, err, waits)
 		}
@@ -114,7 +114,7 @@ func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
 	other.transport.Close()
 
 	second := startSearch(t, addrs[1], addrs)
-	if info, err := first.ask(t.Context()); info != nil || err != nil || errors.Join(first.failed...) != nil || first.own != 0 || second.own != 1 {
+	if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.failed...) != nil || first.own != 0 || second.own != 1 {
 		t.Errorf("all are new: %v, %v, %v", info, err, first.failed)
 	}
 	second.transport.Close()
@@ -129,7 +129,7 @@ func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
 	if err := member.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if info, err := first.ask(t.Context()); err != nil || info == nil || info.Cluster.String() != member.clusterID {
+	if info, err := first.querySeeds(t.Context()); err != nil || info == nil || info.Cluster.String() != member.clusterID {
 		t.Errorf("the other seed belongs to a cluster: %v, %v", info, err)
 	}
 }
@@ -140,7 +140,7 @@ func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
 	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
-	if _, err := first.ask(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
+	if _, err := first.querySeeds(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
 		t.Errorf("%v, %v", err, first.failed)
 	}
 }
@@ -161,7 +161,7 @@ func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *tes
 	if _, err := n.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, ErrAddressClaimed) {
 		t.Errorf("a write: %v", err)
 	}
-	n.cluster.claim.last.Store(&claim{at: n.cluster.peers.steadyMs() - claimLasts.Milliseconds() - 1})
+	n.cluster.claim.last.Store(&claim{at: n.cluster.peers.steadyMs() - claimDuration.Milliseconds() - 1})
 	c.nodes[1].Close()
 	c.nodes[2].Close()
 	eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.Detached() == "" })
@@ -190,16 +190,16 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 		next := joiner.describe()
 		next.Boot, next.PeerAddr = next.Boot+2, addr
 		body, _ := json.Marshal(meta.Join{Node: next})
-		eventually(t, "the earlier run is heard", func() bool { return c.nodes[0].cluster.peers.hears(joiner.self, joiner.boot) })
-		_, err := s.askToJoin(t.Context(), body)
+		eventually(t, "the earlier run is heard", func() bool { return c.nodes[0].cluster.peers.isAlive(joiner.self, joiner.boot) })
+		_, err := s.requestJoin(t.Context(), body)
 		return err
 	}
 	s := &membership{cluster: joiner}
 	if ask(s, "127.0.0.1:1") == nil {
 		t.Error("a copy at another address is not refused")
 	}
-	for i := range mostConflicts + 1 {
-		if err := ask(s, joiner.o.AdvertisePeer); (err != nil) != (i == mostConflicts) {
+	for i := range maxConflicts + 1 {
+		if err := ask(s, joiner.o.AdvertisePeer); (err != nil) != (i == maxConflicts) {
 			t.Errorf("attempt %d: %v", i, err)
 		}
 	}

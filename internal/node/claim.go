@@ -18,11 +18,11 @@ import (
 // is not ready and refuses writes.
 
 const (
-	// claimPatience is how long a node with a new data directory waits for such connections before it
+	// claimWait is how long a node with a new data directory waits for such connections before it
 	// accepts clients. Members try to connect to a missing node about once per second.
-	claimPatience = 2 * time.Second
-	// claimLasts is how long such a connection counts.
-	claimLasts = 10 * time.Second
+	claimWait = 2 * time.Second
+	// claimDuration is how long the node refuses writes after such a connection.
+	claimDuration = 10 * time.Second
 )
 
 // ErrAddressClaimed refuses writes while members of another cluster expect one of their nodes at this
@@ -44,16 +44,16 @@ type claim struct {
 // peerOfAnotherCluster is called when a peer expects a node of another cluster here.
 func (c *cluster) peerOfAnotherCluster(other, expected ring.NodeID) {
 	if c.clustered.Load() || other == ring.NodeID(c.dir.Former) || mutant.On(mutant.SecondCluster) {
-		return // its own peers confirm that it is where it belongs, or it was recovered from that cluster's last copy
+		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
 	c.claim.last.Store(&claim{cluster: other, node: expected, at: c.peers.steadyMs()})
 	if !c.claim.active.Swap(true) {
-		c.logger.Error("this node takes no writes: " + c.claimed())
+		c.logger.Error("this node takes no writes: " + c.claimReason())
 	}
 }
 
-// claimed returns the reason why the node must not accept clients, or "".
-func (c *cluster) claimed() string {
+// claimReason returns the reason why the node must not accept clients, or "".
+func (c *cluster) claimReason() string {
 	last := c.claim.last.Load()
 	if !c.claim.active.Load() || last == nil {
 		return ""
@@ -69,7 +69,7 @@ func (c *cluster) claimed() string {
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (c *cluster) expireClaim() {
 	if c.claim.active.Load() &&
-		(c.clustered.Load() || c.peers.steadyMs()-c.claim.last.Load().at > claimLasts.Milliseconds()) {
+		(c.clustered.Load() || c.peers.steadyMs()-c.claim.last.Load().at > claimDuration.Milliseconds()) {
 		c.claim.active.Store(false)
 		c.logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}
@@ -85,7 +85,7 @@ func (n *Node) awaitClaims(ctx context.Context) error {
 	}
 	n.progress.begin("looking for members of another cluster that expect a node here")
 	select {
-	case <-time.After(claimPatience):
+	case <-time.After(claimWait):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Errors that front ends know, too. Package nodeapi documents them.
+// Errors that front ends use, too. Package nodeapi documents them.
 var (
 	ErrNotClustered  = nodeapi.ErrNotClustered
 	ErrUsersChanged  = nodeapi.ErrUsersChanged

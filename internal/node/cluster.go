@@ -42,14 +42,14 @@ type ClusterOptions struct {
 	Crowd         int   // see raftloop.Options
 	SecretCreated bool  // Secret was created at this start, so no other node can have it
 	TLS           *tls.Config
-	Settings      func() map[string]string // that should be the same on all nodes, for the status; nil: none
+	Settings      func() map[string]string // returns the settings that should be equal on all nodes; may be nil
 	// Requests serves a connection on which another node forwards requests of its clients; see
 	// transport.Options.
 	Requests func(conn net.Conn)
-	Users    *UserHooks // nil: users are no business of the cluster's
+	Users    *UserHooks // nil: the cluster does not store users
 }
 
-// UserHooks connect the users that the cluster stores with the package that understands them.
+// UserHooks connect the cluster's stored document of users with the package that parses it.
 type UserHooks struct {
 	// Check returns the users in a document, or an error.
 	Check func(document string) ([]wire.AdminUser, error)
@@ -57,7 +57,7 @@ type UserHooks struct {
 	Changed func(document string)
 }
 
-// cluster is what the parts of a node that deal with other nodes have in common.
+// cluster is the state that all clusterParts share.
 type cluster struct {
 	*disk
 	logger     *slog.Logger
@@ -82,9 +82,9 @@ type cluster struct {
 	// Addresses of this node that others get. Set before Load.
 	addr, adminAddr string
 
-	leaders leaders
-	users   atomic.Value // string: the document of the last call of Changed
-	current atomic.Bool  // the meta state has been confirmed as current since the start
+	leaders     leaders
+	users       atomic.Value // string: the document of the last call of Changed
+	metaCurrent atomic.Bool  // the meta state has been confirmed as current since the start
 
 	noSpace atomic.Uint64 // number of writes refused because disks are full
 
@@ -92,37 +92,37 @@ type cluster struct {
 	claim   addressClaim
 	busy    atomic.Uint64 // number of writes refused because the queue is full
 
-	control chan struct{}   // wakes the controller
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	mover   *reconfig.Mover // only used by the worker
+	wakeController chan struct{}   // wakes the controller
+	ctx            context.Context // ends with Close
+	cancel         context.CancelFunc
+	mover          *reconfig.Mover // only used by the worker
 }
 
-// ownState is the state of this node that matters to its peers, because it should not lead or
-// cannot take more data. Only the worker writes it, except for stopping.
+// ownState is the state that this node reports to its peers: whether it can lead, and whether it
+// can take more data. Only the worker writes it, except for stopping.
 type ownState struct {
-	stopping    atomic.Bool
-	impeded     atomic.Bool  // groups that were led here could not commit: see replica.Host.Impeded
-	stalled     atomic.Bool  // the disk does not respond
-	full        atomic.Bool  // the disk is full; see space.go in package raftloop
-	fullSince   atomic.Int64 // time on the worker's clock
-	noReplyRoom bool         // see keptMemory.full; used by the worker
-	memoryState byte         // see memoryFlags; used by the worker
+	stopping      atomic.Bool
+	impeded       atomic.Bool  // groups that were led here could not commit: see replica.Host.Impeded
+	diskStalled   atomic.Bool  // the disk does not respond
+	diskFull      atomic.Bool  // the disk is full; see space.go in package raftloop
+	diskFullSince atomic.Int64 // time on the worker's clock
+	noReplyRoom   bool         // see clientMemory.full; used by the worker
+	memoryState   byte         // see memoryFlags; used by the worker
 }
 
-// rests reports whether the node wants no leadership: it is about to stop, its disk does not answer
-// or is full, or what it sends does not arrive.
-func (s *ownState) rests() bool {
-	return s.stopping.Load() || s.stalled.Load() || s.full.Load() || s.impeded.Load()
+// declinesLeadership reports whether the node should lead no group: it is about to stop, its disk
+// is stalled or full, or its entries do not reach the peers.
+func (s *ownState) declinesLeadership() bool {
+	return s.stopping.Load() || s.diskStalled.Load() || s.diskFull.Load() || s.impeded.Load()
 }
 
 // flags returns the state for a frame of leaders. On the worker.
 func (s *ownState) flags() (flags byte) {
-	if s.rests() {
-		flags = leadersResting
+	if s.declinesLeadership() {
+		flags = leadersDeclining
 	}
-	if s.full.Load() {
-		flags |= leadersFull
+	if s.diskFull.Load() {
+		flags |= leadersDiskFull
 	}
 	return flags | s.memoryState
 }
@@ -130,10 +130,10 @@ func (s *ownState) flags() (flags byte) {
 // clusterParts are the parts of a node that deal with other nodes. All of them are nil if no peers
 // are possible.
 type clusterParts struct {
-	cluster  *cluster          // what the other parts have in common
+	cluster  *cluster          // shared by the other parts
 	worker   *worker           // runs the Raft groups
 	groups   *groups           // creates replicas
-	splitter *splitter         // makes partitions from others
+	splitter *splitter         // executes splits of partitions
 	remover  *remover          // deletes replicas
 	requests *raftRequests     // writes and reads
 	members  *membership       // this node as a member
@@ -158,10 +158,10 @@ const (
 	callAnnounce  = 3 // from a member: its present addresses
 	callStatus    = 4
 	callTransfer  = 5
-	callHold      = 6
+	callPinLeader = 6
 	callFlush     = 7
-	callFlushOne  = 8 // the numbers of the database and of partitions
-	callLibraries = 9 // a revision of the function libraries: answered when the node has it
+	callFlushOne  = 8 // for one database; the body has its number, then the partitions
+	callLibraries = 9 // returns when the node has a given revision of the function libraries
 )
 
 // openCluster starts to listen for peers.
@@ -219,26 +219,26 @@ func (n *Node) openCluster() error {
 // newClusterParts makes all parts except for the transport. boot identifies this run of the process.
 func newClusterParts(n *Node, boot uint64) clusterParts {
 	c := &cluster{
-		disk:       &n.disk,
-		logger:     n.logger,
-		partitions: n.partitions,
-		slots:      &n.slots,
-		meta:       n.meta,
-		topology:   &n.topology,
-		limit:      &n.limit,
-		evictor:    &n.evictor,
-		clustered:  &n.clustered,
-		wg:         &n.wg,
-		fatal:      n.fatal,
-		o:          *n.opts.Cluster,
-		boot:       boot,
-		self:       ring.NodeID(n.dir.Node),
-		control:    make(chan struct{}, 1),
-		mover:      reconfig.New(n.dir.Partitions),
+		disk:           &n.disk,
+		logger:         n.logger,
+		partitions:     n.partitions,
+		slots:          &n.slots,
+		meta:           n.meta,
+		topology:       &n.topology,
+		limit:          &n.limit,
+		evictor:        &n.evictor,
+		clustered:      &n.clustered,
+		wg:             &n.wg,
+		fatal:          n.fatal,
+		o:              *n.opts.Cluster,
+		boot:           boot,
+		self:           ring.NodeID(n.dir.Node),
+		wakeController: make(chan struct{}, 1),
+		mover:          reconfig.New(n.dir.Partitions),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.peers.init()
-	n.kept.peers.Store(&c.peers)
+	n.clientMemory.peers.Store(&c.peers)
 	c.lost.init()
 	c.leaders.init(len(n.partitions) + 1)
 	c.worker = newWorker(n, boot>>8)
@@ -254,7 +254,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		files:    n.files,
 		now:      &n.now,
 		splitter: parts.splitter,
-		arrived:  make(map[uint32]arrival),
+		arrived:  make(map[uint32]receivedSnapshot),
 	}
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
 	parts.splitter.groups, parts.splitter.requests = parts.groups, parts.requests
@@ -292,8 +292,8 @@ func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) 
 	return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
 }
 
-// describe is what the node says about itself. A member must have a peer address: in place of one
-// that is closed stands that for clients.
+// describe returns this node's entry in the list of members. A member must have a peer address, so
+// a node without a peer port uses its address for clients.
 func (c *cluster) describe() meta.Describe {
 	return meta.Describe{
 		ID: c.self, Addr: c.addr, PeerAddr: cmp.Or(c.o.AdvertisePeer, c.addr), AdminAddr: c.adminAddr, Zone: c.o.Zone,
@@ -304,23 +304,23 @@ func (c *cluster) describe() meta.Describe {
 // metaChanged is called after each change of the meta state.
 func (c *cluster) metaChanged() {
 	if view := c.meta.view.Load(); view != nil {
-		c.learnFrom(view)
+		c.addSplitsFrom(view)
 		if len(view.Members) > 1 {
 			c.clustered.Store(true)
 		}
 	}
-	c.passUsers()
+	c.publishUsers()
 	c.topology.changed()
-	c.worker.mindNow.Store(true)
-	c.worker.poke()
+	c.worker.maintainSoon.Store(true)
+	c.worker.notify()
 	select {
-	case c.control <- struct{}{}:
+	case c.wakeController <- struct{}{}:
 	default: // the controller will run anyway
 	}
 }
 
-// passUsers passes the cluster's users to the server if they have changed.
-func (c *cluster) passUsers() {
+// publishUsers passes the cluster's users to the server if they have changed.
+func (c *cluster) publishUsers() {
 	view := c.meta.view.Load()
 	if c.o.Users == nil || view == nil {
 		return
@@ -337,15 +337,15 @@ func (c *cluster) groupChanged(group uint32) {
 		return
 	}
 	if group > 0 {
-		c.partitions[group-1].view.Changed(&st)
+		c.partitions[group-1].reading.SetStatus(&st)
 	}
-	c.worker.mindNow.Store(true)
-	c.worker.poke()
+	c.worker.maintainSoon.Store(true)
+	c.worker.notify()
 	changed := false
 	switch {
 	case st.Leads:
 		changed = c.leaders.set(group, st.Term, c.self)
-		c.tellLeaders()
+		c.broadcastLeaders()
 	case st.Leader != 0 && !st.LeaderNode.IsZero():
 		changed = c.leaders.set(group, st.Term, st.LeaderNode)
 	default:
@@ -379,30 +379,39 @@ func (c *cluster) admitPeer(node ring.NodeID, _ uint64) error {
 	return nil
 }
 
-// framesLost makes the leaders here ask the node which entries it has, because frames were lost.
+// framesLost makes the leaders on this node probe the log of a peer, because frames were lost.
 func (c *cluster) framesLost(node ring.NodeID) {
 	c.worker.do(func() { c.worker.host.Unreachable(node) })
 }
 
 func (c *cluster) refusedByPeer(err *transport.RefusedError) {
-	c.noteRemoved(err)
+	c.recordRemoval(err)
 	level := slog.LevelWarn
 	// Do not log OwnAddress: a node that has replaced a dead one finds its own address. Other errors are
 	// logged once, because they repeat with every attempt.
-	if err.Code == transport.OwnAddress || !c.contact.news(err.Addr, err.Text, time.Now()) {
+	if err.Code == transport.OwnAddress || !c.contact.shouldLog(err.Addr, err.Text, time.Now()) {
 		level = slog.LevelDebug
 	}
 	c.logger.Log(c.ctx, level, "a peer refuses this node", "err", err)
 }
 
 // addMeta adds the meta group's replica to the host.
-func (c *cluster) addMeta(hard replica.HardState, tail []replica.Entry, apart bool) error {
+func (c *cluster) addMeta(hard replica.HardState, tail []replica.Entry, diverged bool) error {
 	m := c.meta
 	st, conf := m.group.State(), m.group.Configuration()
 	return c.worker.host.Add(replica.RaftConfig{
-		Group: 0, Hard: hard, Conf: conf, Machine: m,
-		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Apart: apart, Stamp: m.stamp, StampAt: 0, Forward: true,
-		Campaign: slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
+		Group:       0,
+		Hard:        hard,
+		Conf:        conf,
+		Machine:     m,
+		Applied:     st.Index,
+		AppliedTerm: st.Term,
+		Entries:     tail,
+		Diverged:    diverged,
+		Stamp:       m.stamp,
+		StampAt:     0,
+		Forward:     true,
+		Campaign:    slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }
 
@@ -419,7 +428,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 		return err
 	}
 	n.meta.changed = n.cluster.metaChanged
-	n.cluster.passUsers() // before the node is ready; the next change of the meta state needs a majority
+	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
 	n.worker.begin()
 	n.worker.start()
 	if n.meta.view.Load() == nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ClusterStats describes the cluster as this node knows it. Collecting it needs no other node and never
-// blocks.
+// ClusterStats describes the cluster as seen from this node. Collecting it needs no other node and
+// never blocks.
 type ClusterStats struct {
 	Member    bool   // this node is a member of a cluster
 	Clustered bool   // the cluster has, or once had, other members
@@ -103,9 +103,9 @@ func (n *Node) ClusterStats() *ClusterStats {
 func (c *statusCollector) stats(topology *wire.Topology, ready bool) *ClusterStats {
 	s := &ClusterStats{
 		Clustered: c.clustered.Load(), Worker: c.worker.meter.get(),
-		HeldBytes: c.worker.held.Load(), Busy: c.busy.Load(), Transport: c.transport.Stats(),
+		HeldBytes: c.worker.logBytes.Load(), Busy: c.busy.Load(), Transport: c.transport.Stats(),
 	}
-	s.Contact = c.feel()
+	s.Contact = c.updateContact()
 	s.Damaged = len(c.lost.damagedGroups())
 	s.MetaLeader, s.MetaTerm = c.leaders.get(0)
 	c.sender.addStats(&s.Snapshots)
@@ -179,7 +179,7 @@ func (c *statusCollector) addView(s *ClusterStats, view *meta.State, t *wire.Top
 	}
 	for i := range view.Members {
 		m := &view.Members[i]
-		s.Members[i].State = memberState(m, s.Members[i].Replicas, m.ID == c.self || c.peers.hears(m.ID, m.Boot))
+		s.Members[i].State = memberState(m, s.Members[i].Replicas, m.ID == c.self || c.peers.isAlive(m.ID, m.Boot))
 	}
 	addPlacements(s, view)
 	for _, m := range meta.Moves(view) {

@@ -14,7 +14,7 @@ import (
 // of a network partition that has a majority.
 type contact struct {
 	at      atomic.Int64 // time of the last contact, in steadyMs; 0: none since the start
-	removed atomic.Bool  // the cluster has said that this node is no longer a member
+	removed atomic.Bool  // a peer has reported that this node is no longer a member
 
 	mu       sync.Mutex
 	refusals map[string]refusal // by address; guarded by mu
@@ -27,15 +27,15 @@ type refusal struct {
 }
 
 const (
-	refusalsApart = time.Minute // minimum time between two log lines about the same refusal
-	maxRefusals   = 1024
+	refusalLogInterval = time.Minute // minimum time between two log lines about the same refusal
+	maxRefusals        = 1024
 )
 
-// news reports whether a peer's refusal must be logged.
-func (c *contact) news(addr, text string, now time.Time) bool {
+// shouldLog reports whether a peer's refusal must be logged.
+func (c *contact) shouldLog(addr, text string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r, known := c.refusals[addr]; known && r.text == text && now.Sub(r.at) < refusalsApart {
+	if r, known := c.refusals[addr]; known && r.text == text && now.Sub(r.at) < refusalLogInterval {
 		return false
 	}
 	if c.refusals == nil || len(c.refusals) >= maxRefusals {
@@ -45,21 +45,21 @@ func (c *contact) news(addr, text string, now time.Time) bool {
 	return true
 }
 
-// refused returns the message of a peer that has recently refused this node.
-func (c *contact) refused(now time.Time) (text string, lately bool) {
+// recentRefusal returns the message of a peer that has recently refused this node.
+func (c *contact) recentRefusal(now time.Time) (text string, recent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.refusals {
-		if now.Sub(r.at) < refusalsApart+contactPatience {
-			text, lately = max(text, r.text), true // if there are several, always choose the same one
+		if now.Sub(r.at) < refusalLogInterval+contactTimeout {
+			text, recent = max(text, r.text), true // if there are several, always choose the same one
 		}
 	}
-	return text, lately
+	return text, recent
 }
 
-// contactPatience is how long a node may have no contact before it reports this. An election of the meta
-// group takes about a second.
-const contactPatience = 5 * time.Second
+// contactTimeout is how long a node may have no contact before it reports the problem. An election
+// of the meta group takes about a second.
+const contactTimeout = 5 * time.Second
 
 // Detached returns the reason why clients should not be sent to this node: it was removed from its cluster,
 // or has no contact with the leader of the meta group. It returns "" if the node is fine. The node still
@@ -72,7 +72,7 @@ func (n *Node) Detached() string {
 }
 
 func (c *cluster) detached() string {
-	if why := c.claimed(); why != "" {
+	if why := c.claimReason(); why != "" {
 		return why
 	}
 	if !c.clustered.Load() {
@@ -81,14 +81,14 @@ func (c *cluster) detached() string {
 	if view := c.meta.view.Load(); c.contact.removed.Load() || view != nil && view.Tombstoned(c.self) {
 		return "this node was removed from its cluster: stop it; it can come back with a new data directory and --join"
 	}
-	at := c.feel()
+	at := c.updateContact()
 	if at == 0 {
 		return "waiting to hear from the leader of the meta group; are a majority of the " +
 			"cluster's nodes running, and is the network between their peer addresses open?"
 	}
-	if silent := time.Duration(c.peers.steadyMs()-at) * time.Millisecond; silent > contactPatience {
+	if silent := time.Duration(c.peers.steadyMs()-at) * time.Millisecond; silent > contactTimeout {
 		why := "this node is cut off, or a majority of the cluster's nodes is down"
-		if text, lately := c.contact.refused(time.Now()); lately {
+		if text, recent := c.contact.recentRefusal(time.Now()); recent {
 			why = "a peer says: " + text
 		}
 		return fmt.Sprintf("no contact to the leader of the meta group for %v: %s", silent.Round(time.Second), why)
@@ -96,8 +96,8 @@ func (c *cluster) detached() string {
 	return ""
 }
 
-// feel checks for contact now, and returns the time of the last contact.
-func (c *cluster) feel() (at int64) {
+// updateContact checks for contact now, and returns the time of the last contact.
+func (c *cluster) updateContact() (at int64) {
 	leader, _ := c.leaders.get(0)
 	now := c.peers.steadyMs()
 	if leader == c.self || !leader.IsZero() && !c.peers.silent(leader) {
@@ -106,8 +106,8 @@ func (c *cluster) feel() (at int64) {
 	return c.contact.at.Load()
 }
 
-// noteRemoved records that the cluster has said that this node is no longer a member.
-func (c *cluster) noteRemoved(err error) {
+// recordRemoval marks this node as removed if err is a peer's refusal for that reason.
+func (c *cluster) recordRemoval(err error) {
 	if refused := (*transport.RefusedError)(nil); errors.As(err, &refused) && refused.Code == transport.NotAdmitted {
 		c.contact.removed.Store(true)
 	}

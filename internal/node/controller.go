@@ -19,7 +19,7 @@ const (
 	settingPerNode      = "partitions-per-node"
 )
 
-// clusterSetting is one of them, with its description and default value.
+// clusterSetting is one setting of the whole cluster, with its description and default value.
 type clusterSetting struct {
 	key, value, about string
 	check             func(value string) error
@@ -56,10 +56,10 @@ func settingOf(view *meta.State, key string) string {
 
 const (
 	controlEvery = 250 * time.Millisecond
-	controlApart = 10 * time.Millisecond
-	// firstImpressions is how long a new leader of the meta group waits before it marks silent nodes as
+	controlDelay = 10 * time.Millisecond
+	// newLeaderGrace is how long a new leader of the meta group waits before it marks silent nodes as
 	// down.
-	firstImpressions = 5 * time.Second
+	newLeaderGrace = 5 * time.Second
 )
 
 // controller executes the changes that meta.Plan proposes for the present state of the cluster. It
@@ -73,10 +73,10 @@ func (c *controller) run(stop <-chan struct{}) {
 		select {
 		case <-stop:
 			return
-		case <-c.worker.pulse.next(controlEvery):
-		case <-c.control:
+		case <-c.worker.clock.next(controlEvery):
+		case <-c.wakeController:
 			select { // wait a moment, so that several changes are handled together
-			case <-time.After(controlApart):
+			case <-time.After(controlDelay):
 			case <-stop:
 				return
 			}
@@ -90,7 +90,7 @@ func (c *controller) run(stop <-chan struct{}) {
 			MetaCaughtUp: map[uint64]bool{},
 		}
 		leads := false
-		if !c.worker.ask(func() { leads = c.fillView(&v) }) {
+		if !c.worker.doAndWait(func() { leads = c.fillView(&v) }) {
 			return
 		}
 		if !leads {
@@ -100,7 +100,7 @@ func (c *controller) run(stop <-chan struct{}) {
 		if since.IsZero() {
 			since = time.Now()
 		}
-		c.fillAlive(&v, view, time.Since(since) < firstImpressions)
+		c.fillAlive(&v, view, time.Since(since) < newLeaderGrace)
 		v.MaxMoves, _ = strconv.Atoi(settingOf(view, settingMaxMoves))
 		v.PerNode, _ = strconv.Atoi(settingOf(view, settingPerNode))
 		if grace, err := time.ParseDuration(settingOf(view, settingReplaceAfter)); err == nil {
@@ -110,11 +110,12 @@ func (c *controller) run(stop <-chan struct{}) {
 		if op := c.raiseVersion(view); op != nil {
 			plan.Commands = append(plan.Commands, op)
 		}
-		c.carryOutPlan(plan)
+		c.executePlan(plan)
 	}
 }
 
-// fillView adds what the worker knows, and reports whether this node leads the meta group. On the worker.
+// fillView adds the state of the worker's groups, and reports whether this node leads the meta
+// group. On the worker.
 func (c *controller) fillView(v *meta.View) bool {
 	st, ok := c.worker.host.Status(0)
 	if !ok || !st.Leads {
@@ -130,11 +131,11 @@ func (c *controller) fillView(v *meta.View) bool {
 	return true
 }
 
-func (c *controller) fillAlive(v *meta.View, view *meta.State, everybody bool) {
+func (c *controller) fillAlive(v *meta.View, view *meta.State, inGracePeriod bool) {
 	self := c.describe()
 	for i := range view.Members {
 		m := &view.Members[i]
-		if self.Is(m) || c.peers.hears(m.ID, m.Boot) || everybody && m.Up() {
+		if self.Is(m) || c.peers.isAlive(m.ID, m.Boot) || inGracePeriod && m.Up() {
 			v.Alive[m.ID] = true
 			continue
 		}
@@ -142,9 +143,9 @@ func (c *controller) fillAlive(v *meta.View, view *meta.State, everybody bool) {
 	}
 }
 
-func (c *controller) carryOutPlan(d meta.Decision) {
+func (c *controller) executePlan(d meta.Decision) {
 	for _, op := range d.Commands {
-		ctx, cancel := context.WithTimeout(c.ctx, callPatience)
+		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		result, err := c.meta.propose(ctx, op)
 		cancel()
 		if err != nil {

@@ -12,26 +12,27 @@
 //
 // # Parts
 //
-// Node is the API, and connects parts with one job each. A part knows what it works on, but not the Node:
+// Node is the API, and connects parts with one job each. A part refers to its own data, not to the Node:
 //
 //	soloWriter                     writes to partitions without other replicas
 //	snapshotFiles                  the snapshots on disk. snapshotter decides when to write them, and when to
 //	                               truncate the log; backups gives them to clients
 //	restorer                       data from snapshots and log, at the start
 //	clusterParts                   everything that deals with other nodes. All of its parts share cluster: the
-//	                               connections, what is known of peers, and the state of the meta group
+//	                               connections, the state of peers, and the state of the meta group
 //
-// The exceptions are worker, sweeper and the adapters for other packages (shell, peerHandler, keeperNode).
+// The exceptions are worker, sweeper and the adapters for other packages (raftloopNode,
+// peerHandler, truncatorAdapter).
 //
 // # Partitions
 //
-// Partition.mode says how the writes of a partition are ordered:
+// Partition.mode determines how the writes of a partition are ordered:
 //
 //	solo        a single node without a cluster: Partition.mu protects the order
 //	converting  changing to a Raft group: new writes get ErrBusy until all earlier ones are safe
 //	            in the log
 //	raft        a replica of a Raft group; the worker runs it
-//	absent      this node has no replica, or only a damaged one (heal.go)
+//	absent      this node has no replica, or only a damaged one (damaged_replicas.go)
 //	forming     this node is making its replica from another partition, which was split (fork.go)
 //
 // Every node starts with solo partitions. When the first other node joins, the partitions become
@@ -42,7 +43,7 @@
 //
 // A session passes an entry, encoded by package command, to Submit. With Partition.mu held, the group sets
 // the time stamp and the index, the log stores the record and returns its position, and the entry is applied.
-// All of this takes microseconds. What takes long is to make the log safe, so only the replies wait for it:
+// All of this takes microseconds. Making the log safe takes longer, so only the replies wait for it:
 //
 //	pos, err := n.Submit(p, now, entry, sink)  // applied; sink has the results
 //	n.Settle(pos)                              // once for a batch: start to make the log safe
@@ -114,8 +115,7 @@
 //	              of each move, transfers leadership to preferred replicas, and removes
 //	              replicas that are no longer wanted. If a group's entries take long to
 //	              apply, a new goroutine becomes the worker (package watchdog)
-//	membership    tells the cluster this node's address, and the other nodes which groups
-//	              this node leads
+//	membership    announces this node's address, and broadcasts the groups that it leads
 //	controller    on the leader of the meta group: executes what meta.Plan proposes
 //
 // The last three exist only with Options.Cluster. There are also short-lived goroutines: one for
@@ -131,8 +131,8 @@
 // Records without space in the log wait in order, reads continue, and the leadership of the groups moves to
 // other nodes (package raftloop, space.go).
 //
-// All other goroutines put requests into the worker's inbox (propose, read, frame, do), or wait for it (ask).
-// Comments of functions that run on the worker say "On the worker."
+// All other goroutines put requests into the worker's inbox (propose, read, frame, do), or wait for
+// it (doAndWait). Comments of functions that run on the worker say "On the worker."
 //
 // # Snapshots between nodes
 //
@@ -145,7 +145,7 @@
 // # Order of locks
 //
 //	Partition.snapshotting → Partition.publishing → Partition.mu
-//	Partition.snapshotting → Partition.publishing → snapshotFiles.shortening
+//	Partition.snapshotting → Partition.publishing → snapshotFiles.truncating
 //	evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
 //	Partition.mu → the log's locks
@@ -154,13 +154,13 @@
 //	metaReplica.snapshotting → metaReplica.mu
 //	topology.mu → leaders.mu
 //
-// Several partitions are locked in ascending order. life.mu, which protects Load and Close, is never held
+// Several partitions are locked in ascending order. lifecycle.mu, which protects Load and Close, is never held
 // together with these locks. No other lock is taken while one of the remaining locks is held (those of
-// peerStates, lostReplicas, contact, pace, backups, snapshotter).
+// peerStates, lostReplicas, contact, rateLimiter, backups, snapshotter).
 //
 // The worker may take Partition.mu and the locks after it, but not while the group applies a long entry.
 // It must not take snapshotting, publishing or
-// shortening, because their holders may wait for the worker. Nobody may wait for the worker while holding
+// truncating, because their holders may wait for the worker. No goroutine may wait for the worker while holding
 // Partition.mu.
 //
 // # Invariants
@@ -172,49 +172,53 @@
 //   - A replica acknowledges an entry only when its log has stored it as durably as the fsync policy
 //     requires. Terms and votes are always on disk first.
 //   - The position of an entry is stored before the entry is applied. So no reader can find an entry and
-//     take it for safe.
+//     treat it as safe.
 //   - The sweeper removes only entries that are safe in the log, and a partition gets peers only when all of
 //     its entries are.
-//   - What has failed to be written or applied is never acknowledged. An error of the log
+//   - An entry that failed to be written or applied is never acknowledged. An error of the log
 //     or of a group is fatal: the process must end.
 //   - Node.Now is the time for stamps, expiry times and reads. It never goes back, and is
 //     never before a stamp that was applied here, unless a clock was wrong (package
 //     monoclock).
-//   - What waits is bounded in bytes: by the log's queue until it is written, by what the worker holds for its
-//     groups (ErrBusy beyond), and by its inbox for what peers send.
+//   - Every queue has a limit in bytes: the log's queue, the entries in the memory of the worker's
+//     groups (ErrBusy beyond), and the worker's inbox of frames from peers.
 //   - The invariants of truncation.go for snapshots and the log.
 //   - A snapshot is put in place only when the log is durable up to its index. So an older snapshot and the
 //     log always fit together.
 //   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries
 //     (recover_check.go). Otherwise it could serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the replica is not loaded.
-//     Its files do not change until its group has removed it (heal.go).
+//     Its files do not change until its group has removed it (damaged_replicas.go).
 //   - The files of a removed replica are deleted only after the log durably records the removal. A node never
 //     uses the id of a removed replica again.
 //
 // # Files
 //
-//	node, life, recover, restore,      from Open to Close; loading data
-//	replay, replayer, whole
-//	importer                           a new node begins with a snapshot of Redis
-//	partition, submit, solo, positions writes without a cluster
-//	sideloads                          large collections that move between partitions, with package sideload
-//	worker, shell, requests, propose,  writes and reads in Raft groups, with package raftloop
+//	node, lifecycle, aligned_clock    from Open to Close
+//	recover*, restore, replay*        loading snapshots and log at a start
+//	importer*, oldkeys                data from a snapshot of Redis, or from an older release
+//	partition, submit, solo,          writes without a cluster
+//	positions, hold
+//	sideloads                         large collections that move between partitions
+//	worker*, requests, propose,       writes and reads in Raft groups, with package raftloop
 //	reads, readstate
-//	memory, memory_peers,              the memory limit, and eviction
-//	evict, evict_choose
-//	lastcopy                           a new cluster from one node's data, after an emergency
-//	bootstrap, claim                   which cluster a node with a new data directory belongs to
-//	cluster                            what the parts in the next six rows have in common
-//	peerstates, peerhandler, contact   what is known of peers; messages from them
-//	meta, membership, controller       the meta group's replica; this node as a member; changes of the cluster
-//	leaders, topology, mover           leaders; moves of replicas, with package reconfig
-//	groups, heal, lostreplicas         replicas are created, and removed, also damaged ones
-//	split, fork, splitoffer            partitions are made from others
-//	snapsend, snapreceive              snapshots between nodes
-//	admin, status                      requests of administrators; the status of the whole cluster
-//	snapfiles, snapshotter, shorten,   snapshots and truncation of the log
-//	truncation, spare, backup, openbackups
-//	sweeper, keyspace                  expiry; operations on all keys
-//	stats, clusterstats, workerstats   statistics and metrics
+//	memory*, growth, evict*           the memory limit, and eviction
+//	client_memory*, watch             stored replies and watched keys
+//	lastcopy                          a new cluster from one node's data, after an emergency
+//	bootstrap, claim                  which cluster a node with a new data directory belongs to
+//	cluster, agreed                   the state that clusterParts share; protocol versions
+//	peerstates, peerhandler, contact, the state of peers, and messages from them
+//	rediscover
+//	meta, membership, controller,     the meta group: members, placement, function libraries
+//	libraries
+//	leaders, topology, mover          leaders; moves of replicas, with package reconfig
+//	groups, damaged_replicas,         creation and removal of replicas
+//	lostreplicas
+//	split*, fork                      splits of partitions
+//	snapsend, snapreceive             snapshots between nodes
+//	snapfiles, snapshotter,           snapshots and truncation of the log
+//	truncation*, reserved_space
+//	backup, openbackups               files for backups
+//	sweeper, keyspace                 expiry; operations on all keys
+//	admin, status, *stats             requests of administrators; status and metrics
 package node

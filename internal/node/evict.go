@@ -23,7 +23,7 @@ type evictor struct {
 	wake    chan struct{}
 	evicted atomic.Uint64
 
-	// exhausted says that eviction cannot make room. Then writes are refused.
+	// exhausted is set if eviction cannot free memory. Then writes are refused.
 	exhausted atomic.Bool
 
 	mu      sync.Mutex                 // held during a round; guards the fields below
@@ -45,7 +45,8 @@ const (
 	evictPause = 10 * time.Millisecond // after a round without a deletion
 	// evictRounds bounds how long one write may have to wait.
 	evictRounds = 64
-	// lfuNewAge puts a key that was never used again before those that were, by about the size of the cache.
+	// lfuNewAge ranks a key that was used only once before the reused keys, by about the size of
+	// the cache.
 	lfuNewAge = 12
 	// giveUpAfter is the number of idle rounds after which writes are refused instead of delayed.
 	giveUpAfter = 300
@@ -72,28 +73,28 @@ func (n *Node) SetEviction(name string) {
 	} else {
 		n.memory.CountUses(order == "lru", 0)
 	}
-	n.evictor.kick() // the limit may be lower, too
+	n.evictor.notify() // the limit may be lower, too
 }
 
-func (e *evictor) on() bool { return e.policy.Load() != nil }
+func (e *evictor) enabled() bool { return e.policy.Load() != nil }
 
-// working reports whether a write can expect that eviction makes room.
-func (e *evictor) working() bool { return e.on() && !e.exhausted.Load() }
+// canEvict reports whether a write can expect eviction to free memory.
+func (e *evictor) canEvict() bool { return e.enabled() && !e.exhausted.Load() }
 
-func (e *evictor) kick() {
+func (e *evictor) notify() {
 	select {
 	case e.wake <- struct{}{}:
 	default:
 	}
 }
 
-// makesRoom reports whether a write may go on although the memory limit is reached, because entries are
-// deleted for it. On a single node, the caller evicts by itself if the evictor lags behind.
+// makesRoom reports whether eviction frees memory for a write, so that the write may continue at
+// the memory limit. On a single node, the caller evicts by itself if the evictor lags behind.
 func (e *evictor) makesRoom() bool {
-	if !e.on() {
+	if !e.enabled() {
 		return false
 	}
-	e.kick()
+	e.notify()
 	for range evictRounds {
 		if e.n.Clustered() || !e.n.limit.farOver() || !e.round() {
 			break
@@ -131,7 +132,7 @@ func (e *evictor) run() {
 			return
 		case <-e.wake:
 		}
-		for e.due() {
+		for e.needed() {
 			if e.round() {
 				continue
 			}
@@ -141,12 +142,12 @@ func (e *evictor) run() {
 			case <-time.After(evictPause):
 			}
 		}
-		e.rest()
+		e.reset()
 	}
 }
 
-// rest forgets a shortage that has ended.
-func (e *evictor) rest() {
+// reset clears the state of a shortage that has ended.
+func (e *evictor) reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.idle = 0
@@ -154,9 +155,9 @@ func (e *evictor) rest() {
 	clear(e.targets)
 }
 
-// due reports whether this node, or another one, has too little memory.
-func (e *evictor) due() bool {
-	return e.on() && (e.ownShortage() > 0 || e.n.cluster != nil && e.n.cluster.peers.any(leadersOver))
+// needed reports whether this node, or another one, has too little memory.
+func (e *evictor) needed() bool {
+	return e.enabled() && (e.ownShortage() > 0 || e.n.cluster != nil && e.n.cluster.peers.anyHasFlag(leadersOverMemory))
 }
 
 // ownShortage returns the bytes to evict for this node. It includes a margin, so that one round serves
@@ -186,7 +187,7 @@ func (e *evictor) round() bool {
 	if need <= 0 {
 		return false
 	}
-	if !e.sample.take(e.n, policy, from, need) {
+	if !e.sample.refill(e.n, policy, from, need) {
 		e.exhausted.Store(!slices.ContainsFunc(e.n.present(), (*Partition).Stalled))
 		return false
 	}
@@ -234,7 +235,7 @@ func (e *evictor) peerShortage() (from []*Partition, need int64) {
 	peers, view := &e.n.cluster.peers, e.n.meta.view.Load()
 	for i := 0; view != nil && i < len(view.Members); i++ {
 		id := view.Members[i].ID
-		if !peers.is(id, leadersOver) || peers.silent(id) {
+		if !peers.hasFlag(id, leadersOverMemory) || peers.silent(id) {
 			delete(e.targets, id)
 			continue
 		}
@@ -274,9 +275,9 @@ func (e *evictor) sharedWith(peer ring.NodeID) (shared []*Partition, data int64)
 func (e *evictor) delete(victims []candidate) (applied bool) {
 	n := e.n
 	flags := command.IfVersion | command.Evicted
-	most := 256 << 10 // bytes of an entry, before its last key
+	maxEntryBytes := 256 << 10 // bytes of an entry, before its last key
 	if n.opts.MaxRecordBytes > 0 {
-		most = min(most, int(n.opts.MaxRecordBytes/4))
+		maxEntryBytes = min(maxEntryBytes, int(n.opts.MaxRecordBytes/4))
 	}
 	slices.SortStableFunc(victims, func(a, b candidate) int { return a.p.Number - b.p.Number })
 	var outcomes []*evictOutcome
@@ -285,7 +286,7 @@ func (e *evictor) delete(victims []candidate) (applied bool) {
 		p := victims[0].p
 		entry := command.Begin(nil)
 		count := 0
-		for ; count < len(victims) && victims[count].p == p && len(entry) < most; count++ {
+		for ; count < len(victims) && victims[count].p == p && len(entry) < maxEntryBytes; count++ {
 			v := &victims[count]
 			entry = command.AppendDelete(entry, v.key, command.DeleteOp{Flags: flags, IfVersion: v.version})
 		}
@@ -315,7 +316,7 @@ type evictOutcome struct {
 	done    chan struct{}
 	evicted atomic.Int64
 	applied atomic.Bool
-	later   atomic.Bool // the node has asked, so it will call Done or Failed
+	later   atomic.Bool // the node has called Later, so it will call Done or Failed
 }
 
 // await waits until the entry is applied or has failed, but not behind a long entry: the other

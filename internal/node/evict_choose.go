@@ -32,18 +32,18 @@ type candidate struct {
 }
 
 const (
-	leastSample  = 256
-	mostVictims  = 1024    // of one round
-	perVictim    = 8       // candidates in a sample
-	mostKeyBytes = 4 << 20 // of the candidates
-	// A leader leaves the eviction to the others for some rounds if they have better victims: see choose.
+	minSample         = 256
+	maxVictims        = 1024    // of one round
+	perVictim         = 8       // candidates in a sample
+	maxSampleKeyBytes = 4 << 20 // of the candidates
+	// A leader skips some rounds if other leaders have better candidates: see choose.
 	yieldLargeRounds = 3
 	yieldNewRounds   = 30
 )
 
-// take replaces the sample by one from which need bytes can be evicted. It returns false if the policy
+// refill replaces the sample by one from which need bytes can be evicted. It returns false if the policy
 // allows no key of these partitions.
-func (s *sample) take(n *Node, policy *evictionPolicy, from []*Partition, need int64) bool {
+func (s *sample) refill(n *Node, policy *evictionPolicy, from []*Partition, need int64) bool {
 	var entries, eligible int
 	var data, led int64
 	for _, p := range from {
@@ -59,8 +59,8 @@ func (s *sample) take(n *Node, policy *evictionPolicy, from []*Partition, need i
 		return false
 	}
 	s.led = float64(led) / float64(max(data, 1))
-	victims := min(need/max(data/int64(entries), 1), mostVictims)
-	s.window = s.window.Next(float64(leastSample+perVictim*victims) / float64(eligible))
+	victims := min(need/max(data/int64(entries), 1), maxVictims)
+	s.window = s.window.Next(float64(minSample+perVictim*victims) / float64(eligible))
 	clear(s.candidates)
 	s.candidates, s.keys = s.candidates[:0], s.keys[:0]
 	now, best := n.Now(), math.Inf(1)
@@ -72,7 +72,7 @@ func (s *sample) take(n *Node, policy *evictionPolicy, from []*Partition, need i
 			case !leads:
 			case p.splitting.Load() > 0 && n.Partition(c.Key) != p: // the new partition has it, too
 				return
-			case len(s.keys)+len(c.Key) <= mostKeyBytes:
+			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
 				s.keys = append(s.keys, c.Key...)
 				add.p, add.key = p, s.keys[len(s.keys)-len(c.Key):]
 			case add.rank < best: // of many long keys, only the best ones so far
@@ -106,20 +106,21 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	return written - float64(c.Age)
 }
 
-// choose returns the first candidates that this node leads, up to its share of need bytes: the other
-// leaders see the same shortage. idle is the number of rounds for which they have not ended it.
+// choose returns the first candidates that this node leads, up to its share of need bytes, because
+// the other leaders see the same shortage. idle is the number of rounds in which the other leaders
+// have not ended the shortage.
 func (s *sample) choose(need, limit int64, idle int) (victims []candidate) {
-	// A leader with only new keys does not evict them while the others have old ones.
-	reach := (len(s.candidates) + 1) / 2
+	// A leader with only new keys does not evict them while other leaders have old keys.
+	considered := (len(s.candidates) + 1) / 2
 	if idle >= yieldNewRounds {
-		reach = len(s.candidates)
+		considered = len(s.candidates)
 	}
-	most := min(max(len(s.candidates)/4, 1), mostVictims)
+	maxCount := min(max(len(s.candidates)/4, 1), maxVictims)
 	if s.led < 1 && limit > 0 { // the others' deletions arrive a round late, so large rounds overshoot
 		need = min(need, max(limit/48, need/4))
 	}
 	need = int64(math.Ceil(float64(need) * s.led))
-	for i := 0; i < reach && need > 0 && len(victims) < most; i++ {
+	for i := 0; i < considered && need > 0 && len(victims) < maxCount; i++ {
 		c := &s.candidates[i]
 		if c.p == nil {
 			continue

@@ -95,9 +95,9 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	c.stop(2)
 	for _, n := range c.nodes[:2] {
 		eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.silent(c.ids[2]) })
-		n.cluster.peers.setFlags(c.ids[2], leadersOver)
+		n.cluster.peers.setFlags(c.ids[2], leadersOverMemory)
 		n.SetEviction("allkeys-random")
-		n.evictor.kick()
+		n.evictor.notify()
 	}
 	time.Sleep(300 * time.Millisecond)
 	for _, n := range c.nodes[:2] {

@@ -26,7 +26,7 @@ import (
 // Invariants:
 //
 //   - A replica of the new partition votes and acknowledges entries only after its first snapshot
-//     is durable. So it never forgets what it has begun with.
+//     is durable. So it never loses its first data.
 //   - The parent writes and sends no snapshot between the split and its completion. So after a
 //     restart its log still has the split, and recovery repeats it. And a replica of the parent
 //     that skips the split, because it gets a snapshot, can get the new partition's entries from a
@@ -82,11 +82,11 @@ func (f *fork) complete(applied uint64) bool {
 	return applied > f.First.Index
 }
 
-// dropAtOnce is the number of entries that dropKeys looks at before it calls pause.
+// dropAtOnce is the number of entries that dropKeys examines before it calls pause.
 const dropAtOnce = 256
 
-// dropKeys deletes the entries that a partition has given away. moved is from replica.Group.Moved.
-// Nothing else uses them any more. dropKeys calls pause regularly, and ends with its error.
+// dropKeys deletes the entries that a split has moved to another partition. moved is from
+// replica.Group.Moved. dropKeys calls pause regularly, and ends with its error.
 func dropKeys(t *store.Table, moved func(key []byte) bool, pause func() error) error {
 	var keys [][]byte
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {

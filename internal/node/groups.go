@@ -27,7 +27,7 @@ type groups struct {
 
 // restore creates the replicas that the node had before it stopped. The worker is not running yet.
 func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) error {
-	what := &recoveredNode{
+	state := &recoveredNode{
 		ID:            ring.NodeID(g.dir.Node),
 		Joined:        !g.dir.Joined.IsZero(),
 		Clustered:     g.dir.Clustered(),
@@ -36,16 +36,16 @@ func (g *groups) restore(ctx context.Context, recovered []*recoveringGroup) erro
 		Damaged:       func(group uint32) bool { return g.lost.damagedIn(group) != nil },
 		Configuration: func(group uint32) *replica.Configuration { return g.partitions[group-1].group.Configuration() },
 	}
-	if err := what.CheckWhole(recovered); err != nil {
+	if err := state.CheckGroups(recovered); err != nil {
 		return err
 	}
 	for _, r := range recovered[1:] {
-		if err := g.setUpPartition(r, what.FateOf(r)); err != nil {
+		if err := g.setUpPartition(r, state.StatusOf(r)); err != nil {
 			return err
 		}
 	}
 	g.splitter.resume()
-	return g.setUpMeta(ctx, recovered[0], what.Joined)
+	return g.setUpMeta(ctx, recovered[0], state.Joined)
 }
 
 // refusePeers returns an error if a node without a peer address has groups with replicas on other nodes.
@@ -64,19 +64,19 @@ func refusePeers(dir *datadir.Dir, groups []*recoveringGroup) error {
 }
 
 // setUpPartition sets the mode of a recovered partition.
-func (g *groups) setUpPartition(r *recoveringGroup, f fate) error {
+func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 	p := g.partitions[r.Group()-1]
 	hard, _ := r.Raft()
 	g.lost.setGone(r.Group(), r.Gone())
 	switch f {
-	case fateDamaged:
+	case statusDamaged:
 		p.mode.Store(modeAbsent)
 		g.clustered.Store(true)
-	case fatePeers:
-		return g.addRaft(p, hard, r.Tail(), r.Apart(), false)
-	case fateAbsent:
+	case statusRaft:
+		return g.addRaft(p, hard, r.Tail(), r.Diverged(), false)
+	case statusAbsent:
 		if p.Number >= g.dir.Partitions && r.Last() == 0 && r.Gone() == 0 {
-			return nil // no split has made it, or at least not here
+			return nil // the partition does not exist yet, at least on this node
 		}
 		if err := g.files.drop(p); err != nil {
 			return err
@@ -88,14 +88,14 @@ func (g *groups) setUpPartition(r *recoveringGroup, f fate) error {
 }
 
 // addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
-// leads says that this node should lead the group, if it has no leader yet.
-func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.Entry, apart, leads bool) error {
+// With leads, this node starts an election if the group has no leader yet.
+func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.Entry, diverged, leads bool) error {
 	p.mu.Lock()
 	st := p.group.State()
 	conf := p.group.Configuration()
 	stamp := p.group.Stamp()
 	p.mu.Unlock()
-	p.view.Begun(st.Index, conf, replica.LogTime(stamp))
+	p.reading.Start(st.Index, conf, replica.LogTime(stamp))
 	p.mode.Store(modeRaft)
 	g.clustered.Store(true)
 	return g.worker.host.Add(replica.RaftConfig{
@@ -106,7 +106,7 @@ func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.En
 		Applied:     st.Index,
 		AppliedTerm: st.Term,
 		Entries:     tail,
-		Apart:       apart,
+		Diverged:    diverged,
 		Stamp:       stamp,
 		StampAt:     entryStampAt,
 		Batches:     true,
@@ -131,7 +131,7 @@ func (g *groups) setUpMeta(ctx context.Context, r *recoveringGroup, joined bool)
 			}
 		}
 	}
-	return g.addMeta(hard, r.Tail(), r.Apart())
+	return g.addMeta(hard, r.Tail(), r.Diverged())
 }
 
 // beginCluster writes the state of a new cluster with one member to disk.
@@ -149,9 +149,9 @@ func (g *groups) beginCluster(ctx context.Context) error {
 	return nil
 }
 
-// welcome creates an empty replica when a group first contacts this node, if the group's placement includes
-// this node. On the worker.
-func (g *groups) welcome(m *replica.Message) {
+// createOnFirstMessage creates an empty replica when a group first contacts this node, if the
+// group's placement includes this node. On the worker.
+func (g *groups) createOnFirstMessage(m *replica.Message) {
 	view := g.meta.view.Load()
 	to := m.Raft.GetTo()
 	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil ||

@@ -8,12 +8,12 @@ const growthWithoutLimit = 1 << 30
 // may exceed the memory limit by a quarter. With eviction, the result may also replace other keys.
 func (n *Node) GrowthLimit() int64 {
 	limit, used := n.limit.memory.Limit(), n.limit.memory.Data()
-	if limit < leastMemory { // no limit, or one that refuses all growth anyway
+	if limit < minMemoryLimit { // no limit, or one that refuses all growth anyway
 		return used + growthWithoutLimit
 	}
-	least := slack(limit)
-	if n.evictor.working() {
-		least = limit / 4 * 3
+	minGrowth := slack(limit)
+	if n.evictor.canEvict() {
+		minGrowth = limit / 4 * 3
 	}
-	return max(ceiling(limit)-used, least)
+	return max(ceiling(limit)-used, minGrowth)
 }

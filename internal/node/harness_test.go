@@ -132,7 +132,7 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 		return err
 	}
 	if pos != 0 || !n.Clustered() {
-		return n.await(t.Context(), pos)
+		return n.awaitSafe(t.Context(), pos)
 	}
 	for range parts {
 		select {

@@ -171,7 +171,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 		c.nodes[i] = nil
 		var st replica.Status
 		here := false
-		n.worker.ask(func() { st, here = n.worker.host.Status(group) })
+		n.worker.doAndWait(func() { st, here = n.worker.host.Status(group) })
 		damaged := n.cluster.lost.damagedIn(group)
 		switch {
 		case here && st.Replica <= before.ID:
@@ -352,19 +352,19 @@ func TestHeal_DamageIsActedOnOnceALeaderWithoutVotersHasSteppedDown(t *testing.T
 	n, peer := c.nodes[0], ring.NodeID{9}
 	frame := binary.LittleEndian.AppendUint64([]byte{1, 0, 0, 0}, 7)
 	told := time.Now()
-	n.cluster.hearDamaged(peer, frame)
-	n.cluster.hearDamaged(peer, frame) // it says so every second
-	if early := n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}); early && time.Since(told) < damagedPatience {
+	n.cluster.receiveDamaged(peer, frame)
+	n.cluster.receiveDamaged(peer, frame) // it says so every second
+	if early := n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}); early && time.Since(told) < damageReportDelay {
 		t.Error("it was acted on at once")
 	}
 	eventually(t, "the damage is acted on", func() bool { return n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) })
-	if since := time.Since(told); since < damagedPatience {
+	if since := time.Since(told); since < damageReportDelay {
 		t.Errorf("it was acted on after %v", since)
 	}
 	if n.cluster.peers.isDamaged(1, replica.Replica{ID: 8, Node: peer}) || n.cluster.peers.isDamaged(2, replica.Replica{ID: 7, Node: peer}) {
 		t.Error("another replica counts as damaged")
 	}
-	n.cluster.hearDamaged(peer, nil)
+	n.cluster.receiveDamaged(peer, nil)
 	if n.cluster.peers.isDamaged(1, replica.Replica{ID: 7, Node: peer}) {
 		t.Error("it is damaged although its node does not say so any more")
 	}
@@ -428,7 +428,7 @@ func TestHeal_DamagedPartitionThatTheMetaGroupDoesNotKnowYetIsRefusedWithAReason
 	c.settled(2)
 	n := c.nodes[0]
 	r := remover{cluster: n.cluster}
-	if refusal := r.othersSuffice(groupID(len(n.present()))); !strings.Contains(refusal, "does not know") {
+	if refusal := r.checkReplaceable(groupID(len(n.present()))); !strings.Contains(refusal, "does not know") {
 		t.Errorf("the refusal is %q", refusal)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Hold keeps other writes away from some partitions: Submit refuses them with wal.ErrBusy, so that
-// their clients wait. Reads, eviction and Raft's own messages go on. A transaction that lists keys
-// needs a Hold, because no version of a key shows that another key was created (a phantom).
+// Hold reserves some partitions for one writer. Submit refuses other writes with wal.ErrBusy, so
+// that their clients wait. Reads, eviction and Raft's own messages continue. A transaction that
+// lists keys needs a Hold, because no version of a key shows that another key was created (a phantom).
 //
 // The owner writes with Part.Hold. The methods are safe for concurrent use.
 type Hold struct {
@@ -32,7 +32,7 @@ func (n *Node) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, 
 		partitions: partitions,
 		slots:      n.slots.Load(),
 		clustered:  n.Clustered(),
-		term:       partitions[0].view.Term(),
+		term:       partitions[0].reading.Term(),
 	}
 	h.eachLocked(func(p *Partition) { p.hold = h })
 	if !h.clustered {
@@ -52,10 +52,10 @@ func (n *Node) AwaitProposed(ctx context.Context, p *Partition) error {
 		return nil // its writes are applied at once
 	}
 	last, err := n.lastProposed(ctx, p)
-	if err != nil || last <= p.view.Applied() {
+	if err != nil || last <= p.reading.Applied() {
 		return err
 	}
-	done := make(ownWait, 1)
+	done := make(entryWaiter, 1)
 	if !n.worker.read(groupID(p.Number), last, false, done) {
 		return wal.ErrClosed
 	}
@@ -68,12 +68,12 @@ func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 	for pause := time.Duration(0); ; pause = time.Millisecond {
 		var st replica.Status
 		queued := false
-		asked := n.worker.ask(func() {
+		ran := n.worker.doAndWait(func() {
 			st, _ = n.worker.host.Status(group)
 			queued = st.Queued || n.worker.hasProposal(group)
 		})
 		switch {
-		case !asked:
+		case !ran:
 			return 0, wal.ErrClosed
 		case !st.Leads:
 			return 0, n.requests.refusal(group)
@@ -91,8 +91,8 @@ func (n *Node) lastProposed(ctx context.Context, p *Partition) (uint64, error) {
 // Wanted reports whether another write has had to wait.
 func (h *Hold) Wanted() bool { return h.refused.Load() }
 
-// Valid reports whether nobody else can have written since HoldWrites. That ends with Release, an
-// election or a split.
+// Valid reports whether the owner has been the only writer since HoldWrites. A Hold ends with
+// Release, an election or a split.
 func (h *Hold) Valid() bool {
 	valid := true
 	h.eachLocked(func(p *Partition) { valid = valid && h.protects(p) })
@@ -102,10 +102,10 @@ func (h *Hold) Valid() bool {
 // protects is Valid for one partition, which is locked.
 func (h *Hold) protects(p *Partition) bool {
 	return p.hold == h && h.n.slots.Load() == h.slots &&
-		h.n.Clustered() == h.clustered && (!h.clustered || p.view.Term() == h.term)
+		h.n.Clustered() == h.clustered && (!h.clustered || p.reading.Term() == h.term)
 }
 
-// Release lets the others write again, and reports whether any has tried it.
+// Release ends the Hold, and reports whether it has delayed another write.
 func (h *Hold) Release() (wanted bool) {
 	h.eachLocked(func(p *Partition) {
 		if p.hold == h {
@@ -123,21 +123,21 @@ func (h *Hold) eachLocked(f func(*Partition)) {
 	}
 }
 
-// refuse returns the error for a write of somebody else.
-func (h *Hold) refuse() error {
+// refuseWrite returns the error for a write that does not come from the owner.
+func (h *Hold) refuseWrite() error {
 	h.refused.Store(true)
 	return wal.ErrBusy
 }
 
-// checkHolds returns an error if a part has to wait for a Hold, or if its own has ended. The
-// partitions are locked.
+// checkHolds returns an error if a part has to wait for another writer's Hold, or if its own Hold
+// has ended. The partitions are locked.
 func checkHolds(parts []Part) error {
 	for i := range parts {
 		switch part := &parts[i]; {
 		case part.Hold != nil && !part.Hold.protects(part.Partition):
 			return ErrCheckFailed
 		case part.Hold != part.Partition.hold && !part.own:
-			return part.Partition.hold.refuse()
+			return part.Partition.hold.refuseWrite()
 		}
 	}
 	return nil

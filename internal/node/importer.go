@@ -19,13 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// importer fills a new node with the data of a snapshot file of Redis or Valkey. One goroutine divides the file into values and sorts them by partition, and the
-// others decode them and store them in the tables. Then each partition gets a snapshot, as if it had executed one log entry.
+// importer fills a new node with the data of a snapshot file of Redis or Valkey. One goroutine
+// divides the file into values and sorts them by partition, and the others decode them and store
+// them in the tables. Then each partition gets a snapshot, as if it had executed one log entry.
 //
 //	file ─▶ read ─▶ importBatch ─▶ store ─▶ tables ─▶ snapshots
 //
-// Nothing is on disk until the whole file was read and its checksum was right. A crash while snapshots are written is noticed at the next start:
-// see datadir.Dir.BeginImport.
+// Nothing is on disk until the whole file was read and its checksum was right. A crash while
+// snapshots are written is noticed at the next start: see datadir.Dir.BeginImport.
 type importer struct {
 	commands *command.Table
 	*disk
@@ -37,7 +38,7 @@ type importer struct {
 	files      *snapshotFiles
 	progress   *loadProgress
 	logger     *slog.Logger
-	now        int64 // of all entries, unix ms
+	now        int64 // time stamp of all entries, unix ms
 	workers    int
 	maxValue   int64    // bytes
 	libraries  [][]byte // the sources of the functions in the file
@@ -51,14 +52,24 @@ const writersPerCPU = 2
 
 func (n *Node) importer() *importer {
 	return &importer{
-		commands: n.opts.Commands,
-		disk:     &n.disk, file: n.opts.Import, partitions: n.present(), slots: n.slots.Load(), newTable: n.newTable, memory: n.memory, files: n.files,
-		progress: &n.progress, logger: n.logger, now: n.Now(), workers: runtime.GOMAXPROCS(0),
-		maxValue: cmp.Or(n.opts.MaxValueBytes, command.MaxValueBytes),
+		commands:   n.opts.Commands,
+		disk:       &n.disk,
+		file:       n.opts.Import,
+		partitions: n.present(),
+		slots:      n.slots.Load(),
+		newTable:   n.newTable,
+		memory:     n.memory,
+		files:      n.files,
+		progress:   &n.progress,
+		logger:     n.logger,
+		now:        n.Now(),
+		workers:    runtime.GOMAXPROCS(0),
+		maxValue:   cmp.Or(n.opts.MaxValueBytes, command.MaxValueBytes),
 	}
 }
 
-// importFile reads the file of Options.Import. If the node has a data directory, loaded then describes the snapshots there.
+// importFile reads the file of Options.Import. If the node has a data directory, loaded then
+// describes the snapshots there.
 func (n *Node) importFile(ctx context.Context, loaded []snapshot.Loaded) (err error) {
 	i := n.importer()
 	if n.dir == nil {
@@ -70,10 +81,12 @@ func (n *Node) importFile(ctx context.Context, loaded []snapshot.Loaded) (err er
 	return err
 }
 
-// ImportedLibraries returns the sources of the function libraries in the file of Options.Import. It is for the time after Load.
+// ImportedLibraries returns the sources of the function libraries in the file of Options.Import.
+// Call it after Load.
 func (n *Node) ImportedLibraries() [][]byte { return n.imported }
 
-// run reads the file and writes a snapshot of each partition. It describes them in loaded, as if they had been loaded.
+// run reads the file and writes a snapshot of each partition. It describes them in loaded, as if
+// they had been loaded.
 func (i *importer) run(ctx context.Context, loaded []snapshot.Loaded) error {
 	if err := i.read(ctx); err != nil {
 		return err
@@ -118,7 +131,9 @@ func (i *importer) publish(ctx context.Context, p *Partition, loaded *snapshot.L
 		return err
 	}
 	p.snapshotIndex.Store(m.Index)
-	loaded.Meta, loaded.Path, loaded.MustReach = m, info.Path, m.Index
+	loaded.Meta = m
+	loaded.Path = info.Path
+	loaded.MustReach = m.Index
 	return nil
 }
 
@@ -157,7 +172,11 @@ func (i *importer) read(ctx context.Context) error {
 		return fmt.Errorf("import %s: %w", i.file, err)
 	}
 	for _, p := range i.partitions {
-		p.group = replica.NewGroup(p.commands, p.group.ID(), replica.State{Term: p.group.Term(), Index: importIndex, Stamp: i.now})
+		p.group = replica.NewGroup(p.commands, p.group.ID(), replica.State{
+			Term:  p.group.Term(),
+			Index: importIndex,
+			Stamp: i.now,
+		})
 		p.Table.SetTime(i.now)
 	}
 	i.libraries = r.Libraries

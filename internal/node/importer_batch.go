@@ -13,8 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// importBatch contains keys of one partition with their values, one after the other in bytes. So the workers mostly write to different tables, and the
-// locks and allocators of a table stay in the cache of one CPU.
+// importBatch contains keys of one partition with their values, one after the other in bytes. So
+// the workers mostly write to different tables, and the locks and allocators of a table stay in the
+// cache of one CPU.
 type importBatch struct {
 	table *store.Table
 	bytes []byte
@@ -27,7 +28,8 @@ type importKey struct {
 	offset     int64 // in the file
 }
 
-// A batch is full at importBatchBytes, or earlier if the batches of all partitions together would exceed importOpenBytes.
+// A batch is full at importBatchBytes, or earlier if the batches of all partitions together would
+// exceed importOpenBytes.
 const (
 	importBatchBytes = 256 << 10
 	importOpenBytes  = 32 << 20
@@ -37,9 +39,11 @@ const (
 func (i *importer) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few collections are enough.
+	// The garbage of decoded values is short-lived, and the tables are outside the heap. So few
+	// collections are enough.
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))
-	// The batches of all partitions become full at about the same time. The queue has room for them, so that no worker waits for the reader.
+	// The batches of all partitions become full at about the same time. The queue has room for
+	// them, so that no worker waits for the reader.
 	queued := len(i.partitions) + 2*i.workers
 	full, free := make(chan *importBatch, queued), make(chan *importBatch, len(i.partitions)+queued)
 	for range cap(free) {
@@ -68,16 +72,23 @@ func (i *importer) storeAll(ctx context.Context, r *rdb.Reader, size int64) (key
 }
 
 // divide puts the keys of the file into batches.
-func (i *importer) divide(ctx context.Context, r *rdb.Reader, size int64, full chan<- *importBatch, free <-chan *importBatch) (keys int, err error) {
+func (i *importer) divide(
+	ctx context.Context,
+	r *rdb.Reader,
+	size int64,
+	full chan<- *importBatch,
+	free <-chan *importBatch,
+) (keys int, err error) {
 	open := make([]*importBatch, len(i.partitions))
 	limit := min(importBatchBytes, importOpenBytes/len(open))
 	var key []byte
 	for ; ctx.Err() == nil && r.Next(); keys++ {
 		if keys == 0 {
-			i.makeRoom(min(r.Keys, uint64(size)/4)) // a key takes at least 4 bytes
+			i.presize(min(r.Keys, uint64(size)/4)) // a key takes at least 4 bytes
 		}
 		if r.Database >= database.Count {
-			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d", r.Offset, r.Key, r.Database, database.Count-1)
+			return 0, fmt.Errorf("at byte %d: key %.64q is in database %d, and VegaDB has the databases 0 to %d",
+				r.Offset, r.Key, r.Database, database.Count-1)
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
 		p := i.slots.Of(key)
@@ -85,7 +96,8 @@ func (i *importer) divide(ctx context.Context, r *rdb.Reader, size int64, full c
 			open[p] = <-free
 			open[p].table = i.partitions[p].Table
 		}
-		if open[p].add(key, r); len(open[p].bytes) >= limit {
+		open[p].add(key, r)
+		if len(open[p].bytes) >= limit {
 			i.progress.done.Store(r.Offset)
 			full <- open[p]
 			open[p] = nil
@@ -99,8 +111,8 @@ func (i *importer) divide(ctx context.Context, r *rdb.Reader, size int64, full c
 	return keys, r.Err()
 }
 
-// makeRoom replaces the empty tables by ones that need not grow for so many keys.
-func (i *importer) makeRoom(keys uint64) {
+// presize replaces the empty tables by tables that have room for a number of keys.
+func (i *importer) presize(keys uint64) {
 	for _, p := range i.partitions {
 		p.Table.Close()
 		p.Table = i.newTable(int(keys) / len(i.partitions))
@@ -118,7 +130,8 @@ func (b *importBatch) add(key []byte, r *rdb.Reader) {
 
 // reset empties the batch. It does not keep the memory of a large value.
 func (b *importBatch) reset() {
-	if b.bytes, b.keys = b.bytes[:0], b.keys[:0]; cap(b.bytes) > 4*importBatchBytes {
+	b.bytes, b.keys = b.bytes[:0], b.keys[:0]
+	if cap(b.bytes) > 4*importBatchBytes {
 		b.bytes = nil
 	}
 }
@@ -131,7 +144,7 @@ type importWorker struct {
 	places [32]importPlace
 }
 
-// importPlace is where a key belongs.
+// importPlace is a key with its hash.
 type importPlace struct {
 	key  []byte
 	hash uint64

@@ -17,27 +17,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// LastCopy describes what one node has of its cluster's data, for a cluster that has lost its
-// majority for good.
+// LastCopy describes the data on one node of a cluster that has permanently lost its majority.
 type LastCopy struct {
 	Node, Cluster string
 	Partitions    int
 	Keys          int64
 	Missing       []int // partitions without a copy on this node: their data is lost
 
-	// partitions whose other nodes could acknowledge writes without this one: the latest may be lost
+	// Behind lists the partitions whose other replicas could commit writes without this one. Their
+	// latest writes may be lost.
 	Behind []int
 
-	Unconfirmed int    // writes of which this node does not know whether they were committed; they are kept
+	Unconfirmed int    // number of writes that may not have been committed; they are kept
 	NewNode     string // "": nothing was written
 	NewCluster  string
 
-	later []*meta.SplitFrom // partitions that did not exist from the beginning
+	splitOff []*meta.SplitFrom // partitions that splits have created
 }
 
-// RecoverLastCopy reads the data directory o.Dir of a stopped node, which it does not change. With
-// to, it writes what the node has into the new data directory to, as a node that is alone in a
-// cluster of its own: entries with their versions, clients' sessions, the cluster's settings and users.
+// RecoverLastCopy reads the data directory o.Dir of a stopped node, and does not change it. If to
+// is not empty, it creates a data directory there for the only node of a new cluster. The directory
+// gets the entries with their versions, the sessions of clients, and the cluster's settings and users.
 func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, error) {
 	o = withDefaults(o)
 	dir, files, err := datadir.OpenCopy(o.FS, o.Dir)
@@ -55,14 +55,14 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 			p.Table.Close()
 		}
 	}()
-	sideloaded := sideload.New() // not the node's, which would write missing files
+	sideloaded := sideload.New() // the node's own instance would write missing files
 	defer sideloaded.Close()
 	sideloaded.FS, sideloaded.Dir = files, dir.SideloadDir()
 	report, err := n.restorer.readLastCopy(ctx, sideloaded)
 	if err != nil || to == "" {
 		return report, err
 	}
-	// A node must not start on a part of the data, should this process end before it has written everything.
+	// Write under another name first, so that no node starts on partial data after a crash.
 	unfinished := to + ".unfinished"
 	for _, path := range []string{to, unfinished} {
 		if _, err := o.FS.Stat(path); !errors.Is(err, os.ErrNotExist) {
@@ -105,12 +105,12 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 			}
 		}
 	}
-	later, made, err := r.divideLastCopy()
+	splitOff, made, err := r.completeSplits()
 	if err != nil {
 		return nil, err
 	}
-	report.Partitions, report.later = r.dir.Partitions+len(later), later
-	what := &recoveredNode{
+	report.Partitions, report.splitOff = r.dir.Partitions+len(splitOff), splitOff
+	state := &recoveredNode{
 		ID:            ring.NodeID(r.dir.Node),
 		Joined:        !r.dir.Joined.IsZero(),
 		Clustered:     r.dir.Clustered(),
@@ -120,10 +120,10 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.group.Configuration().Voters)
 		switch {
-		case what.FateOf(groups[i+1]) == fateAbsent && !slices.Contains(made, i) ||
+		case state.StatusOf(groups[i+1]) == statusAbsent && !slices.Contains(made, i) ||
 			voters == 0 && p.group.State().Index == 0 && r.dir.Clustered():
 			report.Missing = append(report.Missing, i)
-			p.void()
+			p.reset()
 		case voters > 2:
 			report.Behind = append(report.Behind, i)
 		}
@@ -132,14 +132,15 @@ func (r *restorer) readLastCopy(ctx context.Context, sideloaded *sideload.Files)
 	return report, nil
 }
 
-// divideLastCopy completes the splits that recovery has found. It returns the partitions that did
-// not exist from the beginning, by number, and those whose splits were not complete.
-func (r *restorer) divideLastCopy() (later []*meta.SplitFrom, made []int, err error) {
+// completeSplits completes the splits that recovery has found. splitOff has the origin of each
+// partition that a split has created, in ascending order. made lists the partitions whose splits
+// were incomplete.
+func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err error) {
 	learn := func(into int, from meta.SplitFrom) {
-		for r.dir.Partitions+len(later) <= into {
-			later = append(later, nil)
+		for r.dir.Partitions+len(splitOff) <= into {
+			splitOff = append(splitOff, nil)
 		}
-		later[into-r.dir.Partitions] = &from
+		splitOff[into-r.dir.Partitions] = &from
 	}
 	if view := r.meta.view.Load(); view != nil {
 		for i := range view.Placements {
@@ -165,14 +166,14 @@ func (r *restorer) divideLastCopy() (later []*meta.SplitFrom, made []int, err er
 		p.splitting.Store(0)
 		err = errors.Join(err, dropKeys(p.Table, p.group.Moved(), ready))
 	}
-	if i := slices.Index(later, nil); i >= 0 {
+	if i := slices.Index(splitOff, nil); i >= 0 {
 		err = errors.Join(err,
 			fmt.Errorf("this node does not know yet which slots partition %d has", r.dir.Partitions+i))
 	}
-	return later, made, err
+	return splitOff, made, err
 }
 
-// writeLastCopy writes what was read into a new data directory.
+// writeLastCopy writes the recovered data into a new data directory.
 func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *LastCopy) (err error) {
 	old, fs := f.dir, f.opts.FS
 	dir, err := datadir.Open(fs, to, datadir.Want{
@@ -208,21 +209,21 @@ func (f *snapshotFiles) writeLastCopy(ctx context.Context, to string, report *La
 			return err
 		}
 	}
-	if err := f.beginAnew(ctx, old.Node, self, report.later); err != nil {
+	if err := f.bootstrapMeta(ctx, old.Node, self, report.splitOff); err != nil {
 		return err
 	}
 	report.NewNode, report.NewCluster = dir.Node.String(), dir.Cluster.String()
 	return nil
 }
 
-// beginAnew writes the state of the new cluster: this node is its only member, and settings and
+// bootstrapMeta writes the state of the new cluster: this node is its only member, and settings and
 // users are the old ones.
-func (f *snapshotFiles) beginAnew(
-	ctx context.Context, was datadir.ID, self *replica.Configuration, later []*meta.SplitFrom,
+func (f *snapshotFiles) bootstrapMeta(
+	ctx context.Context, was datadir.ID, self *replica.Configuration, splitOff []*meta.SplitFrom,
 ) error {
 	old := f.meta.state
 	if old == nil {
-		return nil // the first start begins it
+		return nil // the first start creates the state
 	}
 	var member meta.Member
 	for i := range old.Members {
@@ -234,8 +235,8 @@ func (f *snapshotFiles) beginAnew(
 		return nil
 	}
 	member.ID = ring.NodeID(f.dir.Node)
-	state := meta.Bootstrap(ring.NodeID(f.dir.Cluster), member, f.dir.Partitions+len(later), old.Replicas)
-	for i, from := range later {
+	state := meta.Bootstrap(ring.NodeID(f.dir.Cluster), member, f.dir.Partitions+len(splitOff), old.Replicas)
+	for i, from := range splitOff {
 		state.Placements[f.dir.Partitions+i].From = from
 	}
 	state.Settings, state.UsersDoc = old.Settings, old.UsersDoc

@@ -8,12 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// leaders holds the leader of each group, as far as this node knows. Nodes tell each other which groups
-// they lead, and the highest term counts. A wrong entry only costs a redirect.
+// leaders stores the last known leader of each group. Each node broadcasts the groups that it
+// leads, and the highest term counts. A wrong entry only costs a redirect.
 type leaders struct {
-	mu   sync.RWMutex
-	by   []leadership // index: group; guarded by mu
-	told time.Time    // last time this node told the others; only used by the worker
+	mu            sync.RWMutex
+	byGroup       []leadership // index: group; guarded by mu
+	lastBroadcast time.Time    // only used by the worker
 }
 
 type leadership struct {
@@ -21,16 +21,16 @@ type leadership struct {
 	node ring.NodeID // zero: none
 }
 
-func (l *leaders) init(groups int) { l.by = make([]leadership, groups) }
+func (l *leaders) init(groups int) { l.byGroup = make([]leadership, groups) }
 
 // set records that node leads group in term, and reports whether that is new.
 func (l *leaders) set(group uint32, term uint64, node ring.NodeID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if int(group) >= len(l.by) {
+	if int(group) >= len(l.byGroup) {
 		return false
 	}
-	at := &l.by[group]
+	at := &l.byGroup[group]
 	if term < at.term || *at == (leadership{term, node}) {
 		return false
 	}
@@ -42,7 +42,7 @@ func (l *leaders) set(group uint32, term uint64, node ring.NodeID) bool {
 func (l *leaders) clear(group uint32, term uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at := &l.by[group]
+	at := &l.byGroup[group]
 	if term < at.term || at.node.IsZero() {
 		return false
 	}
@@ -53,7 +53,7 @@ func (l *leaders) clear(group uint32, term uint64) bool {
 func (l *leaders) get(group uint32) (ring.NodeID, uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.by[group].node, l.by[group].term
+	return l.byGroup[group].node, l.byGroup[group].term
 }
 
 // unknown reports whether group has no known leader.
@@ -62,28 +62,28 @@ func (l *leaders) unknown(group uint32) bool {
 	return leader.IsZero()
 }
 
-// A frame of leaders: flags u8 (1: the sender wants no leadership; 2: its disk is full; 4: it has reached its
-// memory limit; 8: writes should wait for its memory; the upper bits: see memoryFlags), the sender's peer
-// address (length u8, bytes), then for each group that it leads: group u32, term u64. The flag repliesFull
-// is sent as the group repliesFullGroup, which older nodes ignore.
+// A frame of leaders: flags u8 (1: the sender declines leadership; 2: its disk is full; 4: it has
+// reached its memory limit; 8: writes should wait for its memory; the upper bits: see memoryFlags),
+// the sender's peer address (length u8, bytes), then for each group that it leads: group u32, term
+// u64. The flag repliesFull is sent as the group repliesFullGroup, which older nodes ignore.
 const (
-	leadersResting  = 1
-	leadersFull     = 2
-	leadersOver     = 4
-	leadersStrained = 8
-	repliesFull     = 1 << 8 // the sender has no room for large replies
-	leaderBytes     = 12
+	leadersDeclining  = 1
+	leadersDiskFull   = 2
+	leadersOverMemory = 4
+	leadersStrained   = 8
+	repliesFull       = 1 << 8 // the sender has no room for large replies
+	leaderBytes       = 12
 
 	repliesFullGroup = 1<<31 - 1
 )
 
-// tellLeaders tells all other members which groups this node leads. On the worker.
-func (c *cluster) tellLeaders() {
+// broadcastLeaders sends the groups that this node leads to all other members. On the worker.
+func (c *cluster) broadcastLeaders() {
 	view := c.meta.view.Load()
 	if view == nil {
 		return
 	}
-	c.leaders.told = time.Now()
+	c.leaders.lastBroadcast = time.Now()
 	frame := []byte{kindLeaders, c.flags()}
 	addr := c.o.AdvertisePeer[:min(len(c.o.AdvertisePeer), 255)]
 	frame = append(append(frame, byte(len(addr))), addr...)
@@ -112,8 +112,8 @@ func (c *cluster) tellLeaders() {
 	}
 }
 
-// hearLeaders processes a frame of leaders.
-func (c *cluster) hearLeaders(from ring.NodeID, b []byte) {
+// receiveLeaders processes a frame of leaders.
+func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) {
 	if len(b) < 2 || len(b) < 2+int(b[1]) || (len(b)-2-int(b[1]))%leaderBytes != 0 {
 		return
 	}
@@ -124,8 +124,8 @@ func (c *cluster) hearLeaders(from ring.NodeID, b []byte) {
 		flags, b = flags|repliesFull, b[:last]
 	}
 	c.peers.setFlags(from, flags)
-	if b[0]&leadersOver != 0 {
-		c.evictor.kick()
+	if b[0]&leadersOverMemory != 0 {
+		c.evictor.notify()
 	}
 	changed := false
 	for b = b[groups:]; len(b) > 0; b = b[leaderBytes:] {

@@ -25,16 +25,16 @@ type (
 // ErrLibrariesChanged is the error of SetLibraries if another client was faster.
 var ErrLibrariesChanged = errors.New("the function libraries have changed meanwhile")
 
-// libraryPatience is how long SetLibraries waits for each other node.
-const libraryPatience = time.Second
+// libraryTimeout is how long SetLibraries waits for each other node.
+const libraryTimeout = time.Second
 
 // Libraries returns the present function libraries; nil: there were never any. A new pointer means
-// that they have changed. After its start, a node waits until it knows the last change.
+// that they have changed. After a start, it waits until the meta state is current.
 func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 	if n.cluster == nil {
 		return n.libraries.load(), nil
 	}
-	if !n.cluster.current.Load() {
+	if !n.cluster.metaCurrent.Load() {
 		if err := n.cluster.awaitCurrent(ctx); err != nil {
 			return nil, err
 		}
@@ -44,12 +44,12 @@ func (n *Node) Libraries(ctx context.Context) (*Libraries, error) {
 
 // awaitCurrent waits until the meta state here is current.
 func (c *cluster) awaitCurrent(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callPatience)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
-	for !c.current.Load() {
-		c.worker.read(0, 0, false, &currency{c})
+	for !c.metaCurrent.Load() {
+		c.worker.read(0, 0, false, &metaReadWaiter{c})
 		select {
 		case <-again.C:
 		case <-ctx.Done():
@@ -60,9 +60,9 @@ func (c *cluster) awaitCurrent(ctx context.Context) error {
 }
 
 // SetLibraries replaces the function libraries, if seen is still the result of Libraries. It
-// returns when all nodes that answer have the new ones. They are as durable as the members of the
-// cluster. by is the write of a session, which takes effect only once; nil: the client will not
-// repeat it.
+// returns when all reachable nodes have the new libraries. They are as durable as the list of
+// members. by identifies the write of a session, which takes effect only once; nil: the client will
+// not repeat it.
 func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libraries, all []Library) error {
 	op := &meta.SetLibraries{Libraries: all}
 	if seen != nil {
@@ -71,7 +71,7 @@ func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libr
 	if n.cluster == nil {
 		return libraryError(n.libraries.set(by, op))
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*callPatience)
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
 	var result meta.Result
 	var err error
@@ -132,7 +132,7 @@ func libraryError(r meta.Result) error {
 // awaitLibraries waits until the other nodes have the libraries, so that a function can be called
 // at each of them. A node that does not answer cannot lead a partition for long either.
 func (c *cluster) awaitLibraries(ctx context.Context, l *Libraries) {
-	ctx, cancel := context.WithTimeout(ctx, libraryPatience)
+	ctx, cancel := context.WithTimeout(ctx, libraryTimeout)
 	defer cancel()
 	var others sync.WaitGroup
 	for _, m := range c.meta.view.Load().Members {
@@ -148,15 +148,15 @@ func (c *cluster) awaitLibraries(ctx context.Context, l *Libraries) {
 	others.Wait()
 }
 
-// answerLibraries returns when this node has the libraries of a revision.
-func (c *cluster) answerLibraries(ctx context.Context, body []byte) error {
+// handleLibraries returns when this node has the libraries of a revision.
+func (c *cluster) handleLibraries(ctx context.Context, body []byte) error {
 	revision, err := strconv.ParseUint(string(body), 10, 64)
 	if err != nil {
 		return err
 	}
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	deadline := time.After(libraryPatience)
+	deadline := time.After(libraryTimeout)
 	for {
 		if l := c.meta.view.Load().Libraries; l != nil && l.Revision >= revision {
 			return nil
@@ -171,19 +171,19 @@ func (c *cluster) answerLibraries(ctx context.Context, body []byte) error {
 	}
 }
 
-// ownLibraries are those of a node without a meta group, which has its data in memory only.
-type ownLibraries struct {
+// localLibraries are the function libraries of an in-memory node, which has no meta group.
+type localLibraries struct {
 	mu    sync.Mutex
 	state meta.State // only its libraries and recent requests are used; guarded by mu
 }
 
-func (o *ownLibraries) load() *Libraries {
+func (o *localLibraries) load() *Libraries {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.state.Libraries
 }
 
-func (o *ownLibraries) set(by *command.Session, op *meta.SetLibraries) meta.Result {
+func (o *localLibraries) set(by *command.Session, op *meta.SetLibraries) meta.Result {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.state.Index++

@@ -45,7 +45,7 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 			t.Errorf("figures while loading: %+v", st)
 		}
 		go func() { closed <- n.Close() }()
-		until(t, func() bool { n.life.mu.Lock(); defer n.life.mu.Unlock(); return n.life.closing })
+		until(t, func() bool { n.lifecycle.mu.Lock(); defer n.lifecycle.mu.Unlock(); return n.lifecycle.closing })
 		if len(closed) > 0 {
 			t.Error("Close does not wait for Load")
 		}

@@ -52,7 +52,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 	p := n.partitions[0]
 
 	answered := make(chan bool)
-	go func() { answered <- n.worker.ask(func() {}) }()
+	go func() { answered <- n.worker.doAndWait(func() {}) }()
 	select {
 	case <-answered:
 	case <-time.After(30 * time.Second):
@@ -91,7 +91,7 @@ func TestClose_WaitsForALongEntry(t *testing.T) {
 	c := startPeers(t, 3, wal.Never)
 	c.settled(3)
 	n, long, release := c.beginLongEntry(c.keyOf(0))
-	n.worker.ask(func() {}) // another goroutine is the worker now
+	n.worker.doAndWait(func() {}) // another goroutine is the worker now
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
 	eventually(t, "the worker ends", func() bool { return !n.worker.do(func() {}) })

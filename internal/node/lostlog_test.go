@@ -104,7 +104,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	for group := range len(n.present()) + 1 {
 		var st replica.Status
 		here := false
-		n.worker.ask(func() { st, here = n.worker.host.Status(uint32(group)) })
+		n.worker.doAndWait(func() { st, here = n.worker.host.Status(uint32(group)) })
 		if group > 0 && n.partitions[group-1].mode.Load() <= modeConverting || here && len(st.Conf.Voters) == 1 {
 			alone = append(alone, group)
 		}
@@ -218,7 +218,7 @@ func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 	n := c.nodes[2]
 	eventually(t, "the seeds know of its vote", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {
-			_, voter := votes(seed.meta.view.Load(), n.cluster.self)
+			_, voter := findVote(seed.meta.view.Load(), n.cluster.self)
 			return !voter
 		})
 	})

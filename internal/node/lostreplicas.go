@@ -10,21 +10,21 @@ import (
 )
 
 // lostReplicas are the replicas of this node that it does not run: damaged ones, until their groups
-// have replaced them (heal.go), and removed ones, whose ids must never come back.
+// have replaced them (damaged_replicas.go), and removed ones, whose ids must never come back.
 type lostReplicas struct {
 	mu      sync.Mutex
-	damaged map[uint32]*apartReplica // by group; guarded by mu
-	gone    map[uint32]uint64        // by group: highest id of a removed replica; guarded by mu
+	damaged map[uint32]*damagedReplica // by group; guarded by mu
+	gone    map[uint32]uint64          // by group: highest id of a removed replica; guarded by mu
 
 	dropped, replaced atomic.Uint64 // replicas that were removed since the start, and the damaged ones among them
 }
 
 func (l *lostReplicas) init() {
-	l.damaged, l.gone = make(map[uint32]*apartReplica), make(map[uint32]uint64)
+	l.damaged, l.gone = make(map[uint32]*damagedReplica), make(map[uint32]uint64)
 }
 
 // damagedIn returns the group's damaged replica on this node, or nil.
-func (l *lostReplicas) damagedIn(group uint32) *apartReplica {
+func (l *lostReplicas) damagedIn(group uint32) *damagedReplica {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.damaged[group]
@@ -42,7 +42,7 @@ func (l *lostReplicas) damagedGroups() (groups []uint32) {
 }
 
 // setDamaged records the damaged replica of a group; nil: there is none any more.
-func (l *lostReplicas) setDamaged(group uint32, r *apartReplica) {
+func (l *lostReplicas) setDamaged(group uint32, r *damagedReplica) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r == nil {
@@ -71,13 +71,13 @@ func (l *lostReplicas) setGone(group uint32, id uint64) {
 func (l *lostReplicas) records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for group, apart := range l.damaged {
-		if l.gone[group] < apart.hard.Replica {
-			recs = append(recs, replica.StateRecord(group, apart.hard))
+	for group, damaged := range l.damaged {
+		if l.gone[group] < damaged.hard.Replica {
+			recs = append(recs, replica.StateRecord(group, damaged.hard))
 		}
 	}
 	for group, id := range l.gone {
-		if apart := l.damaged[group]; apart != nil && id < apart.hard.Replica {
+		if damaged := l.damaged[group]; damaged != nil && id < damaged.hard.Replica {
 			continue // treat it like a normal replica
 		}
 		if id > 0 && !runs(group) {

@@ -41,9 +41,9 @@ type joinReply struct {
 	Peers   []peerInfo `json:"peers"`
 }
 
-// asIfNew is a part of the text that refuses a node which has a vote already. The joining node
-// looks for it, so it belongs to the peer protocol.
-const asIfNew = "comes as if it had never been here"
+// lostDataText is a part of the message that refuses a node which is already a voter. The joining
+// node searches for this text, so it belongs to the peer protocol.
+const lostDataText = "comes as if it had never been here"
 
 type peerInfo struct {
 	ID       ring.NodeID `json:"id"`
@@ -51,25 +51,25 @@ type peerInfo struct {
 }
 
 func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
-	calling, cancel := context.WithTimeout(ctx, callPatience)
+	calling, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	reply, err := t.Call(calling, addr, kind, body)
 	if err != nil && calling.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("no answer within %v: %w", callPatience, err)
+		return nil, fmt.Errorf("no answer within %v: %w", callTimeout, err)
 	}
 	return reply, err
 }
 
-// nobody is a Handler that answers nothing.
-type nobody struct{}
+// noHandler is a transport.Handler that ignores frames and refuses calls.
+type noHandler struct{}
 
-func (nobody) Frame(ring.NodeID, []byte)  {}
-func (nobody) PeerUp(ring.NodeID, uint64) {}
-func (nobody) PeerDown(ring.NodeID)       {}
-func (nobody) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Reader) error {
+func (noHandler) Frame(ring.NodeID, []byte)  {}
+func (noHandler) PeerUp(ring.NodeID, uint64) {}
+func (noHandler) PeerDown(ring.NodeID)       {}
+func (noHandler) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Reader) error {
 	return errors.New("not a member")
 }
-func (nobody) Call(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) {
+func (noHandler) Call(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) {
 	return nil, errors.New("not a member")
 }
 
@@ -77,8 +77,8 @@ func (nobody) Call(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) 
 // other nodes that want to join or have new addresses.
 type membership struct {
 	*cluster
-	sought    time.Time // last time the --join addresses were asked; used by run
-	conflicts int       // refusals because the address was in use; used by join
+	lastRediscovery time.Time // last time the --join addresses were asked; used by run
+	conflicts       int       // refusals because the address was in use; used by join
 }
 
 // join makes this node a member, and waits until it has the cluster's state. The worker is already running.
@@ -92,7 +92,7 @@ func (s *membership) join(ctx context.Context) error {
 		return err
 	}
 	for {
-		reply, err := s.askToJoin(ctx, body)
+		reply, err := s.requestJoin(ctx, body)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *membership) join(ctx context.Context) error {
 				s.peers.joined.Store(p.ID, p.PeerAddr)
 			}
 			var addErr error
-			if !s.worker.ask(func() {
+			if !s.worker.doAndWait(func() {
 				if _, here := s.worker.host.Has(0); !here {
 					addErr = s.addMeta(replica.HardState{Replica: reply.Replica}, nil, false)
 				}
@@ -118,17 +118,17 @@ func (s *membership) join(ctx context.Context) error {
 	}
 }
 
-// joinedMeanwhile reports whether an earlier request to join has succeeded after all. Its replica
-// of the meta group can catch up and get a vote while a later request is on its way, and that
-// request is then refused. A node that has lost its data has no such replica.
+// joinedMeanwhile reports whether an earlier request to join has succeeded after all. This node's
+// replica of the meta group can become a voter while a later request is in flight, and that request
+// is then refused. A node that has lost its data has no such replica.
 func (s *membership) joinedMeanwhile(ctx context.Context) bool {
 	here := false
-	return s.worker.ask(func() { _, here = s.worker.host.Has(0) }) && here && s.awaitState(ctx)
+	return s.worker.doAndWait(func() { _, here = s.worker.host.Has(0) }) && here && s.awaitState(ctx)
 }
 
 // awaitState waits for a while for the cluster's state. It returns true if waiting must end.
 func (s *membership) awaitState(ctx context.Context) bool {
-	deadline := time.After(callPatience)
+	deadline := time.After(callTimeout)
 	tick := time.NewTicker(joinPause / 10)
 	defer tick.Stop()
 	for s.meta.view.Load() == nil {
@@ -143,13 +143,13 @@ func (s *membership) awaitState(ctx context.Context) bool {
 	return true
 }
 
-// mostConflicts is how often a joining node asks again, 5 s apart, while an old node at the same
-// address counts as up. This can be its own previous run. The limit is no time, because a cluster
-// without a majority cannot mark a node as down.
-const mostConflicts = 4
+// maxConflicts is how often a joining node retries, every 5 s, while a member at the same address
+// counts as up. That member can be the node's own previous run. The limit counts attempts and not
+// time, because a cluster without a majority cannot mark a node as down.
+const maxConflicts = 4
 
-// askToJoin asks each --join address once. If it returns nil without an error, try again.
-func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, error) {
+// requestJoin asks each --join address once. If it returns nil without an error, try again.
+func (s *membership) requestJoin(ctx context.Context, body []byte) (*joinReply, error) {
 	for _, addr := range s.o.Join {
 		if addr == s.o.AdvertisePeer {
 			continue // skip this node's own address
@@ -157,8 +157,8 @@ func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, er
 		b, err := call(ctx, s.transport, addr, callJoin, body)
 		if err != nil {
 			s.logger.Warn("cannot join yet", "seed", addr, "err", err)
-			// A seed that is new itself has no cluster yet. Seeds of another cluster were noticed
-			// by findCluster.
+			// A seed that is new itself has no cluster yet. findCluster has already detected seeds
+			// of another cluster.
 			refused := (*transport.RefusedError)(nil)
 			if errors.As(err, &refused) && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
 				return nil, err
@@ -169,12 +169,12 @@ func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, er
 		if err := json.Unmarshal(b, &reply); err != nil {
 			return nil, fmt.Errorf("join by %s: %w", addr, err)
 		}
-		if reply.Conflict && s.conflicts < mostConflicts {
+		if reply.Conflict && s.conflicts < maxConflicts {
 			s.conflicts++
 			s.logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
 			return nil, nil
 		}
-		if !reply.OK && strings.Contains(reply.Text, asIfNew) && s.joinedMeanwhile(ctx) {
+		if !reply.OK && strings.Contains(reply.Text, lostDataText) && s.joinedMeanwhile(ctx) {
 			s.logger.Info("this node has caught up while it asked to join again", "seed", addr)
 			return nil, nil
 		}
@@ -186,10 +186,10 @@ func (s *membership) askToJoin(ctx context.Context, body []byte) (*joinReply, er
 	return nil, nil
 }
 
-// answerAnnounce stores a member's present addresses. If the member was restarted, it first marks the old
+// handleAnnounce stores a member's present addresses. If the member was restarted, it first marks the old
 // run as ended, because this node is connected to the new one.
-func (s *membership) answerAnnounce(ctx context.Context, d *meta.Describe) ([]byte, error) {
-	if m := s.meta.view.Load().Member(d.ID); m != nil && m.Up() && m.Boot != d.Boot && s.peers.hears(d.ID, d.Boot) {
+func (s *membership) handleAnnounce(ctx context.Context, d *meta.Describe) ([]byte, error) {
+	if m := s.meta.view.Load().Member(d.ID); m != nil && m.Up() && m.Boot != d.Boot && s.peers.isAlive(d.ID, d.Boot) {
 		if _, err := s.meta.propose(ctx, &meta.MarkDown{Node: m.ID, Boot: m.Boot}); err != nil {
 			return nil, err
 		}
@@ -201,20 +201,20 @@ func (s *membership) answerAnnounce(ctx context.Context, d *meta.Describe) ([]by
 	return json.Marshal(verdictOf(result))
 }
 
-func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error) {
+func (s *membership) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 	var op meta.Join
 	if err := json.Unmarshal(body, &op); err != nil {
 		return nil, err
 	}
-	if m := s.meta.view.Load().Member(op.Node.ID); m != nil && m.Boot != op.Node.Boot && s.peers.hears(m.ID, m.Boot) {
+	if m := s.meta.view.Load().Member(op.Node.ID); m != nil && m.Boot != op.Node.Boot && s.peers.isAlive(m.ID, m.Boot) {
 		// At the same address, the node was restarted while it joined.
 		return json.Marshal(joinReply{verdict: verdict{Conflict: m.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one",
 			m.ID, m.PeerAddr)}})
 	}
-	if group, voter := votes(s.meta.view.Load(), op.Node.ID); voter {
+	if group, voter := findVote(s.meta.view.Load(), op.Node.ID); voter {
 		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
-			"the node %v votes in group %d already, and "+asIfNew+": its data directory has lost what was in it; "+
+			"the node %v votes in group %d already, and "+lostDataText+": its data directory has lost what was in it; "+
 				"remove that node from the cluster, and start it with a new, empty data directory",
 			op.Node.ID, group)}})
 	}
@@ -243,10 +243,10 @@ func (s *membership) answerJoin(ctx context.Context, body []byte) ([]byte, error
 	return json.Marshal(reply)
 }
 
-// votes reports whether a node has a vote in a group, and in which one. A node gets a vote only after its
+// findVote reports whether a node has a vote in a group, and in which one. A node gets a vote only after its
 // replica has caught up and has a hard state on disk. So if a node with a vote tries to join as a new one,
 // it has lost its data.
-func votes(view *meta.State, node ring.NodeID) (group int, voter bool) {
+func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
 	for group = range len(view.Placements) + 1 {
 		for _, r := range view.Group(uint64(group)).Actual {
 			if r.Node == node && r.Role == meta.Voter {
@@ -257,28 +257,28 @@ func votes(view *meta.State, node ring.NodeID) (group int, voter bool) {
 	return 0, false
 }
 
-// run keeps the node's data in the meta state up to date, and tells the others which groups this node leads. It
-// ends when stop is closed.
+// run keeps the node's entry in the meta state up to date, and broadcasts the groups that this node
+// leads. It ends when stop is closed.
 func (s *membership) run(stop <-chan struct{}) {
-	removed := 0 // rounds to wait after a peer has said that this node is no member
-	noted := false
+	removed := 0 // rounds to wait after a peer has refused this node as a member
+	recorded := false
 	for round := 0; ; round++ {
 		select {
 		case <-stop:
 			return
-		case <-s.worker.pulse.next(joinPause):
+		case <-s.worker.clock.next(joinPause):
 		}
-		s.feel()
-		s.seek()
+		s.updateContact()
+		s.rediscoverPeers()
 		s.expireClaim()
-		if !noted && round%25 == 0 {
-			noted = s.noteCompany()
+		if !recorded && round%25 == 0 {
+			recorded = s.recordPeersJoined()
 		}
 		if round%5 == 0 {
-			s.worker.do(s.tellLeaders)
-			s.tellDamaged()
-			if !s.current.Load() {
-				s.worker.read(0, 0, false, &currency{s.cluster})
+			s.worker.do(s.broadcastLeaders)
+			s.broadcastDamaged()
+			if !s.metaCurrent.Load() {
+				s.worker.read(0, 0, false, &metaReadWaiter{s.cluster})
 			}
 		}
 		if removed > 0 {
@@ -289,32 +289,32 @@ func (s *membership) run(stop <-chan struct{}) {
 		d := s.describe()
 		if m := view.Member(d.ID); m == nil || !sameMember(m, &d) {
 			if s.announce(d, round) {
-				removed = removedPatience
+				removed = removedRetryRounds
 			}
 		}
 	}
 }
 
-// currency is a linearizable read of the meta group. When it is done, the meta state here is current.
-type currency struct{ c *cluster }
+// metaReadWaiter is a linearizable read of the meta group. When it is done, the meta state here is current.
+type metaReadWaiter struct{ c *cluster }
 
 // Done is called when everything committed by then is applied here.
-func (w *currency) Done() { w.c.current.Store(true) }
+func (w *metaReadWaiter) Done() { w.c.metaCurrent.Store(true) }
 
 // Failed does nothing, because membership.run tries again.
-func (w *currency) Failed(error) {}
+func (w *metaReadWaiter) Failed(error) {}
 
 func sameMember(m *meta.Member, d *meta.Describe) bool {
 	return m.Addr == d.Addr && m.PeerAddr == d.PeerAddr && m.AdminAddr == d.AdminAddr && m.Zone == d.Zone &&
 		m.Capacity == d.Capacity && m.Version == d.Version && m.Boot == d.Boot
 }
 
-// removedPatience is how many rounds a node that is no member waits before it asks again: one minute.
-const removedPatience = 300
+// removedRetryRounds is how many rounds a removed node waits before it announces itself again: one minute.
+const removedRetryRounds = 300
 
-// announce tells the cluster the present addresses of this node. It asks a different member each time,
-// because after a change of address this node may not know the leader. It returns true if the cluster says
-// that this node is no member.
+// announce sends the present addresses of this node to the cluster. It calls a different member
+// each time, because after a change of address this node may not know the leader. It returns true
+// if this node is no longer a member.
 func (s *membership) announce(d meta.Describe, round int) (removed bool) {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*time.Second)
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 //	eviction, a snapshot or housekeeping lags behind          waits (wal.ErrBusy): strained
 //	proposed writes will use up the room when applied         waits: reservations
 //
-// A follower must apply everything that its leader has logged, even above its own limit. So nodes tell
-// each other their state (memoryFlags), and a leader refuses, delays or evicts for every replica.
+// A follower must apply everything that its leader has logged, even above its own limit. So nodes
+// broadcast their state (memoryFlags), and a leader refuses, delays or evicts on behalf of every replica.
 //
 // As in Redis, the first check does not apply to a script with the flag allow-oom, nor after the first
 // write of a script. A cluster stops such scripts when a follower has 4/3 of its limit.
@@ -37,9 +37,9 @@ type memoryLimit struct {
 	proposed, computed, scripts atomic.Int64
 }
 
-// leastMemory is the smallest memory limit that allows any data. Programs set less, such as
+// minMemoryLimit is the smallest memory limit that allows any data. Programs set less, such as
 // maxmemory 1, to refuse all writes.
-const leastMemory = 1 << 20
+const minMemoryLimit = 1 << 20
 
 // slack returns by how much the data may exceed a limit before writes wait for the evictor.
 func slack(limit int64) int64 { return limit / 32 }
@@ -48,12 +48,13 @@ func slack(limit int64) int64 { return limit / 32 }
 func ceiling(limit int64) int64 { return limit + limit/4 }
 
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
-func (l *memoryLimit) over() bool { return l.memory.Over() || l.full.Load() || l.symbolic() }
+func (l *memoryLimit) over() bool { return l.memory.Over() || l.full.Load() || l.belowMinimum() }
 
-// symbolic reports whether the limit is below leastMemory, so that it is no measure for the data.
-func (l *memoryLimit) symbolic() bool {
+// belowMinimum reports whether the limit is below minMemoryLimit. Such a limit refuses all growth,
+// whatever the size of the data.
+func (l *memoryLimit) belowMinimum() bool {
 	limit := l.memory.Limit()
-	return limit > 0 && limit < leastMemory
+	return limit > 0 && limit < minMemoryLimit
 }
 
 // farOver reports whether the data exceeds the limit by more than the slack.
@@ -84,7 +85,7 @@ func (l *memoryLimit) fits(bytes int64) bool {
 	switch {
 	case bytes <= slack(limit), l.memory.Data()+bytes <= ceiling(limit):
 		return true
-	case l.evictor.on() && bytes <= limit/4*3 && l.evictor.evictable() >= l.memory.Data()+bytes-limit:
+	case l.evictor.enabled() && bytes <= limit/4*3 && l.evictor.evictable() >= l.memory.Data()+bytes-limit:
 		return true
 	}
 	l.refused.Add(1)
@@ -100,7 +101,7 @@ type MemoryClaim struct{ bytes int64 }
 // not stop an ordinary script halfway.
 func (n *Node) ClaimMemory(c *MemoryClaim, bytes int64) bool {
 	l := &n.limit
-	if limit := l.memory.Limit(); limit < leastMemory || bytes <= slack(limit) {
+	if limit := l.memory.Limit(); limit < minMemoryLimit || bytes <= slack(limit) {
 		bytes = 0
 	}
 	more := bytes - c.bytes
@@ -119,11 +120,11 @@ func (n *Node) ClaimMemory(c *MemoryClaim, bytes int64) bool {
 // partitions are locked.
 func (l *memoryLimit) admitSolo(parts ...Part) error {
 	limit := l.memory.Limit()
-	if limit < leastMemory {
+	if limit < minMemoryLimit {
 		return nil
 	}
 	// Sessions evict by themselves (makesRoom), but only for a bounded time.
-	strained := l.memory.Strained() || l.memory.Data() > ceiling(limit) && l.evictor.working()
+	strained := l.memory.Strained() || l.memory.Data() > ceiling(limit) && l.evictor.canEvict()
 	if len(parts) == 1 && !strained && int64(len(parts[0].Entry)) <= slack(limit) &&
 		parts[0].Partition.commands.Plain(parts[0].Entry) {
 		return nil
@@ -136,7 +137,7 @@ func (l *memoryLimit) admitSolo(parts ...Part) error {
 		all.Least += g.Least
 	}
 	switch {
-	case !all.Adds, all.Offered: // an offered value may be the strain, and only this write ends it
+	case !all.Adds, all.Offered: // the offered value may itself cause the shortage, and only this write releases it
 		return nil
 	case strained:
 		return wal.ErrBusy
@@ -152,7 +153,7 @@ const smallEntry = 16 << 10
 // admitProposal is admitSolo for a Raft group. It returns what the entry must reserve.
 func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, err error) {
 	limit := l.memory.Limit()
-	if limit < leastMemory {
+	if limit < minMemoryLimit {
 		return r, nil
 	}
 	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
@@ -170,7 +171,7 @@ func (l *memoryLimit) admitProposal(p *Partition, entry []byte) (r reservation, 
 		pending += l.computed.Load()
 	}
 	switch {
-	case l.memory.Strained(), l.farOver() && l.evictor.working():
+	case l.memory.Strained(), l.farOver() && l.evictor.canEvict():
 		return r, wal.ErrBusy
 	case pending > 0 && l.memory.Data()+pending > limit+slack(limit):
 		return r, wal.ErrBusy

@@ -16,14 +16,14 @@ const (
 	stepShift    = 4
 	largestStep  = 5 // n for a quarter
 
-	// n also tells how full the node is.
+	// n also shows how full the node is.
 	laggingStep  = 1 // the data is at least 16/15 of the limit
 	overfullStep = 3 // 4/3
 )
 
 // memoryFlags returns the state of this node's memory, for a frame of leaders.
 func (l *memoryLimit) memoryFlags() (flags byte) {
-	if l.memory.Strained() || l.farOver() && l.evictor.on() {
+	if l.memory.Strained() || l.farOver() && l.evictor.enabled() {
 		flags = leadersStrained
 	}
 	if !l.over() {
@@ -32,10 +32,10 @@ func (l *memoryLimit) memoryFlags() (flags byte) {
 	data := max(l.memory.Data(), 1)
 	steps := max((data-l.memory.Limit())*stepsPerData/data/4, 1) // a quarter of the excess
 	n := bits.Len64(uint64(steps)) - 1
-	return flags | leadersOver | byte(n)<<stepShift
+	return flags | leadersOverMemory | byte(n)<<stepShift
 }
 
-// evictionStep returns how many bytes of shared data a peer above its limit wants to have evicted.
+// evictionStep returns how many bytes of shared data the leader should evict for a peer above its limit.
 func (s *peerStates) evictionStep(node ring.NodeID, data int64) int64 {
 	return data << s.step(node) / stepsPerData
 }
@@ -47,27 +47,27 @@ func (s *peerStates) step(node ring.NodeID) byte {
 	return min(byte(s.flags[node])>>stepShift, largestStep)
 }
 
-// logBytes returns how much of their logs all groups may keep in memory for slow followers: most, but no
-// more than an eighth of the limit. A follower that lags further gets a snapshot.
-func (l *memoryLimit) logBytes(most int64) int64 {
-	const least = 4 << 20
+// logBytes returns how much of their logs all groups may keep in memory for slow followers:
+// maxBytes, but no more than an eighth of the memory limit. A follower that lags further gets a snapshot.
+func (l *memoryLimit) logBytes(maxBytes int64) int64 {
+	const minBytes = 4 << 20
 	if limit := l.memory.Limit(); limit > 0 {
-		return min(most, max(limit/8, least))
+		return min(maxBytes, max(limit/8, minBytes))
 	}
-	return most
+	return maxBytes
 }
 
-// watchMemory tells the others when the state of this node's memory changes. The worker calls it in each
-// turn.
-func (c *cluster) watchMemory() {
+// broadcastMemoryState informs the peers when the state of this node's memory changes. The worker
+// calls it in each turn.
+func (c *cluster) broadcastMemoryState() {
 	c.worker.host.SetTotalKeepBytes(c.limit.logBytes(c.worker.n.opts.keepTotal()))
-	flags, noReplyRoom := c.limit.memoryFlags(), c.worker.n.kept.full()
+	flags, noReplyRoom := c.limit.memoryFlags(), c.worker.n.clientMemory.full()
 	if flags == c.memoryState && noReplyRoom == c.noReplyRoom {
 		return
 	}
 	c.memoryState, c.noReplyRoom = flags, noReplyRoom
-	c.tellLeaders()
-	c.evictor.kick()
+	c.broadcastLeaders()
+	c.evictor.notify()
 }
 
 // OverMemoryLimitIn is OverMemoryLimit for all replicas of p. If p is nil, or another node leads it,
@@ -79,7 +79,7 @@ func (n *Node) OverMemoryLimitIn(p *Partition) bool {
 	if n.OverMemoryLimit() {
 		return true
 	}
-	if p == nil || p.mode.Load() != modeRaft || !n.cluster.peers.any(leadersOver) || !p.view.Leads() {
+	if p == nil || p.mode.Load() != modeRaft || !n.cluster.peers.anyHasFlag(leadersOverMemory) || !p.reading.Leads() {
 		return false
 	}
 	return n.requests.peersLimit(p, false) == ErrMemoryLimit
@@ -87,7 +87,7 @@ func (n *Node) OverMemoryLimitIn(p *Partition) bool {
 
 // peersAdmit returns an error if another node with a copy of p has no memory for a write.
 func (r *raftRequests) peersAdmit(p *Partition, entry []byte) error {
-	if !r.peers.any(leadersOver|leadersStrained) || !p.commands.Grows(entry) {
+	if !r.peers.anyHasFlag(leadersOverMemory|leadersStrained) || !p.commands.Grows(entry) {
 		return nil
 	}
 	return r.peersLimit(p, p.commands.IsCommit(entry))
@@ -98,18 +98,18 @@ func (r *raftRequests) peersAdmit(p *Partition, entry []byte) error {
 // by a third.
 func (r *raftRequests) peersLimit(p *Partition, admitted bool) (err error) {
 	evicts := r.evictor.makesRoom()
-	for _, other := range p.view.Configuration().Replicas() {
+	for _, other := range p.reading.Configuration().Replicas() {
 		silent := r.peers.silent(other.Node)
-		full := r.peers.is(other.Node, leadersOver) && !evicts
+		full := r.peers.hasFlag(other.Node, leadersOverMemory) && !evicts
 		step := r.peers.step(other.Node)
 		switch {
-		case silent && r.evictor.on(): // a dead node gets no room: see evictor.peerShortage
-		case full && (!admitted || step >= overfullStep && !r.limit.symbolic()):
+		case silent && r.evictor.enabled(): // nothing is evicted for a dead node: see evictor.peerShortage
+		case full && (!admitted || step >= overfullStep && !r.limit.belowMinimum()):
 			r.limit.refused.Add(1)
 			return ErrMemoryLimit
 		case silent:
-		case full && r.evictor.on(): // nothing can be evicted, so waiting would not help
-		case r.peers.is(other.Node, leadersStrained), evicts && step >= laggingStep:
+		case full && r.evictor.enabled(): // nothing can be evicted, so waiting would not help
+		case r.peers.hasFlag(other.Node, leadersStrained), evicts && step >= laggingStep:
 			err = wal.ErrBusy
 		}
 	}
@@ -117,7 +117,7 @@ func (r *raftRequests) peersLimit(p *Partition, admitted bool) (err error) {
 }
 
 // reservation is the memory that a proposed entry will need. Without reservations, a pipeline could
-// propose any number of writes before the first one is applied and counts.
+// propose any number of writes before the first one is applied and counted.
 type reservation struct {
 	active             bool  // false: there is no memory limit
 	proposed, computed int64 // bytes; see memoryLimit
@@ -125,11 +125,12 @@ type reservation struct {
 	at                 int64 // Node.Now of the proposal
 }
 
-// reservations are those of one partition, in the order of the proposals. Guarded by Partition.proposing.
+// reservations is the queue of one partition, in the order of the proposals. Guarded by
+// Partition.proposing.
 type reservations struct {
 	queue []reservation
-	first int          // in queue
-	bytes int64        // of all
+	first int          // index of the oldest reservation in queue
+	bytes int64        // sum of all reservations
 	count atomic.Int32 // may be read without the lock
 }
 
@@ -154,10 +155,10 @@ func (q *reservations) add(l *memoryLimit, r reservation) {
 		q.queue, q.first = q.queue[:copy(q.queue, q.queue[q.first:])], 0
 	}
 	q.queue = append(q.queue, r)
-	q.book(l, &r, 1)
+	q.account(l, &r, 1)
 }
 
-func (q *reservations) book(l *memoryLimit, r *reservation, sign int64) {
+func (q *reservations) account(l *memoryLimit, r *reservation, sign int64) {
 	q.count.Add(int32(sign))
 	q.bytes += sign * (r.proposed + r.computed)
 	l.proposed.Add(sign * r.proposed)
@@ -169,7 +170,7 @@ func (q *reservations) book(l *memoryLimit, r *reservation, sign int64) {
 // endWhile ends the first reservations, as long as ended returns true.
 func (q *reservations) endWhile(l *memoryLimit, ended func(r *reservation) bool) {
 	for ; q.first < len(q.queue) && ended(&q.queue[q.first]); q.first++ {
-		q.book(l, &q.queue[q.first], -1)
+		q.account(l, &q.queue[q.first], -1)
 	}
 }
 

@@ -109,8 +109,8 @@ func (m *metaReplica) bootstrap(state *meta.State, conf *replica.Configuration, 
 	m.changed()
 }
 
-// void empties the replica.
-func (m *metaReplica) void() {
+// reset empties the replica.
+func (m *metaReplica) reset() {
 	m.mu.Lock()
 	m.group, m.state = replica.NewGroup(nil, 0, replica.State{}), nil
 	m.view.Store(nil)
@@ -196,9 +196,9 @@ func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.
 	if err != nil {
 		return meta.Result{}, err
 	}
-	told := make(chan meta.Result, 1)
+	outcome := make(chan meta.Result, 1)
 	m.mu.Lock()
-	m.waiting[id] = told
+	m.waiting[id] = outcome
 	m.mu.Unlock()
 	defer func() {
 		m.mu.Lock()
@@ -216,7 +216,7 @@ func (m *metaReplica) proposeAs(ctx context.Context, id meta.RequestID, op meta.
 			entry = append(entry, b...)
 			m.worker.do(func() { m.worker.driver.ProposeMeta(entry) })
 			again.Reset(time.Second)
-		case result := <-told:
+		case result := <-outcome:
 			return result, nil
 		case <-ctx.Done():
 			return meta.Result{}, fmt.Errorf(

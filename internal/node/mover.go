@@ -17,34 +17,36 @@ import (
 // Moves of replicas. Package reconfig decides the next step for each group that this node leads, and this
 // file executes it.
 
-// mindApart is the minimum time between two calls of mind.
-const mindApart = 5 * time.Millisecond
+// minMaintainInterval is the minimum time between two calls of maintain.
+const minMaintainInterval = 5 * time.Millisecond
 
-// mind checks all groups: moves, leaders, and replicas that are no longer wanted. On the worker.
-func (w *worker) mind() {
+// maintain runs the periodic work of all groups: moves, leader transfers, and the removal of
+// unwanted replicas. On the worker.
+func (w *worker) maintain() {
 	now := time.Now()
-	if passed := now.Sub(w.minded); passed < reconfig.Every && (passed < mindApart || !w.mindNow.Load()) {
+	passed := now.Sub(w.lastMaintained)
+	if passed < reconfig.Every && (passed < minMaintainInterval || !w.maintainSoon.Load()) {
 		return
 	}
-	w.mindNow.Store(false)
-	w.minded = now
+	w.maintainSoon.Store(false)
+	w.lastMaintained = now
 	view := w.n.meta.view.Load()
 	if view == nil || !w.n.ready.Load() {
 		return
 	}
-	w.lookForImpediment()
-	others := w.others()
+	w.checkImpeded()
+	others := w.peerView()
 	var reports []meta.GroupReport
 	moving := false
 	for group := range uint32(min(len(view.Placements), len(w.n.partitions)) + 1) {
 		pl := view.Group(uint64(group))
 		if pl.Splitting() {
-			w.n.splitter.order(int(group)-1, pl.From)
+			w.n.splitter.proposeSplit(int(group)-1, pl.From)
 		}
 		if group > 0 {
 			p := w.n.partitions[group-1]
 			if p.mode.Load() <= modeConverting {
-				w.convert(p, pl)
+				w.convertToRaft(p, pl)
 				continue
 			}
 		}
@@ -55,42 +57,46 @@ func (w *worker) mind() {
 		switch {
 		case !here:
 			if group > 0 {
-				w.leaveDamaged(group, pl)
+				w.removeDamaged(group, pl)
 			}
 		case st.Leads:
 			moving = moving || !pl.Settled()
-			if r := w.drive(&st, pl, others, now); r != nil {
+			if r := w.advanceMove(&st, pl, others, now); r != nil {
 				reports = append(reports, *r)
 			}
-		case group > 0 && w.n.cluster.current.Load() && len(pl.Actual) > 0:
-			// else the cluster has not heard of the new partition yet
-			w.leave(&st, pl)
+		case group > 0 && w.n.cluster.metaCurrent.Load() && len(pl.Actual) > 0:
+			// without Actual, the partition is new and not in the meta state yet
+			w.removeReplica(&st, pl)
 		}
 	}
 	if len(reports) > 0 {
 		w.n.cluster.report(reports)
 	}
 	if moving {
-		w.mindNow.Store(true) // a replica may have caught up at the next turn, which nothing else would tell
+		w.maintainSoon.Store(true) // poll, because no event reports that a replica has caught up
 	}
 }
 
-// others returns what package reconfig needs to know about the other nodes.
-func (w *worker) others() *reconfig.View {
+// peerView returns the state of the other nodes for package reconfig.
+func (w *worker) peerView() *reconfig.View {
 	c := w.n.cluster
 	return &reconfig.View{
-		Progress: w.host.Progress, Rests: c.rests(), Resting: c.isResting,
+		Progress: w.host.Progress, Rests: c.declinesLeadership(), Resting: c.peerDeclinesLeadership,
 		Heard:   func(node ring.NodeID) bool { return !c.peers.silent(node) },
 		Damaged: c.peers.isDamaged,
 	}
 }
 
-// isResting reports whether a peer wants to lead no groups.
-func (c *cluster) isResting(node ring.NodeID) bool { return c.peers.is(node, leadersResting) }
+// peerDeclinesLeadership reports whether a peer should lead no group.
+func (c *cluster) peerDeclinesLeadership(node ring.NodeID) bool {
+	return c.peers.hasFlag(node, leadersDeclining)
+}
 
-// drive executes the next step for a group that this node leads. It returns the group's configuration if
+// advanceMove executes the next step for a group that this node leads. It returns the group's configuration if
 // the meta state does not have it yet.
-func (w *worker) drive(st *replica.Status, pl *meta.Placement, others *reconfig.View, now time.Time) *meta.GroupReport {
+func (w *worker) advanceMove(
+	st *replica.Status, pl *meta.Placement, others *reconfig.View, now time.Time,
+) *meta.GroupReport {
 	a := w.n.cluster.mover.Drive(st, pl, others, now)
 	if a.Lost != 0 {
 		w.n.logger.Warn("a replica that is to be filled does not answer, though its node does: it gets a new id",
@@ -114,13 +120,14 @@ func (w *worker) drive(st *replica.Status, pl *meta.Placement, others *reconfig.
 // transfer transfers a group's leadership to another replica.
 func (w *worker) transfer(group uint32, to uint64) {
 	if group > 0 {
-		w.n.partitions[group-1].view.Handed(w.nowMs() + electionTicks*tickMs)
+		w.n.partitions[group-1].reading.BeginTransfer(w.nowMs() + electionTicks*tickMs)
 	}
 	w.host.Transfer(group, to)
 }
 
-// lookForImpediment tells the other nodes when this one should lead nothing for a while, and when that is over.
-func (w *worker) lookForImpediment() {
+// checkImpeded informs the peers when this node's entries stop reaching a majority, and when they
+// reach it again.
+func (w *worker) checkImpeded() {
 	impeded := w.host.Impeded()
 	if w.n.cluster.impeded.Swap(impeded) == impeded {
 		return
@@ -131,15 +138,15 @@ func (w *worker) lookForImpediment() {
 	} else {
 		w.n.logger.Info("this node may lead again")
 	}
-	w.n.cluster.tellLeaders()
+	w.n.cluster.broadcastLeaders()
 }
 
-// handOverPatience limits the time of HandOver.
-const handOverPatience = 5 * time.Second
+// handOverTimeout limits the time of HandOver.
+const handOverTimeout = 5 * time.Second
 
-// HandOver transfers the leadership of all groups to other nodes before this node stops. So clients do not
-// have to wait for elections. It returns when that is done, when no other node wants to lead (because all
-// stop at the same time), or after handOverPatience.
+// HandOver transfers the leadership of all groups to other nodes before this node stops, so that
+// clients need not wait for elections. It returns when that is done, when all other nodes decline
+// leadership (because all stop at the same time), or after handOverTimeout.
 func (n *Node) HandOver(ctx context.Context) {
 	if n.cluster == nil || !n.ready.Load() || !n.clustered.Load() {
 		return
@@ -149,15 +156,15 @@ func (n *Node) HandOver(ctx context.Context) {
 
 func (c *cluster) handOver(ctx context.Context) {
 	c.stopping.Store(true)
-	c.worker.do(c.tellLeaders)
-	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
+	c.worker.do(c.broadcastLeaders)
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		left := 0
-		if !c.worker.ask(func() {
-			c.worker.minded = time.Time{}
+		if !c.worker.doAndWait(func() {
+			c.worker.lastMaintained = time.Time{}
 			left = c.toHandOver()
 		}) || left == 0 {
 			return
@@ -171,7 +178,7 @@ func (c *cluster) handOver(ctx context.Context) {
 	}
 }
 
-// toHandOver returns the number of groups led here that another node can and wants to lead. On the worker.
+// toHandOver returns the number of groups led here whose leadership another node can take. On the worker.
 func (c *cluster) toHandOver() (count int) {
 	c.worker.host.Groups(func(group uint32) {
 		st, ok := c.worker.host.Status(group)
@@ -181,7 +188,7 @@ func (c *cluster) toHandOver() (count int) {
 		able := map[uint64]bool{}
 		c.worker.host.Progress(group, func(p replica.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
 		if slices.ContainsFunc(st.Conf.Replicas(), func(r replica.Replica) bool {
-			return able[r.ID] && !c.isResting(r.Node)
+			return able[r.ID] && !c.peerDeclinesLeadership(r.Node)
 		}) {
 			count++
 		}
@@ -189,11 +196,11 @@ func (c *cluster) toHandOver() (count int) {
 	return count
 }
 
-// report sends the configurations of groups to the meta group. It tries only once. If the report is lost,
-// the next call of mind repeats it.
+// report sends the configurations of groups to the meta group. It tries only once. If the report is
+// lost, the next call of maintain repeats it.
 func (c *cluster) report(groups []meta.GroupReport) {
 	c.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, callPatience)
+		ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 		defer cancel()
 		if _, err := c.meta.propose(ctx, &meta.Report{Groups: groups}); err != nil {
 			c.worker.do(func() {
@@ -205,10 +212,10 @@ func (c *cluster) report(groups []meta.GroupReport) {
 	})
 }
 
-// convert changes a partition of a single node to a Raft group, before it gets more replicas. New
+// convertToRaft changes a partition of a single node to a Raft group, before it gets more replicas. New
 // writes wait until all earlier ones are safe in the log: a peer must not get an entry that this
 // node can still lose.
-func (w *worker) convert(p *Partition, pl *meta.Placement) {
+func (w *worker) convertToRaft(p *Partition, pl *meta.Placement) {
 	n := w.n
 	if len(pl.Target) == 1 && pl.Target[0].Node == n.cluster.self && pl.Target[0].ID == replica.FirstReplica {
 		return
@@ -225,11 +232,11 @@ func (w *worker) convert(p *Partition, pl *meta.Placement) {
 		return // the process ends
 	}
 	if !n.Safe(pos) {
-		w.minded = time.Time{}
-		time.AfterFunc(time.Millisecond, w.poke)
+		w.lastMaintained = time.Time{}
+		time.AfterFunc(time.Millisecond, w.notify)
 		return
 	}
-	err := w.givePeers(p)
+	err := w.startRaft(p)
 	if errors.Is(err, wal.ErrNoSpace) {
 		return // try again later
 	}
@@ -238,13 +245,14 @@ func (w *worker) convert(p *Partition, pl *meta.Placement) {
 	}
 }
 
-// givePeers starts the Raft group with an entry without effect. The same batch of the log contains the
+// startRaft starts the Raft group with an entry without effect. The same batch of the log contains the
 // first hard state. So a later start that finds entries after it also finds the hard state, and does not
 // treat them as committed.
 //
-// The entry also keeps the batch from being truncated until a snapshot includes it; such a snapshot has the
-// same information. And a new replica with an empty log sees that it lacks something.
-func (w *worker) givePeers(p *Partition) error {
+// The entry also keeps the batch from being truncated until a snapshot includes it; such a snapshot
+// has the same information. And a new replica with an empty log is behind the leader, so it gets a
+// snapshot.
+func (w *worker) startRaft(p *Partition) error {
 	var rec wal.Record
 	p.mu.Lock()
 	p.group.Prepare(&rec, w.n.Now(), command.AppendClock(command.Begin(nil)))
@@ -256,7 +264,7 @@ func (w *worker) givePeers(p *Partition) error {
 	p.mu.Lock()
 	p.group.Accept(rec.Payload)
 	err := p.group.Apply(p.Table, rec.Index, rec.Term, rec.Payload, nil)
-	p.view.Begun(rec.Index, p.group.Configuration(), p.group.LogTime())
+	p.reading.Start(rec.Index, p.group.Configuration(), p.group.LogTime())
 	p.mode.Store(modeRaft) // at the same time as the entry, for snapshots
 	p.mu.Unlock()
 	if err != nil {
@@ -265,8 +273,8 @@ func (w *worker) givePeers(p *Partition) error {
 	return w.n.groups.addRaft(p, hard, nil, false, false)
 }
 
-// leave removes a replica that its group has removed.
-func (w *worker) leave(st *replica.Status, pl *meta.Placement) {
+// removeReplica removes a replica that its group has removed.
+func (w *worker) removeReplica(st *replica.Status, pl *meta.Placement) {
 	n := w.n
 	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || n.partitions[st.Group-1].splitting.Load() > 0 {
 		return
@@ -278,7 +286,7 @@ func (w *worker) leave(st *replica.Status, pl *meta.Placement) {
 	p := n.partitions[st.Group-1]
 	n.logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
 	n.cluster.lost.dropped.Add(1)
-	p.view.Dropped() // reads in progress must not return data that is about to be deleted
+	p.reading.Drop() // reads in progress must not return data that is about to be deleted
 	w.host.Remove(st.Group)
 	n.cluster.lost.setGone(st.Group, st.Replica)
 	if err != nil {

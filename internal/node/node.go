@@ -25,7 +25,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Machine is where a node runs. The default of each field is the real one; tests and simulations replace them.
+// Machine is the environment of a node. The default of each field is the real one; tests and
+// simulations replace them.
 type Machine struct {
 	FS      vfs.FS
 	Network network.Network
@@ -54,13 +55,13 @@ type Options struct {
 
 	Machine
 	Dir    string // data directory; "": store nothing on disk
-	Import string // a snapshot file of Redis or Valkey, whose data a new node begins with
+	Import string // a snapshot file of Redis or Valkey with the first data of a new node
 
-	// fixed when the directory is created; 0: the existing number, that of the cluster, or
-	// datadir.DefaultPartitions
+	// Partitions is fixed when the directory is created. 0 means the existing number, the cluster's
+	// number, or datadir.DefaultPartitions.
 	Partitions int
 
-	CPUs       int // decides how many that are; default: those that the process may use
+	CPUs       int // sets the default number of partitions; 0: GOMAXPROCS
 	Durability wal.SyncPolicy
 
 	MemoryLimit      int64 // bytes of data; 0: no limit
@@ -72,8 +73,8 @@ type Options struct {
 	SnapshotKeep     int   // number of snapshots to keep per partition, ≥ 1
 	SnapshotRate     int64 // bytes per second; 0: no limit
 
-	// Cluster allows the node to have peers; nil: it stays a single node, and forgets its function
-	// libraries. It requires Dir.
+	// Cluster allows the node to have peers, and requires Dir. With nil, the node stays single, and
+	// its function libraries do not survive a restart.
 	Cluster *ClusterOptions
 
 	SweepBudget time.Duration // time limit for each round of the sweeper; default 1 ms
@@ -102,19 +103,19 @@ type Node struct {
 	startedAt time.Time
 	now       monoclock.Clock
 
-	partitions []*Partition
-	slots      atomic.Pointer[ring.Table] // which of the partitions a key belongs to
-	memory     *store.Memory
-	limit      memoryLimit
-	kept       keptMemory
-	solo       soloWriter
-	sweeper    sweeper
-	evictor    evictor
-	// observation tells the server of changes.
+	partitions   []*Partition
+	slots        atomic.Pointer[ring.Table] // maps keys to partitions
+	memory       *store.Memory
+	limit        memoryLimit
+	clientMemory clientMemory
+	solo         soloWriter
+	sweeper      sweeper
+	evictor      evictor
+	// observation reports changes of keys to the server.
 	observation store.Observation
 
 	meta      *metaReplica
-	libraries ownLibraries
+	libraries localLibraries
 	imported  [][]byte    // see ImportedLibraries
 	clustered atomic.Bool // the node has, or once had, peers
 	topology  topology
@@ -128,9 +129,9 @@ type Node struct {
 	progress  loadProgress
 	joining   atomic.Bool // Load is waiting for the cluster's state
 	ready     atomic.Bool
-	life      life
+	lifecycle lifecycle
 
-	pulse     pulse
+	clock     alignedClock
 	stop      chan struct{}
 	wg        sync.WaitGroup
 	closeOnce sync.Once
@@ -145,7 +146,7 @@ func Open(o Options) (*Node, error) {
 		o.Adjust(&o)
 	}
 	n := newNode(withDefaults(o))
-	if err := n.claim(); err != nil {
+	if err := n.openDataDir(); err != nil {
 		return nil, err
 	}
 	n.makeParts()
@@ -160,14 +161,14 @@ func newNode(o Options) *Node {
 		disk: disk{fs: o.FS}, opts: o, logger: o.Logger,
 		memory:    store.NewMemory(o.MemoryLimit),
 		startedAt: o.Clock(),
-		pulse:     o.stopwatch(),
+		clock:     o.stopwatch(),
 		stop:      make(chan struct{}),
 	}
 }
 
-// makeParts makes empty partitions and the parts that work on them. A node with a disk makes as
-// many partitions as splits can ever make, so that the list never changes. The table of slots says
-// how many there are now: see present.
+// makeParts creates empty partitions and the parts that work on them. A node with a disk allocates
+// all partitions that splits can ever create, so that the slice never changes. The table of slots
+// has the number that exist now: see present.
 func (n *Node) makeParts() {
 	n.now.Wall = n.opts.Clock
 	n.now.Elapsed = n.opts.Elapsed
@@ -180,9 +181,9 @@ func (n *Node) makeParts() {
 	n.partitions = make([]*Partition, room)
 	for i := range n.partitions {
 		p := &Partition{
-			Number:  i,
-			group:   replica.NewGroup(n.opts.Commands, groupID(i), replica.State{}),
-			allKept: &n.kept,
+			Number:           i,
+			group:            replica.NewGroup(n.opts.Commands, groupID(i), replica.State{}),
+			nodeClientMemory: &n.clientMemory,
 		}
 		p.commands = n.opts.Commands
 		p.estimator = command.NewEstimator(p.commands)
@@ -192,7 +193,7 @@ func (n *Node) makeParts() {
 			p.Table = n.tableWith(stripesFor(room), 0)
 			p.mode.Store(modeAbsent)
 		}
-		p.view.Init(func() int64 { return n.worker.nowMs() }, func() bool {
+		p.reading.Init(func() int64 { return n.worker.nowMs() }, func() bool {
 			return n.cluster.leaders.unknown(groupID(i))
 		})
 		n.partitions[i] = p
@@ -253,8 +254,8 @@ func withDefaults(o Options) Options {
 	return o
 }
 
-// claim opens or creates the data directory and locks it.
-func (n *Node) claim() error {
+// openDataDir opens or creates the data directory and locks it.
+func (n *Node) openDataDir() error {
 	if n.opts.Dir == "" {
 		if n.opts.Cluster != nil {
 			return errors.New("a node that keeps nothing on disk cannot have peers: it would forget whom it voted for")
@@ -299,9 +300,9 @@ func (n *Node) tableWith(stripes, sizeHint int) *store.Table {
 	return store.New(store.Options{Stripes: stripes, Memory: n.memory, SizeHint: sizeHint, Observation: &n.observation})
 }
 
-// Observation tells of the changes of keys on this node: on the leader of a partition and on every
-// other replica. Set its observer before Load. On a single node, changes are told before they are
-// safe in the log: see Partition.Found.
+// Observation reports the changes of keys on this node: on the leader of a partition and on every
+// other replica. Set its observer before Load. On a single node, changes are reported before they
+// are safe in the log: see Partition.Found.
 func (n *Node) Observation() *store.Observation { return &n.observation }
 
 // stripesFor returns the number of stripes per partition. There are about 256 in total, which is enough for
@@ -335,7 +336,7 @@ func (n *Node) Close() error {
 }
 
 func (n *Node) close() error {
-	n.life.close()
+	n.lifecycle.close()
 	n.ready.Store(false)
 	close(n.stop)
 	n.snapshots.cancel()
@@ -387,12 +388,12 @@ func (n *Node) Ready() bool { return n.ready.Load() }
 // present returns the partitions that exist now, as far as this node knows.
 func (n *Node) present() []*Partition { return n.partitions[:n.slots.Load().Len()] }
 
-// Partitions returns the partitions in ascending order, with those that only later splits will
-// make: as many as Slots has exist now. The slice never changes.
+// Partitions returns the partitions in ascending order. It includes the ones that only later splits
+// will create; the length of Slots is the number that exist now. The slice never changes.
 func (n *Node) Partitions() []*Partition { return n.partitions }
 
-// Slots returns the place of the table from slots to partitions, for reading only. The table can be
-// replaced at any time, so load it once for everything that belongs together.
+// Slots returns the pointer to the table from slots to partitions, for reading only. A split can
+// replace the table at any time, so load it once for each request.
 func (n *Node) Slots() *atomic.Pointer[ring.Table] { return &n.slots }
 
 // Memory returns the accounting of the memory for data.

@@ -12,14 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Releases without numbered databases stored the key \x00db3k as it is. Today these bytes mean k in
-// database 3, which mostly belongs to another partition, so no client would find the entry. Its
-// right stored key is \x00db0\x00db3k, in the partition where it is. The leader renames it, by an
-// ordinary entry of the log. Only the partition tells such a key from one of database 3: see
+// Releases without numbered databases stored the key \x00db3k unchanged. Today these bytes mean k
+// in database 3, which usually belongs to another partition, so no client would find the entry. Its
+// correct stored key is \x00db0\x00db3k, in the same partition. The leader renames it with an
+// ordinary log entry. Only the partition distinguishes such a key from a key of database 3: see
 // docs/decisions/0029-databases.md.
 
-// oldKeysEvery is how often a replica with such keys looks whether it leads, or they are gone. It is
-// also the longest time for which the search delays a start.
+// oldKeysEvery is how often a replica with such keys tries to rename them. It is also the longest
+// time for which the search delays a start.
 const oldKeysEvery = time.Second
 
 // oldKeys is the result of a search in one partition.
@@ -27,16 +27,16 @@ type oldKeys struct {
 	p     *Partition
 	index uint64 // of the partition's log at the start of the node
 
-	sure   [][]byte // only an old release has placed them here
-	unsure [][]byte // both releases place them here
-	newer  bool     // there is a key that only a release with databases has placed here
+	certain   [][]byte // only an old release has placed them here
+	ambiguous [][]byte // both releases place them here
+	newer     bool     // there is a key that only a release with databases has placed here
 }
 
-// mendOldKeys starts the search, if the node has keys of databases above 0. The channel is closed
+// migrateOldKeys starts the search, if the node has keys of databases above 0. The channel is closed
 // after the first attempt; nil: there is nothing to do.
-func (n *Node) mendOldKeys() <-chan struct{} {
+func (n *Node) migrateOldKeys() <-chan struct{} {
 	var left []*oldKeys
-	for _, p := range n.partitions[:n.opts.Partitions] { // those of splits are younger than such keys
+	for _, p := range n.partitions[:n.opts.Partitions] { // splits came after numbered databases
 		counts := p.Table.Databases()
 		if slices.ContainsFunc(counts[1:], func(c store.Count) bool { return c.Entries > 0 }) {
 			left = append(left, &oldKeys{p: p, index: p.State().Index})
@@ -61,32 +61,34 @@ func (n *Node) mendOldKeys() <-chan struct{} {
 	return tried
 }
 
-// renameOldKeys makes one attempt, and returns the partitions that had old keys. whole says that
-// they have all keys of databases above 0: if some are surely old and none is surely new, all are old.
-func (n *Node) renameOldKeys(all []*oldKeys, whole bool) []*oldKeys {
+// renameOldKeys makes one attempt, and returns the partitions that had old keys. allPartitions
+// means that the list covers every key of the databases above 0. Then, if some keys are certainly
+// old and none is certainly new, all are old.
+func (n *Node) renameOldKeys(all []*oldKeys, allPartitions bool) []*oldKeys {
 	var old, newer bool
 	for _, o := range all {
-		n.findOldKeys(o, whole && !newer)
-		old = old || len(o.sure) > 0
+		n.findOldKeys(o, allPartitions && !newer)
+		old = old || len(o.certain) > 0
 		newer = newer || o.newer
 	}
-	if whole && old && !newer {
-		for _, o := range all { // first, because the sure keys are the evidence
-			n.keepInDatabaseZero(o.p, o.unsure)
+	if allPartitions && old && !newer {
+		for _, o := range all { // first, because the certain keys are the evidence
+			n.keepInDatabaseZero(o.p, o.ambiguous)
 		}
 	}
 	for _, o := range all {
-		n.keepInDatabaseZero(o.p, o.sure)
+		n.keepInDatabaseZero(o.p, o.certain)
 	}
-	return slices.DeleteFunc(all, func(o *oldKeys) bool { return len(o.sure) == 0 })
+	return slices.DeleteFunc(all, func(o *oldKeys) bool { return len(o.certain) == 0 })
 }
 
-// maxUnsureKeys limits the memory of a search. More of them are taken as a sign of real databases.
-const maxUnsureKeys = 10_000
+// maxAmbiguousKeys limits the memory of a search. More ambiguous keys count as evidence of real databases.
+const maxAmbiguousKeys = 10_000
 
-func (n *Node) findOldKeys(o *oldKeys, withUnsure bool) {
-	o.sure, o.unsure = nil, nil
-	// By the first layout, too, because during a split a table has keys of slots that it no longer owns.
+func (n *Node) findOldKeys(o *oldKeys, withAmbiguous bool) {
+	o.certain, o.ambiguous = nil, nil
+	// Check the original layout too, because during a split a table has keys of slots that it no
+	// longer owns.
 	first, now := ring.Even(n.opts.Partitions), n.slots.Load()
 	var kept []byte
 	visit := func(e *store.Entry) {
@@ -98,11 +100,11 @@ func (n *Node) findOldKeys(o *oldKeys, withUnsure bool) {
 		case now.Of(kept) != o.p.Number:
 			o.newer = true
 		case first.Of(e.Key) != o.p.Number && now.Of(e.Key) != o.p.Number:
-			o.sure = append(o.sure, bytes.Clone(e.Key))
-		case len(o.unsure) == maxUnsureKeys:
+			o.certain = append(o.certain, bytes.Clone(e.Key))
+		case len(o.ambiguous) == maxAmbiguousKeys:
 			o.newer = true
-		case withUnsure && !o.newer:
-			o.unsure = append(o.unsure, bytes.Clone(e.Key))
+		case withAmbiguous && !o.newer:
+			o.ambiguous = append(o.ambiguous, bytes.Clone(e.Key))
 		}
 	}
 	for cursor := uint64(0); n.ready.Load(); {

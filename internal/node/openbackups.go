@@ -19,12 +19,12 @@ import (
 //   - An image contains everything that the partition had applied when its backup began.
 
 const (
-	// mostBackups is the maximum number of open images on a node; mostBackupsInMemory is the
+	// maxBackups is the maximum number of open images on a node; maxBackupsInMemory is the
 	// maximum on a node without a disk.
-	mostBackups         = 8
-	mostBackupsInMemory = 2
-	// backupPatience is how long an image stays open without a read.
-	backupPatience = time.Minute
+	maxBackups         = 8
+	maxBackupsInMemory = 2
+	// backupTimeout is how long an image stays open without a read.
+	backupTimeout = time.Minute
 	// backupIdle is how long an image must be idle before it may be closed to make room for another: its reader
 	// has probably stopped.
 	backupIdle = 10 * time.Second
@@ -42,8 +42,8 @@ func staleForBackup(newest, applied uint64) bool {
 // recentForBackup reports whether an image at index is recent enough for a backup. least is the index that was
 // applied when the backup began. An older image is possible if the replica is being replaced meanwhile; the
 // node is then no longer the leader.
-func recentForBackup(index, least uint64) bool {
-	return index >= least || mutant.On(mutant.StaleBackup)
+func recentForBackup(index, minIndex uint64) bool {
+	return index >= minIndex || mutant.On(mutant.StaleBackup)
 }
 
 // backupFile is an open snapshot file, as returned by snapshot.OpenForSend.
@@ -74,13 +74,13 @@ type openBackups struct {
 
 // Reserve reserves a place for an image that the caller is about to open. If there is no free place, it
 // closes the image that has been idle for the longest time.
-func (d *openBackups) Reserve(most int, now time.Time) error {
+func (d *openBackups) Reserve(limit int, now time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
 		return ErrClosed
 	}
-	if len(d.open)+d.opening >= most {
+	if len(d.open)+d.opening >= limit {
 		var idle *backupImage
 		for _, b := range d.open {
 			if b.busy == 0 && now.Sub(b.used) > backupIdle && (idle == nil || b.used.Before(idle.used)) {
@@ -120,8 +120,8 @@ func (d *openBackups) Add(b *backupImage, err error, now time.Time) error {
 	return err
 }
 
-// Take returns an image and keeps it open until GiveBack. It returns nil if the image does not exist.
-func (d *openBackups) Take(token uint64) *backupImage {
+// Acquire returns an image and keeps it open until Release. It returns nil if the image does not exist.
+func (d *openBackups) Acquire(token uint64) *backupImage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	b := d.open[token]
@@ -131,8 +131,8 @@ func (d *openBackups) Take(token uint64) *backupImage {
 	return b
 }
 
-// GiveBack ends the use that Take began.
-func (d *openBackups) GiveBack(b *backupImage, now time.Time) {
+// Release ends the use that Take began.
+func (d *openBackups) Release(b *backupImage, now time.Time) {
 	d.mu.Lock()
 	b.busy--
 	b.used = now
@@ -145,18 +145,18 @@ func (d *openBackups) GiveBack(b *backupImage, now time.Time) {
 
 // End closes an image. It does nothing if the image does not exist.
 func (d *openBackups) End(token uint64) {
-	if b := d.Take(token); b != nil {
+	if b := d.Acquire(token); b != nil {
 		d.mu.Lock()
 		b.ended = true
 		delete(d.open, token)
 		d.mu.Unlock()
-		d.GiveBack(b, time.Time{})
+		d.Release(b, time.Time{})
 	}
 }
 
 // Expire closes the images that have not been read for a while.
 func (d *openBackups) Expire(now time.Time) {
-	d.end(func(b *backupImage) bool { return now.Sub(b.used) > backupPatience }, false)
+	d.end(func(b *backupImage) bool { return now.Sub(b.used) > backupTimeout }, false)
 }
 
 // Close closes all images and prevents new ones. It waits for images that are being opened.
@@ -165,12 +165,12 @@ func (d *openBackups) Close() {
 	d.working.Wait()
 }
 
-func (d *openBackups) end(which func(*backupImage) bool, forGood bool) {
+func (d *openBackups) end(which func(*backupImage) bool, closing bool) {
 	var idle []*backupImage
 	d.mu.Lock()
-	d.closed = d.closed || forGood
+	d.closed = d.closed || closing
 	for token, b := range d.open {
-		if b.busy > 0 && !forGood || !which(b) {
+		if b.busy > 0 && !closing || !which(b) {
 			continue
 		}
 		delete(d.open, token)

@@ -43,12 +43,12 @@ func TestOpenBackups_WhatIsIdleForLongestMakesRoomAndWhatIsReadDoesNot(t *testin
 	if err := d.Reserve(2, firstRead.Add(backupIdle)); !errors.Is(err, ErrBackupBusy) {
 		t.Errorf("one too many: %v", err)
 	}
-	b := d.Take(1) // being read
+	b := d.Acquire(1) // being read
 	third := addImage(t, &d, 3, firstRead.Add(time.Minute))
-	if first.closed != 0 || second.closed != 1 || d.Take(2) != nil || d.Len() != 2 {
+	if first.closed != 0 || second.closed != 1 || d.Acquire(2) != nil || d.Len() != 2 {
 		t.Errorf("closed %d %d, %d open", first.closed, second.closed, d.Len())
 	}
-	d.GiveBack(b, firstRead.Add(time.Minute))
+	d.Release(b, firstRead.Add(time.Minute))
 	d.Expire(firstRead.Add(2 * time.Minute))
 	if d.Len() != 2 {
 		t.Error("let go too early")
@@ -62,12 +62,12 @@ func TestOpenBackups_WhatIsIdleForLongestMakesRoomAndWhatIsReadDoesNot(t *testin
 func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 	var d openBackups
 	f := addImage(t, &d, 1, firstRead)
-	b := d.Take(1)
+	b := d.Acquire(1)
 	d.End(1)
-	if d.End(1); f.closed != 0 || d.Take(1) != nil {
+	if d.End(1); f.closed != 0 || d.Acquire(1) != nil {
 		t.Error("closed while it is read, or found after its end")
 	}
-	if d.GiveBack(b, firstRead); f.closed != 1 {
+	if d.Release(b, firstRead); f.closed != 1 {
 		t.Errorf("closed %d times", f.closed)
 	}
 	g := addImage(t, &d, 2, firstRead)

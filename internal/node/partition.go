@@ -29,7 +29,7 @@ type Partition struct {
 	// proposing orders the writes of a Raft group. They do not take mu, which is held while an entry is
 	// applied: that can take seconds. See lockWrites.
 	proposing sync.Mutex
-	hold      *Hold // guarded by lockWrites; nil: everybody may write
+	hold      *Hold // guarded by lockWrites; nil: the partition is not reserved
 	commands  *command.Table
 	estimator *command.Estimator // guarded by lockWrites
 	reserved  reservations       // guarded by proposing
@@ -43,26 +43,26 @@ type Partition struct {
 	// snapshotIndex is the index of the newest snapshot on disk.
 	snapshotIndex atomic.Uint64
 
-	// mode says how writes are ordered. It changes only with mu held.
+	// mode determines how writes are ordered. It changes only with mu held.
 	mode atomic.Int32
-	// view holds the leadership state that reads check. Only the worker writes it, and its times are those
-	// of the worker's clock.
-	view readState
+	// reading is the leadership state that reads check. Only the worker writes it, and its times
+	// are those of the worker's clock.
+	reading readState
 
-	kept    keptBytes // changed under mu: see countKept
-	allKept *keptMemory
+	clientBytes      clientBytes // changed under mu: see countClientBytes
+	nodeClientMemory *clientMemory
 
-	positions positions // what replies depend on
+	positions positions // log positions that replies wait for
 
 	// splitting is the number of splits that are not complete here: see splitter.
 	splitting atomic.Int32
-	// led is when the replica last had a leader or offered a snapshot; used by the worker. offers
-	// counts those on their way. See splitoffer.go.
-	led     time.Time
-	offers  atomic.Int32
-	forks   []*fork   // splits that recovery has replayed; used by Load
-	ordered time.Time // when a split was last proposed; used by the worker
-	reads   readCounters
+	// lastLeaderAt is when the replica last had a leader or offered a snapshot; used by the worker.
+	// offers counts the offered snapshots in flight. See split_offer.go.
+	lastLeaderAt    time.Time
+	offers          atomic.Int32
+	forks           []*fork   // splits that recovery has replayed; used by Load
+	splitProposedAt time.Time // used by the worker
+	reads           readCounters
 }
 
 // Values of mode.
@@ -90,7 +90,7 @@ func (p *Partition) lockWrites() *sync.Mutex {
 
 // Stalled reports whether the partition is applying a long entry. A read of Table may then block until
 // the entry is applied.
-func (p *Partition) Stalled() bool { return p.view.Stalled() }
+func (p *Partition) Stalled() bool { return p.reading.Stalled() }
 
 // unstalled returns the partitions that background work can use without waiting for a long entry.
 func (n *Node) unstalled() []*Partition {

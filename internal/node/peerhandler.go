@@ -18,7 +18,7 @@ type peerHandler Node
 // Frame processes a frame from a peer.
 func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 	n := (*Node)(h)
-	n.cluster.peers.heardFrom(from)
+	n.cluster.peers.recordContact(from)
 	if !n.ready.Load() && !n.joining.Load() || len(frame) == 0 {
 		return
 	}
@@ -26,9 +26,9 @@ func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 	case kindMessages:
 		n.worker.frame(from, slices.Clone(frame[1:]))
 	case kindLeaders:
-		n.cluster.hearLeaders(from, frame[1:])
+		n.cluster.receiveLeaders(from, frame[1:])
 	case kindDamaged:
-		n.cluster.hearDamaged(from, frame[1:])
+		n.cluster.receiveDamaged(from, frame[1:])
 	}
 }
 
@@ -37,7 +37,7 @@ func (h *peerHandler) PeerUp(node ring.NodeID, boot uint64) {
 	n := (*Node)(h)
 	n.cluster.peers.connected(node, boot)
 	if n.ready.Load() {
-		n.worker.do(n.cluster.tellLeaders)
+		n.worker.do(n.cluster.broadcastLeaders)
 	}
 }
 
@@ -76,25 +76,25 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 			Node:       n.cluster.self,
 		})
 	case callJoin:
-		return n.members.answerJoin(ctx, body)
+		return n.members.handleJoin(ctx, body)
 	case callAnnounce:
 		var d meta.Describe
 		if err := json.Unmarshal(body, &d); err != nil {
 			return nil, err
 		}
-		return n.members.answerAnnounce(ctx, &d)
+		return n.members.handleAnnounce(ctx, &d)
 	case callStatus:
 		return json.Marshal(n.admin.status.local())
 	case callTransfer:
-		return nil, n.admin.answerTransfer(body)
-	case callHold:
-		return nil, n.admin.answerHold(body)
+		return nil, n.admin.handleTransfer(body)
+	case callPinLeader:
+		return nil, n.admin.handlePinLeader(body)
 	case callFlush:
-		return n.answerFlush(ctx, body, false)
+		return n.handleFlush(ctx, body, false)
 	case callFlushOne:
-		return n.answerFlush(ctx, body, true)
+		return n.handleFlush(ctx, body, true)
 	case callLibraries:
-		return nil, n.cluster.answerLibraries(ctx, body)
+		return nil, n.cluster.handleLibraries(ctx, body)
 	}
 	return nil, fmt.Errorf("unknown call %d: is this node of an older version?", kind)
 }

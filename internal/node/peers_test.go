@@ -182,7 +182,7 @@ func (c *peers) put(key, value string) {
 			return false
 		}
 		if pos != 0 { // applied already
-			return n.await(c.t.Context(), pos) == nil
+			return n.awaitSafe(c.t.Context(), pos) == nil
 		}
 		select {
 		case err := <-o.done:

@@ -10,9 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// peerStates is what this node knows about other nodes from their own messages: when it last heard from them,
-// their addresses, full disks and damaged replicas. It is lost when the node stops (soft state, see
-// docs/decisions/0017-soft-state.md). The state of the meta group has what all nodes agree on.
+// peerStates is the information about other nodes from their own messages: the last contact, their
+// addresses, full disks and damaged replicas. It is lost when the node stops (soft state, see
+// docs/decisions/0017-soft-state.md). The facts on which all nodes agree are in the meta group.
 type peerStates struct {
 	began time.Time // see steadyMs
 	heard sync.Map  // ring.NodeID → *sign
@@ -26,8 +26,8 @@ type peerStates struct {
 	damaged map[ring.NodeID]map[uint32]damagedPeer // by node and group; guarded by mu
 }
 
-// sign is the last contact with a node. boot identifies the run of its process.
-type sign struct {
+// peerContact is the last contact with a node. boot identifies the run of its process.
+type peerContact struct {
 	boot uint64
 	at   atomic.Int64           // time in steadyMs
 	addr atomic.Pointer[string] // peer address that the node itself has sent; nil: none yet
@@ -54,13 +54,13 @@ func (s *peerStates) steadyMs() int64 {
 	return s.began.UnixMilli() + time.Since(s.began).Milliseconds()
 }
 
-// connected records that a peer has connected. An earlier process of the peer may have said things about itself
-// that are no longer true, so they are forgotten. After a lost connection the same process goes on, and so does
-// its state: a node that should lead nothing must not get groups in between.
+// connected records that a peer has connected. If the peer has restarted, the flags of its earlier
+// process are outdated and are cleared. After a mere reconnect the flags stay: a node that declines
+// leadership must not get groups in between.
 func (s *peerStates) connected(node ring.NodeID, boot uint64) {
-	now := &sign{boot: boot}
+	now := &peerContact{boot: boot}
 	now.at.Store(s.steadyMs())
-	if before, ok := s.heard.Swap(node, now); !ok || before.(*sign).boot != boot {
+	if before, ok := s.heard.Swap(node, now); !ok || before.(*peerContact).boot != boot {
 		s.mu.Lock()
 		delete(s.damaged, node)
 		s.mu.Unlock()
@@ -68,33 +68,33 @@ func (s *peerStates) connected(node ring.NodeID, boot uint64) {
 	}
 }
 
-// sign returns the last contact with a node, or nil.
-func (s *peerStates) sign(node ring.NodeID) *sign {
+// contactWith returns the last contact with a node, or nil.
+func (s *peerStates) contactWith(node ring.NodeID) *peerContact {
 	if at, ok := s.heard.Load(node); ok {
-		return at.(*sign)
+		return at.(*peerContact)
 	}
 	return nil
 }
 
-// heardFrom records a message of a connected peer.
-func (s *peerStates) heardFrom(node ring.NodeID) {
-	if at := s.sign(node); at != nil {
+// recordContact records a message of a connected peer.
+func (s *peerStates) recordContact(node ring.NodeID) {
+	if at := s.contactWith(node); at != nil {
 		at.at.Store(s.steadyMs())
 	}
 }
 
-// hears reports whether this run of a node has been heard from within a few seconds.
-func (s *peerStates) hears(node ring.NodeID, boot uint64) bool {
-	at := s.sign(node)
+// isAlive reports whether this run of a node has sent a message within the last few seconds.
+func (s *peerStates) isAlive(node ring.NodeID, boot uint64) bool {
+	at := s.contactWith(node)
 	return at != nil && at.boot == boot && s.steadyMs()-at.at.Load() < silentMs
 }
 
-// silent reports whether a node has not been heard from for a few seconds.
+// silent reports whether a node has sent no message for a few seconds.
 func (s *peerStates) silent(node ring.NodeID) bool { return s.steadyMs()-s.lastHeard(node) >= silentMs }
 
 // lastHeard returns the steadyMs time of the last contact with a node; 0: never.
 func (s *peerStates) lastHeard(node ring.NodeID) int64 {
-	if at := s.sign(node); at != nil {
+	if at := s.contactWith(node); at != nil {
 		return at.at.Load()
 	}
 	return 0
@@ -115,7 +115,7 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 			// If the node was restarted since the last update of the meta state, use the address that it
 			// has sent itself. If too many nodes have moved, the meta state could not be updated. But if
 			// the node is silent, this may also be the old run, so try both addresses in turn.
-			if at := s.sign(node); at != nil && at.boot != m.Boot {
+			if at := s.contactWith(node); at != nil && at.boot != m.Boot {
 				if addr := at.addr.Load(); addr != nil && (!s.silent(node) || s.steadyMs()/1000%2 == 0) {
 					return *addr, true
 				}
@@ -126,9 +126,9 @@ func (s *peerStates) resolve(view *meta.State, node ring.NodeID) (string, bool) 
 			return m.PeerAddr, true
 		}
 	}
-	// A node may have joined while this one was away. If it leads the meta group, this node learns
-	// of it only by answering it.
-	if at := s.sign(node); at != nil && !s.silent(node) && (view == nil || !view.Tombstoned(node)) {
+	// A node may have joined while this one was down. If the new node leads the meta group, this
+	// node gets the new meta state only by answering it.
+	if at := s.contactWith(node); at != nil && !s.silent(node) && (view == nil || !view.Tombstoned(node)) {
 		if addr := at.addr.Load(); addr != nil {
 			return *addr, true
 		}
@@ -153,12 +153,12 @@ func (s *peerStates) hint(node ring.NodeID) (addr string, ok bool) {
 
 // setAddr records the peer address that a node has sent.
 func (s *peerStates) setAddr(node ring.NodeID, addr string) {
-	if at := s.sign(node); at != nil && (at.addr.Load() == nil || *at.addr.Load() != addr) {
+	if at := s.contactWith(node); at != nil && (at.addr.Load() == nil || *at.addr.Load() != addr) {
 		at.addr.Store(&addr)
 	}
 }
 
-// setFlags records the flags of a peer's last frame of leaders, such as leadersFull.
+// setFlags records the flags of a peer's last frame of leaders, such as leadersDiskFull.
 func (s *peerStates) setFlags(node ring.NodeID, flags uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,29 +173,29 @@ func (s *peerStates) setFlags(node ring.NodeID, flags uint16) {
 	s.anyFlag.Store(uint32(all))
 }
 
-// is reports whether a peer has set a flag.
-func (s *peerStates) is(node ring.NodeID, flag uint16) bool {
+// hasFlag reports whether a peer has set a flag.
+func (s *peerStates) hasFlag(node ring.NodeID, flag uint16) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.flags[node]&flag != 0
 }
 
-// any reports whether any peer has set a flag. It takes no lock, so that writes can call it.
-func (s *peerStates) any(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
+// anyHasFlag reports whether any peer has set a flag. It takes no lock, so that writes can call it.
+func (s *peerStates) anyHasFlag(flag uint16) bool { return uint16(s.anyFlag.Load())&flag != 0 }
 
 // setDamaged records which replicas are damaged on a peer: their ids, by group.
 func (s *peerStates) setDamaged(node ring.NodeID, replicas map[uint32]uint64) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	told := make(map[uint32]damagedPeer, len(replicas))
+	reported := make(map[uint32]damagedPeer, len(replicas))
 	for group, id := range replicas {
-		told[group] = damagedPeer{id, now}
+		reported[group] = damagedPeer{id, now}
 		if before := s.damaged[node][group]; before.id == id {
-			told[group] = before
+			reported[group] = before
 		}
 	}
-	s.damaged[node] = told
+	s.damaged[node] = reported
 }
 
 // isDamaged reports whether the replica's node has reported damage for long enough.
@@ -203,5 +203,5 @@ func (s *peerStates) isDamaged(group uint32, r replica.Replica) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.damaged[r.Node][group]
-	return r.ID != 0 && d.id == r.ID && time.Since(d.since) >= damagedPatience
+	return r.ID != 0 && d.id == r.ID && time.Since(d.since) >= damageReportDelay
 }

@@ -30,9 +30,9 @@ type positions struct {
 	removed atomic.Uint64                  // log position of the last entry that may have removed a key
 }
 
-// note stores the position of an entry. Call it before the entry is applied, so that no reader can
+// record stores the position of an entry. Call it before the entry is applied, so that no reader can
 // find the entry without its position.
-func (s *positions) note(index, pos uint64, entry []byte) {
+func (s *positions) record(index, pos uint64, entry []byte) {
 	s.recent[index%recentPositions].Store(pos)
 	s.newest.Store(index)
 	if command.MayRemove(entry) {
@@ -68,5 +68,5 @@ func (p *Partition) Missing() uint64 {
 }
 
 // Latest is like Found, for a reply that depends on any entry of the partition: a scan, a count, or
-// a log index. Call it after the last look at the partition.
+// a log index. Call it after the last access to the partition.
 func (p *Partition) Latest() uint64 { return p.positions.of(p.positions.newest.Load()) }

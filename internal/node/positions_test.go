@@ -39,7 +39,7 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	for index := uint64(8); index < 100; index++ {
 		pos := 10 * index
 		removes := index%7 == 0
-		p.positions.note(index, pos, entry[removes])
+		p.positions.record(index, pos, entry[removes])
 		if removes {
 			removed = pos
 		}
@@ -102,8 +102,8 @@ func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
 	}
 	target := &meta.Placement{Target: []meta.Replica{{ID: 1, Node: n.cluster.self}, {ID: 2, Node: ring.NodeID{1}}}}
 	convert := func() (mode int32) {
-		n.worker.ask(func() {
-			n.worker.convert(p, target)
+		n.worker.doAndWait(func() {
+			n.worker.convertToRaft(p, target)
 			mode = p.mode.Load()
 		})
 		return mode

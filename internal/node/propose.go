@@ -39,16 +39,16 @@ type LeaderWaiter interface {
 	LeaderAcks() bool
 }
 
-// submitEach is SubmitAll for a node in a cluster: each part is a separate write. If any part would be
-// refused now, all are refused. If a part is lost later, only its own sink is told; due is used if that
-// happens at once. The partitions are locked.
-func (n *Node) submitEach(now int64, parts []Part, due *tellings) (uint64, error) {
+// submitEach is SubmitAll for a node in a cluster: each part is a separate write. If any part would
+// be refused now, all are refused. If a part fails later, only its own sink gets the error; an
+// immediate failure is reported through pending. The partitions are locked.
+func (n *Node) submitEach(now int64, parts []Part, pending *pendingCallbacks) (uint64, error) {
 	for i := range parts {
 		p := parts[i].Partition
 		switch {
 		case parts[i].Sink != nil && !parts[i].Sink.Later(), p.mode.Load() == modeConverting:
 			return 0, wal.ErrBusy
-		case p.mode.Load() != modeSolo && !p.view.Leads() && !p.handsOver():
+		case p.mode.Load() != modeSolo && !p.reading.Leads() && !p.transferringLeadership():
 			return 0, n.Leader(p)
 		}
 	}
@@ -58,7 +58,7 @@ func (n *Node) submitEach(now int64, parts []Part, due *tellings) (uint64, error
 		if part.Partition.mode.Load() != modeSolo {
 			err = n.requests.propose(part.Partition, now, part.Entry, false, part.Sink)
 		} else {
-			_, err = n.solo.write(part, now, due)
+			_, err = n.solo.write(part, now, pending)
 		}
 		if err == nil {
 			continue
@@ -67,7 +67,7 @@ func (n *Node) submitEach(now int64, parts []Part, due *tellings) (uint64, error
 			return 0, err
 		}
 		if part.Sink != nil { // the earlier parts are already submitted
-			*due = append(*due, telling{waiter: part.Sink, err: err})
+			*pending = append(*pending, pendingCallback{waiter: part.Sink, err: err})
 		}
 	}
 	return 0, nil
@@ -82,17 +82,19 @@ func (n *Node) Leads(p *Partition) bool { return p.leads() }
 
 func (p *Partition) leads() bool {
 	mode := p.mode.Load()
-	return mode <= modeConverting || mode == modeRaft && p.view.Leads()
+	return mode <= modeConverting || mode == modeRaft && p.reading.Leads()
 }
 
-// handsOver reports whether this node has just transferred the leadership of p, and the next leader is not
-// known yet. New requests wait here for that leader.
-func (p *Partition) handsOver() bool { return p.mode.Load() == modeRaft && p.view.HandsOver() }
+// transferringLeadership reports whether this node has just transferred the leadership of p, and
+// the next leader is not known yet. New requests wait here for that leader.
+func (p *Partition) transferringLeadership() bool {
+	return p.mode.Load() == modeRaft && p.reading.Transferring()
+}
 
 // Holds reports whether this node has a readable replica of p.
 func (n *Node) Holds(p *Partition) bool {
 	mode := p.mode.Load()
-	return mode <= modeConverting || mode == modeRaft && p.view.Readable()
+	return mode <= modeConverting || mode == modeRaft && p.reading.Readable()
 }
 
 // Leader returns nil if this node leads p. Otherwise it returns a *NotLeaderError with the leader's
@@ -132,13 +134,13 @@ type partitionMachine struct {
 // Apply applies a write.
 func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.Sink) error {
 	p := m.p
-	p.view.BeginApply(index, command.MayTakeLong(entry))
+	p.reading.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
 	stamp := p.group.Stamp()
-	p.countKept()
+	p.countClientBytes()
 	p.mu.Unlock()
-	p.view.EndApply(replica.LogTime(stamp))
+	p.reading.EndApply(replica.LogTime(stamp))
 	p.endReservations(func() { p.reserved.applied(m.limit, entry) })
 	if f != nil {
 		m.splitter.begin(p, f)
@@ -146,7 +148,7 @@ func (m *partitionMachine) Apply(index, term uint64, entry []byte, sink command.
 	if err != nil && err != replica.ErrMoved {
 		return fmt.Errorf("partition %d: written by a newer version? Start that version: %w", p.Number, err)
 	}
-	p.view.Reached(index)
+	p.reading.SetApplied(index)
 	m.now.Reached(stamp)
 	return err
 }
@@ -159,14 +161,14 @@ func (m *partitionMachine) Advance(index, term uint64, conf *replica.Configurati
 	m.p.mu.Lock()
 	m.p.group.Advance(index, term, conf)
 	m.p.mu.Unlock()
-	m.p.view.Reached(index)
+	m.p.reading.SetApplied(index)
 }
 
 // Lease sets the time until which reads on the leader need no ReadIndex round.
-func (m *partitionMachine) Lease(until int64) { m.p.view.Leased(until) }
+func (m *partitionMachine) Lease(until int64) { m.p.reading.SetLease(until) }
 
 // Fresh sets the time at which the replica was last known to be complete.
-func (m *partitionMachine) Fresh(at int64) { m.p.view.Complete(at) }
+func (m *partitionMachine) Fresh(at int64) { m.p.reading.SetFresh(at) }
 
 // Refusal returns the error for the client.
 func (m *partitionMachine) Refusal(err error) error {

@@ -80,7 +80,7 @@ func (n *Node) EndRead(p *Partition, g ReadGrant) error {
 // stripe's lock.
 func (n *Node) Applied(p *Partition) uint64 {
 	if p.mode.Load() == modeRaft {
-		return p.view.Visible()
+		return p.reading.Visible()
 	}
 	return p.State().Index // p.mu is held from before an entry changes the table until its index counts
 }
@@ -88,7 +88,7 @@ func (n *Node) Applied(p *Partition) uint64 {
 // Term returns the term of p's group, for receipts.
 func (n *Node) Term(p *Partition) uint64 {
 	if p.mode.Load() == modeRaft {
-		return p.view.Term()
+		return p.reading.Term()
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

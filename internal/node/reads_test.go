@@ -19,14 +19,14 @@ func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 		holds     bool
 	}{
 		{"nothing happens", func(*Partition) {}, true},
-		{"the lease ends", func(p *Partition) { p.view.Leased(0) }, false},
-		{"leadership is lost and won again", func(p *Partition) { p.view.Changed(&replica.Status{Term: 4, Leads: true, Conf: conf}) }, false},
+		{"the lease ends", func(p *Partition) { p.reading.SetLease(0) }, false},
+		{"leadership is lost and won again", func(p *Partition) { p.reading.SetStatus(&replica.Status{Term: 4, Leads: true, Conf: conf}) }, false},
 	} {
-		n, p := &Node{clusterParts: clusterParts{worker: &worker{pulse: func() time.Duration { return 0 }}, requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
+		n, p := &Node{clusterParts: clusterParts{worker: &worker{clock: func() time.Duration { return 0 }}, requests: &raftRequests{cluster: new(cluster)}}}, new(Partition)
 		p.mode.Store(modeRaft)
-		p.view.Init(n.worker.nowMs, func() bool { return true })
-		p.view.Changed(&replica.Status{Term: 3, Leads: true, Conf: conf})
-		p.view.Leased(time.Hour.Milliseconds())
+		p.reading.Init(n.worker.nowMs, func() bool { return true })
+		p.reading.SetStatus(&replica.Status{Term: 3, Leads: true, Conf: conf})
+		p.reading.SetLease(time.Hour.Milliseconds())
 		grant, err := n.BeginRead(p, wire.Lease, 0, nil)
 		if err != nil || grant.Wait || grant.Level != wire.Lease {
 			t.Fatalf("%+v, %v", grant, err)

@@ -29,26 +29,26 @@ import (
 //     data since Begin, or if the replica was dropped.
 //   - While a replica is being replaced or dropped, or has no data yet, it is not Readable.
 
-// readState is the state of one replica that decides about reads. The goroutine that drives the group's host
-// reports changes; all other methods are safe for concurrent use. Times are in ms on the clock of the host.
+// readState is the state of one replica that decides about reads. The worker calls the methods that
+// change it; all other methods are safe for concurrent use. Times are in ms on the clock of the host.
 type readState struct {
-	nowMs    func() int64
-	unled    func() bool
-	leads    atomic.Bool
-	readable atomic.Bool // it has data of the group
-	term     atomic.Uint64
-	applied  atomic.Uint64
-	leased   atomic.Int64  // end of the lease, until which reads need no round
-	fresh    atomic.Int64  // time at which the applied data was up to date
-	installs atomic.Uint64 // number of times that its data was replaced or dropped
-	handing  atomic.Int64  // after a leader transfer, requests may wait for the new leader until this time
+	nowMs         func() int64
+	leaderUnknown func() bool
+	leads         atomic.Bool
+	readable      atomic.Bool // it has data of the group
+	term          atomic.Uint64
+	applied       atomic.Uint64
+	leaseUntil    atomic.Int64  // end of the lease, until which reads need no round
+	freshAt       atomic.Int64  // time at which the applied data was up to date
+	installs      atomic.Uint64 // number of times that its data was replaced or dropped
+	transferUntil atomic.Int64  // after a leader transfer, requests may wait for the new leader until this time
 
 	// Copies of the group's state, for callers that must not wait for Partition.mu.
 	conf     atomic.Pointer[replica.Configuration]
 	logTime  atomic.Int64
 	applying atomic.Uint64 // index of the newest entry that has begun to change the table
 	long     atomic.Uint64 // the same while an entry is applied that may take long; otherwise 0
-	stalled  atomic.Uint64 // the last value of long that Stalled has waited for in vain
+	stalled  atomic.Uint64 // the last value of long that outlasted the spinning of Stalled
 }
 
 // readAnswer is the result of Begin and End.
@@ -57,27 +57,30 @@ type readAnswer uint8
 // The answers.
 const (
 	readNow       readAnswer = iota // read the value, or return it
-	readWait                        // ask the host first
+	readWait                        // wait for a read round or for an entry
 	readNotLeader                   // only the leader may answer
 	readNotHere                     // this replica may not answer
 )
 
 // Init sets the clock, and a function that reports whether the group has no known leader. Call it before
 // all other methods.
-func (r *readState) Init(nowMs func() int64, unled func() bool) { r.nowMs, r.unled = nowMs, unled }
+func (r *readState) Init(nowMs func() int64, leaderUnknown func() bool) {
+	r.nowMs = nowMs
+	r.leaderUnknown = leaderUnknown
+}
 
-// leaseSpareMs is how much of a lease must remain for a read to use it.
-const leaseSpareMs = 20
+// leaseMarginMs is how much of a lease must remain for a read to use it.
+const leaseMarginMs = 20
 
 // Begin decides whether the replica may answer a read with the given level, which must not be the default
 // level. arg is the argument of the level: for SessionReads the lowest index that must be applied, for
 // Bounded the maximum age in ms.
 func (r *readState) Begin(level wire.Consistency, arg uint64) (readAnswer, ReadGrant) {
 	if level == wire.Linearizable || level == wire.Lease {
-		if !r.leads.Load() && !r.HandsOver() {
+		if !r.leads.Load() && !r.Transferring() {
 			return readNotLeader, ReadGrant{}
 		}
-		if level == wire.Lease && r.leased.Load() > r.nowMs()+leaseSpareMs {
+		if level == wire.Lease && r.leaseUntil.Load() > r.nowMs()+leaseMarginMs {
 			return readNow, ReadGrant{Recheck: true, Level: wire.Lease, mark: r.term.Load()}
 		}
 		return readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: level == wire.Lease}
@@ -92,7 +95,7 @@ func (r *readState) Begin(level wire.Consistency, arg uint64) (readAnswer, ReadG
 			return readWait, ReadGrant{Wait: true, Level: level, mark: arg}
 		}
 	case wire.Bounded:
-		if fresh := r.fresh.Load(); fresh == 0 || uint64(r.nowMs()-fresh) > arg {
+		if fresh := r.freshAt.Load(); fresh == 0 || uint64(r.nowMs()-fresh) > arg {
 			return readWait, ReadGrant{Wait: true, Level: level}
 		}
 	}
@@ -105,7 +108,7 @@ func (r *readState) End(g ReadGrant) readAnswer {
 	switch {
 	case !g.Recheck:
 	case g.Level == wire.Lease:
-		if !replica.LeaseHolds(r.leased.Load(), r.nowMs(), g.mark, r.term.Load(), r.leads.Load()) {
+		if !replica.LeaseHolds(r.leaseUntil.Load(), r.nowMs(), g.mark, r.term.Load(), r.leads.Load()) {
 			return readNotLeader
 		}
 	case r.installs.Load() != g.mark || !r.readable.Load():
@@ -124,17 +127,17 @@ func (r *readState) Readable() bool { return r.readable.Load() }
 func (r *readState) Term() uint64    { return r.term.Load() }
 func (r *readState) Applied() uint64 { return r.applied.Load() }
 
-// HandsOver reports whether this node has just started a leader transfer and the new leader is not known
+// Transferring reports whether this node has just started a leader transfer and the new leader is not known
 // yet. Requests then wait on this node until the new leader is known, which takes as long as an election,
 // and are redirected at once. Otherwise clients would have to guess when to try again.
-func (r *readState) HandsOver() bool {
-	handing := r.handing.Load()
-	return handing != 0 && handing >= r.nowMs() && r.unled()
+func (r *readState) Transferring() bool {
+	until := r.transferUntil.Load()
+	return until != 0 && until >= r.nowMs() && r.leaderUnknown()
 }
 
-// Begun reports that the replica exists now, with its applied index. The replica can be read if its
+// Start initializes the state of a new or recovered replica. The replica can be read if its
 // configuration has a voter, because a new replica without a configuration has no data.
-func (r *readState) Begun(applied uint64, conf *replica.Configuration, logTime replica.LogTime) {
+func (r *readState) Start(applied uint64, conf *replica.Configuration, logTime replica.LogTime) {
 	r.applied.Store(applied)
 	r.applying.Store(applied)
 	r.conf.Store(conf)
@@ -142,7 +145,7 @@ func (r *readState) Begun(applied uint64, conf *replica.Configuration, logTime r
 	r.readable.Store(len(conf.Voters) > 0)
 }
 
-// Configuration returns the members of the group. The replica must have begun.
+// Configuration returns the members of the group. Call it after Start.
 func (r *readState) Configuration() *replica.Configuration { return r.conf.Load() }
 
 // LogTime returns the log time of the last applied entry.
@@ -169,8 +172,8 @@ func (r *readState) EndApply(logTime replica.LogTime) {
 // Visible returns an index that includes everything that a reader can have seen in the table.
 func (r *readState) Visible() uint64 { return max(r.applied.Load(), r.applying.Load()) }
 
-// stallSpins is how often Stalled looks at an entry: for some tens of microseconds. Most entries that
-// may take long do not.
+// stallSpins is how often Stalled polls a running entry: for some tens of microseconds. Most
+// entries that may take long end within this time.
 const stallSpins = 50_000
 
 // Stalled reports whether a long entry is being applied.
@@ -196,39 +199,39 @@ func (r *readState) AfterApplying(g ReadGrant) ReadGrant {
 	return ReadGrant{Wait: true, Level: g.Level, mark: r.applying.Load()}
 }
 
-// Changed reports a new role or configuration.
-func (r *readState) Changed(st *replica.Status) {
+// SetStatus stores a new role or configuration.
+func (r *readState) SetStatus(st *replica.Status) {
 	r.conf.Store(st.Conf)
 	r.term.Store(st.Term)
 	r.leads.Store(st.Leads)
 	r.readable.Store(len(st.Conf.Voters) > 0 && !st.Installing)
 }
 
-// Reached reports that the table contains all entries up to index. Call it after they have been applied.
-func (r *readState) Reached(index uint64) { r.applied.Store(index) }
+// SetApplied records that the table contains all entries up to index. Call it after they have been applied.
+func (r *readState) SetApplied(index uint64) { r.applied.Store(index) }
 
-// Leased sets the end of the leader's lease. 0 means that each read needs a round from now on.
-func (r *readState) Leased(until int64) {
-	if until == 0 || until > r.leased.Load() {
-		r.leased.Store(until)
+// SetLease sets the end of the leader's lease. 0 means that each read needs a round from now on.
+func (r *readState) SetLease(until int64) {
+	if until == 0 || until > r.leaseUntil.Load() {
+		r.leaseUntil.Store(until)
 	}
 }
 
-// Complete reports that the applied data was up to date at the given time.
-func (r *readState) Complete(at int64) { r.fresh.Store(max(r.fresh.Load(), at)) }
+// SetFresh records that the applied data was up to date at the given time.
+func (r *readState) SetFresh(at int64) { r.freshAt.Store(max(r.freshAt.Load(), at)) }
 
-// Handed reports that a leader transfer has begun. Requests may wait for the new leader until the given
-// time.
-func (r *readState) Handed(until int64) { r.handing.Store(until) }
+// BeginTransfer records the start of a leader transfer. Requests may wait for the new leader until
+// the given time.
+func (r *readState) BeginTransfer(until int64) { r.transferUntil.Store(until) }
 
-// Replacing must be called before a received snapshot begins to replace the data.
-func (r *readState) Replacing() {
+// BeginReplace must be called before a received snapshot begins to replace the data.
+func (r *readState) BeginReplace() {
 	r.readable.Store(false)
 	r.installs.Add(1)
 }
 
-// Dropped must be called before the replica is removed.
-func (r *readState) Dropped() {
-	r.Replacing()
+// Drop must be called before the replica is removed.
+func (r *readState) Drop() {
+	r.BeginReplace()
 	r.leads.Store(false)
 }

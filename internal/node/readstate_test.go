@@ -36,25 +36,25 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		answer readAnswer
 		grant  ReadGrant // with readNow but for its mark
 	}{
-		{"a follower", func(r *readState) { r.Changed(followerStatus) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
-		{"a leader", func(r *readState) { r.Changed(leaderStatus) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
-		{"one that hands over", func(r *readState) { r.Handed(readTime) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
-		{"one that has handed over, and it is known to whom", func(r *readState) { r.Handed(readTime) }, wire.Linearizable, noArg, led, readNotLeader, ReadGrant{}},
-		{"one that handed over long ago", func(r *readState) { r.Handed(readTime - 1) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
-		{"a leader without a lease", func(r *readState) { r.Changed(leaderStatus) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
-		{"a leader with a lease", func(r *readState) { r.Changed(leaderStatus); r.Leased(readTime + leaseSpareMs + 1) }, wire.Lease, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Lease}},
-		{"a lease that is about to end", func(r *readState) { r.Changed(leaderStatus); r.Leased(readTime + leaseSpareMs) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
-		{"a lease that was given up", func(r *readState) { r.Changed(leaderStatus); r.Leased(readTime * 2); r.Leased(0) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
-		{"a follower's own", func(r *readState) { r.Changed(followerStatus) }, wire.Local, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Local}},
-		{"one that is empty", func(r *readState) { r.Changed(emptyStatus) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that has begun empty", func(r *readState) { r.Begun(0, &replica.Configuration{}, 0) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that is about to install a snapshot", func(r *readState) { r.Changed(&replica.Status{Conf: oneVoter, Installing: true}) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that is being replaced", func(r *readState) { r.Changed(followerStatus); r.Replacing() }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that has what the client has seen", func(r *readState) { r.Begun(7, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
-		{"one that has not", func(r *readState) { r.Begun(6, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
-		{"one of an unknown age", func(r *readState) { r.Changed(followerStatus) }, wire.Bounded, 1 << 40, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
-		{"one that is fresh enough", func(r *readState) { r.Changed(followerStatus); r.Complete(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
-		{"one that is not", func(r *readState) { r.Changed(followerStatus); r.Complete(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
+		{"a follower", func(r *readState) { r.SetStatus(followerStatus) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
+		{"a leader", func(r *readState) { r.SetStatus(leaderStatus) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
+		{"one that hands over", func(r *readState) { r.BeginTransfer(readTime) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
+		{"one that has handed over, and it is known to whom", func(r *readState) { r.BeginTransfer(readTime) }, wire.Linearizable, noArg, led, readNotLeader, ReadGrant{}},
+		{"one that handed over long ago", func(r *readState) { r.BeginTransfer(readTime - 1) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
+		{"a leader without a lease", func(r *readState) { r.SetStatus(leaderStatus) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
+		{"a leader with a lease", func(r *readState) { r.SetStatus(leaderStatus); r.SetLease(readTime + leaseMarginMs + 1) }, wire.Lease, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Lease}},
+		{"a lease that is about to end", func(r *readState) { r.SetStatus(leaderStatus); r.SetLease(readTime + leaseMarginMs) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
+		{"a lease that was given up", func(r *readState) { r.SetStatus(leaderStatus); r.SetLease(readTime * 2); r.SetLease(0) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
+		{"a follower's own", func(r *readState) { r.SetStatus(followerStatus) }, wire.Local, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Local}},
+		{"one that is empty", func(r *readState) { r.SetStatus(emptyStatus) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that has begun empty", func(r *readState) { r.Start(0, &replica.Configuration{}, 0) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that is about to install a snapshot", func(r *readState) { r.SetStatus(&replica.Status{Conf: oneVoter, Installing: true}) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that is being replaced", func(r *readState) { r.SetStatus(followerStatus); r.BeginReplace() }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
+		{"one that has what the client has seen", func(r *readState) { r.Start(7, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
+		{"one that has not", func(r *readState) { r.Start(6, &replica.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
+		{"one of an unknown age", func(r *readState) { r.SetStatus(followerStatus) }, wire.Bounded, 1 << 40, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
+		{"one that is fresh enough", func(r *readState) { r.SetStatus(followerStatus); r.SetFresh(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
+		{"one that is not", func(r *readState) { r.SetStatus(followerStatus); r.SetFresh(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
 	} {
 		var r readState
 		r.Init(atReadTime, c.unled)
@@ -77,20 +77,20 @@ func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 		want    readAnswer
 	}{
 		{wire.Lease, "nothing", func(*readState) {}, readNow},
-		{wire.Lease, "the lease is renewed", func(r *readState) { r.Leased(3 * readTime) }, readNow},
-		{wire.Lease, "the lease is given up", func(r *readState) { r.Leased(0) }, readNotLeader},
-		{wire.Lease, "leadership is lost", func(r *readState) { r.Changed(followerStatus) }, readNotLeader},
-		{wire.Lease, "leadership is lost and won again", func(r *readState) { r.Changed(&replica.Status{Term: 5, Leads: true, Conf: oneVoter}) }, readNotLeader},
+		{wire.Lease, "the lease is renewed", func(r *readState) { r.SetLease(3 * readTime) }, readNow},
+		{wire.Lease, "the lease is given up", func(r *readState) { r.SetLease(0) }, readNotLeader},
+		{wire.Lease, "leadership is lost", func(r *readState) { r.SetStatus(followerStatus) }, readNotLeader},
+		{wire.Lease, "leadership is lost and won again", func(r *readState) { r.SetStatus(&replica.Status{Term: 5, Leads: true, Conf: oneVoter}) }, readNotLeader},
 		{wire.Local, "nothing", func(*readState) {}, readNow},
-		{wire.Local, "leadership is lost", func(r *readState) { r.Changed(followerStatus) }, readNow},
-		{wire.Local, "a snapshot begins to replace it", func(r *readState) { r.Replacing() }, readNotHere},
-		{wire.Local, "a snapshot has replaced it", func(r *readState) { r.Replacing(); r.Changed(followerStatus) }, readNotHere},
-		{wire.Local, "it is dropped", func(r *readState) { r.Dropped() }, readNotHere},
+		{wire.Local, "leadership is lost", func(r *readState) { r.SetStatus(followerStatus) }, readNow},
+		{wire.Local, "a snapshot begins to replace it", func(r *readState) { r.BeginReplace() }, readNotHere},
+		{wire.Local, "a snapshot has replaced it", func(r *readState) { r.BeginReplace(); r.SetStatus(followerStatus) }, readNotHere},
+		{wire.Local, "it is dropped", func(r *readState) { r.Drop() }, readNotHere},
 	} {
 		var r readState
 		r.Init(atReadTime, unled)
-		r.Changed(leaderStatus)
-		r.Leased(2 * readTime)
+		r.SetStatus(leaderStatus)
+		r.SetLease(2 * readTime)
 		answer, g := r.Begin(c.level, noArg)
 		if answer != readNow {
 			t.Fatalf("%v: %d", c.level, answer)
@@ -105,9 +105,9 @@ func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 	var r readState
 	r.Init(atReadTime, unled)
-	r.Changed(leaderStatus)
-	r.Leased(2 * readTime)
-	r.Complete(readTime)
+	r.SetStatus(leaderStatus)
+	r.SetLease(2 * readTime)
+	r.SetFresh(readTime)
 	for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
 		if n := testing.AllocsPerRun(100, func() {
 			_, g := r.Begin(level, noArg)
@@ -123,8 +123,8 @@ func BenchmarkReadState(b *testing.B) {
 		b.Run(fmt.Sprintf("level=%d", level), func(b *testing.B) {
 			var r readState
 			r.Init(atReadTime, unled)
-			r.Changed(leaderStatus)
-			r.Leased(2 * readTime)
+			r.SetStatus(leaderStatus)
+			r.SetLease(2 * readTime)
 			b.ReportAllocs()
 			for b.Loop() {
 				_, g := r.Begin(level, noArg)

@@ -29,7 +29,7 @@ type sending struct {
 func makeSending(t *testing.T, n *Node, p *Partition, ahead uint64) sending {
 	t.Helper()
 	var st replica.Status
-	n.worker.ask(func() { st, _ = n.worker.host.Status(groupID(p.Number)) })
+	n.worker.doAndWait(func() { st, _ = n.worker.host.Status(groupID(p.Number)) })
 	p.mu.Lock()
 	state, replicated := p.group.State(), p.group.AppendState(nil)
 	p.mu.Unlock()
@@ -218,9 +218,9 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				return nil
 			}
 			once.Do(func() {
-				n.worker.ask(func() {
+				n.worker.doAndWait(func() {
 					st, _ := n.worker.host.Status(group)
-					n.worker.leave(&st, &meta.Placement{})
+					n.worker.removeReplica(&st, &meta.Placement{})
 				})
 				for deadline := time.Now().Add(200 * time.Millisecond); time.Now().Before(deadline) && p.mode.Load() != modeAbsent; {
 					time.Sleep(time.Millisecond) // a drop that does not wait gets its chance
@@ -267,9 +267,9 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 		}
 		return nil
 	})
-	n.worker.ask(func() {
+	n.worker.doAndWait(func() {
 		st, _ := n.worker.host.Status(1)
-		n.worker.leave(&st, &meta.Placement{})
+		n.worker.removeReplica(&st, &meta.Placement{})
 	})
 	eventually(t, "the replica is dropped", func() bool { return p.mode.Load() == modeAbsent })
 	if failures.Load() < 2 {

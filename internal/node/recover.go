@@ -42,7 +42,7 @@ func (n *Node) Progress() Progress {
 // Then it starts the node's goroutines, and the node is ready. Call it once. If it returns an error, close
 // the node.
 func (n *Node) Load(ctx context.Context) error {
-	ctx, ended, err := n.life.beginLoad(ctx)
+	ctx, ended, err := n.lifecycle.beginLoad(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,17 +59,17 @@ func (n *Node) Load(ctx context.Context) error {
 			return err
 		}
 	}
-	var mended <-chan struct{}
-	err = n.life.endLoad(func() {
+	var migrated <-chan struct{}
+	err = n.lifecycle.endLoad(func() {
 		n.progress.begin("ready")
 		n.ready.Store(true)
 		n.joining.Store(false)
 		n.start()
-		mended = n.mendOldKeys()
+		migrated = n.migrateOldKeys()
 	})
-	if mended != nil {
+	if migrated != nil {
 		select {
-		case <-mended:
+		case <-migrated:
 		case <-time.After(oldKeysEvery):
 		}
 	}
@@ -106,7 +106,7 @@ func (n *Node) load(ctx context.Context) error {
 	for _, p := range n.partitions {
 		n.now.Reached(p.group.State().Stamp)
 	}
-	if err := n.learnSplits(); err != nil {
+	if err := n.addRecoveredSplits(); err != nil {
 		return err
 	}
 	if err := n.dir.MarkInUse(); err != nil {
@@ -124,7 +124,7 @@ func (n *Node) load(ctx context.Context) error {
 	if err := n.setUpGroups(ctx); err != nil {
 		return err
 	}
-	if err := n.snapshots.keeper.Truncate(); err != nil { // the node can still work, for example if the disk is full
+	if err := n.snapshots.truncator.Truncate(); err != nil { // the node can still work, for example if the disk is full
 		n.logger.Warn("the log is not shortened", "err", err)
 	}
 	return nil
@@ -143,8 +143,8 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		MaxRecordBytes: n.opts.MaxRecordBytes,
 		QueueBytes:     n.opts.LogQueueBytes,
 		ReserveBytes:   raftloop.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
-		SpareBytes:     n.snapshots.spareBytes,
-		OnNoSpace:      n.snapshots.cramped,
+		SpareBytes:     n.snapshots.reservedBytes,
+		OnNoSpace:      n.snapshots.requestRound,
 		Policy:         n.opts.Durability,
 		Clock:          n.opts.Clock,
 		Logger:         n.logger,
@@ -168,11 +168,11 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 	replayErr := r.finish()
 	if err == nil {
 		if replayErr == nil {
-			replayErr = finishRecovery(groups, func(i int, err error) (apart bool, refusal string) {
+			replayErr = finishRecovery(groups, func(i int, err error) (quarantined bool, refusal string) {
 				if n.remover == nil {
 					return false, ""
 				}
-				return n.remover.setApart(groups[i], err, loaded[i].Problems)
+				return n.remover.quarantine(groups[i], err, loaded[i].Problems)
 			})
 		}
 		if err = replayErr; err != nil {
@@ -183,7 +183,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		return fmt.Errorf("recover the log in %s: %w", n.dir.LogDir(), err)
 	}
 	n.log = log
-	n.snapshots.keeper.Begin(log, applied) // the part of the log that no snapshot includes counts as growth
+	n.snapshots.truncator.Begin(log, applied) // the part of the log that no snapshot includes counts as growth
 	return n.files.sideloaded.Clean()
 }
 

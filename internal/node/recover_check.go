@@ -15,43 +15,43 @@ import (
 // of its log must not start, for example after an operator has deleted one of its files. Otherwise
 // a group without any records would look like the group of a single node, and this node would serve
 // it alone, while its real peers serve it too (split brain). Two checks prevent this. The recovery
-// of each group finds gaps (replica.Recovery.Finish). CheckWhole compares the groups with each
+// of each group finds gaps (replica.Recovery.Finish). CheckGroups compares the groups with each
 // other, with the cluster's placement, and with the markers at the end of this file.
 
 // recoveredNode contains the information about the whole node after the recovery of its groups.
 type recoveredNode struct {
 	ID        ring.NodeID
 	Joined    bool // the node joined an existing cluster; otherwise it created one
-	Clustered bool // other nodes are recorded to rely on it
+	Clustered bool // the data directory records that other nodes rely on this one
 	Founding  int  // number of partitions with which the cluster began; 0: all. The others were split off
 
 	// replicated state of the cluster, as known to this node's replica of the meta group; may be nil
 	View *meta.State
 
-	// Damaged reports whether a partition's replica was set apart because it is damaged. nil: none was.
+	// Damaged reports whether a partition's replica is in quarantine. nil: none is.
 	Damaged func(group uint32) bool
 	// Configuration returns the present configuration of a partition's replica.
 	Configuration func(group uint32) *replica.Configuration
 }
 
-// CheckWhole checks the groups together, after each has been recovered and before any of them starts.
+// CheckGroups checks the groups together, after each has been recovered and before any of them starts.
 // groups are in the order of their numbers, the meta group first.
-func (n *recoveredNode) CheckWhole(groups []*recoveringGroup) error {
+func (n *recoveredNode) CheckGroups(groups []*recoveringGroup) error {
 	var errs []error
-	company := n.Clustered && !n.Joined
+	hasPeers := n.Clustered && !n.Joined
 	for _, g := range groups[1:] {
-		if n.FateOf(g) == fateDamaged {
-			company = true
+		if n.StatusOf(g) == statusDamaged {
+			hasPeers = true
 			continue
 		}
 		_, raft := g.Raft()
-		company = company || raft || g.Gone() > 0
+		hasPeers = hasPeers || raft || g.Gone() > 0
 		if !raft {
 			errs = append(errs, n.checkGone(g))
 		}
 	}
 	// The meta group is the first Raft group of a node, and is never removed.
-	if _, raft := groups[0].Raft(); !raft && company {
+	if _, raft := groups[0].Raft(); !raft && hasPeers {
 		errs = append(errs, replica.StateLost(0,
 			"the node belongs to a cluster, but the log has no record of its replica of the meta group"))
 	}
@@ -70,7 +70,7 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 					r.ID, g.Gone()))
 		}
 	}
-	if n.FateOf(g) == fateAbsent {
+	if n.StatusOf(g) == statusAbsent {
 		return nil // nothing is served until the cluster confirms it
 	}
 	if n.View == nil {
@@ -86,30 +86,32 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 	return nil
 }
 
-// fate is the state of a partition after recovery.
-type fate uint8
+// replicaStatus is the state of a partition after recovery.
+type replicaStatus uint8
 
 // The states.
 const (
-	fatePeers   fate = iota // a replica of a group with peers
-	fateAbsent              // this node has no replica; its remaining files are removed
-	fateAlone               // the group of a single node
-	fateDamaged             // a damaged replica that was set apart: it does not change until its peers have replaced it
+	statusRaft   replicaStatus = iota // a replica of a group with peers
+	statusAbsent                      // this node has no replica; its remaining files are removed
+	statusSolo                        // the group of a single node
+
+	// A damaged replica in quarantine: it does not change until its peers have replaced it.
+	statusDamaged
 )
 
-// FateOf returns the state of a partition after recovery.
-func (n *recoveredNode) FateOf(g *recoveringGroup) fate {
+// StatusOf returns the state of a partition after recovery.
+func (n *recoveredNode) StatusOf(g *recoveringGroup) replicaStatus {
 	if n.Damaged != nil && n.Damaged(g.Group()) {
-		return fateDamaged
+		return statusDamaged
 	}
 	if _, raft := g.Raft(); raft {
-		return fatePeers
+		return statusRaft
 	}
 	if n.Joined || g.Gone() > 0 ||
 		n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID) {
-		return fateAbsent
+		return statusAbsent
 	}
-	return fateAlone
+	return statusSolo
 }
 
 // markClustered makes it durable that other nodes rely on this one. Before that, it makes the hard state of
@@ -132,7 +134,7 @@ func (c *cluster) markClustered(ctx context.Context) error {
 func (c *cluster) checkAppended() error {
 	waits := false
 	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
-		if !c.worker.ask(func() { waits = c.worker.driver.Waits() }) {
+		if !c.worker.doAndWait(func() { waits = c.worker.driver.Waits() }) {
 			return ErrClosed
 		}
 	}
@@ -142,13 +144,13 @@ func (c *cluster) checkAppended() error {
 	return nil
 }
 
-// noteCompany makes it durable that the meta group has reached the index at which other members joined. It
-// returns true if no further check is needed. Without this marker, a log that has lost its end would look
-// like the log of a first node that nobody has joined.
-func (s *membership) noteCompany() bool {
+// recordPeersJoined makes it durable that the meta group has reached the index at which other
+// members joined. It returns true if no further check is needed. Without this marker, a log that
+// has lost its end would look like the log of a first node that nobody has joined.
+func (s *membership) recordPeersJoined() bool {
 	view := s.meta.view.Load()
 	if !s.dir.Joined.IsZero() {
-		return true // this node cannot look like that
+		return true // a node that has joined cannot be mistaken for a first node
 	}
 	if len(view.Members) == 1 {
 		return false

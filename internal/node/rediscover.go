@@ -11,29 +11,29 @@ import (
 // at the same time, they cannot reach each other. Then an operator can start this node with a new --join
 // address. While a peer is silent, this node asks that address which peer is there.
 
-// seekEvery is the interval of these questions while the node has no contact with its cluster.
-const seekEvery = 5 * time.Second
+// rediscoverEvery is the interval of these calls while the node has no contact with its cluster.
+const rediscoverEvery = 5 * time.Second
 
-// seek asks the --join addresses for their node ids while this node has no contact with its cluster.
-func (s *membership) seek() {
+// rediscoverPeers asks the --join addresses for their node ids while this node has no contact with its cluster.
+func (s *membership) rediscoverPeers() {
 	view := s.meta.view.Load()
 	if view == nil || len(view.Members) < 2 {
 		return
 	}
-	if at := s.feel(); at > 0 && s.peers.steadyMs()-at < contactPatience.Milliseconds() {
+	if at := s.updateContact(); at > 0 && s.peers.steadyMs()-at < contactTimeout.Milliseconds() {
 		s.peers.hints.Clear() // the meta state has the current addresses again
 		return
 	}
-	if now := time.Now(); now.Sub(s.sought) >= seekEvery {
-		s.sought = now
+	if now := time.Now(); now.Sub(s.lastRediscovery) >= rediscoverEvery {
+		s.lastRediscovery = now
 		for _, addr := range s.o.Join {
-			s.ask(addr)
+			s.identifyPeer(addr)
 		}
 	}
 }
 
-// ask learns which peer is at an address, if there is one.
-func (s *membership) ask(addr string) {
+// identifyPeer records which peer is at an address, if there is one.
+func (s *membership) identifyPeer(addr string) {
 	if addr == s.o.AdvertisePeer {
 		return
 	}

@@ -13,8 +13,8 @@ import (
 // together are complete. Several goroutines do that, each for some of the groups (replayer.go).
 // Afterwards it compares the groups with each other (recover_check.go).
 //
-// The data of a removed replica is never mixed with that of a later replica of the same group: Void
-// is called before the first record of the later replica.
+// The data of a removed replica is never mixed with that of a later replica of the same group:
+// Reset is called before the first record of the later replica.
 
 // recoveringGroup is a group during its recovery.
 type recoveringGroup struct {
@@ -23,8 +23,8 @@ type recoveringGroup struct {
 	Apply func(e replica.Entry) error
 	// Damage decides what to do if the history is incomplete. nil: no snapshot of the group is damaged.
 	Damage *replica.Damage
-	// Void empties the replica, because its data belonged to a replica that was removed.
-	Void func()
+	// Reset empties the replica, because its data belonged to a replica that was removed.
+	Reset func()
 }
 
 // newRecoveringGroup starts the recovery of a group from its loaded snapshot. The log may have been
@@ -49,8 +49,8 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Damage != nil {
 		g.Damage.Add(rec)
 	}
-	if g.Voids(rec) {
-		g.Void()
+	if g.Invalidates(rec) {
+		g.Reset()
 	}
 	now, err := g.Recovery.Add(rec)
 	if err != nil {
@@ -58,7 +58,7 @@ func (g *recoveringGroup) AddWith(rec *wal.Record, fetch func() error) error {
 	}
 	if now && fetch != nil {
 		if err := fetch(); err != nil {
-			g.Lacks(err)
+			g.SetMissingFile(err)
 			return nil
 		}
 	}
@@ -97,19 +97,20 @@ func replayEntry(
 }
 
 // finishRecovery returns an error that names all groups whose history is incomplete. If the meta
-// group is complete, finishRecovery calls setApart for each incomplete partition. setApart reports
-// whether the partition has peers that can replace this node's replica; if not, refusal may contain
-// the reason. A replica that was set apart is not part of the error. With a nil setApart, none is
-// set apart.
-func finishRecovery(groups []*recoveringGroup, setApart func(i int, err error) (apart bool, refusal string)) error {
+// group is complete, finishRecovery calls quarantine for each incomplete partition. quarantine
+// reports whether the partition has peers that can replace this node's replica; if not, refusal may
+// contain the reason. A replica in quarantine is not part of the error. quarantine may be nil.
+func finishRecovery(
+	groups []*recoveringGroup, quarantine func(i int, err error) (quarantined bool, refusal string),
+) error {
 	errs := make([]error, len(groups))
 	for i, g := range groups {
 		errs[i] = g.Finish()
-		if errs[i] == nil || i == 0 || errs[0] != nil || setApart == nil {
+		if errs[i] == nil || i == 0 || errs[0] != nil || quarantine == nil {
 			continue
 		}
-		switch apart, refusal := setApart(i, errs[i]); {
-		case apart:
+		switch quarantined, refusal := quarantine(i, errs[i]); {
+		case quarantined:
 			errs[i] = nil
 		case refusal != "":
 			errs[i] = fmt.Errorf("%w; %s", errs[i], refusal)

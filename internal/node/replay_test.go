@@ -17,7 +17,7 @@ var recoveredID = ring.NodeID{7}
 func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *recoveringGroup {
 	t.Helper()
 	g := newRecoveringGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
-	g.Void = func() {}
+	g.Reset = func() {}
 	g.Apply = func(replica.Entry) error { return nil }
 	for i := range records {
 		if err := g.Add(&records[i]); err != nil {
@@ -47,32 +47,32 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 		records []wal.Record      // of partition 0
 		has     []replica.Replica // as its snapshot says
 		finds   string            // "": nothing
-		fate    fate
+		fate    replicaStatus
 	}{
-		{"a new node", recoveredNode{}, nil, nil, nil, "", fateAlone},
-		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", fateAbsent},
-		{"a member", recoveredNode{Joined: true, Clustered: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3)}, nil, "", fatePeers},
-		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3)}, nil, "", fateAbsent},
-		{"a founder whose replica was removed", recoveredNode{Clustered: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), replica.GoneRecord(1, 1)}, nil, "", fateAbsent},
-		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, fatePeers},
-		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{replica.GoneRecord(1, 3)}, nil, lost, fateAbsent},
-		{"others rely on it, and nothing is left", recoveredNode{Clustered: true}, nil, nil, nil, lost, fateAlone},
-		{"the cluster knows others", recoveredNode{Clustered: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", fateAlone},
+		{"a new node", recoveredNode{}, nil, nil, nil, "", statusSolo},
+		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", statusAbsent},
+		{"a member", recoveredNode{Joined: true, Clustered: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3)}, nil, "", statusRaft},
+		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3)}, nil, "", statusAbsent},
+		{"a founder whose replica was removed", recoveredNode{Clustered: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), replica.GoneRecord(1, 1)}, nil, "", statusAbsent},
+		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, statusRaft},
+		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{replica.GoneRecord(1, 3)}, nil, lost, statusAbsent},
+		{"others rely on it, and nothing is left", recoveredNode{Clustered: true}, nil, nil, nil, lost, statusSolo},
+		{"the cluster knows others", recoveredNode{Clustered: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", statusSolo},
 		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{replica.GoneRecord(1, 3)},
-			[]replica.Replica{{ID: 5, Node: recoveredID, Role: replica.Voter}}, "its snapshot contains replica 5", fateAbsent},
-		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", fateDamaged},
-		{"a damaged replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, fateDamaged},
+			[]replica.Replica{{ID: 5, Node: recoveredID, Role: replica.Voter}}, "its snapshot contains replica 5", statusAbsent},
+		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},
+		{"a damaged replica, and no meta group", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, nil, nil, nil, lost, statusDamaged},
 		{"a snapshot of the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{replica.GoneRecord(1, 3)},
-			[]replica.Replica{{ID: 3, Node: recoveredID, Role: replica.Voter}}, "", fateAbsent},
+			[]replica.Replica{{ID: 3, Node: recoveredID, Role: replica.Voter}}, "", statusAbsent},
 	} {
 		c.node.ID = recoveredID
 		c.node.Configuration = func(uint32) *replica.Configuration { return replica.Among(c.has...) }
 		groups := []*recoveringGroup{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
-		err := c.node.CheckWhole(groups)
+		err := c.node.CheckGroups(groups)
 		if err == nil != (c.finds == "") || err != nil && !strings.Contains(err.Error(), c.finds) {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if got := c.node.FateOf(groups[1]); got != c.fate {
+		if got := c.node.StatusOf(groups[1]); got != c.fate {
 			t.Errorf("%s: its fate is %d, want %d", c.name, got, c.fate)
 		}
 	}
@@ -81,7 +81,7 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
 	var events []string
 	g := newRecoveringGroup(&snapshot.Loaded{Group: 1}, 0, false)
-	g.Void = func() { events = append(events, "void") }
+	g.Reset = func() { events = append(events, "void") }
 	g.Apply = func(e replica.Entry) error { events = append(events, "apply"); return nil }
 	for _, rec := range []wal.Record{stateRecord(1, 3), replica.GoneRecord(1, 3), stateRecord(1, 4)} {
 		if err := g.Add(&rec); err != nil {

@@ -22,18 +22,18 @@ type raftRequests struct {
 // caller has called lockWrites.
 func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied bool, sink Waiter) error {
 	switch {
-	case p.mode.Load() == modeConverting && r.full.Load():
+	case p.mode.Load() == modeConverting && r.diskFull.Load():
 		r.noSpace.Add(1)
 		return wal.ErrNoSpace
 	case p.mode.Load() == modeConverting, sink != nil && !sink.Later():
 		return wal.ErrBusy
-	case !p.view.Leads() && !p.handsOver():
+	case !p.reading.Leads() && !p.transferringLeadership():
 		return r.leaderOf(p)
-	case r.worker.waiting.Load() >= r.opts.LogQueueBytes/2 && p.Stalled(): // keep the room for other partitions
+	case r.worker.pendingBytes.Load() >= r.opts.LogQueueBytes/2 && p.Stalled(): // keep the room for other partitions
 		r.busy.Add(1)
 		return wal.ErrBusy
-	case r.worker.waiting.Load() >= 2*r.opts.LogQueueBytes,
-		r.worker.held.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
+	case r.worker.pendingBytes.Load() >= 2*r.opts.LogQueueBytes,
+		r.worker.logBytes.Load() > r.opts.LogQueueBytes+r.opts.keepTotal():
 		r.busy.Add(1)
 		return wal.ErrBusy
 	case r.tooLarge(entry):
@@ -49,7 +49,7 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	if err != nil {
 		return err
 	}
-	logTime := p.view.LogTime()
+	logTime := p.reading.LogTime()
 	logTime.StampEntry(entry, now, logTime.Ahead(now))
 	if logTime.Behind(now) {
 		command.MarkLeap(entry)
@@ -59,7 +59,7 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	}
 	reserve.stamp, reserve.at = command.Stamp(entry), now
 	p.reserved.add(r.limit, reserve)
-	var waiter replica.Waiter // a nil Waiter must stay one
+	var waiter replica.Waiter // a nil Waiter must not become a non-nil interface
 	if sink != nil {
 		waiter = sink
 	}
@@ -83,17 +83,17 @@ func (r *raftRequests) tooLarge(entry []byte) bool {
 
 // spaceFor returns an error if disks do not have enough space for a write to p; see raftloop.Disks.
 func (r *raftRequests) spaceFor(p *Partition) error {
-	if !r.full.Load() && !r.peers.any(leadersFull) {
+	if !r.diskFull.Load() && !r.peers.anyHasFlag(leadersDiskFull) {
 		return nil
 	}
 	disks := raftloop.Disks{
 		Self:     r.self,
-		Full:     r.full.Load(),
-		FullMs:   r.worker.nowMs() - r.fullSince.Load(),
+		Full:     r.diskFull.Load(),
+		FullMs:   r.worker.nowMs() - r.diskFullSince.Load(),
 		HandMs:   2 * reconfig.HandPatience.Milliseconds(),
-		PeerFull: func(node ring.NodeID) bool { return r.peers.is(node, leadersFull) },
+		PeerFull: func(node ring.NodeID) bool { return r.peers.hasFlag(node, leadersDiskFull) },
 	}
-	err := disks.Refusal(p.view.Configuration())
+	err := disks.Refusal(p.reading.Configuration())
 	if err == wal.ErrNoSpace {
 		r.noSpace.Add(1)
 	}
@@ -102,9 +102,9 @@ func (r *raftRequests) spaceFor(p *Partition) error {
 
 func (r *raftRequests) beginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error) {
 	mode := p.mode.Load()
-	answer, g := p.view.Begin(level, arg)
-	if answer == readNow && w != nil && p.view.Stalled() {
-		answer, g = readWait, p.view.AfterApplying(g)
+	answer, g := p.reading.Begin(level, arg)
+	if answer == readNow && w != nil && p.reading.Stalled() {
+		answer, g = readWait, p.reading.AfterApplying(g)
 	}
 	switch {
 	case answer == readNow && mode == modeRaft:
@@ -128,7 +128,7 @@ func (r *raftRequests) leaderOr(p *Partition, otherwise error) error {
 }
 
 func (r *raftRequests) endRead(p *Partition, g ReadGrant) error {
-	switch p.view.End(g) {
+	switch p.reading.End(g) {
 	case readNotLeader:
 		return r.leaderOr(p, errLease)
 	case readNotHere:

@@ -17,7 +17,7 @@ type snapshotSizes struct {
 	all    atomic.Int64 // bytes of all snapshots
 }
 
-func (i *snapshotSizes) note(infos []snapshot.Info) {
+func (i *snapshotSizes) record(infos []snapshot.Info) {
 	var newest, all int64
 	for at := range infos {
 		all += infos[at].Bytes
@@ -29,30 +29,30 @@ func (i *snapshotSizes) note(infos []snapshot.Info) {
 	i.all.Store(all)
 }
 
-// spareBytes returns how much disk space the log must leave free. It is the space for as many new snapshots
+// reservedBytes returns how much disk space the log must leave free. It is the space for as many new snapshots
 // of every partition as the node keeps. Only with all of them can the log before them be deleted. A new
 // snapshot is written before the oldest one is removed, so one more is always included. appended is the
 // number of bytes written to the log since it was opened.
-func (s *snapshotter) spareBytes(appended int64) int64 {
-	const least = 64 << 10
+func (s *snapshotter) reservedBytes(appended int64) int64 {
+	const minBytes = 64 << 10
 	// A snapshot is at most as large as the data in memory. It is also at most as large as the last
 	// snapshot and everything that was written since.
-	image := min(s.memory.Data(), s.files.sizes.newest.Load()+max(0, s.keeper.Grown(appended)))
+	image := min(s.memory.Data(), s.files.sizes.newest.Load()+max(0, s.truncator.Grown(appended)))
 	return max(0, int64(s.files.opts.SnapshotKeep)*image-s.files.sizes.all.Load()) +
-		image/8 + least + s.files.sideloaded.Reserved()
+		image/8 + minBytes + s.files.sideloaded.Reserved()
 }
 
-// cramped is called when the log cannot grow because the disk is full. A snapshot may then allow
-// truncation. It runs on a goroutine of the log.
-func (s *snapshotter) cramped() {
+// requestRound starts a round of snapshots, because the log cannot grow on a full disk. A snapshot
+// may then allow truncation. It runs on a goroutine of the log.
+func (s *snapshotter) requestRound() {
 	select {
 	case s.request <- struct{}{}:
 	default: // a round is about to start anyway
 	}
 }
 
-// isCramped reports whether the log cannot grow because the disk is full.
-func (s *snapshotter) isCramped() bool {
+// logHasNoSpace reports whether the log cannot grow because the disk is full.
+func (s *snapshotter) logHasNoSpace() bool {
 	_, _, limited := s.files.log.Room()
 	return limited
 }

@@ -138,14 +138,14 @@ func TestSpareRoom_IsLeftFreeByTheLog(t *testing.T) {
 		mustPut(t, n, fmt.Sprint("key-", i), strings.Repeat("x", 1000))
 	}
 	appended := int64(n.log.Stats().RecordBytes)
-	before := n.snapshots.spareBytes(appended)
+	before := n.snapshots.reservedBytes(appended)
 	if before < 2*min(appended, n.memory.Used()) {
 		t.Errorf("%d bytes are left free for two snapshots of %d", before, appended)
 	}
 	snapshotNow(t, n)
 	mustPut(t, n, "key-0", "x")
 	snapshotNow(t, n)
-	after := n.snapshots.spareBytes(int64(n.log.Stats().RecordBytes))
+	after := n.snapshots.reservedBytes(int64(n.log.Stats().RecordBytes))
 	if all := n.files.sizes.all.Load(); after > all/2+64<<10 || all == 0 {
 		t.Errorf("%d bytes are left free when snapshots of %d bytes are there already", after, all)
 	}

@@ -15,10 +15,10 @@ func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	c := startPeers(t, 2, wal.Always)
 	c.settled(2)
 	n, peer := c.nodes[0], c.ids[1]
-	eventually(t, "the meta state knows the peer's run", func() bool { return n.cluster.peers.hears(peer, n.meta.view.Load().Member(peer).Boot) })
+	eventually(t, "the meta state knows the peer's run", func() bool { return n.cluster.peers.isAlive(peer, n.meta.view.Load().Member(peer).Boot) })
 	c.stop(1) // and nothing is heard any more
 	known, was := n.meta.view.Load().Member(peer).PeerAddr, "192.0.2.1:1"
-	earlier := &sign{boot: n.meta.view.Load().Member(peer).Boot + 1}
+	earlier := &peerContact{boot: n.meta.view.Load().Member(peer).Boot + 1}
 	earlier.addr.Store(&was)
 	n.cluster.peers.heard.Store(peer, earlier)
 	earlier.at.Store(n.cluster.peers.steadyMs())

@@ -94,11 +94,11 @@ func (r *restorer) recovering(loaded []snapshot.Loaded) []*recoveringGroup {
 		group := loaded[i].Group
 		groups[i] = newRecoveringGroup(&loaded[i], floors[group], group == 0 && r.alone())
 		if group == 0 {
-			groups[i].Apply, groups[i].Void = r.meta.replay, r.meta.void
+			groups[i].Apply, groups[i].Reset = r.meta.replay, r.meta.reset
 			continue
 		}
 		p := r.partitions[group-1]
-		groups[i].Apply, groups[i].Void = p.replay, p.void
+		groups[i].Apply, groups[i].Reset = p.replay, p.reset
 	}
 	return groups
 }
@@ -110,8 +110,8 @@ func (r *restorer) alone() bool {
 	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
 }
 
-// void empties the partition. No other goroutine may use it.
-func (p *Partition) void() {
+// reset empties the partition. No other goroutine may use it.
+func (p *Partition) reset() {
 	for _, f := range p.forks {
 		f.Image.Close()
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Sideload is a large collection that a write gives to a key without putting it into the log: see
-// package sideload.
+// Sideload is a large collection that a write stores under a key without putting it into the log:
+// see package sideload.
 type Sideload struct {
 	sideload.Value
 	to, from *Partition
@@ -53,7 +53,7 @@ func (n *Node) SubmitAlone(ctx context.Context, parts []Part, loads []*Sideload)
 	if len(loads) == 0 || n.dir == nil {
 		return n.submitAll(n.Now(), parts, true)
 	}
-	if err = n.snapshots.makeRoom(ctx, values); err == nil {
+	if err = n.snapshots.checkSpace(ctx, values); err == nil {
 		err = n.files.sideloaded.Commit(ctx, values, func() (err error) {
 			pos, err = n.lendAndTake(parts, loads)
 			return err
@@ -88,10 +88,10 @@ func (n *Node) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err err
 	return pos, err
 }
 
-// makeRoom returns wal.ErrNoSpace if the files of values could take the space that snapshots need.
-func (s *snapshotter) makeRoom(ctx context.Context, values []*sideload.Value) error {
+// checkSpace returns wal.ErrNoSpace if the files of values could take the space that snapshots need.
+func (s *snapshotter) checkSpace(ctx context.Context, values []*sideload.Value) error {
 	fits := func() bool {
-		need := s.spareBytes(int64(s.files.log.Stats().RecordBytes))
+		need := s.reservedBytes(int64(s.files.log.Stats().RecordBytes))
 		for _, v := range values {
 			need += v.Held.MaxBytes()
 		}
@@ -104,15 +104,15 @@ func (s *snapshotter) makeRoom(ctx context.Context, values []*sideload.Value) er
 	if err := s.files.sideloaded.Flush(ctx); err != nil || fits() { // files are smaller than their reservations
 		return err
 	}
-	s.cramped()
+	s.requestRound()
 	return wal.ErrNoSpace
 }
 
-// openSideloaded tells package sideload where its files are.
+// openSideloaded configures package sideload for the data directory.
 func (s *snapshotter) openSideloaded() {
 	f := s.files
 	f.sideloaded.Options = sideload.Options{
-		FS: f.fs, Dir: f.dir.SideloadDir(), Written: s.keeper.Sideloaded,
+		FS: f.fs, Dir: f.dir.SideloadDir(), Written: s.truncator.Sideloaded,
 		Write: func() snapshot.WriteOptions {
 			return snapshot.WriteOptions{Pacer: f.pacer, Duty: snapshot.NewDuty(time.Now), Now: f.opts.Clock}
 		},
@@ -133,7 +133,7 @@ func (s *snapshotter) writeSideloaded() {
 			s.logger.Error(
 				"a renamed or copied collection is not in its file yet; no data is lost, because the log is kept",
 				"err", err)
-			retry = time.After(crampedRetryAfter)
+			retry = time.After(noSpaceRetryAfter)
 		}
 	}
 }

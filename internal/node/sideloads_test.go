@@ -70,7 +70,7 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	if err != nil {
 		return err
 	}
-	return n.await(t.Context(), pos)
+	return n.awaitSafe(t.Context(), pos)
 }
 
 // lists returns the length and the checksum of each list.
@@ -126,7 +126,7 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 			growList(t, n, p, step)
 		case 1:
 			if _, err = n.files.writePartition(t.Context(), n.partitions[p]); err == nil {
-				err = n.snapshots.keeper.Truncate()
+				err = n.snapshots.truncator.Truncate()
 			}
 		default:
 			err = moveList(t, n, p, (p+1+rng.IntN(3))%4, rng.IntN(4) > 0)
@@ -197,7 +197,7 @@ func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
 	if err := moveList(t, n, 1, 0, true); !errors.Is(err, ErrClustered) {
 		t.Errorf("a move in a cluster: %v", err)
 	}
-	n.worker.ask(func() {}) // its turn is over
+	n.worker.doAndWait(func() {}) // its turn is over
 	if n.partitions[2].mode.Load() != modeSolo {
 		t.Error("the partition has peers, although only its log has the list")
 	}

@@ -35,9 +35,9 @@ type snapshotFiles struct {
 	sizes      snapshotSizes
 	sideloaded *sideload.Files
 
-	// shortening is held while snapshots are checked and the log's floors are updated. It is also held
+	// truncating is held while snapshots are checked and the log's floors are updated. It is also held
 	// while the snapshots and floors of a removed replica are deleted.
-	shortening sync.Mutex
+	truncating sync.Mutex
 }
 
 // writePartition writes a snapshot of p and returns its size in bytes. It skips p if nothing has changed
@@ -115,7 +115,7 @@ func (f *snapshotFiles) writeMeta(ctx context.Context) error {
 	_, err := snapshot.Write(ctx, f.fs, f.dir.SnapshotDir(), snapshot.Meta{
 		Term: state.Term, Index: state.Index, Stamp: state.Stamp,
 		Partitions: uint32(f.opts.Partitions), Cluster: f.dir.Cluster, State: b, Raft: true,
-	}, nothing{}, o)
+	}, noEntries{}, o)
 	if err != nil {
 		return err
 	}
@@ -123,21 +123,21 @@ func (f *snapshotFiles) writeMeta(ctx context.Context) error {
 	return f.prune(0)
 }
 
-// nothing is the empty list of entries of the meta group.
-type nothing struct{}
+// noEntries is the empty list of entries of the meta group.
+type noEntries struct{}
 
 // Len returns 0.
-func (nothing) Len() int { return 0 }
+func (noEntries) Len() int { return 0 }
 
 // HasStreams returns false.
-func (nothing) HasStreams() bool { return false }
+func (noEntries) HasStreams() bool { return false }
 
 // Next returns no entries.
-func (nothing) Next([]store.Entry) []store.Entry { return nil }
+func (noEntries) Next([]store.Entry) []store.Entry { return nil }
 
-// since opens a snapshot of the group from which the log can continue: it includes at least the entry before
-// first.
-func (f *snapshotFiles) since(
+// openCovering opens a snapshot of the group from which the log can continue: it includes at least
+// the entry before first.
+func (f *snapshotFiles) openCovering(
 	ctx context.Context, group uint32, first uint64,
 ) (file io.ReadCloser, size int64, index uint64, err error) {
 	infos, err := snapshot.ListGroup(f.fs, f.dir.SnapshotDir(), group)
@@ -188,10 +188,10 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	p.publishing.Lock()
 	defer p.publishing.Unlock()
 	p.mu.Lock()
-	p.void()
+	p.reset()
 	p.mu.Unlock()
-	f.shortening.Lock()
-	defer f.shortening.Unlock()
+	f.truncating.Lock()
+	defer f.truncating.Unlock()
 	group := groupID(p.Number)
 	if err := f.keepDamaged(group); err != nil {
 		return err

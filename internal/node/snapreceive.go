@@ -26,13 +26,13 @@ type snapshotReceiver struct {
 	splitter *splitter
 	// arrived holds received snapshots that the group has accepted and that will be installed next. Only
 	// used by the worker.
-	arrived map[uint32]arrival
+	arrived map[uint32]receivedSnapshot
 
 	received, failed, receivedBytes, installed atomic.Uint64
 }
 
-// arrival is a received snapshot that will be installed.
-type arrival struct {
+// receivedSnapshot is a received snapshot that will be installed.
+type receivedSnapshot struct {
 	path string
 	meta snapshot.Meta
 }
@@ -53,7 +53,7 @@ func (t *snapshotReceiver) receive(
 	if term == offerTerm {
 		return t.adopt(ctx, group, to, size, body)
 	}
-	if err := t.wants(group, to, term, math.MaxUint64); err != nil {
+	if err := t.checkWanted(group, to, term, math.MaxUint64); err != nil {
 		return err
 	}
 	var conf *replica.Configuration
@@ -68,14 +68,14 @@ func (t *snapshotReceiver) receive(
 			p.publishing.Lock()
 			release = p.publishing.Unlock
 		}
-		if err := t.wants(group, to, term, info.Index); err != nil {
+		if err := t.checkWanted(group, to, term, info.Index); err != nil {
 			return err
 		}
 		// The replica's first hard state was appended before the worker answered. Make it durable now: a
-		// start that finds a snapshot of a Raft group needs a hard state too. See recoveredNode.CheckWhole.
+		// start that finds a snapshot of a Raft group needs a hard state too. See recoveredNode.CheckGroups.
 		return t.log.Sync(ctx)
 	})
-	if errors.Is(err, errHasIt) {
+	if errors.Is(err, errUpToDate) {
 		// report success, so that the leader continues after the snapshot; after an error, it would
 		// send the same one again
 		return nil
@@ -87,14 +87,14 @@ func (t *snapshotReceiver) receive(
 	t.received.Add(1)
 	t.receivedBytes.Add(uint64(info.Bytes))
 	taken := false
-	t.worker.ask(func() {
+	t.worker.doAndWait(func() {
 		taken = t.worker.host.SnapshotArrived(from, group, to, sender, term, info.Index, info.Term, conf)
 		if taken { // not earlier, because another snapshot may be about to be installed
-			t.arrived[group] = arrival{info.Path, info.Meta}
+			t.arrived[group] = receivedSnapshot{info.Path, info.Meta}
 		}
 	})
 	if !taken {
-		return t.noUse(group, to)
+		return t.unwantedError(group, to)
 	}
 	return nil
 }
@@ -120,35 +120,35 @@ func (t *snapshotReceiver) store(
 		}, snapshot.ReceiveOptions{Duty: snapshot.NewDuty(time.Now), BeforePublish: beforePublish})
 }
 
-// errHasIt is the error if the replica already has everything in the snapshot. The leader just did not know
-// it.
-var errHasIt = errors.New("the replica has all of it already")
+// errUpToDate means that the replica already has everything in the snapshot. The leader's
+// information about it was outdated.
+var errUpToDate = errors.New("the replica has all of it already")
 
-// wants returns an error if a snapshot up to index is not useful for the replica here, or cannot be used
+// checkWanted returns an error if a snapshot up to index is not useful for the replica here, or cannot be used
 // yet. It cannot be used while records wait for disk space, because they may contain state that must be on
 // disk first.
-func (t *snapshotReceiver) wants(group uint32, to, term, index uint64) error {
+func (t *snapshotReceiver) checkWanted(group uint32, to, term, index uint64) error {
 	wanted := false
-	hasIt := false
+	upToDate := false
 	waits := false
-	t.worker.ask(func() {
+	t.worker.doAndWait(func() {
 		waits = t.worker.driver.Waits()
 		st, ok := t.worker.host.Status(group)
 		wanted = ok && st.Replica == to && !st.Installing && st.Term <= term
-		hasIt = wanted && st.Commit >= index
+		upToDate = wanted && st.Commit >= index
 	})
 	switch {
 	case !wanted:
-		return t.noUse(group, to)
-	case hasIt:
-		return errHasIt
+		return t.unwantedError(group, to)
+	case upToDate:
+		return errUpToDate
 	case waits:
 		return fmt.Errorf("node %s has to write down other things first: %w", t.self, wal.ErrNoSpace)
 	}
 	return nil
 }
 
-func (t *snapshotReceiver) noUse(group uint32, to uint64) error {
+func (t *snapshotReceiver) unwantedError(group uint32, to uint64) error {
 	return fmt.Errorf("replica %d of group %d on node %s has no use for it: it has a newer state, or is gone",
 		to, group, t.self)
 }
@@ -179,7 +179,7 @@ func (t *snapshotReceiver) install(in replica.Install) {
 		return
 	}
 	if in.Group > 0 {
-		t.partitions[in.Group-1].view.Replacing()
+		t.partitions[in.Group-1].reading.BeginReplace()
 	}
 	t.wg.Go(func() {
 		if err := t.load(a); err != nil {
@@ -196,7 +196,7 @@ func (t *snapshotReceiver) install(in replica.Install) {
 	})
 }
 
-func (t *snapshotReceiver) load(a arrival) error {
+func (t *snapshotReceiver) load(a receivedSnapshot) error {
 	m := a.meta
 	if m.Group == 0 {
 		return t.meta.restore(replica.State{Index: m.Index, Term: m.Term, Stamp: m.Stamp}, m.State)
@@ -207,7 +207,8 @@ func (t *snapshotReceiver) load(a arrival) error {
 	p.mu.Unlock()
 	p.Table.Clear()
 	p.Table.SetTime(m.Stamp)
-	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.LoadAll) // not to be left half done
+	// No cancellation: the table must not stay half loaded.
+	put := snapshot.NewDuty(time.Now).Sink(context.Background(), p.Table.LoadAll)
 	if _, err := snapshot.Load(vfs.Patient(t.ctx, t.fs), a.path,
 		func(snapshot.Meta) (snapshot.Sink, error) { return put, nil }); err != nil {
 		return err
@@ -217,14 +218,14 @@ func (t *snapshotReceiver) load(a arrival) error {
 	if err != nil {
 		return err
 	}
-	for _, split := range g.Splits() { // before anybody misses the entries of these slots
-		t.learn(split)
+	for _, split := range g.Splits() { // first, so that requests for the moved slots find their new partition
+		t.addSplit(split)
 	}
 	p.mu.Lock()
 	p.group, p.replacing = g, false
 	p.mu.Unlock()
-	p.view.EndApply(replica.LogTime(m.Stamp))
-	p.view.Reached(m.Index)
+	p.reading.EndApply(replica.LogTime(m.Stamp))
+	p.reading.SetApplied(m.Index)
 	p.snapshotIndex.Store(m.Index)
 	t.now.Reached(m.Stamp)
 	if o := p.Table.Observer(); o != nil {

@@ -29,7 +29,7 @@ type snapshotSender struct {
 	files    *snapshotFiles
 	slots    chan struct{} // limits the number of snapshots that are being sent
 	progress sync.Map      // group → *sent
-	pace     pace
+	limiter  rateLimiter
 
 	sent, failed, sentBytes atomic.Uint64
 }
@@ -67,7 +67,7 @@ func (t *snapshotSender) send(ctx context.Context, s replica.SendSnapshot) error
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	f, size, index, err := t.files.since(ctx, s.Group, s.First)
+	f, size, index, err := t.files.openCovering(ctx, s.Group, s.First)
 	if err != nil {
 		return err
 	}
@@ -77,24 +77,24 @@ func (t *snapshotSender) send(ctx context.Context, s replica.SendSnapshot) error
 	header = binary.LittleEndian.AppendUint64(header, s.From)
 	header = binary.LittleEndian.AppendUint64(header, s.Term)
 	t.logger.Debug("sending a snapshot", "group", s.Group, "index", index, "to", s.Node, "bytes", size)
-	at := &sent{began: time.Now(), to: s.Node, total: size}
+	at := &sendProgress{began: time.Now(), to: s.Node, total: size}
 	t.progress.Store(s.Group, at)
-	defer at.over.Store(true)
+	defer at.ended.Store(true)
 	return t.transport.SendSnapshot(ctx, s.Node, header, size, f, t.paced(at))
 }
 
-// sent is the progress of a snapshot that is being sent.
-type sent struct {
+// sendProgress is the progress of a snapshot that is being sent.
+type sendProgress struct {
 	began time.Time
 	to    ring.NodeID
 	total int64
 	bytes atomic.Int64
-	over  atomic.Bool
+	ended atomic.Bool
 }
 
 // paced returns the pace function for SendSnapshot. It limits the speed to the cluster's setting move-rate,
 // and records the progress.
-func (t *snapshotSender) paced(s *sent) func(bytes int) {
+func (t *snapshotSender) paced(s *sendProgress) func(bytes int) {
 	return func(bytes int) {
 		s.bytes.Add(int64(bytes))
 		t.sentBytes.Add(uint64(bytes))
@@ -103,7 +103,7 @@ func (t *snapshotSender) paced(s *sent) func(bytes int) {
 			return
 		}
 		select {
-		case <-time.After(t.pace.take(bytes, rate)):
+		case <-time.After(t.limiter.reserve(bytes, rate)):
 		case <-t.ctx.Done():
 		}
 	}
@@ -112,8 +112,8 @@ func (t *snapshotSender) paced(s *sent) func(bytes int) {
 // reports returns the snapshots that this node is sending.
 func (t *snapshotSender) reports() (list []sendReport) {
 	t.progress.Range(func(group, v any) bool {
-		s := v.(*sent)
-		if group.(uint32) > 0 && !s.over.Load() {
+		s := v.(*sendProgress)
+		if group.(uint32) > 0 && !s.ended.Load() {
 			list = append(list, sendReport{
 				Partition: int(group.(uint32)) - 1,
 				To:        s.to,
@@ -133,7 +133,7 @@ func (t *snapshotSender) addStats(s *TransferStats) {
 	s.SendFailed = t.failed.Load()
 	s.SentBytes = t.sentBytes.Load()
 	t.progress.Range(func(_, v any) bool {
-		if at := v.(*sent); !at.over.Load() {
+		if at := v.(*sendProgress); !at.ended.Load() {
 			s.Sending++
 			s.SendingSentBytes += at.bytes.Load()
 			s.SendingRemainingBytes += max(0, at.total-at.bytes.Load())
@@ -144,20 +144,20 @@ func (t *snapshotSender) addStats(s *TransferStats) {
 
 // progressOf returns how many bytes of a group's snapshot were sent to a node, and its size; 0 if none is sent.
 func (t *snapshotSender) progressOf(group uint32, to ring.NodeID) (done, total int64) {
-	if v, ok := t.progress.Load(group); ok && v.(*sent).to == to {
-		return v.(*sent).bytes.Load(), v.(*sent).total
+	if v, ok := t.progress.Load(group); ok && v.(*sendProgress).to == to {
+		return v.(*sendProgress).bytes.Load(), v.(*sendProgress).total
 	}
 	return 0, 0
 }
 
-// pace limits the total speed of all snapshots that are being sent.
-type pace struct {
+// rateLimiter limits the total speed of all snapshots that are being sent.
+type rateLimiter struct {
 	mu   sync.Mutex
 	next time.Time // guarded by mu; time at which the next bytes may be sent
 }
 
-// take returns how long to wait after sending bytes at a speed of rate bytes per second.
-func (p *pace) take(bytes int, rate int64) time.Duration {
+// reserve returns how long to wait after sending bytes at a speed of rate bytes per second.
+func (p *rateLimiter) reserve(bytes int, rate int64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()

@@ -17,8 +17,8 @@ const snapshotCheckEvery = time.Second
 // snapshotRetryAfter is the pause after a failed snapshot, because the disk may be full.
 const snapshotRetryAfter = 30 * time.Second
 
-// crampedRetryAfter is the pause after snapshots that did not free enough space for the log.
-const crampedRetryAfter = 5 * time.Second
+// noSpaceRetryAfter is the pause after snapshots that did not free enough space for the log.
+const noSpaceRetryAfter = 5 * time.Second
 
 // ErrSnapshotRunning is returned by StartSnapshot if a snapshot is already being written.
 var ErrSnapshotRunning = errors.New("a snapshot is already being written")
@@ -33,19 +33,19 @@ type snapshotter struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 
-	mu      sync.Mutex
-	status  nodeapi.SnapshotStatus // guarded by mu
-	waiters []chan error           // guarded by mu; notified when the present round ends
-	queued  []chan error           // guarded by mu; notified when the next round ends
-	closed  bool                   // guarded by mu
-	keeper  *truncator             // used first by Load, then only by the snapshotter's goroutine
+	mu        sync.Mutex
+	status    nodeapi.SnapshotStatus // guarded by mu
+	waiters   []chan error           // guarded by mu; notified when the present round ends
+	queued    []chan error           // guarded by mu; notified when the next round ends
+	closed    bool                   // guarded by mu
+	truncator *truncator             // used first by Load, then only by the snapshotter's goroutine
 }
 
 func (s *snapshotter) init(n *Node) {
 	o := &n.opts
-	s.keeper = newTruncator((*keeperNode)(n), truncationOptions{
+	s.truncator = newTruncator((*truncatorAdapter)(n), truncationOptions{
 		Keep: o.SnapshotKeep, LogBytes: o.SnapshotLogBytes,
-		RetryMs: snapshotRetryAfter.Milliseconds(), CrampedMs: crampedRetryAfter.Milliseconds(),
+		RetryMs: snapshotRetryAfter.Milliseconds(), NoSpaceMs: noSpaceRetryAfter.Milliseconds(),
 	})
 	s.files = n.files
 	s.memory = n.memory
@@ -115,7 +115,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 			return
 		case <-s.request:
 		case <-tick.C:
-			if !s.keeper.Due(s.nowMs(), s.memory.Data(), s.disk()) {
+			if !s.truncator.Due(s.nowMs(), s.memory.Data(), s.disk()) {
 				continue
 			}
 		}
@@ -123,8 +123,8 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 		if err != nil && s.ctx.Err() == nil {
 			s.logger.Error("snapshot failed; no data is lost, because the log is kept", "err", err)
 		}
-		if s.keeper.Ended(s.nowMs(), err, s.disk()) {
-			s.cramped()
+		if s.truncator.Ended(s.nowMs(), err, s.disk()) {
+			s.requestRound()
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (s *snapshotter) nowMs() int64 { return s.files.opts.Clock().UnixMilli() }
 // disk returns the state of the disk for the truncator.
 func (s *snapshotter) disk() diskSpace {
 	f := s.files
-	return diskSpace{Cramped: s.isCramped(), Free: func() (uint64, error) { return f.fs.Free(f.dir.SnapshotDir()) }}
+	return diskSpace{LogFull: s.logHasNoSpace(), Free: func() (uint64, error) { return f.fs.Free(f.dir.SnapshotDir()) }}
 }
 
 func (s *snapshotter) begin() {
@@ -154,8 +154,7 @@ func (s *snapshotter) finish(err error) {
 	s.waiters = nil
 }
 
-// close tells all present and future waiters that there are no more rounds. The snapshotter's goroutine
-// must not be running.
+// close fails all present and future waiters. The snapshotter's goroutine must not be running.
 func (s *snapshotter) close() {
 	s.mu.Lock()
 	s.closed = true
@@ -189,6 +188,6 @@ func (s *snapshotter) round() (err error) {
 		s.mu.Unlock()
 		s.finish(err)
 	}()
-	bytes, err = s.keeper.Round()
+	bytes, err = s.truncator.Round()
 	return err
 }

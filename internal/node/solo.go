@@ -19,8 +19,8 @@ type soloWriter struct {
 	fatal     func(doing string, err error)
 }
 
-// write executes one part. If Done of its sink will be called through due, pos is 0. The partition is locked.
-func (w *soloWriter) write(part *Part, now int64, due *tellings) (pos uint64, err error) {
+// write executes one part. If pending will call Done of the part's sink, pos is 0. The partition is locked.
+func (w *soloWriter) write(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	index := p.rec.Index
@@ -34,21 +34,21 @@ func (w *soloWriter) write(part *Part, now int64, due *tellings) (pos uint64, er
 		if err != nil {
 			return 0, err
 		}
-		p.positions.note(index, pos, part.Entry)
+		p.positions.record(index, pos, part.Entry)
 	}
 	if command.MayTakeLong(part.Entry) { // for Stalled
-		p.view.BeginApply(index, true)
-		defer p.view.EndApply(p.group.LogTime())
+		p.reading.BeginApply(index, true)
+		defer p.reading.EndApply(p.group.LogTime())
 	}
-	told, err := w.accept(p, index, pos, part.Entry, part.Sink, due)
-	if told {
+	deferred, err := w.accept(p, index, pos, part.Entry, part.Sink, pending)
+	if deferred {
 		pos = 0
 	}
 	return pos, err
 }
 
 // writeAll executes all parts with one append, and lets readers see them together. The partitions are locked.
-func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint64, err error) {
+func (w *soloWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	var few [64]*wal.Record // enough for the default number of partitions, without an allocation
 	recs := few[:min(len(parts), len(few))]
 	if len(parts) > len(few) {
@@ -62,19 +62,19 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 				Partition: p,
 				Entry:     command.AppendClock(command.Begin(nil)),
 				own:       part.own,
-			}, now, due); err != nil {
+			}, now, pending); err != nil {
 				return 0, err
 			}
 		}
 		p.prepare(now, part.Entry)
 		recs[i] = &p.rec
 	}
-	holds, err := lockTables(parts)
+	passed, err := lockTables(parts)
 	if err != nil {
 		return 0, err
 	}
 	defer unlockTables(parts)
-	if !holds {
+	if !passed {
 		return 0, ErrCheckFailed
 	}
 	if w.log != nil {
@@ -90,22 +90,22 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 			return 0, err
 		}
 		for i, part := range parts { // all, before a reader can see any part
-			part.Partition.positions.note(recs[i].Index, pos, part.Entry)
+			part.Partition.positions.record(recs[i].Index, pos, part.Entry)
 		}
 	}
 	if slices.ContainsFunc(parts, func(part Part) bool { return command.MayTakeLong(part.Entry) }) {
 		for i, part := range parts { // one long entry stalls all, because all stay locked
-			part.Partition.view.BeginApply(recs[i].Index, true)
+			part.Partition.reading.BeginApply(recs[i].Index, true)
 		}
 		defer endApplying(parts)
 	}
-	told := false
+	deferred := false
 	for i, part := range parts {
-		if told, err = w.accept(part.Partition, recs[i].Index, pos, part.Entry, part.Sink, due); err != nil {
+		if deferred, err = w.accept(part.Partition, recs[i].Index, pos, part.Entry, part.Sink, pending); err != nil {
 			return 0, err
 		}
 	}
-	if told {
+	if deferred {
 		pos = 0
 	}
 	return pos, nil
@@ -113,22 +113,23 @@ func (w *soloWriter) writeAll(parts []Part, now int64, due *tellings) (pos uint6
 
 func endApplying(parts []Part) {
 	for _, part := range parts {
-		part.Partition.view.EndApply(part.Partition.group.LogTime())
+		part.Partition.reading.EndApply(part.Partition.group.LogTime())
 	}
 }
 
-// lockTables locks what the entries of all parts need, and reports whether all their checks hold.
-func lockTables(parts []Part) (holds bool, err error) {
-	holds = true
+// lockTables locks the stripes that the entries of all parts need, and reports whether all their
+// checks pass.
+func lockTables(parts []Part) (passed bool, err error) {
+	passed = true
 	for i, part := range parts {
 		ok, err := part.Partition.group.Lock(part.Partition.Table, part.Entry)
 		if err != nil {
 			unlockTables(parts[:i])
 			return false, err
 		}
-		holds = holds && ok
+		passed = passed && ok
 	}
-	return holds, nil
+	return passed, nil
 }
 
 func unlockTables(parts []Part) {
@@ -150,11 +151,11 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	}
 }
 
-// accept applies an entry that the log has accepted. told reports whether Done of the sink will be
-// called through due. p.mu is held.
+// accept applies an entry that the log has accepted. deferred reports whether pending will call
+// Done of the sink. p.mu is held.
 func (w *soloWriter) accept(
-	p *Partition, index, pos uint64, entry []byte, sink Waiter, due *tellings,
-) (told bool, err error) {
+	p *Partition, index, pos uint64, entry []byte, sink Waiter, pending *pendingCallbacks,
+) (deferred bool, err error) {
 	p.group.Accept(entry)
 	if err := w.apply(p, index, entry, sink); err != nil {
 		return false, err
@@ -162,7 +163,7 @@ func (w *soloWriter) accept(
 	if !w.clustered.Load() || sink == nil || !sink.Later() {
 		return false, nil
 	}
-	*due = append(*due, telling{waiter: sink, pos: pos})
+	*pending = append(*pending, pendingCallback{waiter: sink, pos: pos})
 	return true, nil
 }
 
@@ -180,14 +181,14 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 		w.fatal("apply an entry", err)
 		return err
 	}
-	if command.HasSessions(entry) { // the sweeper counts what the others change: watches, and purged sessions
-		p.countKept()
+	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions
+		p.countClientBytes()
 	}
 	return nil
 }
 
-// settle is Node.Settle.
-func (w *soloWriter) settle(pos uint64) error {
+// flush implements Node.Settle.
+func (w *soloWriter) flush(pos uint64) error {
 	switch {
 	case w.safe(pos):
 		return nil
@@ -213,21 +214,21 @@ func (w *soloWriter) safe(pos uint64) bool {
 	return w.log.WrittenPos() >= pos
 }
 
-// tellings collects the outcomes of writes to partitions without peers in a cluster, while
+// pendingCallbacks collects the outcomes of writes to partitions without peers in a cluster, while
 // partitions are locked. The waiters are called after the locks are released, because they may need
 // a lock.
-type tellings []telling
+type pendingCallbacks []pendingCallback
 
-type telling struct {
+type pendingCallback struct {
 	waiter Waiter
 	pos    uint64 // Done is called when the log is safe up to here
 	err    error  // nil: success
 }
 
-func (ts *tellings) tell(w *soloWriter) {
+func (ts *pendingCallbacks) run(w *soloWriter) {
 	for _, t := range *ts {
 		if t.err == nil {
-			t.err = w.settle(t.pos)
+			t.err = w.flush(t.pos)
 		}
 		switch {
 		case t.err != nil:

@@ -186,18 +186,18 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			known := 0
 			for _, id := range c.ids {
-				if n.cluster.peers.is(id, leadersFull) {
+				if n.cluster.peers.hasFlag(id, leadersDiskFull) {
 					known++
 				}
 			}
 			led := true
-			n.worker.ask(func() {
+			n.worker.doAndWait(func() {
 				n.worker.host.Groups(func(group uint32) {
 					st, _ := n.worker.host.Status(group)
 					led = led && st.Leader != 0 && !st.Transferring
 				})
 			})
-			return !led || known != len(c.nodes)-1 || !n.cluster.full.Load()
+			return !led || known != len(c.nodes)-1 || !n.cluster.diskFull.Load()
 		})
 	})
 	for _, n := range c.nodes {
@@ -219,7 +219,7 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	eventually(t, "something waits for room", func() bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			waits := false
-			n.worker.ask(func() { waits = n.worker.driver.Waits() })
+			n.worker.doAndWait(func() { waits = n.worker.driver.Waits() })
 			return waits
 		})
 	})
@@ -253,7 +253,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	i := slices.Index(c.nodes, full)
 	c.fillDisk(i)
 	want := map[string]string{}
-	for round := 0; !full.cluster.full.Load(); round++ {
+	for round := 0; !full.cluster.diskFull.Load(); round++ {
 		key := fmt.Sprint("fill-", round)
 		want[key] = strings.Repeat("x", 1000)
 		c.put(key, want[key])

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// splitter carries out the splits of partitions: see fork.go.
+// splitter executes the splits of partitions: see fork.go.
 type splitter struct {
 	*cluster
 	files    *snapshotFiles
@@ -23,8 +23,8 @@ type splitter struct {
 	now      *monoclock.Clock
 }
 
-// apply applies an entry to p. f is the partition that begins with it; nil: none. p.mu is held, or
-// nobody else uses p.
+// apply applies an entry to p. f is the partition that the entry creates; nil: none. p.mu is held,
+// or no other goroutine uses p.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
 	if f, err = applyAndFork(p.group, p.Table, index, term, entry, sink); f != nil {
 		p.splitting.Add(1)
@@ -36,7 +36,7 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 // partitions are set up.
 func (s *splitter) resume() {
 	if view := s.meta.view.Load(); view != nil {
-		s.learnFrom(view)
+		s.addSplitsFrom(view)
 	}
 	for _, p := range s.partitions {
 		for _, f := range p.forks {
@@ -46,8 +46,8 @@ func (s *splitter) resume() {
 	}
 }
 
-// learnSplit adds a new partition to the table of slots, and reports whether it was unknown.
-func learnSplit(slots *atomic.Pointer[ring.Table], split command.Split) (isNew bool, err error) {
+// addSplitTo adds a new partition to the table of slots, and reports whether it was unknown.
+func addSplitTo(slots *atomic.Pointer[ring.Table], split command.Split) (isNew bool, err error) {
 	for {
 		old := slots.Load()
 		next, err := old.Split(split.At, split.Into)
@@ -60,13 +60,13 @@ func learnSplit(slots *atomic.Pointer[ring.Table], split command.Split) (isNew b
 	}
 }
 
-// learnSplits adds the partitions that recovery has found. Those that a single node has got from
-// the last copy of a cluster begin like all others.
-func (n *Node) learnSplits() error {
+// addRecoveredSplits adds the partitions that recovery has found. On a single node that was
+// recovered from the last copy of a cluster, they start in solo mode like all others.
+func (n *Node) addRecoveredSplits() error {
 	self := ring.NodeID(n.dir.Node)
 	for _, p := range n.partitions {
 		for _, split := range p.group.Splits() {
-			if _, err := learnSplit(&n.slots, split); err != nil {
+			if _, err := addSplitTo(&n.slots, split); err != nil {
 				return err
 			}
 		}
@@ -77,9 +77,9 @@ func (n *Node) learnSplits() error {
 	return nil
 }
 
-// learn adds a new partition to the table of slots.
-func (c *cluster) learn(split command.Split) {
-	isNew, err := learnSplit(c.slots, split)
+// addSplit adds a new partition to the table of slots.
+func (c *cluster) addSplit(split command.Split) {
+	isNew, err := addSplitTo(c.slots, split)
 	if err != nil {
 		c.fatal("split a partition", err)
 	}
@@ -88,20 +88,20 @@ func (c *cluster) learn(split command.Split) {
 	}
 }
 
-// learnFrom adds the partitions whose splits have happened elsewhere.
-func (c *cluster) learnFrom(view *meta.State) {
+// addSplitsFrom adds the partitions whose splits have happened elsewhere.
+func (c *cluster) addSplitsFrom(view *meta.State) {
 	for i := range view.Placements {
 		if pl := &view.Placements[i]; pl.From != nil && !pl.Splitting() {
-			c.learn(command.Split{At: pl.From.At, Into: i})
+			c.addSplit(command.Split{At: pl.From.At, Into: i})
 		}
 	}
 }
 
-// order proposes the split for which the meta group has reserved a placement, if this node leads
+// proposeSplit proposes the split for which the meta group has reserved a placement, if this node leads
 // the partition. On the worker.
-func (s *splitter) order(into int, from *meta.SplitFrom) {
+func (s *splitter) proposeSplit(into int, from *meta.SplitFrom) {
 	p, split := s.partitions[from.Partition], command.Split{At: from.At, Into: into}
-	if !p.view.Leads() || time.Since(p.ordered) < splitAgainAfter {
+	if !p.reading.Leads() || time.Since(p.splitProposedAt) < splitAgainAfter {
 		return
 	}
 	if st, _ := s.worker.host.Status(groupID(p.Number)); st.Applying {
@@ -114,31 +114,31 @@ func (s *splitter) order(into int, from *meta.SplitFrom) {
 		return // it has happened, or a replica is being replaced
 	}
 	defer p.lockWrites().Unlock()
-	p.ordered = time.Now()
+	p.splitProposedAt = time.Now()
 	err := s.requests.propose(p, s.now.Now(), command.AppendSplit(command.Begin(nil), split), false, nil)
 	if err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)
 	}
 }
 
-// begin carries out a split. On the worker, or before it runs.
+// begin executes a split. On the worker, or before it runs.
 func (s *splitter) begin(parent *Partition, f *fork) {
 	q := s.partitions[f.Into]
 	id := f.Group.Configuration().ReplicaOn(s.self)
-	makes := s.mayForm(q, id)
-	if makes {
+	forms := s.mayForm(q, id)
+	if forms {
 		q.mode.Store(modeForming)
 	}
-	s.learn(f.Split)
+	s.addSplit(f.Split)
 	s.wg.Go(func() {
-		twice := duplicates{memory: s.limit.memory}
-		defer twice.set(0)
-		if makes && !s.form(parent, q, f, id, &twice) {
+		copies := duplicates{memory: s.limit.memory}
+		defer copies.set(0)
+		if forms && !s.form(parent, q, f, id, &copies) {
 			f.Image.Close()
 			return
 		}
 		f.Image.Close()
-		if s.awaitMajority(q, f) && s.dropMoved(parent, &twice) == nil {
+		if s.awaitMajority(q, f) && s.dropMoved(parent, &copies) == nil {
 			parent.splitting.Add(-1)
 			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
 		}
@@ -153,11 +153,11 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 }
 
 // form makes this node's replica of a new partition. It returns false if the node closes.
-func (s *splitter) form(parent, q *Partition, f *fork, id uint64, twice *duplicates) bool {
+func (s *splitter) form(parent, q *Partition, f *fork, id uint64, copies *duplicates) bool {
 	copied := func() error {
 		st := q.Table.Stats()
-		twice.set(st.Data)
-		twice.keys = st.Entries
+		copies.set(st.Data)
+		copies.keys = st.Entries
 		return s.ctx.Err()
 	}
 	if err := f.fill(q.Table, copied); err != nil {
@@ -208,7 +208,7 @@ const splitAgainAfter = time.Second
 // removed. A replica can only be removed by an entry after the first one. It returns false if the
 // node closes.
 func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
-	for !f.complete(q.view.Applied()) && q.mode.Load() != modeAbsent {
+	for !f.complete(q.reading.Applied()) && q.mode.Load() != modeAbsent {
 		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
 			return false
 		}
@@ -217,7 +217,7 @@ func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
 }
 
 // dropMoved deletes the entries that no longer belong to p. An error means that the node closes.
-func (s *splitter) dropMoved(p *Partition, twice *duplicates) error {
+func (s *splitter) dropMoved(p *Partition, copies *duplicates) error {
 	p.mu.Lock()
 	moved := p.group.Moved()
 	p.mu.Unlock()
@@ -230,9 +230,9 @@ func (s *splitter) dropMoved(p *Partition, twice *duplicates) error {
 		dropped++
 		return true
 	}
-	all := float64(twice.bytes)
+	all := float64(copies.bytes)
 	return dropKeys(p.Table, counted, func() error {
-		twice.set(int64(all * max(1-float64(dropped)/float64(max(twice.keys, 1)), 0)))
+		copies.set(int64(all * max(1-float64(dropped)/float64(max(copies.keys, 1)), 0)))
 		return duty.Rest(s.ctx)
 	})
 }
@@ -242,7 +242,7 @@ func (s *splitter) dropMoved(p *Partition, twice *duplicates) error {
 type duplicates struct {
 	memory *store.Memory
 	bytes  int64
-	keys   int // that the new partition began with
+	keys   int // number of keys that were copied to the new partition
 }
 
 func (d *duplicates) set(bytes int64) {

@@ -210,7 +210,7 @@ func TestSplit_FlushWaitsUntilTheNewPartitionIsKnown(t *testing.T) {
 	c.split(parent, into)
 	c.divided(parent, into)
 	n := c.leader(parent)
-	if done, err := n.flushLed(t.Context(), database.All, []int{parent}, into); len(done) > 0 || err != nil {
+	if done, err := n.flushLocal(t.Context(), database.All, []int{parent}, into); len(done) > 0 || err != nil {
 		t.Errorf("asked by a node that knows %d partitions: %v, %v", into, done, err)
 	}
 	if err := c.nodes[0].Flush(t.Context(), database.All); err != nil {
@@ -268,7 +268,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 	n, parent := c.nodes[2], c.partitionOf("key")
 	c.holdEverywhere(map[string]string{"key": "value"})
 	for _, n := range c.nodes { // the split is reserved, but no node applies it
-		n.worker.ask(func() { n.partitions[parent].ordered = time.Now().Add(time.Hour) })
+		n.worker.doAndWait(func() { n.partitions[parent].splitProposedAt = time.Now().Add(time.Hour) })
 	}
 	into := n.slots.Load().Len()
 	first, last := n.slots.Load().Range(parent)

@@ -9,21 +9,24 @@ import (
 
 // Stats holds the present state and statistics of a node, for INFO, the admin API and metrics.
 type Stats struct {
-	NodeID     string                 `json:"node_id"`
-	ClusterID  string                 `json:"cluster_id"`
-	StartedAt  time.Time              `json:"started_at"`
-	Ready      bool                   `json:"ready"`
-	Durability string                 `json:"durability"` // always, everysec, never, or in-memory
-	Partitions int                    `json:"partitions"`
-	Keys       int64                  `json:"keys"`
-	Types      map[string]int64       `json:"types"` // keys by type, as the command TYPE names it
-	Expiring   int64                  `json:"expiring"`
-	UsedBytes  int64                  `json:"used_bytes"`
-	LimitBytes int64                  `json:"limit_bytes"` // 0: no limit
-	Expired    uint64                 `json:"expired"`
-	ClockJumps uint64                 `json:"clock_jumps"`
-	Refused    uint64                 `json:"refused_over_memory_limit"`
-	Evicted    uint64                 `json:"evicted"`     // entries that this node has deleted because of the memory limit
+	NodeID     string           `json:"node_id"`
+	ClusterID  string           `json:"cluster_id"`
+	StartedAt  time.Time        `json:"started_at"`
+	Ready      bool             `json:"ready"`
+	Durability string           `json:"durability"` // always, everysec, never, or in-memory
+	Partitions int              `json:"partitions"`
+	Keys       int64            `json:"keys"`
+	Types      map[string]int64 `json:"types"` // keys by type, as the command TYPE names it
+	Expiring   int64            `json:"expiring"`
+	UsedBytes  int64            `json:"used_bytes"`
+	LimitBytes int64            `json:"limit_bytes"` // 0: no limit
+	Expired    uint64           `json:"expired"`
+	ClockJumps uint64           `json:"clock_jumps"`
+	Refused    uint64           `json:"refused_over_memory_limit"`
+
+	// entries that this node has deleted because of the memory limit
+	Evicted uint64 `json:"evicted"`
+
 	Watched    int                    `json:"watched"`     // keys and prefixes whose changes are remembered
 	WatchBytes int                    `json:"watch_bytes"` // memory for these changes
 	Log        wal.Stats              `json:"log"`
@@ -34,11 +37,20 @@ type Stats struct {
 // Stats returns the statistics. It is fast enough to be called every second.
 func (n *Node) Stats() Stats {
 	st := Stats{
-		NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Ready: n.Ready(),
-		Durability: n.DurabilityName(), Partitions: n.slots.Load().Len(),
-		UsedBytes: n.memory.Data(), LimitBytes: n.memory.Limit(),
-		Expired: n.sweeper.expired.Load(), ClockJumps: n.sweeper.clockJumps.Load(), Refused: n.limit.refused.Load(), Evicted: n.evictor.evicted.Load(),
-		Snapshot: n.SnapshotStatus(), Cluster: n.ClusterStats(),
+		NodeID:     n.nodeID,
+		ClusterID:  n.clusterID,
+		StartedAt:  n.startedAt,
+		Ready:      n.Ready(),
+		Durability: n.DurabilityName(),
+		Partitions: n.slots.Load().Len(),
+		UsedBytes:  n.memory.Data(),
+		LimitBytes: n.memory.Limit(),
+		Expired:    n.sweeper.expired.Load(),
+		ClockJumps: n.sweeper.clockJumps.Load(),
+		Refused:    n.limit.refused.Load(),
+		Evicted:    n.evictor.evicted.Load(),
+		Snapshot:   n.SnapshotStatus(),
+		Cluster:    n.ClusterStats(),
 	}
 	if !st.Ready {
 		return st // Load is still using the tables and the log

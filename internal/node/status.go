@@ -54,7 +54,7 @@ func (c *statusCollector) local() nodeReport {
 	for i, p := range partitions { // not on the worker: a long entry may hold a stripe
 		tables[i] = p.Table.Stats()
 	}
-	c.worker.ask(func() {
+	c.worker.doAndWait(func() {
 		for i, p := range partitions {
 			mode := p.mode.Load()
 			if mode == modeAbsent {
@@ -89,7 +89,7 @@ func (c *statusCollector) local() nodeReport {
 	return r
 }
 
-// fillPartition adds what the leader of a partition knows. On the worker.
+// fillPartition adds the leader's view of a partition. On the worker.
 func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *replica.Status) {
 	part.Term = st.Term
 	part.Commit = st.Commit
@@ -146,13 +146,13 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 			s.Meta.Voters = append(s.Meta.Voters, r.Node.String())
 		}
 	}
-	targets, holds := map[ring.NodeID]int{}, map[ring.NodeID]int{}
+	targets, replicaCounts := map[ring.NodeID]int{}, map[ring.NodeID]int{}
 	for i := range view.Placements {
 		for _, r := range view.Placements[i].Target {
 			targets[r.Node]++
 		}
 		for _, r := range view.Placements[i].Actual {
-			holds[r.Node]++
+			replicaCounts[r.Node]++
 		}
 	}
 	for i := range view.Members {
@@ -160,7 +160,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		report, answers := reports[m.ID]
 		node := report.Node
 		if !answers {
-			node.Replicas = holds[m.ID]
+			node.Replicas = replicaCounts[m.ID]
 		}
 		c.describeMember(&node, m, answers)
 		node.Meta, node.Target = roles[m.ID], targets[m.ID]
@@ -188,7 +188,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 			s.Partitions[i].Slots = []int{int(first), int(last)}
 		}
 		if len(s.Partitions[i].Replicas) == 0 {
-			c.describeUnled(&s.Partitions[i], pl)
+			c.describeLeaderless(&s.Partitions[i], pl)
 		}
 		s.Partitions[i].Moving = !pl.Settled()
 		for _, r := range pl.Target {
@@ -202,8 +202,8 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	return s
 }
 
-// describeUnled fills the status of a partition from the meta state, because its leader has not answered.
-func (c *statusCollector) describeUnled(part *wire.PartitionStatus, pl *meta.Placement) {
+// describeLeaderless fills the status of a partition from the meta state, because its leader has not answered.
+func (c *statusCollector) describeLeaderless(part *wire.PartitionStatus, pl *meta.Placement) {
 	if leader, term := c.leaders.get(groupID(part.Number)); !leader.IsZero() {
 		part.Leader, part.Term = leader.String(), term
 	}
@@ -235,7 +235,7 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, reports map[ring.NodeI
 		for _, r := range reports {
 			for _, at := range r.Sends {
 				if at.Partition == m.Partition && at.To == m.To {
-					at.show(&s)
+					at.fill(&s)
 				}
 			}
 		}
@@ -257,8 +257,8 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, reports map[ring.NodeI
 	return s
 }
 
-// show adds the progress of sending the snapshot.
-func (r *sendReport) show(s *wire.MoveStatus) {
+// fill adds the progress of sending the snapshot.
+func (r *sendReport) fill(s *wire.MoveStatus) {
 	s.BytesDone = share(s.BytesTotal, r.Sent, r.Total)
 	s.BytesPerSecond = share(s.BytesDone, 1000, r.TookMs)
 }
@@ -271,9 +271,9 @@ func share(whole, part, of int64) int64 {
 	return int64(float64(whole) * float64(part) / float64(of))
 }
 
-// describeMember adds the node's data from the meta state. A node that does not answer is shown as down,
-// even before the cluster has marked it as down. Otherwise a user who waits for a whole cluster would see
-// "whole" too early.
+// describeMember adds the node's data from the meta state. A node that does not answer is shown as
+// down, even before the cluster has marked it as down. Otherwise `cluster status --wait` could
+// report a healthy cluster too early.
 func (c *statusCollector) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
 	s.ID = m.ID.String()
 	s.Addr = m.Addr
@@ -325,7 +325,7 @@ func (c *statusCollector) gather(ctx context.Context, view *meta.State) map[ring
 	defer cancel()
 	for i := range view.Members {
 		id := view.Members[i].ID
-		if id == c.self || !c.peers.hears(id, view.Members[i].Boot) {
+		if id == c.self || !c.peers.isAlive(id, view.Members[i].Boot) {
 			continue
 		}
 		all.Add(1)

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Partition returns the partition that holds key.
+// Partition returns the partition of key.
 func (n *Node) Partition(key []byte) *Partition {
 	return n.partitions[n.slots.Load().Of(key)]
 }
@@ -31,9 +31,9 @@ const largeEntry = 1 << 20
 // write was not executed and will not be. If the log or the node has failed, Submit returns that
 // error: the process is about to end.
 func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
-	var due tellings
-	defer due.tell(&n.solo) // after the lock is released
-	large := len(entry) >= largeEntry && p.mode.Load() == modeRaft && p.view.Leads()
+	var pending pendingCallbacks
+	defer pending.run(&n.solo) // after the lock is released
+	large := len(entry) >= largeEntry && p.mode.Load() == modeRaft && p.reading.Leads()
 	if large { // other writes must not wait while 64 MiB are copied
 		entry = bytes.Clone(entry)
 	}
@@ -42,7 +42,7 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 		return 0, err
 	}
 	if p.hold != nil {
-		return 0, p.hold.refuse()
+		return 0, p.hold.refuseWrite()
 	}
 	if p.mode.Load() != modeSolo {
 		return 0, n.requests.propose(p, now, entry, large, sink)
@@ -51,7 +51,7 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if err := n.limit.admitSolo(parts[:]...); err != nil {
 		return 0, err
 	}
-	return n.solo.write(&parts[0], now, &due)
+	return n.solo.write(&parts[0], now, &pending)
 }
 
 // Part is the part of a write for one partition.
@@ -60,11 +60,11 @@ type Part struct {
 	Entry     []byte // each part needs its own, because each gets its own time stamp
 	Sink      Waiter
 	Hold      *Hold       // if it is no longer valid, the error is ErrCheckFailed; may be nil
-	own       bool        // an entry of the node itself that helps to free space: it may use the log's reserve
-	lock      *sync.Mutex // that submitAll holds
+	own       bool        // an internal entry that helps to free space: it may use the log's reserve
+	lock      *sync.Mutex // locked by submitAll
 }
 
-// ErrCheckFailed says that a write to several partitions was not executed, because a check in it did not hold.
+// ErrCheckFailed means that a write to several partitions was not executed, because a check in it failed.
 var ErrCheckFailed = errors.New("a key has changed")
 
 // SubmitAll is like Submit for a write to several partitions. parts must have one part per
@@ -85,12 +85,12 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 			"parts are in the order of their partitions")
 		parts[i].lock = parts[i].Partition.lockWrites()
 	}
-	var due tellings
+	var pending pendingCallbacks
 	defer func() {
 		for i := range parts {
 			parts[i].lock.Unlock()
 		}
-		due.tell(&n.solo)
+		pending.run(&n.solo)
 	}()
 	if err := n.admit(); err != nil || len(parts) == 0 {
 		return 0, err
@@ -102,12 +102,12 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 		if alone {
 			return 0, ErrClustered
 		}
-		return n.submitEach(now, parts, &due)
+		return n.submitEach(now, parts, &pending)
 	}
 	if err := n.limit.admitSolo(parts...); err != nil {
 		return 0, err
 	}
-	return n.solo.writeAll(parts, now, &due)
+	return n.solo.writeAll(parts, now, &pending)
 }
 
 // admit refuses entries when the node cannot accept any. The caller holds a partition's lock. Close first
@@ -129,7 +129,7 @@ func (n *Node) admit() error {
 // process loses no acknowledged write.
 //
 // After an error, which was reported as fatal, no reply may be sent.
-func (n *Node) Settle(pos uint64) error { return n.solo.settle(pos) }
+func (n *Node) Settle(pos uint64) error { return n.solo.flush(pos) }
 
 // Safe reports whether the log is as safe up to pos as the fsync policy promises, so that replies
 // may depend on it: durable with always, and passed to the operating system with the other policies.
@@ -162,7 +162,7 @@ func (n *Node) Outcome(p *Partition, id command.Session) (r command.Result, isNe
 // HasRoom reports whether p can store a reply of this many bytes for a write with command.AppendOnce.
 // If not, it advances the log time of p, so that the replies of dead clients are dropped soon.
 func (n *Node) HasRoom(p *Partition, id command.Session, bytes int) bool {
-	n.kept.acks.note(id)
+	n.clientMemory.acks.record(id)
 	p.mu.Lock()
 	ok := p.group.HasRoom(id, bytes, p.room(id))
 	p.mu.Unlock()

@@ -32,7 +32,7 @@ func (s *sweeper) run() {
 		select {
 		case <-n.stop:
 			return
-		case <-n.pulse.next(sweepEvery):
+		case <-n.clock.next(sweepEvery):
 		}
 		began := n.opts.Clock()
 		if by := n.now.Jumped(); by != 0 {
@@ -41,12 +41,12 @@ func (s *sweeper) run() {
 				"by", time.Duration(by)*time.Millisecond)
 		}
 		n.backups.open.Expire(began)
-		if n.evictor.due() { // no write may follow the one that has exceeded the limit
-			n.evictor.kick()
+		if n.evictor.needed() { // no write may follow the one that has exceeded the limit
+			n.evictor.notify()
 		}
 		all := n.present()
-		n.kept.round(all)
-		s.passAcks(all)
+		n.clientMemory.round(all)
+		s.forwardAcks(all)
 		for range all {
 			p := all[next]
 			if p.Stalled() { // the other partitions must not wait for it
@@ -79,7 +79,7 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
 	stale := p.group.LogTime().Ahead(now) || p.group.NeedsPurge(now)
-	p.countKept() // the replica may have been loaded, replaced or removed
+	p.countClientBytes() // the replica may have been loaded, replaced or removed
 	p.mu.Unlock()
 	p.endReservations(func() { p.reserved.expire(&n.limit, n.Now(), p.leads()) })
 	swept := p.Table.SweepUntil(limit, now, sweepBatch)
@@ -105,7 +105,7 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 }
 
 // removeWatched removes expired keys that clients watch. The partition's leader does it with a
-// write, so that all replicas remember it at the same place.
+// write, so that all replicas record the change at the same index.
 func (s *sweeper) removeWatched(p *Partition, now int64, keys [][]byte) {
 	n := s.n
 	if len(keys) == 0 || !n.Leads(p) {
@@ -149,7 +149,7 @@ func (s *sweeper) sweepFields(p *Partition, now int64) {
 	n.Settle(until) // after an error, the process ends
 }
 
-// sweepable says which entries of a partition the sweeper may remove: those that are safe in the
+// sweepable tracks which entries of a partition the sweeper may remove: those that are safe in the
 // log. So a read that does not find such an entry depends on nothing that a power cut could undo.
 type sweepable struct {
 	safe  store.SweepLimit

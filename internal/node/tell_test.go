@@ -74,7 +74,7 @@ func TestNotification_LeaderLearnsThatFramesWereLost(t *testing.T) {
 			if n == nil {
 				continue
 			}
-			n.worker.ask(func() {
+			n.worker.doAndWait(func() {
 				n.worker.host.Progress(groupID(0), func(p replica.Progress) {
 					if p.Probing {
 						probing++

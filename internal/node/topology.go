@@ -10,14 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// topology holds the last result of Node.Topology, and the functions that are called after each change.
+// topology caches the last result of Node.Topology, and has the functions that are called after
+// each change.
 type topology struct {
 	number    atomic.Uint64 // increases with every change
 	listeners []func()      // set before Load
 
-	mu     sync.Mutex
-	latest *wire.Topology // guarded by mu
-	made   uint64         // guarded by mu; the number when latest was made
+	mu           sync.Mutex
+	latest       *wire.Topology // guarded by mu
+	latestNumber uint64         // guarded by mu; the number when latest was made
 }
 
 // changed marks the latest topology as outdated and notifies the functions of OnTopology.
@@ -33,10 +34,10 @@ func (t *topology) get(makeNew func() *wire.Topology) (*wire.Topology, uint64) {
 	number := t.number.Load()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.latest == nil || t.made != number {
-		t.latest, t.made = makeNew(), number
+	if t.latest == nil || t.latestNumber != number {
+		t.latest, t.latestNumber = makeNew(), number
 	}
-	return t.latest, t.made
+	return t.latest, t.latestNumber
 }
 
 // OnTopology sets a function that is called after each change of the topology, on a goroutine of the node.
@@ -50,7 +51,7 @@ func (n *Node) Topology() (*wire.Topology, uint64) {
 	return n.topology.get(func() *wire.Topology {
 		view := n.meta.view.Load()
 		if n.cluster == nil || view == nil || !n.clustered.Load() {
-			t := loneTopology(n.clusterID, n.nodeID, n.slots.Load().Len(), view)
+			t := singleNodeTopology(n.clusterID, n.nodeID, n.slots.Load().Len(), view)
 			t.Firsts = n.slots.Load().Firsts()
 			return t
 		}
@@ -60,8 +61,8 @@ func (n *Node) Topology() (*wire.Topology, uint64) {
 	})
 }
 
-// loneTopology is the topology of a single node. view is nil if it can have no peers.
-func loneTopology(cluster, node string, partitions int, view *meta.State) *wire.Topology {
+// singleNodeTopology is the topology of a single node. view is nil if it can have no peers.
+func singleNodeTopology(cluster, node string, partitions int, view *meta.State) *wire.Topology {
 	t := &wire.Topology{
 		Epoch: 1, ClusterID: cluster,
 		Nodes:      []wire.TopologyNode{{ID: node}},
@@ -102,7 +103,7 @@ func (c *cluster) makeTopology(view *meta.State) *wire.Topology {
 		}
 		pl := view.Group(uint64(group))
 		if pl == nil {
-			continue // this node has heard of its split, and not yet of its placement
+			continue // the split is applied here, but its placement is not in the meta state yet
 		}
 		for _, r := range pl.Actual {
 			if i, ok := at[r.Node]; ok && !slices.Contains(part.Replicas, i) {

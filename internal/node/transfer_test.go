@@ -78,13 +78,13 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 	c.settled(3)
 	for _, n := range c.nodes {
 		n.cluster.stopping.Store(true)
-		n.worker.do(n.cluster.tellLeaders)
+		n.worker.do(n.cluster.broadcastLeaders)
 	}
 	// For a moment, all groups may be between two leaders. That would show nothing.
 	eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
 		left, leads := 0, 0
 		for _, n := range c.nodes {
-			n.worker.ask(func() {
+			n.worker.doAndWait(func() {
 				left += n.cluster.toHandOver()
 				n.worker.host.Groups(func(group uint32) {
 					if st, ok := n.worker.host.Status(group); ok && st.Leads {

@@ -62,8 +62,9 @@ type truncatedNode interface {
 	// RecordStates appends the records that must survive the truncation again, and syncs them. pos is a
 	// position before them: no record after pos may be deleted.
 	RecordStates() (pos uint64, err error)
-	// Shortening prevents the removal of snapshots and floors of removed replicas until release is called.
-	Shortening() (release func())
+	// LockTruncation prevents the removal of snapshots and floors of removed replicas until release
+	// is called.
+	LockTruncation() (release func())
 	// AppendEmpty appends an entry without effect to an idle group and then writes a snapshot. It returns
 	// errCannotAppend if this is not possible now.
 	AppendEmpty(group uint32) (bytes int64, err error)
@@ -78,9 +79,9 @@ var errCannotAppend = errors.New("the group accepts no entry now")
 type truncationOptions struct {
 	Keep     int   // number of snapshots to keep of each group
 	LogBytes int64 // growth of the log that starts a round; 0: only if the disk is full, or on request
-	// RetryMs is the pause after a failed round. CrampedMs is the pause when Keep rounds have not helped a
+	// RetryMs is the pause after a failed round. NoSpaceMs is the pause when Keep rounds have not helped a
 	// log that has no room on the disk.
-	RetryMs, CrampedMs int64
+	RetryMs, NoSpaceMs int64
 }
 
 // truncator writes the snapshots of a node and truncates its log. Only Grown and Sideloaded are
@@ -98,7 +99,7 @@ type truncator struct {
 
 // newTruncator returns the truncator of a node.
 func newTruncator(node truncatedNode, o truncationOptions) *truncator {
-	return &truncator{node: node, o: o, schedule: truncationSchedule{left: math.MaxUint64}}
+	return &truncator{node: node, o: o, schedule: truncationSchedule{freeAtFailure: math.MaxUint64}}
 }
 
 // Begin passes the recovered log to the truncator. replayed is the size of the records that no snapshot
@@ -154,7 +155,7 @@ func groupTitle(group uint32) string {
 // Truncate deletes the part of the log that snapshots contain, up to the oldest kept snapshot of each
 // group.
 func (k *truncator) Truncate() error {
-	defer k.node.Shortening()()
+	defer k.node.LockTruncation()()
 	infos, err := k.node.Snapshots()
 	if err != nil {
 		return err

@@ -12,13 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// keeperNode implements truncatedNode. The truncator decides when to write snapshots and
-// how much of the log to delete.
-type keeperNode Node
+// truncatorAdapter implements truncatedNode for a Node. The truncator decides when to write
+// snapshots and how much of the log to delete.
+type truncatorAdapter Node
 
 // Groups returns the groups that need snapshots. Without a peer address, there is no meta group. Groups
 // with a damaged replica are left out.
-func (k *keeperNode) Groups() []uint32 {
+func (k *truncatorAdapter) Groups() []uint32 {
 	groups := make([]uint32, 0, len(k.partitions)+1)
 	if k.cluster != nil {
 		groups = append(groups, 0)
@@ -32,7 +32,7 @@ func (k *keeperNode) Groups() []uint32 {
 	return groups
 }
 
-func (k *keeperNode) Idle(group uint32) (index uint64, peers, idle bool) {
+func (k *truncatorAdapter) Idle(group uint32) (index uint64, peers, idle bool) {
 	if group == 0 {
 		state, _ := k.meta.snapshotState()
 		return state.Index, false, state.Index == k.meta.snapshotIndex.Load()
@@ -44,35 +44,35 @@ func (k *keeperNode) Idle(group uint32) (index uint64, peers, idle bool) {
 	return index, p.mode.Load() == modeRaft, index == p.snapshotIndex.Load()
 }
 
-func (k *keeperNode) WriteSnapshot(group uint32) (bytes int64, err error) {
+func (k *truncatorAdapter) WriteSnapshot(group uint32) (bytes int64, err error) {
 	if group == 0 {
 		return 0, k.files.writeMeta(k.snapshots.ctx)
 	}
 	return k.files.writePartition(k.snapshots.ctx, k.partitions[group-1])
 }
 
-func (k *keeperNode) Snapshots() ([]snapshot.Info, error) {
+func (k *truncatorAdapter) Snapshots() ([]snapshot.Info, error) {
 	infos, err := snapshot.List(k.fs, k.dir.SnapshotDir())
 	if err == nil {
-		k.files.sizes.note(infos)
+		k.files.sizes.record(infos)
 	}
 	return infos, err
 }
 
-func (k *keeperNode) SetFloors(floors map[uint32]uint64) error {
+func (k *truncatorAdapter) SetFloors(floors map[uint32]uint64) error {
 	if err := k.dir.SetFloors(floors); err != nil {
 		return err
 	}
 	return k.files.sideloaded.Release(floors)
 }
 
-func (k *keeperNode) Shortening() (release func()) {
-	k.files.shortening.Lock()
-	return k.files.shortening.Unlock
+func (k *truncatorAdapter) LockTruncation() (release func()) {
+	k.files.truncating.Lock()
+	return k.files.truncating.Unlock
 }
 
 // RecordStates does nothing on a single node, because its groups have no hard states.
-func (k *keeperNode) RecordStates() (pos uint64, err error) {
+func (k *truncatorAdapter) RecordStates() (pos uint64, err error) {
 	if k.cluster == nil {
 		return math.MaxUint64, nil
 	}
@@ -80,7 +80,7 @@ func (k *keeperNode) RecordStates() (pos uint64, err error) {
 	return pos, k.recordStates()
 }
 
-func (k *keeperNode) Progress(done, groups int) {
+func (k *truncatorAdapter) Progress(done, groups int) {
 	k.snapshots.mu.Lock()
 	k.snapshots.status.Progress = float64(done) / float64(groups)
 	k.snapshots.mu.Unlock()
@@ -88,16 +88,16 @@ func (k *keeperNode) Progress(done, groups int) {
 
 // recordStates writes records to the log again that must survive when its beginning is deleted: the hard
 // states of Raft groups and the RecordGone of removed replicas.
-func (k *keeperNode) recordStates() (err error) {
+func (k *truncatorAdapter) recordStates() (err error) {
 	n := (*Node)(k)
-	asked := n.worker.ask(func() {
+	ran := n.worker.doAndWait(func() {
 		recs := append(n.worker.host.StateRecords(), n.cluster.lost.records(func(group uint32) bool {
 			_, here := n.worker.host.Has(group)
 			return here
 		})...)
 		err = n.worker.driver.Record(recs...)
 	})
-	if !asked {
+	if !ran {
 		return ErrClosed
 	}
 	if err != nil {
@@ -107,7 +107,7 @@ func (k *keeperNode) recordStates() (err error) {
 }
 
 // AppendEmpty appends an entry without effect to a group's log and then writes a snapshot.
-func (k *keeperNode) AppendEmpty(group uint32) (bytes int64, err error) {
+func (k *truncatorAdapter) AppendEmpty(group uint32) (bytes int64, err error) {
 	n := (*Node)(k)
 	if group == 0 {
 		if err := k.appendToMeta(); err != nil {
@@ -120,7 +120,7 @@ func (k *keeperNode) AppendEmpty(group uint32) (bytes int64, err error) {
 	if p.mode.Load() != modeSolo {
 		return 0, nil
 	}
-	done := make(ownWait, 1)
+	done := make(entryWaiter, 1)
 	entry := command.AppendClock(command.Begin(nil))
 	err = n.submitAndWait(n.snapshots.ctx, []Part{{Partition: p, Entry: entry, Sink: done, own: true}}, done)
 	if errors.Is(err, wal.ErrNoSpace) {
@@ -134,11 +134,11 @@ func (k *keeperNode) AppendEmpty(group uint32) (bytes int64, err error) {
 
 // appendToMeta appends an entry without effect to the meta group's log. It returns errCannotAppend if
 // there is no majority.
-func (k *keeperNode) appendToMeta() error {
+func (k *truncatorAdapter) appendToMeta() error {
 	n := (*Node)(k)
-	ctx, cancel := context.WithTimeout(n.snapshots.ctx, callPatience)
+	ctx, cancel := context.WithTimeout(n.snapshots.ctx, callTimeout)
 	defer cancel()
-	// This repeats what the state already says about this node, so it changes nothing.
+	// This repeats the node's entry in the meta state, so it changes nothing.
 	if _, err := n.meta.propose(ctx, &meta.UpdateMember{Node: n.cluster.describe()}); err != nil {
 		return fmt.Errorf("%w: %w", errCannotAppend, err)
 	}

@@ -8,20 +8,20 @@ import (
 
 // truncationSchedule determines when the next round starts.
 type truncationSchedule struct {
-	notBefore int64  // ms
-	vain      int    // number of rounds that did not help a log without room
-	left      uint64 // free bytes on the disk when the last round failed because the disk was full
+	notBefore     int64  // ms
+	futileRounds  int    // number of rounds that did not help a log without room
+	freeAtFailure uint64 // free bytes on the disk when the last round failed because the disk was full
 }
 
 // diskSpace is the state of the disk.
 type diskSpace struct {
-	Cramped bool                   // the log has no room on the disk
+	LogFull bool                   // the log has no room on the disk
 	Free    func() (uint64, error) // returns the number of free bytes
 }
 
-// worthATry is how much more space must be free than at the last failure before a round is tried again
+// retryFreeBytes is how much more space must be free than at the last failure before a round is tried again
 // early.
-const worthATry = 1 << 20
+const retryFreeBytes = 1 << 20
 
 // HasGrown reports whether the log has grown since the last round by more than LogBytes and by more than
 // usedBytes, the size of the data.
@@ -31,7 +31,7 @@ func (k *truncator) HasGrown(usedBytes int64) bool {
 
 // Due reports whether a round should start now, because the log has grown or has no room.
 func (k *truncator) Due(nowMs, usedBytes int64, disk diskSpace) bool {
-	if !k.HasGrown(usedBytes) && !disk.Cramped {
+	if !k.HasGrown(usedBytes) && !disk.LogFull {
 		return false
 	}
 	return nowMs >= k.schedule.notBefore || k.schedule.hasMore(disk)
@@ -40,7 +40,7 @@ func (k *truncator) Due(nowMs, usedBytes int64, disk diskSpace) bool {
 // hasMore reports whether enough additional space is free that a snapshot may succeed now.
 func (s *truncationSchedule) hasMore(disk diskSpace) bool {
 	free, err := disk.Free()
-	return err == nil && free > s.left && free-s.left >= worthATry
+	return err == nil && free > s.freeAtFailure && free-s.freeAtFailure >= retryFreeBytes
 }
 
 // Ended records the result of a round. again means that the next round should start at once: a log without
@@ -48,20 +48,20 @@ func (s *truncationSchedule) hasMore(disk diskSpace) bool {
 // oldest of them.
 func (k *truncator) Ended(nowMs int64, err error, disk diskSpace) (again bool) {
 	s := &k.schedule
-	s.vain++
-	s.left = math.MaxUint64
+	s.futileRounds++
+	s.freeAtFailure = math.MaxUint64
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		s.left, _ = disk.Free()
+		s.freeAtFailure, _ = disk.Free()
 	}
 	switch {
 	case err != nil:
-		s.notBefore, s.vain = nowMs+k.o.RetryMs, 0
-	case disk.Cramped && s.vain >= k.o.Keep:
-		s.notBefore, s.vain = nowMs+k.o.CrampedMs, 0
-	case disk.Cramped:
+		s.notBefore, s.futileRounds = nowMs+k.o.RetryMs, 0
+	case disk.LogFull && s.futileRounds >= k.o.Keep:
+		s.notBefore, s.futileRounds = nowMs+k.o.NoSpaceMs, 0
+	case disk.LogFull:
 		return true
 	default:
-		s.vain = 0
+		s.futileRounds = 0
 	}
 	return false
 }

@@ -39,7 +39,7 @@ func (w *notedNode) Snapshots() ([]snapshot.Info, error)       { return w.infos,
 func (w *notedNode) SetFloors(floors map[uint32]uint64) error  { return w.tell("floors %v", floors) }
 func (w *notedNode) RecordStates() (uint64, error)             { return 77, w.tell("record") }
 func (w *notedNode) AppendEmpty(group uint32) (int64, error)   { return 10, w.tell("move %d", group) }
-func (w *notedNode) Shortening() func() {
+func (w *notedNode) LockTruncation() func() {
 	w.tell("(")
 	return func() { w.tell(")") }
 }
@@ -175,7 +175,7 @@ func TestTruncation_OnlyARoundThatEndsWellCountsAsSuch(t *testing.T) {
 func TestTruncation_KnowsWhenARoundIsDue(t *testing.T) {
 	const free = 10 << 20
 	disk := func(cramped bool, bytes uint64) diskSpace {
-		return diskSpace{Cramped: cramped, Free: func() (uint64, error) { return bytes, nil }}
+		return diskSpace{LogFull: cramped, Free: func() (uint64, error) { return bytes, nil }}
 	}
 	type step struct {
 		nowMs int64
@@ -194,12 +194,12 @@ func TestTruncation_KnowsWhenARoundIsDue(t *testing.T) {
 		{"after a good one", []error{nil}, disk(false, free), false, []step{{1000, disk(true, free), true}}},
 		{"after a failure", []error{syscall.EIO}, disk(true, free), false, []step{{1099, disk(true, math.MaxUint64), false}, {1100, disk(true, free), true}}},
 		{"after a failure for lack of space", []error{full}, disk(true, free), false, []step{
-			{1001, disk(true, free+worthATry-1), false}, {1001, disk(true, free+worthATry), true}, {1100, disk(true, free), true}}},
+			{1001, disk(true, free+retryFreeBytes-1), false}, {1001, disk(true, free+retryFreeBytes), true}, {1100, disk(true, free), true}}},
 		{"after one that has not helped", []error{nil}, disk(true, free), true, []step{{1000, disk(true, free), true}}},
 		{"after as many as are kept", []error{nil, nil}, disk(true, free), false, []step{{1009, disk(true, free), false}, {1010, disk(true, free), true}}},
 	} {
 		w := &notedNode{}
-		k := w.keeper(truncationOptions{Keep: 2, RetryMs: 100, CrampedMs: 10})
+		k := w.keeper(truncationOptions{Keep: 2, RetryMs: 100, NoSpaceMs: 10})
 		again := false
 		for _, err := range c.rounds {
 			again = k.Ended(1000, err, c.disk)
@@ -209,7 +209,7 @@ func TestTruncation_KnowsWhenARoundIsDue(t *testing.T) {
 		}
 		for _, s := range c.steps {
 			if got := k.Due(s.nowMs, 0, s.disk); got != s.due {
-				t.Errorf("%s: due at %d, cramped %v: %v", c.name, s.nowMs, s.disk.Cramped, got)
+				t.Errorf("%s: due at %d, cramped %v: %v", c.name, s.nowMs, s.disk.LogFull, got)
 			}
 		}
 	}

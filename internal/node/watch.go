@@ -8,9 +8,9 @@ import (
 // Changes are changes of a watched key or prefix.
 type Changes = replica.Changes
 
-// Changes returns the changes of a watched key or prefix behind a place in p, up to about most
-// bytes. It returns false if this replica does not know all changes since. They may not be safe in
-// the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
+// Changes returns the changes of a watched key or prefix after a place in p, up to about most
+// bytes. It returns false if this replica does not have all changes since then. They may not be
+// safe in the log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
 func (n *Node) Changes(p *Partition, key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -25,36 +25,38 @@ type worker struct {
 	n      *Node
 	host   *replica.Host
 	driver *raftloop.Driver // set by setUpGroups
-	pulse  pulse
+	clock  alignedClock
 	done   chan struct{} // closed when the worker has ended
 
 	applies  *watchdog.Watchdog
 	detached int                 // batches that former workers still apply
-	applied  chan *replica.Batch // from them, when they are done
+	applied  chan *replica.Batch // receives these batches when they are done
 
 	mu     sync.Mutex
 	in     inbox      // guarded by mu
 	room   *sync.Cond // signalled when the inbox was emptied; uses mu
 	closed bool       // guarded by mu; the inbox accepts nothing more
-	asked  bool       // guarded by mu; a read round is waiting for answers, and new reads can wait for the next one
+
+	// Guarded by mu; a read round is waiting for answers, and new reads can wait for the next one.
+	roundPending bool
 
 	taken inbox // requests that the worker is processing
 	wake  chan struct{}
-	// held is the approximate size of all log entries in memory, including the inbox. waiting is the size
-	// of the proposals without an outcome.
-	held, waiting atomic.Int64
-	appended      atomic.Uint64 // log position of the last records; may be later
-	reported      uint64        // durable position in the log's last report; only for durable
+	// logBytes is the approximate size of all log entries in memory, including the inbox.
+	// pendingBytes is the size of the proposals without an outcome.
+	logBytes, pendingBytes atomic.Int64
+	appended               atomic.Uint64 // log position of the last records; may be later
+	reported               uint64        // durable position in the log's last report; only for durable
 
-	minded  time.Time   // time of the last call of mind
-	mindNow atomic.Bool // a change needs a call of mind
-	meter   workerMeter
+	lastMaintained time.Time   // time of the last call of maintain
+	maintainSoon   atomic.Bool // a change needs a call of maintain
+	meter          workerMeter
 }
 
 // inbox holds requests for the worker.
 type inbox struct {
 	raftloop.Inbox
-	poked    bool // the worker must check the waiting reads
+	notified bool // the worker was woken for the waiting reads
 	bytes    int  // size of the frames
 	proposed int  // size of the proposals
 	chunk    []byte
@@ -68,14 +70,14 @@ const (
 	keepBytesTotal = 256 << 20
 	// proposalChunk is the size of the memory blocks into which proposals are copied.
 	proposalChunk = 64 << 10
-	// applyPatience is how long a group's entries may occupy the worker.
-	applyPatience = 10 * time.Millisecond
+	// maxApplyTime is how long a group's entries may occupy the worker.
+	maxApplyTime = 10 * time.Millisecond
 )
 
 func newWorker(n *Node, seed uint64) *worker {
-	w := &worker{n: n, pulse: n.pulse, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+	w := &worker{n: n, clock: n.clock, done: make(chan struct{}), wake: make(chan struct{}, 1)}
 	w.room = sync.NewCond(&w.mu)
-	w.applies = watchdog.New(applyPatience, w.takeOver)
+	w.applies = watchdog.New(maxApplyTime, w.takeOver)
 	w.applied = make(chan *replica.Batch)
 	w.host = replica.NewHost(replica.Options{
 		TickMs:         tickMs,
@@ -100,9 +102,9 @@ func (o *Options) messageBytes() int {
 }
 
 // nowMs returns the worker's clock: monotonic, since the node was opened.
-func (w *worker) nowMs() int64 { return w.pulse().Milliseconds() }
+func (w *worker) nowMs() int64 { return w.clock().Milliseconds() }
 
-func (w *worker) poke() {
+func (w *worker) notify() {
 	select {
 	case w.wake <- struct{}{}:
 	default: // the worker will wake up anyway
@@ -110,15 +112,16 @@ func (w *worker) poke() {
 }
 
 // propose queues an entry for the group. It copies the entry, unless copied is set. It returns
-// false if the worker has ended; then the waiter is not called. The same is true for read, do and ask.
+// false if the worker has ended; then the waiter is not called. The same is true for read, do and
+// doAndWait.
 func (w *worker) propose(group uint32, entry []byte, copied bool, waiter replica.Waiter, early bool) bool {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
 		return false
 	}
-	w.held.Add(int64(len(entry)))
-	w.waiting.Add(int64(len(entry)))
+	w.logBytes.Add(int64(len(entry)))
+	w.pendingBytes.Add(int64(len(entry)))
 	in := &w.in
 	if !copied {
 		entry = in.copy(entry)
@@ -128,7 +131,7 @@ func (w *worker) propose(group uint32, entry []byte, copied bool, waiter replica
 	first := len(in.Proposals) == 1
 	w.mu.Unlock()
 	if first {
-		w.poke()
+		w.notify()
 	}
 	return true
 }
@@ -159,32 +162,32 @@ func (w *worker) read(group uint32, at uint64, lease bool, waiter ReadWaiter) bo
 		return false
 	}
 	w.in.Reads = append(w.in.Reads, raftloop.Read{Group: group, At: at, Lease: lease, Waiter: waiter})
-	poke := !w.in.poked && !(w.asked && at == 0 && !lease)
-	w.in.poked = w.in.poked || poke
+	notify := !w.in.notified && !(w.roundPending && at == 0 && !lease)
+	w.in.notified = w.in.notified || notify
 	w.mu.Unlock()
-	if poke {
-		w.poke()
+	if notify {
+		w.notify()
 	}
 	return true
 }
 
-// rest ends a turn. If reads have arrived in the meantime and no read round is waiting for answers, it
+// endTurn ends a turn. If reads have arrived in the meantime and no read round is waiting for answers, it
 // starts another turn.
-func (w *worker) rest() {
-	asked := w.host.Asked()
+func (w *worker) endTurn() {
+	pending := w.host.RoundPending()
 	w.mu.Lock()
-	w.asked = asked
-	poke := !asked && len(w.in.Reads) > 0 && !w.in.poked
-	w.in.poked = w.in.poked || poke
+	w.roundPending = pending
+	notify := !pending && len(w.in.Reads) > 0 && !w.in.notified
+	w.in.notified = w.in.notified || notify
 	w.mu.Unlock()
-	if poke {
-		w.poke()
+	if notify {
+		w.notify()
 	}
 }
 
 // frame queues a frame from a peer. It blocks while the inbox is full. Heartbeats wait for the next
-// tick: a node at rest wakes less often, and its answers share a frame with its own heartbeats.
-// Elections are as fast as before, because they count ticks.
+// tick: an idle node wakes less often, and its answers share a frame with its own heartbeats.
+// Elections are not delayed, because they count ticks.
 func (w *worker) frame(from ring.NodeID, data []byte) {
 	w.mu.Lock()
 	for w.in.bytes > w.n.opts.messageBytes() && !w.closed {
@@ -198,7 +201,7 @@ func (w *worker) frame(from ring.NodeID, data []byte) {
 	w.in.bytes += len(data)
 	w.mu.Unlock()
 	if !replica.OnlyHeartbeats(data) {
-		w.poke()
+		w.notify()
 	}
 }
 
@@ -211,12 +214,12 @@ func (w *worker) do(f func()) bool {
 	}
 	w.in.Calls = append(w.in.Calls, f)
 	w.mu.Unlock()
-	w.poke()
+	w.notify()
 	return true
 }
 
-// ask is like do, but waits until f has returned. It returns false if the worker has ended.
-func (w *worker) ask(f func()) bool {
+// doAndWait is like do, but waits until f has returned. It returns false if the worker has ended.
+func (w *worker) doAndWait(f func()) bool {
 	done := make(chan struct{})
 	if !w.do(func() { f(); close(done) }) {
 		return false
@@ -239,7 +242,7 @@ func (w *worker) start() {
 func (w *worker) takeOver() {
 	w.detached++
 	w.meter.stats.LongApplies++
-	w.poke()
+	w.notify()
 	w.run()
 }
 
@@ -259,11 +262,11 @@ func (w *worker) run() {
 
 // serve executes turns until an error. If the node stops, the error is wal.ErrClosed.
 func (w *worker) serve() error {
-	for tick := w.pulse.next(tickMs * time.Millisecond); ; {
+	for tick := w.clock.next(tickMs * time.Millisecond); ; {
 		select {
 		case <-w.wake:
 		case <-tick:
-			tick = w.pulse.next(tickMs * time.Millisecond)
+			tick = w.clock.next(tickMs * time.Millisecond)
 		case b := <-w.applied:
 			w.detached--
 			if err := w.host.Applied(b); err != nil {
@@ -276,7 +279,7 @@ func (w *worker) serve() error {
 		if err := w.turn(); err != nil {
 			return err
 		}
-		w.meter.turned(began, w)
+		w.meter.recordTurn(began, w)
 	}
 }
 
@@ -287,9 +290,9 @@ func (w *worker) end() {
 	w.room.Broadcast()
 	w.mu.Unlock()
 	for ; w.detached > 0; w.detached-- {
-		<-w.applied // they use the tables
+		<-w.applied // the batches use the tables
 	}
-	w.take(false)
+	w.swapInbox(false)
 	var groups []uint32
 	w.host.Groups(func(group uint32) { groups = append(groups, group) })
 	for _, p := range w.taken.Proposals {
@@ -305,15 +308,15 @@ func (w *worker) end() {
 	}
 }
 
-// take moves the inbox to taken, which the last turn has emptied. With hold, proposals stay in the inbox
-// and do not wake the worker.
-func (w *worker) take(hold bool) {
+// swapInbox moves the inbox to taken, which the last turn has emptied. With keepProposals,
+// proposals stay in the inbox and do not wake the worker.
+func (w *worker) swapInbox(keepProposals bool) {
 	w.mu.Lock()
 	w.taken.bytes = 0
 	w.taken.proposed = 0
-	w.taken.poked = false
+	w.taken.notified = false
 	w.in, w.taken = w.taken, w.in
-	if hold {
+	if keepProposals {
 		w.in.Proposals, w.taken.Proposals = w.taken.Proposals, w.in.Proposals
 		w.in.proposed, w.taken.proposed = w.taken.proposed, w.in.proposed
 	}
@@ -328,12 +331,12 @@ func (w *worker) turn() error {
 		return err
 	}
 	w.mu.Lock()
-	w.held.Store(w.host.Held() + int64(w.in.proposed))
-	w.waiting.Store(w.host.Waiting() + int64(w.in.proposed))
+	w.logBytes.Store(w.host.LogBytes() + int64(w.in.proposed))
+	w.pendingBytes.Store(w.host.PendingBytes() + int64(w.in.proposed))
 	w.mu.Unlock()
-	w.rest()
+	w.endTurn()
 	if w.host.HasBatch() {
-		w.poke()
+		w.notify()
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 			return false
 		}
 	})
-	p.view.Changed(&replica.Status{Leads: true, Conf: replica.Alone(n.cluster.self)}) // a session may have looked before
+	p.reading.SetStatus(&replica.Status{Leads: true, Conf: replica.Alone(n.cluster.self)}) // a session may have looked before
 	answered := make(chan string)
 	go func() {
 		defer close(answered)
@@ -54,13 +54,13 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 				t.Errorf("a read, %v: %v", level, err)
 			}
 		}
-		if n.worker.ask(func() {}) || n.worker.do(func() {}) {
+		if n.worker.doAndWait(func() {}) || n.worker.do(func() {}) {
 			t.Error("the worker does something")
 		}
 		if _, err := n.meta.propose(t.Context(), &meta.Report{}); !errors.Is(err, ErrClosed) {
 			t.Errorf("a command to the meta group: %v", err)
 		}
-		if err := (*keeperNode)(n).recordStates(); !errors.Is(err, ErrClosed) { // before the log is shortened
+		if err := (*truncatorAdapter)(n).recordStates(); !errors.Is(err, ErrClosed) { // before the log is shortened
 			t.Errorf("shortening the log: %v", err)
 		}
 	}()

@@ -12,13 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// shell implements raftloop.Node for the worker. All methods run on the worker.
-type shell worker
+// raftloopNode implements raftloop.Node for the worker. All methods run on the worker.
+type raftloopNode worker
 
 // begin creates the driver, after recovery has opened the log.
 func (w *worker) begin() {
 	n := w.n
-	w.driver = raftloop.New(w.host, workerLog{n.log, w}, (*shell)(w), raftloop.Options{
+	w.driver = raftloop.New(w.host, workerLog{n.log, w}, (*raftloopNode)(w), raftloop.Options{
 		TickMs:       tickMs,
 		Crowd:        w.n.opts.Cluster.Crowd,
 		SegmentBytes: n.opts.LogSegmentBytes,
@@ -45,47 +45,47 @@ func (l workerLog) AppendReserved(recs ...*wal.Record) (pos uint64, err error) {
 // durable is called by the log when it is durable up to pos.
 func (w *worker) durable(pos uint64) {
 	if w.appended.Load() > w.reported {
-		w.poke()
+		w.notify()
 	}
 	w.reported = pos
 }
 
-func (s *shell) NowMs() int64 { return (*worker)(s).nowMs() }
+func (s *raftloopNode) NowMs() int64 { return (*worker)(s).nowMs() }
 
-func (s *shell) Take(hold bool) *raftloop.Inbox {
-	(*worker)(s).take(hold)
+func (s *raftloopNode) Take(keepProposals bool) *raftloop.Inbox {
+	(*worker)(s).swapInbox(keepProposals)
 	return &s.taken.Inbox
 }
 
-func (s *shell) UnknownGroup(m *replica.Message) { s.n.groups.welcome(m) }
+func (s *raftloopNode) UnknownGroup(m *replica.Message) { s.n.groups.createOnFirstMessage(m) }
 
-func (s *shell) BadFrame(from ring.NodeID, err error) {
+func (s *raftloopNode) BadFrame(from ring.NodeID, err error) {
 	s.n.logger.Error("a frame from a peer cannot be read", "peer", from, "err", err)
 }
 
-func (s *shell) Refusal(group uint32) error { return s.n.requests.refusal(group) }
+func (s *raftloopNode) Refusal(group uint32) error { return s.n.requests.refusal(group) }
 
-func (s *shell) Maintain() {
-	s.n.cluster.watchMemory()
-	(*worker)(s).mind()
+func (s *raftloopNode) Maintain() {
+	s.n.cluster.broadcastMemoryState()
+	(*worker)(s).maintain()
 }
 
-func (s *shell) Send(to ring.NodeID, urgent bool, messages []byte) bool {
+func (s *raftloopNode) Send(to ring.NodeID, urgent bool, messages []byte) bool {
 	if urgent {
 		return s.n.cluster.transport.SendUrgent(to, frameMessages, messages)
 	}
 	return s.n.cluster.transport.SendParts(to, frameMessages, messages)
 }
 
-func (s *shell) SendLarge(to ring.NodeID, head, data []byte) bool {
+func (s *raftloopNode) SendLarge(to ring.NodeID, head, data []byte) bool {
 	return s.n.cluster.transport.SendLarge(to, slices.Concat(frameMessages, head), data)
 }
 
-func (s *shell) SendSnapshot(what replica.SendSnapshot) { s.n.sender.start(what) }
-func (s *shell) Install(what replica.Install)           { s.n.receiver.install(what) }
-func (s *shell) Changed(group uint32)                   { s.n.cluster.groupChanged(group) }
+func (s *raftloopNode) SendSnapshot(what replica.SendSnapshot) { s.n.sender.start(what) }
+func (s *raftloopNode) Install(what replica.Install)           { s.n.receiver.install(what) }
+func (s *raftloopNode) Changed(group uint32)                   { s.n.cluster.groupChanged(group) }
 
-func (s *shell) Apply(b *replica.Batch) (owner bool) {
+func (s *raftloopNode) Apply(b *replica.Batch) (owner bool) {
 	if mutant.On(mutant.ApplyStopsRaft) { // bug: no heartbeat is sent until the entries are applied
 		b.Apply()
 		return true
@@ -99,7 +99,7 @@ func (s *shell) Apply(b *replica.Batch) (owner bool) {
 	return false
 }
 
-func (s *shell) Pause(d time.Duration) error {
+func (s *raftloopNode) Pause(d time.Duration) error {
 	select {
 	case <-time.After(d):
 		return nil
@@ -109,7 +109,7 @@ func (s *shell) Pause(d time.Duration) error {
 }
 
 // NoSpace refuses proposals in the inbox for which there is no disk space.
-func (s *shell) NoSpace(group uint32, lacks bool) error {
+func (s *raftloopNode) NoSpace(group uint32, lacks bool) error {
 	if err := s.n.requests.spaceFor(s.n.partitions[group-1]); err != nil {
 		return err
 	}
@@ -121,29 +121,29 @@ func (s *shell) NoSpace(group uint32, lacks bool) error {
 }
 
 // Full is called when this node's disk becomes full or has space again.
-func (s *shell) Full(full bool, roomBytes int64) {
+func (s *raftloopNode) Full(full bool, roomBytes int64) {
 	n, c := s.n, s.n.cluster
 	if full {
 		n.logger.Error("the disk is full: writes are refused here, and other nodes are to lead; reads go on",
 			"roomBytes", roomBytes, "do", "free some space: nothing else is needed")
-		c.fullSince.Store((*worker)(s).nowMs())
+		c.diskFullSince.Store((*worker)(s).nowMs())
 	} else {
 		n.logger.Info("there is space on the disk again: writes are taken")
 	}
-	c.full.Store(full)
-	s.mindNow.Store(true)
-	n.cluster.tellLeaders()
+	c.diskFull.Store(full)
+	s.maintainSoon.Store(true)
+	n.cluster.broadcastLeaders()
 }
 
 // Stalled is called when this node's disk stops responding or responds again.
-func (s *shell) Stalled(stalled bool) {
+func (s *raftloopNode) Stalled(stalled bool) {
 	n := s.n
 	if stalled {
 		n.logger.Error("the disk does not answer: other nodes are to lead", "after", raftloop.StallPatience)
 	} else {
 		n.logger.Info("the disk answers again")
 	}
-	n.cluster.stalled.Store(stalled)
-	s.mindNow.Store(true)
-	n.cluster.tellLeaders()
+	n.cluster.diskStalled.Store(stalled)
+	s.maintainSoon.Store(true)
+	n.cluster.broadcastLeaders()
 }

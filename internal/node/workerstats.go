@@ -24,11 +24,11 @@ const publishEvery = 200 * time.Millisecond
 type workerMeter struct {
 	stats     WorkerStats
 	published time.Time
-	shown     atomic.Pointer[WorkerStats]
+	latest    atomic.Pointer[WorkerStats]
 }
 
-// turned counts a turn that started at began. On the worker.
-func (m *workerMeter) turned(began time.Time, w *worker) {
+// recordTurn counts a turn that started at began. On the worker.
+func (m *workerMeter) recordTurn(began time.Time, w *worker) {
 	now := time.Now()
 	m.stats.Turns++
 	m.stats.Busy += now.Sub(began)
@@ -38,12 +38,12 @@ func (m *workerMeter) turned(began time.Time, w *worker) {
 	m.published = now
 	s := m.stats
 	s.Stats, s.SkippedTicks = w.host.Stats(), w.driver.SkippedTicks()
-	m.shown.Store(&s)
+	m.latest.Store(&s)
 }
 
 // get returns the last published statistics.
 func (m *workerMeter) get() WorkerStats {
-	if s := m.shown.Load(); s != nil {
+	if s := m.latest.Load(); s != nil {
 		return *s
 	}
 	return WorkerStats{}

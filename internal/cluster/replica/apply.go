@@ -11,24 +11,24 @@ import (
 )
 
 // Applying an entry can take seconds, and the host must send heartbeats meanwhile. So the host does
-// not apply the writes of a group with RaftConfig.Batches itself. It hands them out:
+// not apply the writes of a group with RaftConfig.Batches itself. The caller applies them:
 //
 //	for b := host.NextBatch(); b != nil; b = host.NextBatch() {
 //		b.Apply()              // uses nothing of the host: another goroutine may drive it meanwhile
 //		err = host.Applied(b)
 //	}
 //
-// A group has one Batch at most. While it is out, the group appends, commits and votes as always, and
-// further committed entries wait. Work applies only entries that change the group itself: a new
-// configuration, or a split. It does so when all earlier entries are applied.
+// A group has at most one Batch. While the caller has it, the group appends, commits and votes as
+// always, and further committed entries wait. Work applies only entries that change the group
+// itself: a new configuration, or a split. It does so when all earlier entries are applied.
 
 // Batch is a sequence of committed entries of one group.
 type Batch struct {
-	r       *Raft // only for the host
-	machine Machine
-	entries []*raftpb.Entry
-	waiters []Waiter // of each entry; nil: none
-	soon    [][]byte // buffer for fetch
+	r        *Raft // only for the host
+	machine  Machine
+	entries  []*raftpb.Entry
+	waiters  []Waiter // one for each entry; nil: none
+	prefetch [][]byte // buffer for fetch
 
 	// The outcome of Apply.
 	applied, refused uint64 // entries with a waiter
@@ -37,14 +37,14 @@ type Batch struct {
 
 // applyQueue holds the committed entries of a group that are not applied yet.
 type applyQueue struct {
-	messages fifo[*raftpb.Message] // from Raft, for its "apply thread"
-	done     int                   // entries of the first message that are applied
-	batch    Batch
-	out      bool // the group is in Host.batches, or the caller has its batch
+	messages  fifo[*raftpb.Message] // from Raft, for its "apply thread"
+	done      int                   // entries of the first message that are applied
+	batch     Batch
+	handedOut bool // the group is in Host.batches, or the caller has its batch
 }
 
-// rest returns the entries of the first message that are not applied.
-func (q *applyQueue) rest() []*raftpb.Entry { return q.messages.items()[0].GetEntries()[q.done:] }
+// remaining returns the entries of the first message that are not applied.
+func (q *applyQueue) remaining() []*raftpb.Entry { return q.messages.items()[0].GetEntries()[q.done:] }
 
 // applying reports whether committed entries are being applied, or wait for that.
 func (r *Raft) applying() bool { return r.unapplied.messages.len() > 0 }
@@ -52,16 +52,16 @@ func (r *Raft) applying() bool { return r.unapplied.messages.len() > 0 }
 // applyCommitted applies committed entries until none is left, or until the caller has to apply the next ones.
 func (r *Raft) applyCommitted(fx *Effects) error {
 	q := &r.unapplied
-	for r.applying() && !q.out {
+	for r.applying() && !q.handedOut {
 		var err error
-		switch next := q.rest()[0]; {
+		switch next := q.remaining()[0]; {
 		case recordType(next) == RecordConf:
 			err = r.applyConfiguration(next, fx)
 		case r.c.Batches && !changesGroup(next):
-			q.out = true
+			q.handedOut = true
 			r.host.batches.push(r)
 		default:
-			b := r.beginBatch(q.rest()[:max(leadingWrites(q.rest()), 1)])
+			b := r.beginBatch(q.remaining()[:max(leadingWrites(q.remaining()), 1)])
 			b.Apply()
 			err = r.endBatch()
 		}
@@ -93,7 +93,7 @@ func leadingWrites(entries []*raftpb.Entry) int {
 func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
 		if r := h.batches.pop(); h.rafts[r.c.Group] == r {
-			rest := r.unapplied.rest()
+			rest := r.unapplied.remaining()
 			return r.beginBatch(rest[:leadingWrites(rest)])
 		}
 	}
@@ -103,17 +103,17 @@ func (h *Host) NextBatch() *Batch {
 // HasBatch reports whether NextBatch may have something to return.
 func (h *Host) HasBatch() bool { return h.batches.len() > 0 }
 
-// Applied takes back a batch after Apply. Call Work next. After an error, stop.
+// Applied completes a batch after Apply. Call Work next. After an error, stop.
 func (h *Host) Applied(b *Batch) error {
 	r := b.r
-	r.unapplied.out = false
-	r.mark()
+	r.unapplied.handedOut = false
+	r.markDirty()
 	return r.endBatch()
 }
 
 func (r *Raft) beginBatch(entries []*raftpb.Entry) *Batch {
 	b := &r.unapplied.batch
-	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0], soon: b.soon}
+	*b = Batch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0], prefetch: b.prefetch}
 	for _, e := range entries {
 		b.waiters = append(b.waiters, r.takePending(e.GetIndex(), e.GetTerm()))
 	}
@@ -136,16 +136,16 @@ func (b *Batch) Apply() {
 
 // fetch passes the first of these entries to the Machine for prefetching.
 func (b *Batch) fetch(entries []*raftpb.Entry) {
-	b.soon = b.soon[:0]
+	b.prefetch = b.prefetch[:0]
 	for _, e := range entries[:min(len(entries), command.FetchAtOnce)] {
 		if recordType(e) == RecordEntry {
-			b.soon = append(b.soon, e.Data)
+			b.prefetch = append(b.prefetch, e.Data)
 		}
 	}
-	if len(b.soon) > 1 { // prefetching a single entry does not help
-		b.machine.Fetch(b.soon)
+	if len(b.prefetch) > 1 { // prefetching a single entry does not help
+		b.machine.Fetch(b.prefetch)
 	}
-	clear(b.soon)
+	clear(b.prefetch)
 }
 
 func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
@@ -172,7 +172,8 @@ func (b *Batch) applyEntry(e *raftpb.Entry, w Waiter) error {
 	return nil
 }
 
-// abandon answers the waiters of committed entries that this replica cannot apply. Others may.
+// abandon fails the waiters of committed entries that this replica cannot apply. The outcome is
+// unknown, because other replicas may apply them.
 func (b *Batch) abandon(waiters []Waiter) {
 	for _, w := range waiters {
 		if w != nil {
@@ -191,15 +192,15 @@ func (r *Raft) endBatch() error {
 	if b.err != nil {
 		return fmt.Errorf("group %d, %w", r.c.Group, b.err)
 	}
-	return r.noteApplied(entries)
+	return r.recordApplied(entries)
 }
 
-// noteApplied records that the next entries are applied.
-func (r *Raft) noteApplied(entries []*raftpb.Entry) error {
+// recordApplied records that the next entries are applied.
+func (r *Raft) recordApplied(entries []*raftpb.Entry) error {
 	q, last := &r.unapplied, entries[len(entries)-1]
 	r.applied, r.appliedTerm = last.GetIndex(), last.GetTerm()
 	q.done += len(entries)
-	if len(q.rest()) == 0 {
+	if len(q.remaining()) == 0 {
 		q.done = 0
 		for _, response := range q.messages.pop().GetResponses() {
 			if err := r.rn.Step(response); err != nil {
@@ -218,7 +219,7 @@ func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
 			r.c.Group, e.GetIndex(), err)
 	}
-	next, err := r.conf.changed(e.GetIndex(), r.change(&cc), cc.GetContext())
+	next, err := r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
 	if err != nil {
 		return fmt.Errorf("group %d, index %d: %w", r.c.Group, e.GetIndex(), err)
 	}
@@ -228,5 +229,5 @@ func (r *Raft) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	r.log.conf = next.confState()
 	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
 	fx.changed(r.c.Group)
-	return r.noteApplied(r.unapplied.rest()[:1])
+	return r.recordApplied(r.unapplied.remaining()[:1])
 }

@@ -56,7 +56,7 @@ func voters(n int) *Configuration {
 	c := &Configuration{}
 	for i := 1; i <= n; i++ {
 		c.Voters = append(c.Voters, uint64(i))
-		c.nodes = append(c.nodes, place{uint64(i), nodeID(i)})
+		c.nodes = append(c.nodes, replicaNode{uint64(i), nodeID(i)})
 	}
 	return c
 }

@@ -29,17 +29,17 @@ type Configuration struct {
 	// Revision is the revision of the newest target that a leader applied to the group. A leader with older
 	// meta state must not undo that target.
 	Revision uint64
-	nodes    []place // by replica id, ascending
+	nodes    []replicaNode // by replica id, ascending
 }
 
-type place struct {
+type replicaNode struct {
 	id   uint64
 	node ring.NodeID
 }
 
 // Alone returns the configuration of a group that was created on a single node.
 func Alone(node ring.NodeID) *Configuration {
-	return &Configuration{Voters: []uint64{FirstReplica}, nodes: []place{{FirstReplica, node}}}
+	return &Configuration{Voters: []uint64{FirstReplica}, nodes: []replicaNode{{FirstReplica, node}}}
 }
 
 // Among returns the configuration of a group that starts with the given replicas. Tests and simulations use
@@ -52,9 +52,9 @@ func Among(replicas ...Replica) *Configuration {
 		} else {
 			c.Voters = append(c.Voters, r.ID)
 		}
-		c.nodes = append(c.nodes, place{r.ID, r.Node})
+		c.nodes = append(c.nodes, replicaNode{r.ID, r.Node})
 	}
-	slices.SortFunc(c.nodes, func(a, b place) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(c.nodes, func(a, b replicaNode) int { return cmp.Compare(a.id, b.id) })
 	return c
 }
 
@@ -66,7 +66,7 @@ func (c *Configuration) Joint() bool { return len(c.Outgoing) > 0 }
 
 // Node returns the node that holds a replica.
 func (c *Configuration) Node(id uint64) (ring.NodeID, bool) {
-	at, ok := slices.BinarySearchFunc(c.nodes, id, func(p place, id uint64) int { return cmp.Compare(p.id, id) })
+	at, ok := slices.BinarySearchFunc(c.nodes, id, func(p replicaNode, id uint64) int { return cmp.Compare(p.id, id) })
 	if !ok {
 		return ring.NodeID{}, false
 	}
@@ -134,15 +134,15 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		next.Revision = max(next.Revision, d.uvarint())
 	}
 	next.nodes = slices.Clone(c.nodes)
-	for _, added := range d.places() {
-		next.nodes = slices.DeleteFunc(next.nodes, func(p place) bool { return p.id == added.id })
+	for _, added := range d.replicaNodes() {
+		next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return p.id == added.id })
 		next.nodes = append(next.nodes, added)
 	}
 	if d.failed {
 		return nil, fmt.Errorf("index %d: a configuration change with a context that cannot be read", index)
 	}
-	next.nodes = slices.DeleteFunc(next.nodes, func(p place) bool { return !next.Has(p.id) })
-	slices.SortFunc(next.nodes, func(a, b place) int { return cmp.Compare(a.id, b.id) })
+	next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return !next.Has(p.id) })
+	slices.SortFunc(next.nodes, func(a, b replicaNode) int { return cmp.Compare(a.id, b.id) })
 	return next, nil
 }
 
@@ -161,10 +161,10 @@ func (c *Configuration) append(dst []byte) []byte {
 	if c.AutoLeave {
 		leave = 1
 	}
-	return appendPlaces(append(dst, leave), c.nodes)
+	return appendReplicaNodes(append(dst, leave), c.nodes)
 }
 
-func appendPlaces(dst []byte, places []place) []byte {
+func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(places)))
 	for _, p := range places {
 		dst = binary.AppendUvarint(dst, p.id)
@@ -181,14 +181,14 @@ func (d *decoder) configuration() *Configuration {
 		}
 	}
 	c.AutoLeave = d.byte() == 1
-	c.nodes = d.places()
+	c.nodes = d.replicaNodes()
 	return c
 }
 
 // changeContext encodes the context of a configuration change: the target's revision and the nodes of the
 // added replicas.
-func changeContext(revision uint64, added []place) []byte {
-	return appendPlaces(binary.AppendUvarint(nil, revision), added)
+func changeContext(revision uint64, added []replicaNode) []byte {
+	return appendReplicaNodes(binary.AppendUvarint(nil, revision), added)
 }
 
 // Replay returns the configuration after a RecordConf entry that was read back from the log.
@@ -203,7 +203,7 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 		return nil, fmt.Errorf("index %d: the configuration before it makes no sense: %w", e.Index, err)
 	}
 	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
-	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 { // see Raft.change
+	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 { // see Raft.applyConfChange
 		for _, one := range cc.Changes {
 			if cfg, progress, err = changer.Simple(one); err != nil {
 				break
@@ -238,12 +238,12 @@ func (c *Configuration) check() error {
 	return c.confState().Equivalent(changer.Tracker.ConfState())
 }
 
-func (d *decoder) places() (all []place) {
+func (d *decoder) replicaNodes() (all []replicaNode) {
 	if len(d.b) == 0 {
 		return nil
 	}
 	for range d.count(17) {
-		p := place{id: d.uvarint()}
+		p := replicaNode{id: d.uvarint()}
 		copy(p.node[:], d.bytes(16))
 		all = append(all, p)
 	}

@@ -32,10 +32,10 @@ func (d *Damage) Add(rec *wal.Record) {
 	if d.err != nil {
 		return
 	}
-	judged := *rec
+	checked := *rec
 	switch {
 	case IsEntry(rec.Type):
-		judged.Payload = nil // entries are only checked, not applied
+		checked.Payload = nil // entries are only checked, not applied
 		d.reached = max(d.reached, rec.Index)
 	case rec.Type == RecordReset:
 		index, err := decodeNumber(rec)
@@ -46,7 +46,7 @@ func (d *Damage) Add(rec *wal.Record) {
 	if d.err != nil {
 		return
 	}
-	_, d.err = d.r.Add(&judged)
+	_, d.err = d.r.Add(&checked)
 	if d.err != nil {
 		return
 	}

@@ -1,10 +1,10 @@
-// Package replica is the core of replication. It decides what a group has agreed on, in which order, and what
-// may be applied.
+// Package replica is the core of replication. It decides which entries a group has committed, in
+// which order, and when they may be applied.
 //
-// It has no goroutine and does no I/O, and it reads no clock. The caller, usually package node, passes events
-// to it: a proposal, a message from another replica, "these records are durable", the present time. It
-// returns what the caller must do: append records, send messages, send or load a snapshot. So the simulator
-// runs exactly the same code.
+// It has no goroutine, does no I/O, and reads no clock. The caller, usually package node, passes
+// events to it: a proposal, a message from another replica, "these records are durable", the
+// present time. It returns the actions that the caller must execute: append records, send messages,
+// send or load a snapshot. So the simulator runs exactly the same code.
 //
 //	host.Now(ms)
 //	host.Propose(group, entry, waiter, false)   // a client's write
@@ -49,8 +49,8 @@
 //
 //   - last ≥ applied. Entries are applied one by one, without gaps. A group goes on voting and committing
 //     while its entries are applied (apply.go).
-//   - The log time (the newest stamp, unix ms) never goes back within a group, except by an entry that says so
-//     (docs/decisions/0023).
+//   - The log time (the newest stamp, unix ms) never goes back within a group, except by an entry
+//     with command.StepBack (docs/decisions/0023).
 //   - A record refused by the log leaves no trace.
 //   - The first record of a Raft group is a hard state. It is durable before a snapshot of the group is put
 //     in place. So if there is a snapshot of a Raft group but no hard state, records are lost.

@@ -48,8 +48,8 @@ func (h *Host) Persisted(batch uint64) {
 	h.early = slices.Delete(h.early, 0, n)
 }
 
-// stands reports whether the replica is a candidate in a term.
-func (r *Raft) stands(term uint64) bool {
+// isCandidate reports whether the replica is a candidate in a term.
+func (r *Raft) isCandidate(term uint64) bool {
 	s := r.rn.BasicStatus()
 	return s.RaftState == raft.StateCandidate && s.GetTerm() == term
 }
@@ -76,7 +76,7 @@ func (h *Host) deliver(r *Raft, msgs []*raftpb.Message) {
 	for _, m := range msgs {
 		switch {
 		case m.GetTo() != r.c.Hard.Replica:
-			if m.GetType() != raftpb.MsgVote || r.stands(m.GetTerm()) {
+			if m.GetType() != raftpb.MsgVote || r.isCandidate(m.GetTerm()) {
 				r.outgoing = append(r.outgoing, m)
 			}
 		case r.installing:
@@ -85,7 +85,7 @@ func (h *Host) deliver(r *Raft, msgs []*raftpb.Message) {
 			_ = r.rn.Step(m)
 		}
 	}
-	r.mark()
+	r.markDirty()
 }
 
 // StateRecords returns the hard state of every group. Append these records again before the beginning of

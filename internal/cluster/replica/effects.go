@@ -91,7 +91,7 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	if m.GetType() == raftpb.MsgHeartbeat {
-		r.noteAsked(m)
+		r.recordReadContext(m)
 	}
 	node, ok := r.nodeOf(m.GetTo())
 	if !ok {
@@ -110,13 +110,13 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	if isLarge(m) {
-		if !r.underWay(m) {
+		if !r.isInFlight(m) {
 			r.sendLarge(node, m, fx)
 		}
 		return
 	}
-	if isBeat(m) {
-		r.host.beats.add(node, r.c.Group, m)
+	if isPlainHeartbeat(m) {
+		r.host.heartbeats.add(node, r.c.Group, m)
 		return
 	}
 	fx.put(node, AppendMessage(fx.out(node), r.c.Group, m))

@@ -45,7 +45,7 @@ var errState = errors.New("not a group's state")
 type groupState struct {
 	conf     *Configuration
 	sessions *Sessions
-	watches  *watches // nil: nobody watches a key
+	watches  *watches // nil: no key is watched
 	borders  borders
 }
 
@@ -136,14 +136,14 @@ func (s *watches) append(dst []byte) []byte {
 
 func (d *decoder) watches() *watches {
 	s := &watches{}
-	all := make([]*watched, d.count(7))
+	all := make([]*keyWatch, d.count(7))
 	type queued struct {
 		at wire.Place
-		w  *watched
+		w  *keyWatch
 	}
 	var queue []queued
 	for i := range all {
-		w := &watched{}
+		w := &keyWatch{}
 		w.Prefix = d.byte() == 1
 		w.Key = string(d.bytes(d.uvarint()))
 		w.began, w.Until = d.varint(), d.varint()
@@ -163,7 +163,7 @@ func (d *decoder) watches() *watches {
 		}
 		all[i] = w
 	}
-	// The order of remember: all is in the order of watchIndex.each.
+	// Restore the order of record: all is in the order of watchIndex.each.
 	slices.SortStableFunc(queue, func(a, b queued) int {
 		return cmp.Or(cmp.Compare(a.at.Index, b.at.Index), cmp.Compare(a.at.Seen, b.at.Seen))
 	})
@@ -310,7 +310,7 @@ func (d *decoder) sessions() *Sessions {
 				return s
 			}
 			s.outcomes++
-			s.book(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
+			s.account(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
 		}
 		s.byID[ses.id] = ses
 		s.capacity += cap(ses.outcomes)

@@ -37,4 +37,4 @@ func (q *fifo[T]) popNewest() (v T) {
 }
 
 // remove removes some elements.
-func (q *fifo[T]) remove(these func(T) bool) { q.all, q.head = slices.DeleteFunc(q.items(), these), 0 }
+func (q *fifo[T]) remove(match func(T) bool) { q.all, q.head = slices.DeleteFunc(q.items(), match), 0 }

@@ -93,7 +93,7 @@ func FuzzMessages(f *testing.F) {
 				}
 				continue
 			}
-			if !sound(m.Raft) || !travels(m.Raft.GetType()) {
+			if !isValid(m.Raft) || !isPeerMessage(m.Raft.GetType()) {
 				t.Fatalf("not to be stepped: %v", m.Raft)
 			}
 			again := AppendMessage(nil, m.Group, m.Raft)
@@ -124,7 +124,7 @@ func TestDecode_EveryKindOfMessageThatTravelsIsTaken(t *testing.T) {
 func someState() []byte {
 	c := &Configuration{Index: 9, Revision: 3, Voters: []uint64{1, 2, 3}, Learners: []uint64{4}, Outgoing: []uint64{1, 2}, AutoLeave: true}
 	for id := range uint64(4) {
-		c.nodes = append(c.nodes, place{id + 1, ring.NodeID{byte(id)}})
+		c.nodes = append(c.nodes, replicaNode{id + 1, ring.NodeID{byte(id)}})
 	}
 	s := NewSessions()
 	for i := range byte(3) {

@@ -222,10 +222,10 @@ func (g *Group) beginWrite(
 	if !execute || !command.KeepsReplies(entry) {
 		return record, execute
 	}
-	s.taking.at = stamp
+	s.recording.at = stamp
 	status := s.refusal(id, count, func() int64 { return g.applier.ReturnedBytes(t, index, entry) })
 	if status != wire.OK {
-		s.refuseTaken(id, count, status)
+		s.refuseBegun(id, count, status)
 	}
 	return record, status == wire.OK
 }
@@ -234,19 +234,20 @@ func (g *Group) beginWrite(
 // values, such as those of a batch of puts, were not measured. They are dropped if there is no room.
 func (g *Group) endWrite(id command.Session) {
 	s := g.sessions
-	if o := s.taking; o.at != 0 && o.extra != nil && !s.admits(s.last, id, o.size()) {
-		o.forget()
+	if o := s.recording; o.at != 0 && o.extra != nil && !s.hasRoomFor(s.last, id, o.size()) {
+		o.dropResults()
 	}
 	s.end()
 }
 
-// applyWatched changes the table, and remembers the changes that clients watch.
+// applyWatched changes the table, and records the changes that clients watch.
 func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink command.Sink) error {
 	if _, ok := command.WatchOf(entry); !ok && g.watches == nil {
 		return g.applier.Apply(t, index, entry, sink) // nearly always
 	}
 	if g.watches != nil && g.applier.Commands().Validate(entry) == nil {
-		g.watches.before(g.applier.Commands(), t, entry, max(command.Stamp(entry), g.appliedStamp), g.applier.Locked())
+		g.watches.beforeApply(g.applier.Commands(), t, entry,
+			max(command.Stamp(entry), g.appliedStamp), g.applier.Locked())
 	}
 	if err := g.applier.Apply(t, index, entry, sink); err != nil {
 		return err
@@ -260,11 +261,11 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 		return nil
 	}
 	if g.watches != nil {
-		g.watches.most = watchBytes
+		g.watches.maxBytes = watchBytes
 		if command.RoomOf(entry).NoMoreChanges {
-			g.watches.most = g.watches.bytes
+			g.watches.maxBytes = g.watches.bytes
 		}
-		g.watches.after(t, entry, index, stamp, g.applier.Locked())
+		g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
 		g.watches.expire(stamp)
 		if g.watches.none() {
 			g.watches = nil
@@ -273,9 +274,9 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 	return nil
 }
 
-// Lock locks what an entry needs of t, so that Apply can be called for entries of several groups
-// before a reader sees any of them. holds reports whether all checks of the entry hold. If there is
-// no error, call Unlock after Apply, or instead of it.
+// Lock locks the stripes of t that an entry needs, so that Apply can be called for entries of
+// several groups before a reader sees any of them. holds reports whether all checks of the entry
+// pass. If there is no error, call Unlock after Apply, or instead of it.
 func (g *Group) Lock(t *store.Table, entry []byte) (holds bool, err error) {
 	g.locked, holds, err = g.applier.Lock(t, entry)
 	if err == nil {

@@ -78,7 +78,9 @@ var events = []func(w *world, n *node){
 		}
 	},
 	func(w *world, _ *node) { clear(w.cut) },
-	func(w *world, n *node) { w.held[[2]int{n.index, w.anyNode().index}] = w.now + int64(w.rng.IntN(2000)) },
+	func(w *world, n *node) {
+		w.stored[[2]int{n.index, w.anyNode().index}] = w.now + int64(w.rng.IntN(2000))
+	},
 	func(w *world, _ *node) {
 		w.loss, w.twice, w.late = w.rng.Float64()*0.2, w.rng.Float64()*0.2, w.rng.Float64()*0.1
 	},
@@ -92,7 +94,7 @@ var events = []func(w *world, n *node){
 		if l := w.leader(); l != nil && l != n {
 			until := w.now + 500 + int64(w.rng.IntN(1500))
 			w.transfer(n)
-			w.held[[2]int{l.index, n.index}], w.held[[2]int{n.index, l.index}] = until, until+500
+			w.stored[[2]int{l.index, n.index}], w.stored[[2]int{n.index, l.index}] = until, until+500
 		}
 	},
 	func(w *world, n *node) { // the leader is cut off, and a voter forgets that it has heard of it

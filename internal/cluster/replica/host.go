@@ -34,17 +34,17 @@ type Options struct {
 //	send fx.Out, by node; carry out fx.Snapshots and fx.Installs
 //	apply each h.NextBatch()
 type Host struct {
-	o     Options
-	now   int64 // ms, from a clock that never goes back
-	quiet int64 // the process has just started, so it gives no vote until this time
-	rafts map[uint32]*Raft
-	order []*Raft // sorted by group
-	dirty []*Raft
+	o            Options
+	now          int64 // ms, from a clock that never goes back
+	noVotesUntil int64 // after a start, the node gives no vote until this time
+	rafts        map[uint32]*Raft
+	order        []*Raft // sorted by group
+	dirty        []*Raft
 
-	rounds     rounds
-	crowded    bool // the groups' logs take more memory than TotalKeepBytes
-	impediment impediment
-	beats      beats
+	rounds        rounds
+	overKeepLimit bool // the groups' logs take more memory than TotalKeepBytes
+	impediment    impediment
+	heartbeats    heartbeatBatch
 
 	batch    uint64 // number of the newest batch of records
 	durable  uint64 // number of the newest durable batch
@@ -59,7 +59,7 @@ type Host struct {
 // NewHost returns a host without groups. nowMs is the present time.
 func NewHost(o Options, nowMs int64) *Host {
 	h := &Host{o: o, now: nowMs, rafts: make(map[uint32]*Raft)}
-	h.quiet = nowMs + h.electionMs()
+	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest, h.rounds.answered = o.Seed, true
 	return h
 }
@@ -161,23 +161,23 @@ func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
 
 // Tick advances the time of every group by one tick. Call it at most MaxTicks times in a row.
 func (h *Host) Tick() {
-	h.beats.tick(h.o.HeartbeatTicks)
-	h.crowded = h.Held() > h.o.TotalKeepBytes
+	h.heartbeats.tick(h.o.HeartbeatTicks)
+	h.overKeepLimit = h.LogBytes() > h.o.TotalKeepBytes
 	for _, r := range h.order {
 		r.tick()
 	}
 }
 
-// Held returns the memory of all log entries, including waiting ones.
-func (h *Host) Held() (bytes int64) {
+// LogBytes returns the memory of all log entries, including waiting ones.
+func (h *Host) LogBytes() (bytes int64) {
 	for _, r := range h.order {
 		bytes += r.queueBytes + r.log.bytes
 	}
 	return bytes
 }
 
-// Waiting returns the size of the entries that were proposed here and have no outcome yet.
-func (h *Host) Waiting() (bytes int64) {
+// PendingBytes returns the size of the entries that were proposed here and have no outcome yet.
+func (h *Host) PendingBytes() (bytes int64) {
 	for _, r := range h.order {
 		bytes += r.waitingBytes
 	}
@@ -199,16 +199,16 @@ func (h *Host) Has(group uint32) (replica uint64, ok bool) {
 // refuses most of these messages, and step handles the rest.
 func (h *Host) Receive(from ring.NodeID, m *Message) {
 	if m.Round != nil {
-		h.hearRound(from, m.Round)
+		h.receiveRound(from, m.Round)
 		return
 	}
 	r := h.rafts[m.Group]
 	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
 		return
 	}
-	r.heardFrom(m.Raft.GetFrom(), from)
-	r.arrived(m.Raft)
-	r.mark()
+	r.recordSender(m.Raft.GetFrom(), from)
+	r.ackLarge(m.Raft)
+	r.markDirty()
 	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
 		r.cut = min(r.cut, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
 	}
@@ -236,7 +236,7 @@ func (h *Host) Work(fx *Effects) error {
 			}
 		}
 	}
-	h.beats.send(fx)
+	h.heartbeats.send(fx)
 	h.sendAnswers(fx)
 	h.beginRound(fx)
 	if len(fx.Records) > 0 {
@@ -252,7 +252,7 @@ func (h *Host) Unreachable(node ring.NodeID) {
 		if r.role != raft.StateLeader {
 			continue
 		}
-		r.lostOnTheWay(node)
+		r.dropLarge(node)
 		for _, p := range r.conf.nodes {
 			if p.node == node && p.id != r.c.Hard.Replica {
 				r.rn.ReportUnreachable(p.id)

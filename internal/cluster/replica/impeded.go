@@ -8,10 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// A leader can be in office without being able to commit: heartbeats reach the others, and entries
-// do not, for example when a network drops large packets. Raft sees only the heartbeats. So a
-// leader whose oldest entry makes no progress gives up its group, and no replica of its node stands
-// for election until a pause is over. Each further failure doubles the pause.
+// A leader may be unable to commit although its heartbeats reach the followers, for example when a
+// network drops large packets. Raft sees only the heartbeats. So a leader whose oldest entry makes
+// no progress steps down, and no replica of its node starts an election until a pause is over. Each
+// further failure doubles the pause (exponential backoff).
 
 const (
 	impededMs    = 3000 // without progress, and more for large entries: see slowestBytesPerMs
@@ -19,17 +19,18 @@ const (
 	lastPauseMs  = 300_000
 )
 
-// impediment is what a host knows of leaderships that it had to give up.
+// impediment is the state of the pause after such a failure.
 type impediment struct {
-	until int64 // of the pause, on the host's clock
-	pause int64 // the last one, ms
+	until int64 // end of the pause, on the host's clock
+	pause int64 // length of the last pause, ms
 }
 
-// Impeded reports whether a leader here could lately not commit. This node should lead nothing meanwhile.
+// Impeded reports whether a leader here has recently failed to commit. This node should lead no
+// group meanwhile.
 func (h *Host) Impeded() bool { return h.now < h.impediment.until }
 
-// watchCommit gives up a leadership in which nothing can be committed. It is called with each tick.
-func (r *Raft) watchCommit() {
+// checkCommitProgress makes a leader step down if it cannot commit. It is called with each tick.
+func (r *Raft) checkCommitProgress() {
 	h := r.host
 	if r.role != raft.StateLeader || r.commit != r.committed || r.log.last() <= r.commit {
 		r.committed, r.progressed = r.commit, h.now
@@ -40,7 +41,7 @@ func (r *Raft) watchCommit() {
 	}
 	for _, other := range r.conf.nodes {
 		if other.id != r.c.Hard.Replica && r.conf.votes(other.id) {
-			h.pause()
+			h.beginPause()
 			h.o.Logger.Warningf(
 				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
 				r.c.Group, h.now-r.progressed)
@@ -56,8 +57,8 @@ func (r *Raft) watchCommit() {
 	}
 }
 
-// pause begins a pause, or leaves the present one as it is.
-func (h *Host) pause() {
+// beginPause begins a pause, unless one is running.
+func (h *Host) beginPause() {
 	i := &h.impediment
 	if h.now < i.until || mutant.On(mutant.LeaderAgain) {
 		return

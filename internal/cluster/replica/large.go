@@ -16,30 +16,30 @@ import (
 
 const (
 	largeEntry = 1 << 20 // bytes; Raft sends an entry of this size in a message of its own
-	// largePatienceMs and slowestBytesPerMs bound how long a large append may take. After that it
+	// largeTimeoutMs and slowestBytesPerMs bound how long a large append may take. After that it
 	// counts as lost.
-	largePatienceMs   = 5000
+	largeTimeoutMs    = 5000
 	slowestBytesPerMs = 1 << 10
 )
 
-// largeAppend is a large entry on its way to another replica.
+// largeAppend is a large entry in flight to another replica.
 type largeAppend struct {
 	to          uint64
 	index, term uint64
 	until       int64 // on the host's clock: it counts as lost then
 }
 
-// LargeMessage is an append with a large entry. The entry is not copied: on the way from a worker
-// to the network that would take longer than anything else that it does.
+// LargeMessage is an append with a large entry. The entry is not copied, because the copy would
+// take longer than all other work of the worker.
 type LargeMessage struct {
 	Node  ring.NodeID
-	After int // it follows so many bytes of Effects.Out for the node
+	After int // its position among the bytes of Effects.Out for the node
 	// Head and Data are the message as AppendMessage would encode it. Data belongs to the log and
 	// must not be changed.
 	Head, Data []byte
 }
 
-// sendLarge gives out an append with one large entry.
+// sendLarge adds an append with one large entry to the effects.
 func (r *Raft) sendLarge(node ring.NodeID, m *raftpb.Message, fx *Effects) {
 	e := m.GetEntries()[0]
 	head := AppendMessage(nil, r.c.Group, &raftpb.Message{
@@ -56,16 +56,16 @@ func isLarge(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 1 && len(m.GetEntries()[0].GetData()) >= largeEntry
 }
 
-// underWay reports whether m, which is large, repeats an append that is still on its way. If m is a
-// new one, it is remembered.
-func (r *Raft) underWay(m *raftpb.Message) bool {
+// isInFlight reports whether the large append m repeats one that is still in flight. Otherwise it
+// records m.
+func (r *Raft) isInFlight(m *raftpb.Message) bool {
 	e := m.GetEntries()[0]
 	at := slices.IndexFunc(r.large, func(l largeAppend) bool { return l.to == m.GetTo() && l.index == e.GetIndex() })
 	if at >= 0 && r.large[at].term == e.GetTerm() && r.host.now < r.large[at].until {
 		return true
 	}
 	l := largeAppend{
-		m.GetTo(), e.GetIndex(), e.GetTerm(), r.host.now + largePatienceMs + int64(len(e.GetData()))/slowestBytesPerMs,
+		m.GetTo(), e.GetIndex(), e.GetTerm(), r.host.now + largeTimeoutMs + int64(len(e.GetData()))/slowestBytesPerMs,
 	}
 	if at >= 0 {
 		r.large[at] = l
@@ -75,8 +75,8 @@ func (r *Raft) underWay(m *raftpb.Message) bool {
 	return false
 }
 
-// arrived forgets the large appends that an answer to an append is about, or that it shows to be of no use.
-func (r *Raft) arrived(m *raftpb.Message) {
+// ackLarge removes the large appends that the answer m acknowledges or rejects.
+func (r *Raft) ackLarge(m *raftpb.Message) {
 	if len(r.large) == 0 || m.GetType() != raftpb.MsgAppResp {
 		return
 	}
@@ -85,8 +85,8 @@ func (r *Raft) arrived(m *raftpb.Message) {
 	})
 }
 
-// lostOnTheWay forgets the large appends to a node: the connection is lost.
-func (r *Raft) lostOnTheWay(node ring.NodeID) {
+// dropLarge removes the large appends to a node whose connection is lost.
+func (r *Raft) dropLarge(node ring.NodeID) {
 	r.large = slices.DeleteFunc(r.large, func(l largeAppend) bool {
 		to, ok := r.nodeOf(l.to)
 		return !ok || to == node

@@ -9,8 +9,8 @@ import (
 // some older ones for slow followers. Raft reads only this log. The log on disk is written by the node and
 // read only at a start.
 //
-// An entry is added when the node gets the order to append it to the disk. Raft reads it from here only
-// after the node has reported it as durable.
+// An entry is added when Raft requests its append to the disk. Raft reads it from here only after
+// the node has reported it as durable.
 type memLog struct {
 	hard raftpb.HardState
 	conf *raftpb.ConfState

@@ -23,8 +23,8 @@ func TestMemoryLog_IsBounded(t *testing.T) {
 		b.beat()
 		b.pass(50)
 	}
-	if most := b.h.hardKeepBytes() + 10_000; b.h.Held() > most {
-		t.Errorf("%d bytes are held, at most %d should be", b.h.Held(), most)
+	if most := b.h.hardKeepBytes() + 10_000; b.h.LogBytes() > most {
+		t.Errorf("%d bytes are held, at most %d should be", b.h.LogBytes(), most)
 	}
 }
 
@@ -37,13 +37,13 @@ func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T)
 	last := b.propose(strings.Repeat("x", size))
 	b.ackOf(2, last)
 	b.pass(100)
-	if b.r.applied != last || b.h.Held() < int64(size) {
-		t.Fatalf("applied up to %d of %d; %d bytes are held, and replica 3 lacks the entry", b.r.applied, last, b.h.Held())
+	if b.r.applied != last || b.h.LogBytes() < int64(size) {
+		t.Fatalf("applied up to %d of %d; %d bytes are held, and replica 3 lacks the entry", b.r.applied, last, b.h.LogBytes())
 	}
 	b.ackOf(3, last)
 	b.pass(100)
-	if b.h.Held() >= int64(size) {
-		t.Errorf("%d bytes are held, and all replicas have the entry", b.h.Held())
+	if b.h.LogBytes() >= int64(size) {
+		t.Errorf("%d bytes are held, and all replicas have the entry", b.h.LogBytes())
 	}
 }
 

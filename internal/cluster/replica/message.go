@@ -116,11 +116,11 @@ func copyEntries(entries []*raftpb.Entry) {
 
 // message is a Message with the memory for its numeric fields, to save allocations.
 type message struct {
-	m    Message
-	raft raftpb.Message
-	kind raftpb.MessageType
-	nums [7]uint64
-	no   bool
+	m      Message
+	raft   raftpb.Message
+	kind   raftpb.MessageType
+	nums   [7]uint64
+	reject bool
 }
 
 func decodeMessage(b []byte) (*Message, error) {
@@ -137,7 +137,7 @@ func decodeMessage(b []byte) (*Message, error) {
 	for i := range v.nums {
 		v.nums[i] = d.uvarint()
 	}
-	if group > 1<<32-1 || flags&^(msgReject|msgContext|msgEntries) != 0 || !travels(v.kind) {
+	if group > 1<<32-1 || flags&^(msgReject|msgContext|msgEntries) != 0 || !isPeerMessage(v.kind) {
 		return nil, fmt.Errorf("%w: group %d, type %d, flags %#x", ErrMessage, group, v.kind, flags)
 	}
 	v.m.Group = uint32(group)
@@ -149,8 +149,8 @@ func decodeMessage(b []byte) (*Message, error) {
 	r.LogTerm = &v.nums[3]
 	r.Index = &v.nums[4]
 	r.Commit, r.RejectHint = &v.nums[5], &v.nums[6]
-	v.no = flags&msgReject != 0
-	r.Reject = &v.no
+	v.reject = flags&msgReject != 0
+	r.Reject = &v.reject
 	if flags&msgContext != 0 {
 		r.Context = d.bytes(d.uvarint())
 		if r.Context == nil {
@@ -163,15 +163,15 @@ func decodeMessage(b []byte) (*Message, error) {
 	if d.failed || len(d.b) != 0 {
 		return nil, fmt.Errorf("%w: a message is cut off or has bytes behind it", ErrMessage)
 	}
-	if !sound(r) {
+	if !isValid(r) {
 		return nil, fmt.Errorf("%w: a %v that makes no sense", ErrMessage, v.kind)
 	}
 	return &v.m, nil
 }
 
-// travels reports whether other nodes send messages of this kind. They do not send MsgTransferLeader: a
+// isPeerMessage reports whether other nodes send messages of this kind. They do not send MsgTransferLeader: a
 // leader begins a transfer itself, after it has given up its lease.
-func travels(kind raftpb.MessageType) bool {
+func isPeerMessage(kind raftpb.MessageType) bool {
 	switch kind {
 	case raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote,
 		raftpb.MsgVoteResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp,
@@ -181,8 +181,8 @@ func travels(kind raftpb.MessageType) bool {
 	return false
 }
 
-// sound reports whether Raft can process the message. Raft panics on messages that it considers impossible.
-func sound(m *raftpb.Message) bool {
+// isValid reports whether Raft can process the message. Raft panics on messages that it considers impossible.
+func isValid(m *raftpb.Message) bool {
 	if m.GetTerm() > maxTerm {
 		return false
 	}
@@ -262,9 +262,9 @@ func CutMessages(b []byte, limit int) (n int, urgent bool) {
 	return n, urgent
 }
 
-// isUrgent reports whether an encoded message keeps a leader in office, elects one or confirms
-// reads. Such messages are small, and do not wait behind entries. Answers to appends could too, but
-// then each turn under load would send two frames to a node.
+// isUrgent reports whether an encoded message is a heartbeat, belongs to an election, or confirms
+// reads. Such messages are small, and do not wait behind entries. Answers to appends are not
+// urgent, because each turn under load would then send two frames to a node.
 func isUrgent(b []byte) bool {
 	if isRound(b) {
 		return true

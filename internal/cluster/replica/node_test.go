@@ -202,7 +202,7 @@ func (n *node) start() {
 	r := NewRecovery(testGroup, base)
 	for i := range n.disk.records {
 		rec := &n.disk.records[i]
-		if r.Voids(rec) {
+		if r.Invalidates(rec) {
 			m.reset()
 		}
 		if apply, err := r.Add(rec); err != nil || apply {
@@ -226,14 +226,14 @@ func (n *node) start() {
 		m.reset()
 		return
 	}
-	n.add(hard, r.Tail(), r.Apart())
+	n.add(hard, r.Tail(), r.Diverged())
 }
 
 func (n *node) add(hard HardState, tail []Entry, apart bool) {
 	st := n.machine.group.State()
 	err := n.host.Add(RaftConfig{
 		Group: testGroup, Hard: hard, Conf: n.machine.group.Configuration(), Machine: n.machine,
-		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Apart: apart, Stamp: st.Stamp, StampAt: 8,
+		Applied: st.Index, AppliedTerm: st.Term, Entries: tail, Diverged: apart, Stamp: st.Stamp, StampAt: 8,
 	})
 	if err != nil {
 		n.w.t.Fatalf("node %d: %v", n.index, err)

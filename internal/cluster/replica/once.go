@@ -11,13 +11,13 @@ import (
 // leader then asks for the result of the earlier write (Outcome), and writes a new entry without it.
 
 // Outcome returns the result of a session's write if the group has executed it, or SessionExpired
-// if it can no longer tell. isNew is true if the write may be executed.
+// if the result is no longer stored. isNew is true if the write may be executed.
 func (g *Group) Outcome(id command.Session) (r command.Result, isNew bool) {
-	return g.sessions.look(id, g.appliedStamp)
+	return g.sessions.lookup(id, g.appliedStamp)
 }
 
-// look is begin without a change.
-func (s *Sessions) look(id command.Session, stamp int64) (r command.Result, isNew bool) {
+// lookup returns the same decision as begin, and changes nothing.
+func (s *Sessions) lookup(id command.Session, stamp int64) (r command.Result, isNew bool) {
 	expired := command.Result{Status: wire.SessionExpired}
 	created := id.CreatedAt()
 	if created > stamp+lifetimeMs || created+lifetimeMs <= stamp || id.Seq == 0 {
@@ -39,7 +39,7 @@ func (s *Sessions) look(id command.Session, stamp int64) (r command.Result, isNe
 func (s *Sessions) allNew(entry []byte, stamp int64) bool {
 	all := true
 	_ = command.EachOnce(entry, func(id command.Session, _ *command.Result) { // Apply reports the error
-		_, isNew := s.look(id, stamp)
+		_, isNew := s.lookup(id, stamp)
 		all = all && isNew
 	})
 	return all
@@ -57,9 +57,9 @@ func checkedByLock(entry []byte) bool {
 
 // executes reports whether begin would execute a write.
 func (s *Sessions) executes(id command.Session, stamp int64) bool {
-	_, isNew := s.look(id, stamp)
+	_, isNew := s.lookup(id, stamp)
 	ses := s.byID[id.ID]
-	return isNew && (ses == nil || !s.crowded(ses) || id.Seq > ses.outcomes[ses.head].seq)
+	return isNew && (ses == nil || !s.atOutcomeLimit(ses) || id.Seq > ses.outcomes[ses.head].seq)
 }
 
 // recordAll stores the results of an entry with AppendOnce that was executed.
@@ -67,7 +67,7 @@ func (s *Sessions) recordAll(entry []byte, stamp int64) {
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {
 		if record, isNew := s.begin(id, stamp, 1, nil); isNew {
 			if command.KeepsReplies(entry) {
-				s.taking.at = stamp
+				s.recording.at = stamp
 			}
 			record.Result(0, r)
 			s.end()

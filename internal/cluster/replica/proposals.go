@@ -36,38 +36,38 @@ type pending struct {
 // is known, the entry waits for one.
 func (h *Host) Propose(group uint32, entry []byte, w Waiter, early bool) bool {
 	r := h.rafts[group]
-	if r == nil || r.elsewhere() {
+	if r == nil || r.ledElsewhere() {
 		return false
 	}
 	r.queue = append(r.queue, proposal{entry, w, early})
 	r.queueBytes += int64(len(entry))
 	r.waitingBytes += int64(len(entry))
-	r.mark()
+	r.markDirty()
 	return true
 }
 
 // Redirect refuses proposals that wait for a leader, if another replica now leads. Call it when
 // Machine.Refusal can name that leader.
 func (h *Host) Redirect(group uint32) {
-	if r := h.rafts[group]; r != nil && r.elsewhere() {
+	if r := h.rafts[group]; r != nil && r.ledElsewhere() {
 		r.failQueue(ErrNotLeader)
 	}
 }
 
-// elsewhere reports whether another replica is known to lead.
-func (r *Raft) elsewhere() bool {
+// ledElsewhere reports whether another replica is known to lead.
+func (r *Raft) ledElsewhere() bool {
 	return r.role != raft.StateLeader && r.lead != 0 && !r.c.Forward
 }
 
-// lostTerm is called at the end of a term. If this replica was the leader, it ends the leader's work.
-func (r *Raft) lostTerm(now uint64) {
-	handed := r.transferTerm == r.term && r.term != 0
+// endTerm is called at the end of a term. If this replica was the leader, it ends the leader's work.
+func (r *Raft) endTerm(now uint64) {
+	transferred := r.transferTerm == r.term && r.term != 0
 	r.term = now
 	r.c.Machine.Lease(0)
 	r.failStepped()
-	r.news, r.large = r.news[:0], r.large[:0]
-	if handed { // the next leader will be known in a moment, and can confirm them
-		r.reads.again()
+	r.commitNotices, r.large = r.commitNotices[:0], r.large[:0]
+	if transferred { // the next leader will be known in a moment, and can confirm the reads
+		r.reads.restartRounds()
 		return
 	}
 	r.reads.fail(r, ErrNotLeader)
@@ -94,8 +94,8 @@ func (r *Raft) failStepped() {
 	}
 }
 
-// lose fails a proposal that was taken out of Raft.pending with an unknown outcome.
-func (r *Raft) lose(p pending) {
+// failUnknown fails a proposal that was taken out of Raft.pending with an unknown outcome.
+func (r *Raft) failUnknown(p pending) {
 	r.waitingBytes -= p.size
 	r.fail(p.w, ErrUnknown)
 }
@@ -120,7 +120,7 @@ func (r *Raft) takePending(index, term uint64) Waiter {
 // these entries.
 func (r *Raft) skipPending(index uint64) {
 	for r.pending.len() > 0 && r.pending.items()[0].index <= index {
-		r.lose(r.pending.pop())
+		r.failUnknown(r.pending.pop())
 	}
 }
 
@@ -139,7 +139,7 @@ func (r *Raft) proposeSeal() {
 func (r *Raft) proposeQueued() {
 	for len(r.queue) > 0 {
 		if r.role != raft.StateLeader && !(r.c.Forward && r.lead != 0) || r.transferring != 0 {
-			r.blocked = cmpZero(r.blocked, r.host.now)
+			r.blockedSince = cmpZero(r.blockedSince, r.host.now)
 			return
 		}
 		n, size := 0, 0
@@ -151,7 +151,7 @@ func (r *Raft) proposeQueued() {
 		entries := make([]*raftpb.Entry, n)
 		for i := range n {
 			e := r.queue[i].entry
-			r.follow(e)
+			r.advanceStamp(e)
 			setStampAt(e, r.c.StampAt, r.stamp)
 			batch[i].Data = e
 			entries[i] = &batch[i]
@@ -162,10 +162,10 @@ func (r *Raft) proposeQueued() {
 			Entries: entries,
 		})
 		if err != nil { // too many uncommitted entries, or a leadership transfer: try again later
-			r.blocked = cmpZero(r.blocked, r.host.now)
+			r.blockedSince = cmpZero(r.blockedSince, r.host.now)
 			return
 		}
-		r.blocked = 0
+		r.blockedSince = 0
 		if r.role == raft.StateLeader && !r.c.Forward {
 			for _, p := range r.queue[:n] {
 				r.stepped.push(p)
@@ -192,12 +192,12 @@ func cmpZero(v, otherwise int64) int64 {
 	return v
 }
 
-// giveUp fails proposals of a lost leadership with an unknown outcome. This replica may lead again in the
-// meantime, and another leader may have overwritten the entries here.
-func (r *Raft) giveUp() {
-	r.giveUpAt = 0
+// failLostProposals fails proposals of a lost leadership with an unknown outcome. This replica may
+// lead again in the meantime, and another leader may have overwritten the entries here.
+func (r *Raft) failLostProposals() {
+	r.failLostAt = 0
 	for r.pending.len() > 0 && (r.role != raft.StateLeader || r.pending.items()[0].term != r.term) {
-		r.lose(r.pending.pop())
+		r.failUnknown(r.pending.pop())
 	}
 }
 
@@ -208,5 +208,5 @@ func (r *Raft) failQueue(err error) {
 	r.waitingBytes -= r.queueBytes
 	r.queue = nil
 	r.queueBytes = 0
-	r.blocked = 0
+	r.blockedSince = 0
 }

@@ -94,19 +94,19 @@ type Raft struct {
 	// stamp is the log time of the newest entry appended here.
 	stamp int64
 
-	// queue holds proposals that Raft has not accepted yet. waiting is the time since which Raft accepts
-	// none of them; 0 if the queue is empty or moving.
-	queue      []proposal
-	queueBytes int64
-	blocked    int64
-	stepped    fifo[proposal] // accepted by Raft in this term, without an index yet
+	// queue stores proposals that Raft has not accepted yet. blockedSince is the time since which
+	// Raft accepts none of them; 0 if the queue is empty or moving.
+	queue        []proposal
+	queueBytes   int64
+	blockedSince int64
+	stepped      fifo[proposal] // accepted by Raft in this term, without an index yet
 	// splitAt is the index of the newest split in the log. The writes after it may be refused when
 	// it is applied.
 	splitAt uint64
 	pending fifo[pending] // appended here as leader, by ascending index
 	// waitingBytes is the size of all entries in queue, stepped and pending.
 	waitingBytes int64
-	giveUpAt     int64 // time at which proposals of a lost leadership fail; 0: none
+	failLostAt   int64 // time at which proposals of a lost leadership fail; 0: none
 
 	reads readQueue
 
@@ -124,32 +124,32 @@ type Raft struct {
 	// voters follow it without regard to the lease. So the leader has no lease for the rest of that term.
 	transferring int64
 	transferTerm uint64
-	// heard holds the time at which each other replica was last active. Only the leader uses it.
-	heard []heardAt
-	// news holds the newest commit index that was sent to each other replica.
-	news []commitNews
+	// lastActive has the time at which each other replica was last active. Only the leader uses it.
+	lastActive []activeAt
+	// commitNotices has the newest commit index that was sent to each other replica.
+	commitNotices []commitNotice
 	// pins are log positions from which a slow follower must continue after a snapshot, by replica id.
 	pins       map[uint64]uint64
 	installing bool // a received snapshot is being loaded
-	// incoming is the configuration of a received snapshot. afterInstall is what Raft gets when it is
-	// loaded.
+	// incoming is the configuration of a received snapshot. afterInstall has the messages that Raft
+	// gets when the snapshot is loaded.
 	incoming     *Configuration
 	afterInstall []*raftpb.Message
 	outgoing     []*raftpb.Message // to others, for the next Work
-	large        []largeAppend     // on their way
-	// See impeded.go: the commit index, and since when it has been as it is.
+	large        []largeAppend     // in flight
+	// The commit index at the last check, and the time of its last change: see impeded.go.
 	committed  uint64
 	progressed int64
-	// strangers are replicas that have written and are not in the configuration known
-	// here: where to answer them.
-	strangers map[uint64]ring.NodeID
-	dirty     bool
+	// unknownReplicas has the nodes of senders that are not in this replica's configuration, so
+	// that they can get an answer.
+	unknownReplicas map[uint64]ring.NodeID
+	dirty           bool
 	// recorded is set when a hard state was returned as a record. It must be the first record of the
 	// replica, because it distinguishes a Raft group from a single node's group.
 	recorded bool
 }
 
-type heardAt struct {
+type activeAt struct {
 	id uint64
 	at int64
 }
@@ -171,9 +171,9 @@ type RaftConfig struct {
 	Forward bool
 	// Batches lets the caller apply the group's writes: see Host.NextBatch. Otherwise Work does.
 	Batches bool
-	// Apart is set if the log after Applied belongs to a different history. Entries does not contain it.
+	// Diverged is set if the log after Applied belongs to a different history. Entries does not contain it.
 	// Before any other record, the replica records that the snapshot replaces the log.
-	Apart bool
+	Diverged bool
 	// Campaign lets the replica start an election at once, and again with each tick until there is
 	// a leader: the other voters may not have begun yet.
 	Campaign bool
@@ -183,7 +183,7 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 	r := &Raft{
 		host: h, c: c, conf: c.Conf, applied: c.Applied, appliedTerm: c.AppliedTerm, stamp: c.Stamp,
 		cut:  math.MaxUint64,
-		pins: make(map[uint64]uint64), strangers: make(map[uint64]ring.NodeID),
+		pins: make(map[uint64]uint64), unknownReplicas: make(map[uint64]ring.NodeID),
 	}
 	hard := c.Hard
 	newest := c.AppliedTerm
@@ -203,7 +203,7 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 	entries := make([]*raftpb.Entry, len(c.Entries))
 	for i := range c.Entries {
 		entries[i] = c.Entries[i].pb()
-		r.noteStamp(entries[i])
+		r.recordStamp(entries[i])
 	}
 	r.log.append(entries)
 	if hard.Commit > r.log.last() {
@@ -220,7 +220,7 @@ func newRaft(h *Host, c RaftConfig) (*Raft, error) {
 			return nil, fmt.Errorf("group %d: %w", c.Group, err)
 		}
 	}
-	r.mark()
+	r.markDirty()
 	return r, nil
 }
 
@@ -244,8 +244,8 @@ func recordType(e *raftpb.Entry) uint8 {
 	return RecordEntry
 }
 
-// mark lets the host's next Work process the group.
-func (r *Raft) mark() {
+// markDirty lets the host's next Work process the group.
+func (r *Raft) markDirty() {
 	if !r.dirty {
 		r.dirty = true
 		r.host.dirty = append(r.host.dirty, r)
@@ -273,7 +273,7 @@ func (r *Raft) work(fx *Effects) error {
 			return nil
 		}
 		rd := r.rn.Ready()
-		var candidacy []*raftpb.Message
+		var voteRequests []*raftpb.Message
 		for i, m := range rd.Messages {
 			var err error
 			switch to := m.GetTo(); {
@@ -283,8 +283,8 @@ func (r *Raft) work(fx *Effects) error {
 				r.unapplied.messages.push(m)
 				err = r.applyCommitted(fx)
 			case m.GetType() == raftpb.MsgVote:
-				candidacy = append(candidacy, m)
-			case !r.superfluous(m, rd.Messages[i+1:]):
+				voteRequests = append(voteRequests, m)
+			case !r.canSkip(m, rd.Messages[i+1:]):
 				r.send(m, fx)
 			}
 			if err != nil {
@@ -294,12 +294,12 @@ func (r *Raft) work(fx *Effects) error {
 		// Raft would ask for votes at once, and could become leader before its own vote is on disk. After a
 		// crash it would not know that it had led in this term. It could be elected again in the same term,
 		// and two different entries could get the same index and term. So delay the requests.
-		r.host.respond(r, candidacy, fx)
+		r.host.respond(r, voteRequests, fx)
 		if rd.SoftState != nil {
-			r.soft(rd.SoftState, fx)
+			r.setSoftState(rd.SoftState, fx)
 		}
 		if rd.HardState != nil && rd.HardState.GetTerm() != r.term {
-			r.lostTerm(rd.HardState.GetTerm())
+			r.endTerm(rd.HardState.GetTerm())
 		}
 		for i := range rd.ReadStates {
 			r.raftConfirmed(&rd.ReadStates[i])
@@ -307,8 +307,8 @@ func (r *Raft) work(fx *Effects) error {
 	}
 }
 
-// soft records a new role or leader.
-func (r *Raft) soft(s *raft.SoftState, fx *Effects) {
+// setSoftState records a new role or leader.
+func (r *Raft) setSoftState(s *raft.SoftState, fx *Effects) {
 	was := r.role
 	r.host.counters.role(was, s.RaftState)
 	if s.Lead != 0 && s.Lead != r.lead {
@@ -317,8 +317,8 @@ func (r *Raft) soft(s *raft.SoftState, fx *Effects) {
 	r.role, r.lead = s.RaftState, s.Lead
 	fx.changed(r.c.Group)
 	if was == raft.StateLeader && r.role != raft.StateLeader {
-		r.lostTerm(r.term)
-		r.giveUpAt = cmpZero(r.giveUpAt, r.host.now+2*r.host.electionMs())
+		r.endTerm(r.term)
+		r.failLostAt = cmpZero(r.failLostAt, r.host.now+2*r.host.electionMs())
 	}
 	if r.role == raft.StateLeader {
 		r.term = r.rn.BasicStatus().GetTerm()
@@ -346,15 +346,16 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 			Index:   e.GetIndex(),
 			Payload: e.Data,
 		})
-		// A policy may give up data in a power cut, but not members: without them, no leader can be elected.
+		// A weak fsync policy may lose data in a power cut, but not members: without them, no
+		// leader can be elected.
 		fx.Sync = fx.Sync || group == 0 || e.GetType() == raftpb.EntryConfChangeV2
-		r.noteStamp(e)
-		r.index(e)
+		r.recordStamp(e)
+		r.assignIndex(e)
 	}
 	r.log.append(m.GetEntries())
 	// The meta group records each commit index. Otherwise a removed user would be back after a restart,
 	// until the node hears from a leader.
-	worth := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == 0
+	mustRecord := len(m.GetEntries()) > 0 || m.GetSnapshot() != nil || group == 0
 	switch {
 	case m.Term != nil:
 		r.commit = m.GetCommit()
@@ -363,8 +364,8 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 			Term:    m.GetTerm(),
 			Vote:    m.GetVote(),
 			Commit:  m.GetCommit(),
-		}, worth, fx)
-	case worth && r.commit > r.written.Commit:
+		}, mustRecord, fx)
+	case mustRecord && r.commit > r.written.Commit:
 		h := r.written
 		h.Commit = r.commit
 		r.hardState(h, true, fx)
@@ -372,19 +373,20 @@ func (r *Raft) append(m *raftpb.Message, fx *Effects) {
 	r.host.respond(r, m.GetResponses(), fx)
 }
 
-// hardState stores a hard state. It returns it as a record if the term or vote has changed, or if worth is
-// set. A new commit index alone is not worth a record, because after a restart the leader sends it again.
+// hardState stores a hard state. It returns it as a record if the term or vote has changed, or if
+// mustRecord is set. A new commit index alone needs no record, because after a restart the leader
+// sends it again.
 //
 // But the commit index is recorded together with the next entries. A replica with such an entry must
 // restart with the configuration that was committed before it. With the previous configuration, a different
 // set of replicas could be a majority, even this replica alone.
-func (r *Raft) hardState(h HardState, worth bool, fx *Effects) {
+func (r *Raft) hardState(h HardState, mustRecord bool, fx *Effects) {
 	if h.Term != r.written.Term || h.Vote != r.written.Vote {
 		r.written = h
-		r.record(fx)
+		r.recordTermAndVote(fx)
 		return
 	}
-	if worth {
+	if mustRecord {
 		r.written = h
 		fx.Records = append(fx.Records, StateRecord(r.c.Group, h))
 	}
@@ -393,39 +395,39 @@ func (r *Raft) hardState(h HardState, worth bool, fx *Effects) {
 // firstRecords appends the records that must come before all others of this replica or this start.
 func (r *Raft) firstRecords(recs []wal.Record) []wal.Record {
 	recs = append(recs, StateRecord(r.c.Group, r.written))
-	if r.c.Apart {
+	if r.c.Diverged {
 		recs = append(recs, ResetRecord(r.c.Group, r.applied, r.appliedTerm))
 	}
 	return recs
 }
 
-// record returns a new term or vote as a record that always needs an fsync.
-func (r *Raft) record(fx *Effects) {
+// recordTermAndVote returns a new term or vote as a record that always needs an fsync.
+func (r *Raft) recordTermAndVote(fx *Effects) {
 	fx.Records = append(fx.Records, StateRecord(r.c.Group, r.written))
 	fx.Sync = true
 }
 
-// noteStamp makes sure that the log time does not go back if this replica leads later.
-func (r *Raft) noteStamp(e *raftpb.Entry) {
+// recordStamp makes sure that the log time does not go back if this replica leads later.
+func (r *Raft) recordStamp(e *raftpb.Entry) {
 	if recordType(e) == RecordEntry && len(e.Data) >= r.c.StampAt+8 {
-		r.follow(e.Data)
+		r.advanceStamp(e.Data)
 		if _, ok := command.SplitOf(e.Data); ok && r.c.Group > 0 {
 			r.splitAt = e.GetIndex()
 		}
 	}
 }
 
-// follow updates the log time for an entry that is appended. Stamps that differ by less than the
+// advanceStamp updates the log time for an entry that is appended. Stamps that differ by less than the
 // tolerance may arrive in any order, from the clocks of two leaders or from concurrent requests:
 // log time does not go back for them. A stamp that is far behind means that a wrong clock was corrected.
-func (r *Raft) follow(entry []byte) {
+func (r *Raft) advanceStamp(entry []byte) {
 	if s := stampAt(entry, r.c.StampAt); s > r.stamp || r.stamp-s > monoclock.Tolerance {
 		r.stamp = s
 	}
 }
 
-// index assigns the index to the oldest proposal that Raft has accepted.
-func (r *Raft) index(e *raftpb.Entry) {
+// assignIndex assigns the index to the oldest proposal that Raft has accepted.
+func (r *Raft) assignIndex(e *raftpb.Entry) {
 	if r.stepped.len() == 0 || e.GetTerm() != r.term || recordType(e) != RecordEntry {
 		return
 	}
@@ -437,7 +439,7 @@ func (r *Raft) index(e *raftpb.Entry) {
 	for n := r.pending.len(); n > 0 && r.pending.items()[n-1].index >= e.GetIndex(); n-- {
 		// Another leader has overwritten the entry here. Another replica may still have it, become leader,
 		// and commit it.
-		r.lose(r.pending.popNewest())
+		r.failUnknown(r.pending.popNewest())
 	}
 	if early, _ := p.w.(EarlyWaiter); p.early && early != nil && r.applied >= r.splitAt {
 		r.host.early = append(r.host.early, earlyWait{r.host.batch + 1, r, e.GetIndex(), early})
@@ -446,8 +448,8 @@ func (r *Raft) index(e *raftpb.Entry) {
 	r.pending.push(pending{e.GetIndex(), e.GetTerm(), p.w, int64(len(p.entry))})
 }
 
-// change applies a configuration change to Raft.
-func (r *Raft) change(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
+// applyConfChange applies a configuration change to Raft.
+func (r *Raft) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
 	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
 		// wrong on purpose: single changes without a joint configuration
 		for _, one := range cc.Changes {
@@ -467,28 +469,28 @@ func (r *Raft) sealed() bool { return r.applied > r.sealAt && r.appliedTerm == r
 // tick advances the group's time by one tick.
 func (r *Raft) tick() {
 	r.rn.Tick()
-	r.mark()
+	r.markDirty()
 	r.c.Campaign = r.c.Campaign && r.lead == 0
 	if r.c.Campaign && r.rn.BasicStatus().RaftState != raft.StateCandidate {
 		_ = r.rn.Campaign() // an error means that it cannot be elected now
 	}
-	r.watchCommit()
+	r.checkCommitProgress()
 	election := r.host.electionMs()
 	if r.transferring != 0 && r.host.now-r.transferring > election {
 		r.transferring = 0 // Raft has also ended the transfer
 	}
-	if r.giveUpAt != 0 && r.host.now > r.giveUpAt {
-		r.giveUp()
+	if r.failLostAt != 0 && r.host.now > r.failLostAt {
+		r.failLostProposals()
 	}
 	if len(r.queue) > 0 && r.role != raft.StateLeader {
 		switch {
-		case r.elsewhere():
+		case r.ledElsewhere():
 			r.failQueue(ErrNotLeader)
-		case r.blocked != 0 && r.host.now-r.blocked > election:
+		case r.blockedSince != 0 && r.host.now-r.blockedSince > election:
 			r.failQueue(ErrTimeout)
 		}
 	}
-	r.noteHeard()
+	r.recordActive()
 	r.reads.expire(r)
 	r.reads.repeat(r)
 	r.compact()
@@ -500,10 +502,10 @@ func (r *Raft) compact() {
 		return
 	}
 	if r.unapplied.done > 0 {
-		return // Raft learns of applied entries only when all of a message are, and may read them until then
+		return // Raft learns of applied entries only when a whole message is applied, and may read them until then
 	}
 	upTo := r.applied
-	if !r.host.crowded || r.log.bytes <= r.host.hardKeepBytes() {
+	if !r.host.overKeepLimit || r.log.bytes <= r.host.hardKeepBytes() {
 		for _, pin := range r.pins {
 			upTo = min(upTo, pin)
 		}
@@ -511,8 +513,8 @@ func (r *Raft) compact() {
 			upTo = min(upTo, r.slowest())
 		}
 	}
-	// Always keep the newest ones. Only a large entry goes as soon as nobody needs it: one in each
-	// group would fill the memory for all.
+	// Always keep the newest entries. Only a large entry is removed as soon as no follower needs
+	// it: one in each group would use the memory of all groups.
 	keep := int64(0)
 	for at := r.log.last(); at > upTo && keep < r.host.o.KeepBytes; at-- {
 		keep += entryBytes(r.log.entries[at-r.log.offset-1])

@@ -17,12 +17,12 @@ import (
 // (rounds.go). Raft's own ReadIndex rounds are for followers, and for reads that begin a lease; each has
 // its own context.
 type readQueue struct {
-	fresh   []ReadWaiter // in no round yet
-	since   int64        // arrival of the first of them
-	lease   bool         // one of them needs a lease
-	rounds  []raftRound  // in progress, oldest first
-	next    uint64       // context of the next round
-	waiting []waitingRead
+	unassigned []ReadWaiter // in no round yet
+	since      int64        // arrival of the first of them
+	lease      bool         // one of them needs a lease
+	rounds     []raftRound  // in progress, oldest first
+	next       uint64       // context of the next round
+	waiting    []waitingRead
 
 	asking  bool      // takes part in the host's next round
 	asked   []inRound // in the host's rounds, oldest first
@@ -60,12 +60,12 @@ func (h *Host) Read(group uint32, w ReadWaiter, lease bool) bool {
 		w.Done()
 		return true
 	}
-	if len(r.reads.fresh) == 0 {
+	if len(r.reads.unassigned) == 0 {
 		r.reads.since = h.now
 	}
-	r.reads.fresh = append(r.reads.fresh, w)
+	r.reads.unassigned = append(r.reads.unassigned, w)
 	r.reads.lease = r.reads.lease || lease
-	r.mark()
+	r.markDirty()
 	return true
 }
 
@@ -86,11 +86,11 @@ func (h *Host) ReadAt(group uint32, index uint64, w ReadWaiter) bool {
 // startReads starts a round for the waiting reads.
 func (r *Raft) startReads() {
 	q := &r.reads
-	if len(q.fresh) == 0 || r.lead == 0 || r.untold() {
+	if len(q.unassigned) == 0 || r.lead == 0 || r.commitUnknown() {
 		return
 	}
 	if r.role == raft.StateLeader && !q.lease {
-		r.askNext()
+		r.joinNextRound()
 		return
 	}
 	if len(q.rounds) >= maxRounds {
@@ -98,14 +98,14 @@ func (r *Raft) startReads() {
 	}
 	q.next++
 	r.host.counters.ReadRounds++
-	q.rounds = append(q.rounds, raftRound{q.next, r.host.now, q.fresh})
-	q.fresh, q.lease = nil, false
+	q.rounds = append(q.rounds, raftRound{q.next, r.host.now, q.unassigned})
+	q.unassigned, q.lease = nil, false
 	r.rn.ReadIndex(binary.LittleEndian.AppendUint64(nil, q.next))
 }
 
-// untold reports whether this replica leads but does not know the commit index yet. It knows it when an
+// commitUnknown reports whether this replica leads but does not know the commit index yet. It knows it when an
 // entry of its own term is committed. Raft checks this too, but not if the leader is the only voter.
-func (r *Raft) untold() bool { return r.role == raft.StateLeader && r.appliedTerm != r.term }
+func (r *Raft) commitUnknown() bool { return r.role == raft.StateLeader && r.appliedTerm != r.term }
 
 // raftConfirmed completes a ReadIndex round of Raft, and all earlier ones whose confirmation was lost.
 func (r *Raft) raftConfirmed(s *raft.ReadState) {
@@ -115,7 +115,7 @@ func (r *Raft) raftConfirmed(s *raft.ReadState) {
 	}
 	context := binary.LittleEndian.Uint64(s.RequestCtx)
 	for len(q.rounds) > 0 && q.rounds[0].context < context {
-		q.fresh = append(q.rounds[0].readers, q.fresh...)
+		q.unassigned = append(q.rounds[0].readers, q.unassigned...)
 		q.rounds = q.rounds[1:]
 	}
 	if len(q.rounds) == 0 || q.rounds[0].context != context {
@@ -175,11 +175,11 @@ func (q *readQueue) expire(r *Raft) {
 		}
 		return r.c.Machine.Refusal(ErrNotLeader)
 	}
-	if len(q.fresh) > 0 && q.since < old {
-		for _, w := range q.fresh {
+	if len(q.unassigned) > 0 && q.since < old {
+		for _, w := range q.unassigned {
 			r.failRead(w, refusal())
 		}
-		q.fresh, q.lease = nil, false
+		q.unassigned, q.lease = nil, false
 	}
 	for len(q.asked) > 0 && q.asked[0].since < old {
 		for _, w := range q.asked[0].readers {
@@ -213,34 +213,34 @@ func (r *Raft) failRead(w ReadWaiter, refusal error) {
 	w.Failed(refusal)
 }
 
-// again moves the reads of rounds that cannot succeed to a new round.
-func (q *readQueue) again() {
+// restartRounds moves the reads of rounds that cannot succeed to a new round.
+func (q *readQueue) restartRounds() {
 	for i := range q.rounds {
-		q.back(q.rounds[i].readers, q.rounds[i].began)
+		q.requeue(q.rounds[i].readers, q.rounds[i].began)
 	}
 	for i := range q.asked {
-		q.back(q.asked[i].readers, q.asked[i].since)
+		q.requeue(q.asked[i].readers, q.asked[i].since)
 	}
 	q.rounds = nil
 	q.asked = nil
 	q.answers = nil
 }
 
-// back moves the reads of a round to the next one. since is when the oldest of them arrived.
-func (q *readQueue) back(readers []ReadWaiter, since int64) {
+// requeue moves the reads of a round to the next one. since is when the oldest of them arrived.
+func (q *readQueue) requeue(readers []ReadWaiter, since int64) {
 	if len(readers) == 0 {
 		return
 	}
-	if len(q.fresh) == 0 || since < q.since {
+	if len(q.unassigned) == 0 || since < q.since {
 		q.since = since
 	}
-	q.fresh = append(q.fresh, readers...)
+	q.unassigned = append(q.unassigned, readers...)
 }
 
 // fail fails all reads.
 func (q *readQueue) fail(r *Raft, err error) {
 	err = r.c.Machine.Refusal(err)
-	for _, w := range q.fresh {
+	for _, w := range q.unassigned {
 		r.failRead(w, err)
 	}
 	for i := range q.rounds {

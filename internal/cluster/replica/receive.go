@@ -28,11 +28,11 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		// After a restart, this replica does not know which leader it has supported. That leader's lease
 		// may still be valid, so the replica gives no vote until the lease has expired.
-		return h.now >= h.quiet || mutant.On(mutant.VoteAfterRestart)
+		return h.now >= h.noVotesUntil || mutant.On(mutant.VoteAfterRestart)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
 		// A follower does not need these answers. With a higher term, they would make it forget its leader,
 		// and that the leader's lease may still be valid.
-		return r.role != raft.StateFollower && (m.GetType() != raftpb.MsgHeartbeatResp || r.asked(m))
+		return r.role != raft.StateFollower && (m.GetType() != raftpb.MsgHeartbeatResp || r.isOwnReadContext(m))
 	case raftpb.MsgAppResp:
 		if r.role == raft.StateFollower {
 			return false
@@ -42,19 +42,19 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 		// that it does not have.
 		if !m.GetReject() && m.GetTerm() == r.term && r.leads() &&
 			m.GetIndex() > r.log.last() && r.conf.Has(m.GetFrom()) {
-			h.amnesia(r, m.GetIndex())
+			h.failLostLog(r, m.GetIndex())
 			return false
 		}
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > r.log.last() && m.GetTerm() >= r.term {
-			h.amnesia(r, m.GetCommit())
+			h.failLostLog(r, m.GetCommit())
 			return false
 		}
 		// This log was truncated after the leader last checked it. The leader will send the commit index
 		// again.
 		return m.GetCommit() <= r.cut
 	case raftpb.MsgReadIndex:
-		return len(r.conf.Voters) != 1 || !r.untold()
+		return len(r.conf.Voters) != 1 || !r.commitUnknown()
 	case raftpb.MsgProp:
 		if !r.c.Forward {
 			return false
@@ -68,8 +68,8 @@ func (r *Raft) acceptable(m *raftpb.Message) bool {
 	return true
 }
 
-// noteAsked remembers how many reads the leader has asked other replicas to confirm.
-func (r *Raft) noteAsked(m *raftpb.Message) {
+// recordReadContext records the newest read that the leader has asked other replicas to confirm.
+func (r *Raft) recordReadContext(m *raftpb.Message) {
 	if len(m.GetContext()) != 8 {
 		return
 	}
@@ -79,9 +79,9 @@ func (r *Raft) noteAsked(m *raftpb.Message) {
 	r.askedUpTo = max(r.askedUpTo, binary.LittleEndian.Uint64(m.GetContext()))
 }
 
-// asked reports whether an answer confirms only reads that this leader has asked about. Before a restart,
-// the same replica may have asked about more reads, or in another order.
-func (r *Raft) asked(m *raftpb.Message) bool {
+// isOwnReadContext reports whether an answer confirms only reads that this leader has asked about.
+// Before a restart, the same replica may have asked about more reads, or in another order.
+func (r *Raft) isOwnReadContext(m *raftpb.Message) bool {
 	return len(m.GetContext()) != 8 ||
 		m.GetTerm() == r.askedTerm && binary.LittleEndian.Uint64(m.GetContext()) <= r.askedUpTo
 }
@@ -116,9 +116,9 @@ var ErrImpossible = errors.New("another replica's message contradicts this repli
 // ErrAmnesia is matched by the error of a replica that has lost log entries which it had acknowledged.
 var ErrAmnesia = errors.New("the replica has lost writes that it had acknowledged")
 
-// amnesia stops the host. The leader knows that this log once reached index, and now it is shorter. Raft
-// relies on acknowledged entries.
-func (h *Host) amnesia(r *Raft, index uint64) {
+// failLostLog stops the host. The leader has proof that this log once reached index, and now it is
+// shorter. Raft relies on acknowledged entries.
+func (h *Host) failLostLog(r *Raft, index uint64) {
 	if h.failed == nil {
 		h.failed = fmt.Errorf(
 			"group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
@@ -126,16 +126,16 @@ func (h *Host) amnesia(r *Raft, index uint64) {
 	}
 }
 
-// heardFrom remembers the node of a replica that this configuration does not contain (yet), so that it can
-// get an answer.
-func (r *Raft) heardFrom(id uint64, node ring.NodeID) {
+// recordSender stores the node of a replica that this configuration does not contain (yet), so that
+// the replica can get an answer.
+func (r *Raft) recordSender(id uint64, node ring.NodeID) {
 	if _, known := r.conf.Node(id); known {
 		return
 	}
-	if len(r.strangers) < maxStrangers {
-		r.strangers[id] = node
+	if len(r.unknownReplicas) < maxUnknownReplicas {
+		r.unknownReplicas[id] = node
 	}
 }
 
-// maxStrangers limits how many replicas outside its configuration a replica answers.
-const maxStrangers = 64
+// maxUnknownReplicas limits how many replicas outside its configuration a replica answers.
+const maxUnknownReplicas = 64

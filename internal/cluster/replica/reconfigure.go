@@ -30,10 +30,10 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 	add := func(t raftpb.ConfChangeType, id uint64) {
 		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: proto.Uint64(id)})
 	}
-	var places []place
+	var places []replicaNode
 	for _, a := range c.Add {
 		add(raftpb.ConfChangeAddLearnerNode, a.ID)
-		places = append(places, place{a.ID, a.Node})
+		places = append(places, replicaNode{a.ID, a.Node})
 	}
 	for _, id := range c.Promote {
 		add(raftpb.ConfChangeAddNode, id)
@@ -53,7 +53,7 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 	if _, err := r.conf.Replay(&Entry{Type: RecordConf, Index: r.conf.Index, Payload: b}); err != nil {
 		return err
 	}
-	r.mark()
+	r.markDirty()
 	return r.rn.ProposeConfChange(cc)
 }
 
@@ -70,7 +70,7 @@ func (h *Host) Transfer(group uint32, to uint64) {
 	}
 	h.counters.Transfers++
 	r.rn.TransferLeader(to)
-	r.mark()
+	r.markDirty()
 }
 
 // leads reports whether the replica leads and has not heard of a newer leader since its last Work. Raft

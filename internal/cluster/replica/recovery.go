@@ -55,19 +55,19 @@ type Recovery struct {
 	hard HardState // the newest one
 	gone uint64    // highest id of a removed replica
 
-	// met is the term of the newest record with the snapshot's index; 0: no such record. If it differs from
-	// the snapshot's term, the snapshot came from the leader, and the log belongs to a different history.
-	// Then apart is set, and the log's entries after the snapshot are ignored.
-	met   uint64
-	apart bool
+	// termAtBase is the term of the newest record with the snapshot's index; 0: no such record. If
+	// it differs from the snapshot's term, the snapshot came from the leader, and the log belongs
+	// to a different history. Then diverged is set, and the log's entries after the snapshot are ignored.
+	termAtBase uint64
+	diverged   bool
 
 	anyTerm bool // the term of the snapshot's last entry is unknown: see Damage
 
-	handed uint64 // entries up to this index were returned, or are in the snapshot
-	last   uint64 // index of the newest entry
-	seen   uint64 // highest index since the base, for MustReach
-	gap    error  // error of the first record that does not fit; matches ErrGap
-	// tail holds the entries from handed+1 to last.
+	returned uint64 // entries up to this index were returned, or are in the snapshot
+	last     uint64 // index of the newest entry
+	seen     uint64 // highest index since the base, for MustReach
+	gap      error  // error of the first record that does not fit; matches ErrGap
+	// tail has the entries from returned+1 to last.
 	tail []Entry
 }
 
@@ -80,7 +80,14 @@ type Entry struct {
 
 // NewRecovery returns the Recovery of a group.
 func NewRecovery(group uint32, base Base) *Recovery {
-	return &Recovery{group: group, base: base, raft: base.Raft, handed: base.Index, last: base.Index, seen: base.Index}
+	return &Recovery{
+		group:    group,
+		base:     base,
+		raft:     base.Raft,
+		returned: base.Index,
+		last:     base.Index,
+		seen:     base.Index,
+	}
 }
 
 // Add processes the group's next record. If apply is true, the record is an entry that the caller must
@@ -116,28 +123,29 @@ func unknown(rec *wal.Record) error {
 func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	switch {
 	case rec.Index == 0:
-		return false, r.fault("an entry without an index")
-	case rec.Index <= r.base.Index && r.handed == r.base.Index:
+		return false, r.gapError("an entry without an index")
+	case rec.Index <= r.base.Index && r.returned == r.base.Index:
 		// The snapshot includes the effect of this entry.
 		return false, r.covered(rec)
 	case r.otherHistory(rec):
 		return false, nil
-	case rec.Index <= r.handed:
-		return false, r.fault("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
+	case rec.Index <= r.returned:
+		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
 			r.last, rec.Index)
 	case rec.Index > r.last+1:
-		return false, r.fault("%s reaches index %d and the log goes on at %d: the records between them are missing; %s",
+		return false, r.gapError(
+			"%s reaches index %d and the log goes on at %d: the records between them are missing; %s",
 			r.source(), r.last, rec.Index, advice)
 	case !r.raft && rec.Index <= r.last:
-		return false, r.fault("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
+		return false, r.gapError("the log goes from index %d to %d: a part of it is there twice or in the wrong place",
 			r.last, rec.Index)
 	}
 	r.seen = max(r.seen, rec.Index)
 	if !r.raft {
-		r.last, r.handed = rec.Index, rec.Index
+		r.last, r.returned = rec.Index, rec.Index
 		return true, nil
 	}
-	r.tail = append(r.tail[:rec.Index-r.handed-1], Entry{
+	r.tail = append(r.tail[:rec.Index-r.returned-1], Entry{
 		rec.Type, rec.Term, rec.Index, append([]byte(nil), rec.Payload...),
 	})
 	r.last = rec.Index
@@ -147,10 +155,10 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 // covered handles an entry that the snapshot includes. Such an entry overwrote all entries after it when it
 // was written.
 func (r *Recovery) covered(rec *wal.Record) error {
-	r.tail, r.last = r.tail[:0], r.handed
-	r.met, r.apart = 0, false
+	r.tail, r.last = r.tail[:0], r.returned
+	r.termAtBase, r.diverged = 0, false
 	if rec.Index == r.base.Index {
-		r.met = rec.Term
+		r.termAtBase = rec.Term
 	}
 	return nil
 }
@@ -160,13 +168,13 @@ func (r *Recovery) covered(rec *wal.Record) error {
 // place, but the log had no RecordReset yet. Such entries can never be committed. If the log lacks the
 // entry before this one, its term must decide.
 func (r *Recovery) otherHistory(rec *wal.Record) bool {
-	if !r.raft || r.base.Index == 0 || r.handed != r.base.Index || r.anyTerm {
+	if !r.raft || r.base.Index == 0 || r.returned != r.base.Index || r.anyTerm {
 		return false
 	}
 	if rec.Index == r.base.Index+1 {
-		r.apart = r.met != 0 && r.met != r.base.Term || rec.Term < r.base.Term
+		r.diverged = r.termAtBase != 0 && r.termAtBase != r.base.Term || rec.Term < r.base.Term
 	}
-	return r.apart
+	return r.diverged
 }
 
 func (r *Recovery) state(rec *wal.Record) error {
@@ -175,10 +183,10 @@ func (r *Recovery) state(rec *wal.Record) error {
 		return err
 	}
 	if h.Replica <= r.gone {
-		return r.fault("a hard state of replica %d, which was removed before", h.Replica)
+		return r.gapError("a hard state of replica %d, which was removed before", h.Replica)
 	}
 	if r.raft && h.Term < r.hard.Term {
-		return r.fault("the term goes from %d back to %d", r.hard.Term, h.Term)
+		return r.gapError("the term goes from %d back to %d", r.hard.Term, h.Term)
 	}
 	r.raft, r.hard = true, h
 	return nil
@@ -192,12 +200,12 @@ func (r *Recovery) reset(rec *wal.Record) error {
 		return err
 	}
 	if index > r.base.Index {
-		return r.fault("%s reaches index %d, but a snapshot at index %d was installed: it is missing; %s",
+		return r.gapError("%s reaches index %d, but a snapshot at index %d was installed: it is missing; %s",
 			r.source(), r.base.Index, index, advice)
 	}
 	r.tail = r.tail[:0]
-	r.last = r.handed
-	r.met, r.apart = 0, false
+	r.last = r.returned
+	r.termAtBase, r.diverged = 0, false
 	return nil
 }
 
@@ -210,7 +218,7 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	gone := max(r.gone, id)
 	base := r.base
 	anyTerm := r.anyTerm
-	if r.Voids(rec) {
+	if r.Invalidates(rec) {
 		base = Base{}
 	}
 	base.MustReach = base.Index // a higher value may belong to the removed replica
@@ -220,20 +228,20 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	return nil
 }
 
-// Voids reports whether rec makes everything that was applied so far invalid, because the replica was
+// Invalidates reports whether rec makes everything that was applied so far invalid, because the replica was
 // removed. A snapshot after which no entry was applied belongs to a later replica, so it stays valid.
-func (r *Recovery) Voids(rec *wal.Record) bool {
-	return rec.Type == RecordGone && (r.handed > r.base.Index || r.base.Index == 0)
+func (r *Recovery) Invalidates(rec *wal.Record) bool {
+	return rec.Type == RecordGone && (r.returned > r.base.Index || r.base.Index == 0)
 }
 
 // Next returns the next entry that was held back and is now committed, or nil.
 func (r *Recovery) Next() *Entry {
-	if !r.raft || r.handed >= min(r.hard.Commit, r.last) {
+	if !r.raft || r.returned >= min(r.hard.Commit, r.last) {
 		return nil
 	}
 	e := &r.tail[0]
 	r.tail = r.tail[1:]
-	r.handed = e.Index
+	r.returned = e.Index
 	return e
 }
 
@@ -251,12 +259,12 @@ func (r *Recovery) Finish() error {
 				r.source()))
 	}
 	if r.seen < r.base.MustReach {
-		return r.fault(
+		return r.gapError(
 			"%s and the log reach index %d, but the group had reached at least %d: the newest writes are missing; %s",
 			r.source(), r.seen, r.base.MustReach, advice)
 	}
 	if r.raft && r.hard.Replica != 0 && r.hard.Commit > max(r.last, r.base.Index) {
-		return r.fault(
+		return r.gapError(
 			"%s and the log reach index %d, but index %d was committed here: the newest writes are missing; %s",
 			r.source(), r.last, r.hard.Commit, advice)
 	}
@@ -277,18 +285,20 @@ func Sideloads(rec *wal.Record) []command.Sideload {
 	return command.Sideloads(rec.Payload)
 }
 
-// Lacks records that the entry which Add has just returned cannot be applied, because its data is
+// SetMissingFile records that the entry which Add has just returned cannot be applied, because its data is
 // in a file that cannot be read. That is a gap.
-func (r *Recovery) Lacks(err error) {
-	r.gap = r.fault("index %d needs a file: %v; %s", r.last, err, advice)
+func (r *Recovery) SetMissingFile(err error) {
+	r.gap = r.gapError("index %d needs a file: %v; %s", r.last, err, advice)
 }
 
 // Raft returns the hard state of the group's replica, and whether there is one.
 func (r *Recovery) Raft() (HardState, bool) { return r.hard, r.raft && r.hard.Replica != 0 }
 
-// Apart reports whether the log belongs to a different history than the snapshot. Then the caller must
+// Diverged reports whether the log belongs to a different history than the snapshot. Then the caller must
 // write a RecordReset before any other record.
-func (r *Recovery) Apart() bool { return r.apart || r.raft && r.met != 0 && r.met != r.base.Term }
+func (r *Recovery) Diverged() bool {
+	return r.diverged || r.raft && r.termAtBase != 0 && r.termAtBase != r.base.Term
+}
 
 // Gone returns the highest id of a removed replica; 0: none.
 func (r *Recovery) Gone() uint64 { return r.gone }
@@ -297,7 +307,7 @@ func (r *Recovery) Gone() uint64 { return r.gone }
 func (r *Recovery) Last() uint64 { return r.last }
 
 // Applied returns the index up to which entries were returned, or the snapshot's index.
-func (r *Recovery) Applied() uint64 { return r.handed }
+func (r *Recovery) Applied() uint64 { return r.returned }
 
 // Tail returns the entries that are not known to be committed.
 func (r *Recovery) Tail() []Entry { return r.tail }
@@ -305,8 +315,8 @@ func (r *Recovery) Tail() []Entry { return r.tail }
 const advice = "run 'vega-server check' on the data directory to see what is damaged, " +
 	"or restore a copy of the missing files"
 
-// StateLost returns the error of a group whose replica has lost its hard state. why says how that was
-// found. It matches ErrStateLost.
+// StateLost returns the error of a group whose replica has lost its hard state. why describes the
+// evidence. The error matches ErrStateLost.
 func StateLost(group uint32, why string) error {
 	return fmt.Errorf(
 		"group %d: %w: %s: a part of the log is gone; "+
@@ -323,6 +333,6 @@ func (r *Recovery) source() string {
 	return r.base.Source
 }
 
-func (r *Recovery) fault(format string, args ...any) error {
+func (r *Recovery) gapError(format string, args ...any) error {
 	return fmt.Errorf("%w: group %d: %s", ErrGap, r.group, fmt.Sprintf(format, args...))
 }

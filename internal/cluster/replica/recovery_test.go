@@ -18,7 +18,7 @@ type took []string
 func (k *took) feed(r *Recovery, recs ...wal.Record) error {
 	for i := range recs {
 		rec := &recs[i]
-		if r.Voids(rec) {
+		if r.Invalidates(rec) {
 			*k = nil
 		}
 		apply, err := r.Add(rec)
@@ -266,8 +266,8 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			if err != nil || tail.String() != c.tail || hard != c.hard || raft != (c.hard.Replica != 0) {
 				t.Errorf("tail %q, hard state %+v (raft: %v), %v", tail, hard, raft, err)
 			}
-			if r.Apart() != c.apart {
-				t.Errorf("the log and the snapshot are of different histories: %v", r.Apart())
+			if r.Diverged() != c.apart {
+				t.Errorf("the log and the snapshot are of different histories: %v", r.Diverged())
 			}
 		})
 	}
@@ -428,7 +428,7 @@ func FuzzRecovery(f *testing.F) {
 			case RecordGone:
 				rec = GoneRecord(1, uint64(b[1]))
 			}
-			voids := r.Voids(&rec)
+			voids := r.Invalidates(&rec)
 			apply, err := r.Add(&rec)
 			if err != nil {
 				continue

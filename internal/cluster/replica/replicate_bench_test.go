@@ -87,7 +87,7 @@ func newReplicated(b *testing.B, groups int) *replicated {
 	conf := &Configuration{}
 	for i := range c.nodes {
 		conf.Voters = append(conf.Voters, uint64(i+1))
-		conf.nodes = append(conf.nodes, place{uint64(i + 1), nodeID(i)})
+		conf.nodes = append(conf.nodes, replicaNode{uint64(i + 1), nodeID(i)})
 	}
 	for i := range c.nodes {
 		n := &replicatedNode{host: NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 256 << 10, TotalKeepBytes: 256 << 20, Seed: 1, Logger: quiet()}, 0)}
@@ -110,7 +110,7 @@ func (c *replicated) settle(b *testing.B) {
 		if err := c.nodes[leader].host.rafts[uint32(g+1)].rn.Campaign(); err != nil {
 			b.Fatal(err)
 		}
-		c.nodes[leader].host.rafts[uint32(g+1)].mark()
+		c.nodes[leader].host.rafts[uint32(g+1)].markDirty()
 	}
 	for range 100 {
 		c.step(b)

@@ -31,9 +31,9 @@ const (
 	tinyReplyBytes = 64
 	// smallRoom is the room for small replies in a group. One session may use half of it.
 	smallRoom = 8 << 20
-	// leastLargeRoom is the room for large replies in a group if max-value-bytes is smaller. One
+	// minLargeRoom is the room for large replies in a group if max-value-bytes is smaller. One
 	// session may use a quarter of the room.
-	leastLargeRoom = 4 << 20
+	minLargeRoom = 4 << 20
 	// resultBytes is the memory of one result of a batch, without its value.
 	resultBytes = 32
 	// protectedMs is how long a reply stays although other clients need its room, in log time. A
@@ -43,10 +43,11 @@ const (
 	reclaimEveryMs = 100
 )
 
-// replyRoom is the part of Sessions that limits the stored replies. All but held and node is replicated.
+// replyRoom is the part of Sessions that limits the stored replies. All fields except stored and
+// node are replicated.
 type replyRoom struct {
 	node     command.Room       // of the present entry
-	held     [sizeClasses]int64 // bytes, in all sessions
+	stored   [sizeClasses]int64 // bytes, in all sessions
 	maxValue int64              // max-value-bytes of the latest write; 0: no entry had command.KeepReplies
 	// since is the log time of the first entry in term. Replies are protected from then on again,
 	// because clients could not repeat their writes while there was no leader.
@@ -70,7 +71,7 @@ func (r *replyRoom) limits(class sizeClass) (perSession, total int64) {
 	if class == smallReply {
 		return smallRoom / 2, smallRoom
 	}
-	total = max(r.maxValue, leastLargeRoom)
+	total = max(r.maxValue, minLargeRoom)
 	return total / 4, total
 }
 
@@ -90,14 +91,14 @@ func (r *replyRoom) batchLimit() int64 {
 	return total + framing
 }
 
-// book adds the size of a reply to the counters (sign 1), or subtracts it (sign -1).
-func (s *Sessions) book(ses *session, o *outcome, sign int64) {
+// account adds the size of a reply to the counters (sign 1), or subtracts it (sign -1).
+func (s *Sessions) account(ses *session, o *outcome, sign int64) {
 	if o.extra == nil {
 		return
 	}
 	size := o.size()
-	ses.held[classOf(size)] += sign * size
-	s.held[classOf(size)] += sign * size
+	ses.stored[classOf(size)] += sign * size
+	s.stored[classOf(size)] += sign * size
 	s.values += sign * o.bytes()
 	s.extras += sign
 }
@@ -105,32 +106,32 @@ func (s *Sessions) book(ses *session, o *outcome, sign int64) {
 // size returns the memory of a reply beyond that of an outcome without values.
 func (o *outcome) size() int64 { return o.bytes() + resultBytes*int64(max(o.n-1, 0)) }
 
-// forget drops the results of a write. A retry is still recognized, and gets UnknownOutcome.
-func (o *outcome) forget() {
+// dropResults drops the results of a write. A retry is still recognized, and gets UnknownOutcome.
+func (o *outcome) dropResults() {
 	o.one = result{cut: true}
 	o.n = 1
 	o.extra = nil
 }
 
-// plenty reports whether there is room for every reply of a session. It is cheaper than admits.
-func (s *Sessions) plenty(ses *session) bool {
+// hasRoomForAny reports whether there is room for every reply of a session. It is cheaper than hasRoomFor.
+func (s *Sessions) hasRoomForAny(ses *session) bool {
 	for class := smallReply; class < sizeClasses; class++ {
 		perSession, total := s.limits(class)
-		if ses.held[class] >= perSession || s.held[class] >= min(total, s.nodeLimit(class)) {
+		if ses.stored[class] >= perSession || s.stored[class] >= min(total, s.nodeLimit(class)) {
 			return false
 		}
 	}
 	return true
 }
 
-// admits reports whether there is room for a reply of this size to the write id of ses.
-func (s *Sessions) admits(ses *session, id command.Session, bytes int64) bool {
+// hasRoomFor reports whether there is room for a reply of this size to the write id of ses.
+func (s *Sessions) hasRoomFor(ses *session, id command.Session, bytes int64) bool {
 	class := classOf(bytes)
 	if class == tinyReply {
 		return true
 	}
 	perSession, total := s.limits(class)
-	own := ses.held[class]
+	own := ses.stored[class]
 	for i := ses.head; i < len(ses.outcomes) && ses.outcomes[i].seq <= id.Acked; i++ {
 		if size := ses.outcomes[i].size(); classOf(size) == class {
 			own -= size
@@ -140,21 +141,22 @@ func (s *Sessions) admits(ses *session, id command.Session, bytes int64) bool {
 	if oldest := id.Seq == max(ses.acked, id.Acked)+1; own >= perSession && !oldest {
 		return false
 	}
-	used := s.held[class] - ses.held[class] + own
+	used := s.stored[class] - ses.stored[class] + own
 	// A reply that replaces as many acknowledged bytes needs no more memory.
-	if used >= s.nodeLimit(class) && used+bytes > s.held[class] {
+	if used >= s.nodeLimit(class) && used+bytes > s.stored[class] {
 		return false
 	}
 	return used < total || class == largeReply && used-s.largestShare(ses, own) < total
 }
 
 // largestShare returns the most bytes of large replies in one session, if ses has own bytes. One
-// reply can fill the whole room of a group. So that share does not count: a dead client stalls nobody.
+// reply can fill the whole room of a group. This share does not count, so that a dead client cannot
+// block the others.
 func (s *Sessions) largestShare(ses *session, own int64) int64 {
 	largest := own
 	for _, other := range s.byID {
 		if other != ses {
-			largest = max(largest, other.held[largeReply])
+			largest = max(largest, other.stored[largeReply])
 		}
 	}
 	return largest
@@ -166,14 +168,14 @@ func (s *Sessions) largestShare(ses *session, own int64) int64 {
 func (g *Group) HasRoom(id command.Session, bytes int, node command.Room) bool {
 	s := g.sessions
 	s.node = node // the next entry sets its own
-	if _, isNew := s.look(id, g.appliedStamp); !isNew {
+	if _, isNew := s.lookup(id, g.appliedStamp); !isNew {
 		return true
 	}
 	ses := s.byID[id.ID]
 	if ses == nil {
 		ses = &session{}
 	}
-	return s.admits(ses, id, int64(bytes))
+	return s.hasRoomFor(ses, id, int64(bytes))
 }
 
 // Acknowledgements returns those of acked (command.Session.Acked by ID) that would free a large reply.
@@ -182,7 +184,7 @@ func (g *Group) Acknowledgements(acked map[[16]byte]uint64) (useful []command.Se
 	for id, seq := range acked {
 		ses := g.sessions.byID[id]
 		frees := func(o outcome) bool { return o.seq <= seq && classOf(o.size()) == largeReply }
-		if ses != nil && ses.held[largeReply] > 0 && slices.ContainsFunc(ses.outcomes[ses.head:], frees) {
+		if ses != nil && ses.stored[largeReply] > 0 && slices.ContainsFunc(ses.outcomes[ses.head:], frees) {
 			useful = append(useful, command.Session{ID: id, Seq: seq, Acked: seq})
 		}
 	}
@@ -193,13 +195,13 @@ func (g *Group) Acknowledgements(acked map[[16]byte]uint64) (useful []command.Se
 // NeedsPurge reports whether the group has large replies, and has been idle for so long that only
 // an entry without effect would free those of expired sessions. now is in unix ms.
 func (g *Group) NeedsPurge(now int64) bool {
-	return g.sessions.held[largeReply] > 0 && now-g.stamp >= purgeEveryMs
+	return g.sessions.stored[largeReply] > 0 && now-g.stamp >= purgeEveryMs
 }
 
 // refusal returns why the write that begin has started must not be executed, or OK. returned
 // computes the size of its reply, which is as expensive as the write.
 func (s *Sessions) refusal(id command.Session, count int, returned func() int64) wire.Status {
-	if count == 1 && s.plenty(s.last) {
+	if count == 1 && s.hasRoomForAny(s.last) {
 		return wire.OK
 	}
 	switch bytes := returned(); {
@@ -207,7 +209,7 @@ func (s *Sessions) refusal(id command.Session, count int, returned func() int64)
 		return wire.OK
 	case count > 1 && bytes > s.batchLimit():
 		return wire.TooLarge
-	case !s.admits(s.last, id, bytes+resultBytes*int64(count-1)):
+	case !s.hasRoomFor(s.last, id, bytes+resultBytes*int64(count-1)):
 		return wire.Busy
 	}
 	return wire.OK
@@ -249,14 +251,14 @@ func (s *Sessions) reclaim(entry []byte, stamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
 		_, total := s.limits(class)
-		full[class] = s.held[class] >= total || s.held[class] > 0 && s.nodeLimit(class) == command.NoRoom
+		full[class] = s.stored[class] >= total || s.stored[class] > 0 && s.nodeLimit(class) == command.NoRoom
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
 	if !full[smallReply] && !full[largeReply] && !tooMany || checkedByLock(entry) {
 		return
 	}
 	s.reclaimedAt = stamp
-	spared := s.sparedByReclaim()
+	spared := s.admitsLarge()
 	for _, ses := range s.byID {
 		if tooMany {
 			s.dropOldOutcomes(ses, stamp)
@@ -264,26 +266,26 @@ func (s *Sessions) reclaim(entry []byte, stamp int64) {
 		for i := ses.head; i < len(ses.outcomes); i++ {
 			o := &ses.outcomes[i]
 			class := classOf(o.size())
-			if full[class] && o.old(stamp) && !(class == largeReply && spared) {
-				s.book(ses, o, -1)
-				o.forget()
+			if full[class] && o.unprotected(stamp) && !(class == largeReply && spared) {
+				s.account(ses, o, -1)
+				o.dropResults()
 			}
 		}
 	}
 }
 
-// sparedByReclaim reports whether large replies are still admitted, so that none has to be dropped.
-func (s *Sessions) sparedByReclaim() bool {
+// admitsLarge reports whether large replies are still admitted, so that none has to be dropped.
+func (s *Sessions) admitsLarge() bool {
 	_, total := s.limits(largeReply)
-	return s.node.Large != command.NoRoom && s.held[largeReply]-s.largestShare(nil, 0) < total
+	return s.node.Large != command.NoRoom && s.stored[largeReply]-s.largestShare(nil, 0) < total
 }
 
-// old reports whether a reply is no longer protected at this log time.
-func (o *outcome) old(stamp int64) bool { return stamp-o.at >= protectedMs || o.at > stamp }
+// unprotected reports whether a reply is no longer protected at this log time.
+func (o *outcome) unprotected(stamp int64) bool { return stamp-o.at >= protectedMs || o.at > stamp }
 
-// dropOldOutcomes forgets the writes of a session that are no longer protected, except its last one.
+// dropOldOutcomes removes the writes of a session that are no longer protected, except its last one.
 func (s *Sessions) dropOldOutcomes(ses *session, stamp int64) {
-	for ses.count() > 1 && ses.outcomes[ses.head].old(stamp) {
+	for ses.count() > 1 && ses.outcomes[ses.head].unprotected(stamp) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 	}
 }
@@ -301,7 +303,7 @@ func (s *Sessions) shrink(stamp int64) {
 	if len(s.byID) < manySessions || s.outcomes > 2*len(s.byID) {
 		return
 	}
-	protected := func(o outcome) bool { return !o.old(stamp) }
+	protected := func(o outcome) bool { return !o.unprotected(stamp) }
 	for _, ses := range s.sorted()[:len(s.byID)/8] {
 		if stamp-ses.created >= protectedMs && !slices.ContainsFunc(ses.outcomes, protected) {
 			s.floor = max(s.floor, ses.created)
@@ -326,8 +328,8 @@ func (g *Group) Kept() (k Kept) {
 	const sessionBytes, outcomeBytes, extraBytes = 160, 64, 80
 	const step = 4 << 10 // so that most writes do not change the number
 	s := g.sessions
-	k[KeptLarge], k[KeptSmall] = s.held[largeReply], s.held[smallReply]
-	own := int64(len(s.byID)*sessionBytes+s.capacity*outcomeBytes) + s.extras*extraBytes + s.held[tinyReply]
+	k[KeptLarge], k[KeptSmall] = s.stored[largeReply], s.stored[smallReply]
+	own := int64(len(s.byID)*sessionBytes+s.capacity*outcomeBytes) + s.extras*extraBytes + s.stored[tinyReply]
 	k[KeptSessions] = own / step * step
 	if g.watches != nil {
 		k[KeptChanges] = int64(g.watches.bytes + g.watches.keyBytes)
@@ -336,4 +338,4 @@ func (g *Group) Kept() (k Kept) {
 }
 
 // keepsLarge reports whether the write between begin and end may store a value of any size.
-func (s *Sessions) keepsLarge() bool { return s.taking.at != 0 && !mutant.On(mutant.LargeReplyLost) }
+func (s *Sessions) keepsLarge() bool { return s.recording.at != 0 && !mutant.On(mutant.LargeReplyLost) }

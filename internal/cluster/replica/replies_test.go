@@ -92,7 +92,7 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 		}
 	}
 	a, b := r.groups[0], r.groups[1]
-	if a.sessions.held != b.sessions.held || !bytes.Equal(a.AppendState(nil), b.AppendState(nil)) {
+	if a.sessions.stored != b.sessions.stored || !bytes.Equal(a.AppendState(nil), b.AppendState(nil)) {
 		r.t.Fatalf("the replicas differ after entry %d", a.Last())
 	}
 }
@@ -206,15 +206,15 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 				break
 			}
 			s.begin(id, replyEpoch, 1, nil)
-			s.taking.at = replyEpoch
+			s.recording.at = replyEpoch
 			s.Result(0, &value)
 			s.end()
 		}
-		if want := min(int64(client+1)*smallRoom/2, smallRoom); s.held[smallReply] != want {
-			t.Errorf("%d sessions hold %d bytes, want %d", client+1, s.held[smallReply], want)
+		if want := min(int64(client+1)*smallRoom/2, smallRoom); s.stored[smallReply] != want {
+			t.Errorf("%d sessions hold %d bytes, want %d", client+1, s.stored[smallReply], want)
 		}
 	}
-	if !s.admits(&session{}, writeOf(9, 1, 0), 10) || !s.admits(&session{}, writeOf(9, 1, 0), mebibyte) {
+	if !s.hasRoomFor(&session{}, writeOf(9, 1, 0), 10) || !s.hasRoomFor(&session{}, writeOf(9, 1, 0), mebibyte) {
 		t.Error("small replies have used the room of others")
 	}
 }
@@ -266,8 +266,8 @@ func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
 			r.apply(command.AppendClock(command.Begin(nil)), func(int, *command.Result) {})
 		}
 	}
-	if g := r.groups[0]; g.sessions.held[largeReply] != 0 || g.NeedsPurge(r.now+purgeEveryMs) {
-		t.Errorf("%d bytes are left", g.sessions.held[largeReply])
+	if g := r.groups[0]; g.sessions.stored[largeReply] != 0 || g.NeedsPurge(r.now+purgeEveryMs) {
+		t.Errorf("%d bytes are left", g.sessions.stored[largeReply])
 	}
 }
 

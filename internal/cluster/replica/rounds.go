@@ -101,34 +101,34 @@ func (d *decoder) roundEntry() roundEntry {
 
 // rounds is the state of a host's read rounds.
 type rounds struct {
-	newest   uint64
-	began    int64 // start time of the newest round
-	answered bool  // at least one node has answered the newest round, or no node was asked
-	asking   []*Raft
-	peers    []peer
-	askedAll uint64       // newest round in which all voters were asked
-	allAt    int64        // start time of that round
-	places   int          // how many nodes have answered that round
-	yes      []byte       // buffer for an answer
-	answers  []nodeAnswer // answers to send in the next Work
-	text     []byte       // encoded answers
+	newest        uint64
+	began         int64 // start time of the newest round
+	answered      bool  // at least one node has answered the newest round, or no node was asked
+	asking        []*Raft
+	peers         []peer
+	askedAll      uint64       // newest round in which all voters were asked
+	allAt         int64        // start time of that round
+	ranked        int          // how many nodes have answered that round
+	confirmations []byte       // buffer for an answer
+	answers       []nodeAnswer // answers to send in the next Work
+	encoded       []byte       // encoded answers
 }
 
 // peer is another node that gets questions.
 type peer struct {
 	node    ring.NodeID
 	entries []byte // entries of the question in the new round
-	place   int    // position among the answers to round askedAll; 0: no answer
+	rank    int    // position among the answers to round askedAll; 0: no answer
 }
 
-// nodeAnswer is an answer to a node. It ends at offset end of rounds.text.
+// nodeAnswer is an answer to a node. It ends at offset end of rounds.encoded.
 type nodeAnswer struct {
 	node ring.NodeID
 	end  int
 }
 
-// askNext adds the group to the next round.
-func (r *Raft) askNext() {
+// joinNextRound adds the group to the next round.
+func (r *Raft) joinNextRound() {
 	if !r.reads.asking {
 		r.reads.asking = true
 		r.host.rounds.asking = append(r.host.rounds.asking, r)
@@ -143,16 +143,16 @@ func (r *Raft) askNext() {
 // fastest, just enough for a majority.
 func (h *Host) beginRound(fx *Effects) {
 	q := &h.rounds
-	if len(q.asking) == 0 || h.Asked() {
+	if len(q.asking) == 0 || h.RoundPending() {
 		return
 	}
 	q.newest++
 	if h.now >= q.allAt+h.o.TickMs {
 		q.askedAll = q.newest
 		q.allAt = h.now
-		q.places = 0
+		q.ranked = 0
 		for i := range q.peers {
-			q.peers[i].place = 0
+			q.peers[i].rank = 0
 		}
 	}
 	q.began, q.answered = h.now, true
@@ -162,11 +162,11 @@ func (h *Host) beginRound(fx *Effects) {
 	for i, r := range q.asking {
 		q.asking[i] = nil
 		r.reads.asking = false
-		if len(r.reads.fresh)+len(r.reads.asked) == 0 {
+		if len(r.reads.unassigned)+len(r.reads.asked) == 0 {
 			continue
 		}
-		if h.rafts[r.c.Group] == r && r.role == raft.StateLeader && !r.untold() {
-			r.takePart()
+		if h.rafts[r.c.Group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
+			r.addQuestions()
 		}
 	}
 	q.asking = q.asking[:0]
@@ -178,53 +178,53 @@ func (h *Host) beginRound(fx *Effects) {
 	}
 }
 
-// Asked reports whether a round is waiting for its first answer. More reads can wait for that answer and
+// RoundPending reports whether a round is waiting for its first answer. More reads can wait for that answer and
 // share the next round.
-func (h *Host) Asked() bool { return !h.rounds.answered && h.now < h.rounds.began+h.o.TickMs }
+func (h *Host) RoundPending() bool { return !h.rounds.answered && h.now < h.rounds.began+h.o.TickMs }
 
-// takePart adds a question for each voter of the group to the new round.
-func (r *Raft) takePart() {
+// addQuestions adds a question for each voter of the group to the new round.
+func (r *Raft) addQuestions() {
 	invariants.Check(r.commit == r.rn.BasicStatus().GetCommit(),
 		"a round begins only after all of Raft's messages were processed")
 	r.host.counters.ReadRounds++
-	r.reads.ask(r)
+	r.reads.assignToRound(r)
 	q := &r.host.rounds
-	last := q.lastPlace(r)
+	last := q.lastRank(r)
 	for _, v := range r.conf.nodes {
 		if v.id == r.c.Hard.Replica || !r.conf.votes(v.id) {
 			continue
 		}
-		if p := q.peer(v.node); last == 0 || p.place != 0 && p.place <= last {
+		if p := q.peer(v.node); last == 0 || p.rank != 0 && p.rank <= last {
 			e := roundEntry{r.c.Group, v.id, r.c.Hard.Replica, r.term}
 			p.entries = e.append(p.entries)
 		}
 	}
-	r.agreed() // a group with one voter needs no answer
+	r.completeRounds() // a group with one voter needs no answer
 }
 
-// lastPlace selects the voters to ask: those that answered in this position or earlier are just enough for
+// lastRank selects the voters to ask: those that answered in this position or earlier are just enough for
 // a majority. 0 selects all voters.
-func (q *rounds) lastPlace(r *Raft) int {
+func (q *rounds) lastRank(r *Raft) int {
 	if r.conf.Joint() || q.newest == q.askedAll {
 		return 0
 	}
-	var places []int
+	var ranks []int
 	var few [8]int
-	places = few[:0]
+	ranks = few[:0]
 	for _, v := range r.conf.nodes {
-		if place := q.peer(v.node).place; place != 0 && v.id != r.c.Hard.Replica && r.conf.votes(v.id) {
-			places = append(places, place)
+		if rank := q.peer(v.node).rank; rank != 0 && v.id != r.c.Hard.Replica && r.conf.votes(v.id) {
+			ranks = append(ranks, rank)
 		}
 	}
 	need := len(r.conf.Voters) / 2
 	if !r.conf.votes(r.c.Hard.Replica) {
 		need++
 	}
-	if need == 0 || need > len(places) {
+	if need == 0 || need > len(ranks) {
 		return 0
 	}
-	slices.Sort(places)
-	return places[need-1]
+	slices.Sort(ranks)
+	return ranks[need-1]
 }
 
 // peer returns the state of a node. The search is linear because there are few nodes.
@@ -250,17 +250,17 @@ const (
 	keepAnswers = 1 << 20
 )
 
-// hearRound processes a question or an answer from another node.
-func (h *Host) hearRound(from ring.NodeID, m *Round) {
+// receiveRound processes a question or an answer from another node.
+func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	if m.Answer {
-		h.hearAnswer(from, m)
+		h.receiveAnswer(from, m)
 		return
 	}
 	q := &h.rounds
-	if len(q.text) > maxAnswers {
+	if len(q.encoded) > maxAnswers {
 		return
 	}
-	yes := q.yes[:0]
+	yes := q.confirmations[:0]
 	for d := (decoder{b: m.body}); len(d.b) > 0; {
 		e := d.roundEntry()
 		if r := h.rafts[e.group]; r != nil && r.c.Hard.Replica == e.to && r.term == e.term && r.lead == e.from {
@@ -268,21 +268,21 @@ func (h *Host) hearRound(from ring.NodeID, m *Round) {
 			yes = e.append(yes)
 		}
 	}
-	q.yes = yes
-	q.text = appendRound(q.text, m.Seq, true, yes)
-	q.answers = append(q.answers, nodeAnswer{from, len(q.text)})
+	q.confirmations = yes
+	q.encoded = appendRound(q.encoded, m.Seq, true, yes)
+	q.answers = append(q.answers, nodeAnswer{from, len(q.encoded)})
 }
 
-// hearAnswer counts the answer of a node for each group in it.
-func (h *Host) hearAnswer(from ring.NodeID, m *Round) {
+// receiveAnswer counts the answer of a node for each group in it.
+func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	q := &h.rounds
 	if m.Seq > q.newest { // not a round of this process
 		return
 	}
 	q.answered = q.answered || m.Seq == q.newest
-	if p := q.peer(from); m.Seq == q.askedAll && p.place == 0 {
-		q.places++
-		p.place = q.places
+	if p := q.peer(from); m.Seq == q.askedAll && p.rank == 0 {
+		q.ranked++
+		p.rank = q.ranked
 	}
 	for d := (decoder{b: m.body}); len(d.b) > 0; {
 		e := d.roundEntry()
@@ -292,7 +292,7 @@ func (h *Host) hearAnswer(from ring.NodeID, m *Round) {
 			continue
 		}
 		r.reads.answer(e.from, m.Seq)
-		r.agreed()
+		r.completeRounds()
 	}
 }
 
@@ -301,14 +301,14 @@ func (h *Host) sendAnswers(fx *Effects) {
 	q := &h.rounds
 	start := 0
 	for _, a := range q.answers {
-		fx.put(a.node, append(fx.out(a.node), q.text[start:a.end]...))
+		fx.put(a.node, append(fx.out(a.node), q.encoded[start:a.end]...))
 		start = a.end
 	}
-	q.answers, q.text = q.answers[:0], q.text[:0]
-	if cap(q.text) > keepAnswers {
+	q.answers, q.encoded = q.answers[:0], q.encoded[:0]
+	if cap(q.encoded) > keepAnswers {
 		q.answers = nil
-		q.text = nil
-		q.yes = nil
+		q.encoded = nil
+		q.confirmations = nil
 	}
 }
 
@@ -325,15 +325,15 @@ type roundAnswer struct {
 	id, seq uint64
 }
 
-// ask adds the new reads to the round that begins. If too many rounds are unanswered, the reads of the last
-// one move to the new round: a later round confirms them too.
-func (q *readQueue) ask(r *Raft) {
+// assignToRound adds the new reads to the round that begins. If too many rounds are unanswered, the
+// reads of the last one move to the new round: a later round confirms them too.
+func (q *readQueue) assignToRound(r *Raft) {
 	h := r.host
-	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.now, since: h.now, readers: q.fresh}
-	if len(q.fresh) > 0 {
+	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.now, since: h.now, readers: q.unassigned}
+	if len(q.unassigned) > 0 {
 		in.since = q.since
 	}
-	q.fresh, q.spare = q.spare, nil
+	q.unassigned, q.spare = q.spare, nil
 	if n := len(q.asked); n == maxRounds {
 		last := &q.asked[n-1]
 		in.since = min(in.since, last.since)
@@ -355,9 +355,9 @@ func (q *readQueue) answer(id, seq uint64) {
 	q.answers = append(q.answers, roundAnswer{id, seq})
 }
 
-// agreed completes the newest round that a majority has confirmed, and all rounds before it: a leader that
-// still led after a later round began also led after the earlier ones.
-func (r *Raft) agreed() {
+// completeRounds completes the newest round that a majority has confirmed, and all rounds before
+// it: a leader that still led after a later round began also led after the earlier ones.
+func (r *Raft) completeRounds() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
 		if !r.majority(r.conf.Voters, q.asked[n-1].seq) ||
@@ -367,7 +367,7 @@ func (r *Raft) agreed() {
 		for i := range q.asked[:n] {
 			r.host.counters.ReadRoundsOK++
 			r.confirmed(q.asked[i].index, q.asked[i].began, q.asked[i].readers)
-			q.keep(q.asked[i].readers)
+			q.recycle(q.asked[i].readers)
 		}
 		q.asked = slices.Delete(q.asked, 0, n)
 		return
@@ -390,8 +390,8 @@ func (r *Raft) majority(voters []uint64, seq uint64) bool {
 // keepReaders limits the slice that keep holds for reuse.
 const keepReaders = 1024
 
-// keep stores the slice of completed reads for reuse.
-func (q *readQueue) keep(done []ReadWaiter) {
+// recycle stores the slice of completed reads for reuse.
+func (q *readQueue) recycle(done []ReadWaiter) {
 	clear(done)
 	if q.spare == nil && cap(done) <= keepReaders {
 		q.spare = done[:0]
@@ -401,6 +401,6 @@ func (q *readQueue) keep(done []ReadWaiter) {
 // repeat starts a new round for reads that have waited for an answer for one tick.
 func (q *readQueue) repeat(r *Raft) {
 	if n := len(q.asked); n > 0 && r.host.now-q.asked[n-1].began >= r.host.o.TickMs {
-		r.askNext()
+		r.joinNextRound()
 	}
 }

@@ -111,7 +111,7 @@ func TestReadRound_ReadHasLeaveOnceAMajorityHasSaidYes(t *testing.T) {
 func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
 	conf := voters(3)
 	conf.Learners = []uint64{4}
-	conf.nodes = append(conf.nodes, place{4, nodeID(4)})
+	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 	for name, answer := range map[string]func(b *byHand, q sentRound, e roundEntry){
 		"of nobody":            func(b *byHand, q sentRound, _ roundEntry) { b.hearRound(2, q.m.Seq, true) },
 		"from a learner":       func(b *byHand, q sentRound, e roundEntry) { e.from = 4; b.hearRound(4, q.m.Seq, true, e) },
@@ -473,7 +473,7 @@ func BenchmarkRound(b *testing.B) {
 						e.to, e.from = e.from, e.to
 						yes = e.append(yes)
 					}
-					h.hearAnswer(nodeID(2), &Round{Seq: m.Round.Seq, Answer: true, body: yes})
+					h.receiveAnswer(nodeID(2), &Round{Seq: m.Round.Seq, Answer: true, body: yes})
 				})
 				fx.Reset()
 			}

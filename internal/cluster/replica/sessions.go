@@ -17,9 +17,9 @@ import (
 // client has not acknowledged yet. It is part of the group's replicated state, so all replicas have the
 // same contents.
 //
-// A session lives for command.SessionLifetime of log time. Its id contains the time of its creation. After
-// that, its writes are refused. Writes that the client had acknowledged are refused too, because the group
-// can no longer tell whether they are repeated.
+// A session lives for command.SessionLifetime of log time. Its id contains the time of its
+// creation. After that, its writes are refused. Writes that the client had acknowledged are refused
+// too, because the group can no longer detect whether they are repeated.
 //
 // Limits: maxSessions sessions, maxOutcomes results per session and maxOutcomesTotal in total, and the
 // bytes of replies.go. If a result was dropped because of a limit, a repeated write is refused and not
@@ -37,10 +37,11 @@ type Sessions struct {
 	extras   int64 // number of outcomes with an extra
 	capacity int   // of all lists of outcomes
 	replyRoom
-	// taking is the result that is being recorded, between begin and end. Its session is last.
-	taking *outcome
-	taken  int64 // size of its values
-	sink   command.Sink
+	// recording is the result that is being recorded, between begin and end. It belongs to the
+	// session last.
+	recording     *outcome
+	recordedBytes int64 // size of its values
+	sink          command.Sink
 }
 
 type session struct {
@@ -51,7 +52,7 @@ type session struct {
 	// arrive and are acknowledged in order, so the list works like a queue.
 	outcomes []outcome
 	head     int
-	held     [sizeClasses]int64 // bytes of the replies in outcomes
+	stored   [sizeClasses]int64 // bytes of the replies in outcomes
 }
 
 // outcome is the result of one write. A batch has one result per operation.
@@ -129,7 +130,7 @@ func (s *Sessions) begin(
 		refuse(sink, count)
 		return nil, false
 	}
-	if s.crowded(ses) {
+	if s.atOutcomeLimit(ses) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 		if at, _ = ses.search(id.Seq); id.Seq <= ses.acked {
 			refuse(sink, count)
@@ -137,17 +138,17 @@ func (s *Sessions) begin(
 		}
 	}
 	s.capacity -= cap(ses.outcomes)
-	s.taking, s.sink = ses.insert(at, id.Seq), sink
+	s.recording, s.sink = ses.insert(at, id.Seq), sink
 	s.capacity += cap(ses.outcomes)
 	if count > 1 {
-		s.taking.extra = &extra{more: make([]result, 0, min(count-1, reservedResults))}
+		s.recording.extra = &extra{more: make([]result, 0, min(count-1, reservedResults))}
 	}
 	s.outcomes++
 	return s, true
 }
 
-// crowded reports whether a new write of ses replaces its oldest outcome.
-func (s *Sessions) crowded(ses *session) bool {
+// atOutcomeLimit reports whether a new write of ses replaces its oldest outcome.
+func (s *Sessions) atOutcomeLimit(ses *session) bool {
 	return ses.count() >= maxOutcomes || s.outcomes >= maxOutcomesTotal && ses.count() > 0
 }
 
@@ -196,8 +197,8 @@ func (ses *session) insert(at int, seq uint64) *outcome {
 
 // Result stores the result of one operation and passes it on.
 func (s *Sessions) Result(i int, r *command.Result) {
-	fits := len(r.Bytes) <= command.SmallReplyBytes && s.values+s.taken < keptBytesTotal
-	s.taken += s.taking.keep(r, fits || s.keepsLarge())
+	fits := len(r.Bytes) <= command.SmallReplyBytes && s.values+s.recordedBytes < keptBytesTotal
+	s.recordedBytes += s.recording.keep(r, fits || s.keepsLarge())
 	if s.sink != nil {
 		s.sink.Result(i, r)
 	}
@@ -205,26 +206,26 @@ func (s *Sessions) Result(i int, r *command.Result) {
 
 // end completes the write that begin has started.
 func (s *Sessions) end() {
-	s.book(s.last, s.taking, 1)
-	s.taking = nil
-	s.taken = 0
+	s.account(s.last, s.recording, 1)
+	s.recording = nil
+	s.recordedBytes = 0
 	s.sink = nil
 }
 
-// refuseTaken refuses the count operations of the write id that begin has started. After Busy the
+// refuseBegun refuses the count operations of the write id that begin has started. After Busy the
 // client repeats the write. Any other refusal is final and is stored, so that no late attempt writes.
-func (s *Sessions) refuseTaken(id command.Session, count int, status wire.Status) {
+func (s *Sessions) refuseBegun(id command.Session, count int, status wire.Status) {
 	if status == wire.Busy {
 		at, _ := s.last.search(id.Seq)
 		s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
 		s.outcomes--
 	} else {
-		s.taking.one = result{status: status, kind: command.ResultRefused}
-		s.taking.n = 1
-		s.taking.extra = nil
+		s.recording.one = result{status: status, kind: command.ResultRefused}
+		s.recording.n = 1
+		s.recording.extra = nil
 	}
 	answerAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRefused})
-	s.taking, s.sink = nil, nil
+	s.recording, s.sink = nil, nil
 }
 
 // create adds a session, and removes old ones if there are too many.
@@ -245,7 +246,7 @@ func (s *Sessions) dropOldest() {
 		s.drop(ses)
 	}
 	for _, ses := range s.byID {
-		// also remove sessions of the same age as a removed one, because floor cannot tell them apart
+		// also remove sessions of the same age as a removed one, because floor cannot distinguish them
 		if ses.created <= s.floor {
 			s.drop(ses)
 		}
@@ -278,16 +279,16 @@ func (s *Sessions) sorted() []*session {
 // now is refused: its write may be a retry. Known sessions continue.
 func (s *Sessions) stepBack(now int64) { s.floor, s.purgedAt = now+monoclock.Tolerance, now }
 
-// leap postpones the next purge by a session's lifetime. The log time may have leapt because of a
-// wrong clock, so clients may still repeat writes of sessions that look expired. In a nearly idle
-// group every entry is a leap: there, purges resume when leapSessions have gathered.
+// leap postpones the next purge by a session's lifetime. The log time may have jumped because of a
+// wrong clock, so clients may still repeat writes of sessions that appear expired. In a nearly idle
+// group every entry is a leap: there, purges resume when the group has leapSessions sessions.
 func (s *Sessions) leap(from, to int64) {
 	if postponed := s.purgedAt > from; !postponed || len(s.byID) < leapSessions {
 		s.purgedAt = to + lifetimeMs
 	}
 }
 
-// purge forgets, once a minute of log time, the sessions that are over.
+// purge removes expired sessions, once per minute of log time.
 func (s *Sessions) purge(stamp int64) {
 	if stamp-s.purgedAt < purgeEveryMs {
 		return
@@ -309,7 +310,7 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 	from := ses.head
 	for ses.head < len(ses.outcomes) && ses.outcomes[ses.head].seq <= seq {
 		o := &ses.outcomes[ses.head]
-		s.book(ses, o, -1)
+		s.account(ses, o, -1)
 		o.extra = nil
 		ses.head++
 	}
@@ -381,7 +382,7 @@ func (o *outcome) replay(sink command.Sink, count int) {
 		answerAll(sink, count, command.Result{Status: o.one.status, Kind: o.one.kind})
 		return
 	}
-	if o.n != count { // see forget; or the first attempt had another form
+	if o.n != count { // see dropResults; or the first attempt had another form
 		answerAll(sink, count, command.Result{Status: wire.UnknownOutcome})
 		return
 	}

@@ -19,7 +19,7 @@ func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 		status = raft.SnapshotFailure
 	}
 	r.rn.ReportSnapshot(to, status)
-	r.mark()
+	r.markDirty()
 }
 
 // SnapshotArrived processes the message of a received snapshot, after the file is in place. If the snapshot
@@ -39,7 +39,7 @@ func (h *Host) SnapshotArrived(
 	if !r.isPeer(sender) || term == 0 || term > maxTerm || conf.check() != nil {
 		return false
 	}
-	r.heardFrom(sender, from)
+	r.recordSender(sender, from)
 	r.incoming = conf
 	r.step(&raftpb.Message{
 		Type: raftpb.MsgSnap.Enum(), To: &to, From: &sender, Term: &term,
@@ -47,7 +47,7 @@ func (h *Host) SnapshotArrived(
 			Metadata: &raftpb.SnapshotMetadata{Index: &index, Term: &snapTerm, ConfState: conf.confState()},
 		},
 	})
-	r.mark()
+	r.markDirty()
 	return r.rn.BasicStatus().GetCommit() >= index
 }
 

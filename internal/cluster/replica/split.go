@@ -9,27 +9,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// ErrMoved refuses an entry with a key that the group has given away by a split. Nothing of the
+// ErrMoved refuses an entry with a key that a split has moved to another group. Nothing of the
 // entry was executed.
 var ErrMoved = errors.New("the key belongs to another partition now")
 
-// borders are the slots that a group has given away. Splits cut slots off at the end of a
-// partition, so everything from end on belongs to others. The slots before the partition's first
-// one never get here: requests only come to a partition that has or had their slots.
+// borders describes the slots that splits have moved to other groups. Splits cut slots off at the
+// end of a partition, so every slot from end on belongs to others. The slots before the partition's
+// first one need no check: requests only come to a partition that has or had their slots.
 type borders struct {
-	end   uint16          // the first slot that is not the group's; 0: it has kept all that it began with
-	given []command.Split // by this group, oldest first
+	end    uint16          // the first slot that is not the group's; 0: the group has all its original slots
+	splits []command.Split // oldest first
 }
 
-func (b *borders) any() bool { return b.end != 0 || len(b.given) > 0 }
+func (b *borders) any() bool { return b.end != 0 || len(b.splits) > 0 }
 
 // beyond reports whether a key belongs to another group.
 func (b *borders) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
 
 // Splits returns the splits of this group, oldest first.
-func (g *Group) Splits() []command.Split { return g.borders.given }
+func (g *Group) Splits() []command.Split { return g.borders.splits }
 
-// Moved returns a function that reports whether the group has given a key away by now. It can be
+// Moved returns a function that reports whether a split has moved a key to another group. It can be
 // called without a lock.
 func (g *Group) Moved() func(key []byte) bool {
 	b := g.borders
@@ -42,7 +42,7 @@ func (g *Group) MaySplit(s command.Split) bool {
 	return s.At > 0 && s.At < ring.Slots && (g.borders.end == 0 || s.At < g.borders.end) &&
 		s.Into >= 0 && s.Into < ring.Slots &&
 		!g.conf.Joint() && len(g.conf.Learners) == 0 &&
-		!slices.ContainsFunc(g.borders.given, func(o command.Split) bool { return o.Into == s.Into })
+		!slices.ContainsFunc(g.borders.splits, func(o command.Split) bool { return o.Into == s.Into })
 }
 
 // split gives slots to a new group, which begins with the members, the sessions and the watches of
@@ -60,11 +60,11 @@ func (g *Group) split(s command.Split) error {
 		return err
 	}
 	g.fork = fork
-	g.borders = borders{s.At, append(slices.Clip(g.borders.given), s)}
+	g.borders = borders{s.At, append(slices.Clip(g.borders.splits), s)}
 	if g.watches != nil {
-		g.watches.remove(func(w *watched) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
-		// Who watches a prefix has to begin anew, also in the new partition.
-		g.watches.forget(func(w *watched) bool { return w.Prefix }, g.applied)
+		g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
+		// A watch of a prefix must be restarted, also in the new partition.
+		g.watches.dropChanges(func(w *keyWatch) bool { return w.Prefix }, g.applied)
 		if g.watches.none() {
 			g.watches = nil
 		}
@@ -83,8 +83,8 @@ func (g *Group) Fork() *Group {
 // append encodes the borders: end uvarint | number uvarint | at uvarint, into uvarint, for each split.
 func (b *borders) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.end))
-	dst = binary.AppendUvarint(dst, uint64(len(b.given)))
-	for _, s := range b.given {
+	dst = binary.AppendUvarint(dst, uint64(len(b.splits)))
+	for _, s := range b.splits {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.At)), uint64(s.Into))
 	}
 	return dst
@@ -100,7 +100,7 @@ func (d *decoder) borders() (b borders) {
 	}
 	b.end = slot()
 	for range d.count(2) {
-		b.given = append(b.given, command.Split{At: slot(), Into: int(slot())})
+		b.splits = append(b.splits, command.Split{At: slot(), Into: int(slot())})
 	}
 	if !b.any() {
 		d.fail()

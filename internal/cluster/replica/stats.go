@@ -17,7 +17,9 @@ type Counters struct {
 
 	// Proposals of this host with a waiting client, by outcome: applied; certainly not applied; unknown.
 	Applied, Refused, Unknown uint64
-	Early                     uint64 // answered before commit, on the leader's word alone: outcome unknown too
+
+	// answered before the commit, with only the leader's acknowledgement; outcome unknown too
+	Early uint64
 
 	ReadRounds   uint64 // read rounds started, to confirm that a leader still leads
 	ReadRoundsOK uint64 // read rounds confirmed by a majority
@@ -87,7 +89,7 @@ func (s *Stats) add(r *Raft) {
 	s.LogBytes += r.log.bytes
 	s.QueueBytes += r.queueBytes
 	s.Proposals += len(r.queue) + r.stepped.len() + r.pending.len()
-	s.Reads += len(r.reads.fresh) + len(r.reads.waiting)
+	s.Reads += len(r.reads.unassigned) + len(r.reads.waiting)
 	for i := range r.reads.rounds {
 		s.Reads += len(r.reads.rounds[i].readers)
 	}

@@ -73,7 +73,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 	s.Applying = r.applying()
 	s.Queued = len(r.queue)+r.stepped.len() > 0
 	if s.Leads {
-		s.Term = r.term // the one it leads in: Raft may have heard of a later one since the last Work
+		s.Term = r.term // the term of its leadership: Raft may have seen a later one since the last Work
 	}
 	if r.lead != 0 {
 		s.LeaderNode, _ = r.nodeOf(r.lead)
@@ -104,48 +104,48 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 	})
 }
 
-// noteHeard records which replicas are active. Raft clears this information once per election timeout.
-func (r *Raft) noteHeard() {
+// recordActive records which replicas are active. Raft clears this information once per election timeout.
+func (r *Raft) recordActive() {
 	if r.role != raft.StateLeader {
-		r.heard = r.heard[:0]
+		r.lastActive = r.lastActive[:0]
 		return
 	}
 	old := r.host.now - r.host.electionMs()
-	r.heard = slices.DeleteFunc(r.heard, func(h heardAt) bool { return h.at < old })
+	r.lastActive = slices.DeleteFunc(r.lastActive, func(h activeAt) bool { return h.at < old })
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if !pr.RecentActive || id == r.c.Hard.Replica {
 			return
 		}
-		for i := range r.heard {
-			if r.heard[i].id == id {
-				r.heard[i].at = r.host.now
+		for i := range r.lastActive {
+			if r.lastActive[i].id == id {
+				r.lastActive[i].at = r.host.now
 				return
 			}
 		}
-		r.heard = append(r.heard, heardAt{id, r.host.now})
+		r.lastActive = append(r.lastActive, activeAt{id, r.host.now})
 	})
 }
 
 // active reports whether the leader has heard from a replica within an election timeout.
 func (r *Raft) active(id uint64, pr *tracker.Progress) bool {
-	return pr.RecentActive || slices.ContainsFunc(r.heard, func(h heardAt) bool { return h.id == id })
+	return pr.RecentActive || slices.ContainsFunc(r.lastActive, func(h activeAt) bool { return h.id == id })
 }
 
 // slowest returns the lowest index that any active replica has reached.
 func (r *Raft) slowest() uint64 {
-	least := r.applied
+	lowest := r.applied
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id != r.c.Hard.Replica && pr.Match > 0 && r.active(id, &pr) {
-			least = min(least, pr.Match)
+			lowest = min(lowest, pr.Match)
 		}
 	})
-	return least
+	return lowest
 }
 
 func (r *Raft) nodeOf(id uint64) (ring.NodeID, bool) {
 	if node, ok := r.conf.Node(id); ok {
 		return node, true
 	}
-	node, ok := r.strangers[id]
+	node, ok := r.unknownReplicas[id]
 	return node, ok
 }

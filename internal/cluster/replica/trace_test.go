@@ -200,7 +200,7 @@ func (tr *trace) addNodes(count, learners int) {
 		}, tr.now-traceTickMs*traceElectionTicks)
 		n.host().Now(tr.now)
 		if first {
-			// As all groups, it begins with a snapshot: see package node, givePeers.
+			// As all groups, it begins with a snapshot: see package node, startRaft.
 			g := NewGroup(types.Table(), testGroup, State{Term: 1, Index: 1, Stamp: tr.now})
 			g.SetConfiguration(Among(replicas...))
 			n.add(g, table(tr.t), HardState{Replica: v.ID, Term: 1, Commit: 1}, false)

@@ -47,7 +47,7 @@ type letter struct {
 }
 
 // routine reports whether it is a heartbeat, or the answer to one, that only keeps a leader in office.
-func (l *letter) routine() bool { return l.m != nil && isBeat(l.m) }
+func (l *letter) routine() bool { return l.m != nil && isPlainHeartbeat(l.m) }
 
 func (l *letter) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
 
@@ -199,7 +199,7 @@ func (n *traced) campaign() {
 	if err := r.rn.Campaign(); err != nil {
 		n.t.Fatal(err)
 	}
-	r.mark()
+	r.markDirty()
 	n.work()
 }
 

@@ -11,24 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// watches remembers the changes of the keys that clients watch. It is part of the group's
-// replicated state: a log entry (command.AppendWatch) begins a watch, every replica then remembers
-// the same changes, and a snapshot contains them. So a client can continue at any replica.
+// watches records the changes of the keys that clients watch. It is part of the group's replicated
+// state: a log entry (command.AppendWatch) begins a watch, every replica then records the same
+// changes, and a snapshot contains them. So a client can continue at any replica.
 //
-// A change is found by a look at the entry's keys before and after it is applied. So it does not
-// depend on how a command works, and an entry that changes a key several times counts once.
+// A change is detected by comparing the entry's keys before and after the entry is applied. So it
+// does not depend on how a command works, and an entry that changes a key several times counts once.
 //
-// Expired keys are the exception to the rule that each replica removes them when it likes: the
-// leader removes watched ones with an entry of the log, see SweepLimit.Keep.
+// Each replica normally removes expired keys on its own schedule. Watched keys are the exception:
+// the leader removes them with a log entry, see SweepLimit.Keep.
 type watches struct {
 	*watchIndex
-	ends     int64          // log time at which the first watch ends
-	queue    fifo[*watched] // the watch of each change, in the order of the changes
-	bytes    int            // size of all changes
-	most     int            // limit of bytes for the present entry. The newest change stays in any case
-	keyBytes int            // size of the watches themselves
-	used     []usedKey      // by the present entry
-	seen     uint32         // changes of the present entry
+	ends     int64           // log time at which the first watch ends
+	queue    fifo[*keyWatch] // the watch of each change, in the order of the changes
+	bytes    int             // size of all changes
+	maxBytes int             // limit of bytes for the present entry. The newest change stays in any case
+	keyBytes int             // size of the watches themselves
+	used     []usedKey       // the watched keys of the present entry
+	seen     uint32          // changes of the present entry
 }
 
 // Limits of a partition.
@@ -43,13 +43,13 @@ const (
 	changeBytes     = 43  // the shortest encoding of a change
 )
 
-// watched is a watch of one key or prefix.
-type watched struct {
+// keyWatch is a watch of one key or prefix.
+type keyWatch struct {
 	command.Watch
 	began   int64      // log time
-	from    wire.Place // the changes in front of it are unknown
+	from    wire.Place // earlier changes are unknown
 	changes fifo[change]
-	news    chan struct{} // closed at the next change; nil: nobody waits
+	changed chan struct{} // closed at the next change; nil: no client waits
 }
 
 // change is a change with its encoding (wire.Change).
@@ -76,12 +76,12 @@ type keyState struct {
 // watchIndex finds the watches of a key. It never changes, because the sweeper uses it without the
 // partition's lock.
 type watchIndex struct {
-	keys, prefixes map[string]*watched
+	keys, prefixes map[string]*keyWatch
 	lengths        []int // of the prefixes, ascending
 }
 
 // each calls f for each watch of a key.
-func (x *watchIndex) each(key []byte, f func(*watched)) {
+func (x *watchIndex) each(key []byte, f func(*keyWatch)) {
 	if w := x.keys[string(key)]; w != nil {
 		f(w)
 	}
@@ -97,14 +97,14 @@ func (x *watchIndex) each(key []byte, f func(*watched)) {
 
 // has reports whether a key is watched.
 func (x *watchIndex) has(key []byte) (found bool) {
-	x.each(key, func(*watched) { found = true })
+	x.each(key, func(*keyWatch) { found = true })
 	return found
 }
 
 // none reports whether nothing is watched.
 func (x *watchIndex) none() bool { return len(x.keys)+len(x.prefixes) == 0 }
 
-func (x *watchIndex) of(key string, prefix bool) *watched {
+func (x *watchIndex) of(key string, prefix bool) *keyWatch {
 	if prefix {
 		return x.prefixes[key]
 	}
@@ -112,18 +112,18 @@ func (x *watchIndex) of(key string, prefix bool) *watched {
 }
 
 // sorted returns all watches. Those of one key are in the order of each.
-func (x *watchIndex) sorted() []*watched {
-	all := make([]*watched, 0, len(x.keys)+len(x.prefixes))
-	for _, some := range []map[string]*watched{x.keys, x.prefixes} {
+func (x *watchIndex) sorted() []*keyWatch {
+	all := make([]*keyWatch, 0, len(x.keys)+len(x.prefixes))
+	for _, some := range []map[string]*keyWatch{x.keys, x.prefixes} {
 		for _, w := range some {
 			all = append(all, w)
 		}
 	}
-	slices.SortFunc(all, (*watched).compare)
+	slices.SortFunc(all, (*keyWatch).compare)
 	return all
 }
 
-func (w *watched) compare(o *watched) int {
+func (w *keyWatch) compare(o *keyWatch) int {
 	if w.Prefix != o.Prefix {
 		if w.Prefix {
 			return 1
@@ -133,8 +133,8 @@ func (w *watched) compare(o *watched) int {
 	return cmp.Or(cmp.Compare(len(w.Key), len(o.Key)), cmp.Compare(w.Key, o.Key))
 }
 
-func newWatchIndex(all []*watched) *watchIndex {
-	x := &watchIndex{keys: map[string]*watched{}, prefixes: map[string]*watched{}}
+func newWatchIndex(all []*keyWatch) *watchIndex {
+	x := &watchIndex{keys: map[string]*keyWatch{}, prefixes: map[string]*keyWatch{}}
 	for _, w := range all {
 		if !w.Prefix {
 			x.keys[w.Key] = w
@@ -150,7 +150,7 @@ func newWatchIndex(all []*watched) *watchIndex {
 }
 
 // setAll replaces the watches.
-func (s *watches) setAll(all []*watched) {
+func (s *watches) setAll(all []*keyWatch) {
 	s.watchIndex = newWatchIndex(all)
 	s.ends = 0
 	s.keyBytes = 0
@@ -169,29 +169,29 @@ func (s *watches) add(o command.Watch, index uint64, stamp int64) {
 	if w := s.of(o.Key, o.Prefix); w != nil {
 		w.Until = max(w.Until, o.Until)
 	} else {
-		all = append(all, &watched{Watch: o, began: stamp, from: wire.Place{Index: index + 1}})
+		all = append(all, &keyWatch{Watch: o, began: stamp, from: wire.Place{Index: index + 1}})
 	}
 	s.setAll(all)
 	if len(all) > maxWatches {
-		first := slices.MinFunc(all, func(a, b *watched) int {
+		first := slices.MinFunc(all, func(a, b *keyWatch) int {
 			return cmp.Or(cmp.Compare(a.Until, b.Until), a.compare(b))
 		})
-		s.remove(func(w *watched) bool { return w == first })
+		s.remove(func(w *keyWatch) bool { return w == first })
 	}
 }
 
 // expire ends the watches whose time is over.
 func (s *watches) expire(stamp int64) {
 	if stamp >= s.ends {
-		s.remove(func(w *watched) bool { return w.Until <= stamp })
+		s.remove(func(w *keyWatch) bool { return w.Until <= stamp })
 	}
 }
 
 // remove ends some watches.
-func (s *watches) remove(these func(*watched) bool) {
-	s.queue.remove(these)
-	s.setAll(slices.DeleteFunc(s.sorted(), func(w *watched) bool {
-		if !these(w) {
+func (s *watches) remove(match func(*keyWatch) bool) {
+	s.queue.remove(match)
+	s.setAll(slices.DeleteFunc(s.sorted(), func(w *keyWatch) bool {
+		if !match(w) {
 			return false
 		}
 		for range w.changes.items() {
@@ -209,27 +209,29 @@ func (s *watches) end() {
 	}
 }
 
-func (w *watched) wake() {
-	if w.news != nil {
-		close(w.news)
-		w.news = nil
+func (w *keyWatch) wake() {
+	if w.changed != nil {
+		close(w.changed)
+		w.changed = nil
 	}
 }
 
 // drop forgets the oldest change.
-func (w *watched) drop(s *watches) {
+func (w *keyWatch) drop(s *watches) {
 	c := w.changes.pop()
 	w.from = wire.Place{Index: c.at.Index, Seen: c.at.Seen + 1}
 	s.bytes -= len(c.body) + changeOverhead
 }
 
-// before looks at the watched keys of an entry that is about to be applied.
-func (s *watches) before(commands *command.Table, t *store.Table, entry []byte, stamp int64, locked bool) {
+// beforeApply saves the state of the watched keys of an entry that is about to be applied.
+func (s *watches) beforeApply(commands *command.Table, t *store.Table, entry []byte, stamp int64, locked bool) {
 	s.used, s.seen = s.used[:0], 0
 	if a, b, ok := command.Swaps(entry); ok {
 		for _, w := range s.keys {
 			if db, _ := database.Split([]byte(w.Key)); db == a || db == b {
-				s.used = append(s.used, usedKey{[]byte(w.Key), look(t, []byte(w.Key), stamp, maxOldValue, locked)})
+				s.used = append(s.used, usedKey{
+					[]byte(w.Key), stateOfKey(t, []byte(w.Key), stamp, maxOldValue, locked),
+				})
 			}
 		}
 		slices.SortFunc(s.used, func(a, b usedKey) int { return bytes.Compare(a.key, b.key) })
@@ -239,22 +241,22 @@ func (s *watches) before(commands *command.Table, t *store.Table, entry []byte, 
 		if key != nil && s.has(key) &&
 			!slices.ContainsFunc(s.used, func(u usedKey) bool { return bytes.Equal(u.key, key) }) {
 			key = bytes.Clone(key)
-			s.used = append(s.used, usedKey{key, look(t, key, stamp, maxOldValue, locked)})
+			s.used = append(s.used, usedKey{key, stateOfKey(t, key, stamp, maxOldValue, locked)})
 		}
 	})
 }
 
-// after remembers what the entry has changed.
-func (s *watches) after(t *store.Table, entry []byte, index uint64, stamp int64, locked bool) {
+// afterApply records the changes of the entry.
+func (s *watches) afterApply(t *store.Table, entry []byte, index uint64, stamp int64, locked bool) {
 	if db, ok := command.Flushes(entry); ok {
 		s.cleared(db, index)
 		return
 	}
 	if a, b, ok := command.Swaps(entry); ok {
-		s.forget(func(w *watched) bool { return w.Prefix && (w.mayHave(a) || w.mayHave(b)) }, index)
+		s.dropChanges(func(w *keyWatch) bool { return w.Prefix && (w.mayHave(a) || w.mayHave(b)) }, index)
 	}
 	for _, u := range s.used {
-		was, now := &u.before, look(t, u.key, stamp, maxWatchedValue, locked)
+		was, now := &u.before, stateOfKey(t, u.key, stamp, maxWatchedValue, locked)
 		if was.found == now.found && was.version == now.version {
 			continue
 		}
@@ -264,7 +266,7 @@ func (s *watches) after(t *store.Table, entry []byte, index uint64, stamp int64,
 			c.Previous = was.version
 			c.Old = was.value
 			c.OldCut = was.cut
-			s.remember(&c, index, was.expireAt)
+			s.record(&c, index, was.expireAt)
 		}
 		c.Previous = 0
 		c.Old = nil
@@ -281,17 +283,17 @@ func (s *watches) after(t *store.Table, entry []byte, index uint64, stamp int64,
 			c.ExpireAt = uint64(now.expireAt)
 			c.Value = now.value
 			c.ValueCut = now.cut
-			s.remember(&c, index, 0)
+			s.record(&c, index, 0)
 		case was.live:
 			c.Type = wire.ChangeDelete
-			s.remember(&c, index, 0)
+			s.record(&c, index, 0)
 		}
 	}
 }
 
-// look returns the state of a key at a log time. Other replicas have the same, also if the key has
-// expired: see SweepLimit.Keep.
-func look(t *store.Table, key []byte, stamp int64, most int, locked bool) (k keyState) {
+// stateOfKey returns the state of a key at a log time. It is equal on all replicas, also if the key
+// has expired: see SweepLimit.Keep.
+func stateOfKey(t *store.Table, key []byte, stamp int64, most int, locked bool) (k keyState) {
 	h := t.Hash(key)
 	s := t.Stripe(h)
 	if !locked {
@@ -315,13 +317,13 @@ func look(t *store.Table, key []byte, stamp int64, most int, locked bool) (k key
 	return k
 }
 
-// remember adds a change to all watches of its key. expired is the expiry time of a key that has
+// record adds a change to all watches of its key. expired is the expiry time of a key that has
 // expired: a replica may have removed it already when a later watch began, so that watch does not
 // get the change.
-func (s *watches) remember(c *wire.Change, index uint64, expired int64) {
+func (s *watches) record(c *wire.Change, index uint64, expired int64) {
 	c.At = wire.Place{Index: index, Seen: s.seen}
 	var body []byte
-	s.each(c.Key, func(w *watched) {
+	s.each(c.Key, func(w *keyWatch) {
 		if expired != 0 && expired <= w.began {
 			return
 		}
@@ -333,22 +335,22 @@ func (s *watches) remember(c *wire.Change, index uint64, expired int64) {
 	})
 }
 
-func (s *watches) push(w *watched, c change) {
+func (s *watches) push(w *keyWatch, c change) {
 	w.changes.push(c)
 	s.queue.push(w)
 	s.bytes += len(c.body) + changeOverhead
-	for s.bytes > watchBytes || s.bytes > s.most && s.queue.len() > 1 {
+	for s.bytes > watchBytes || s.bytes > s.maxBytes && s.queue.len() > 1 {
 		s.queue.pop().drop(s)
 	}
 	w.wake()
 }
 
-// forget drops the changes of some watches up to an entry that has changed too many keys. Their
+// dropChanges drops the changes of some watches up to an entry that has changed too many keys. Their
 // clients have to read the data anew.
-func (s *watches) forget(these func(*watched) bool, index uint64) {
-	s.queue.remove(these)
+func (s *watches) dropChanges(match func(*keyWatch) bool, index uint64) {
+	s.queue.remove(match)
 	for _, w := range s.sorted() {
-		if !these(w) {
+		if !match(w) {
 			continue
 		}
 		for range w.changes.items() {
@@ -360,15 +362,17 @@ func (s *watches) forget(these func(*watched) bool, index uint64) {
 }
 
 // mayHave reports whether a database can have keys with the watched prefix.
-func (w *watched) mayHave(db int) bool {
+func (w *keyWatch) mayHave(db int) bool {
 	of, _ := database.Split([]byte(w.Key))
 	return of == db || bytes.HasPrefix(database.Prefix(db), []byte(w.Key))
 }
 
-// cleared remembers that all keys of a database were deleted.
+// cleared records that all keys of a database were deleted.
 func (s *watches) cleared(db int, index uint64) {
 	if db > 0 { // the empty prefix has keys of all databases, and a change cannot name one
-		s.forget(func(w *watched) bool { return w.Prefix && database.Plain([]byte(w.Key)) && w.mayHave(db) }, index)
+		s.dropChanges(func(w *keyWatch) bool {
+			return w.Prefix && database.Plain([]byte(w.Key)) && w.mayHave(db)
+		}, index)
 	}
 	c := wire.Change{Type: wire.ChangeClear, At: wire.Place{Index: index}}
 	body := c.Append(nil)
@@ -382,13 +386,13 @@ func (s *watches) cleared(db int, index uint64) {
 // Changes are changes of a watched key or prefix.
 type Changes struct {
 	Bodies [][]byte        // encoded, see wire.Change. Never change them
-	Next   wire.Place      // the place behind them
+	Next   wire.Place      // the place after them
 	News   <-chan struct{} // if there are none: closed when there is something new
 	Until  int64           // log time at which the watch ends, unix ms
 }
 
-// Changes returns the changes of a watched key or prefix behind a place, up to about most bytes. It
-// returns false if it does not know all changes since.
+// Changes returns the changes of a watched key or prefix after a place, up to about most bytes. It
+// returns false if it does not have all changes since then.
 func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c Changes, ok bool) {
 	if g.watches == nil {
 		return c, false
@@ -417,10 +421,10 @@ func (g *Group) Changes(key string, prefix bool, from wire.Place, most int) (c C
 		c.Bodies = append(c.Bodies, all[first].body)
 	}
 	if len(c.Bodies) == 0 {
-		if w.news == nil {
-			w.news = make(chan struct{})
+		if w.changed == nil {
+			w.changed = make(chan struct{})
 		}
-		c.News = w.news
+		c.News = w.changed
 	}
 	return c, true
 }
@@ -434,7 +438,7 @@ func (g *Group) Watched() func(key []byte) bool {
 	return g.watches.has
 }
 
-// WatchStats returns the number of watches, and the size of the changes that are remembered.
+// WatchStats returns the number of watches, and the size of the recorded changes.
 func (g *Group) WatchStats() (watches, bytes int) {
 	if g.watches == nil {
 		return 0, 0

@@ -37,7 +37,7 @@ type world struct {
 	// What the network does, as probabilities per packet.
 	loss, twice, late float64
 	cut               map[[2]int]bool  // from node, to node: nothing passes
-	held              map[[2]int]int64 // nor until then, but it is not lost
+	stored            map[[2]int]int64 // nor until then, but it is not lost
 	errands           []errand         // what happens later than at once
 
 	electionTicks, heartbeatTicks int
@@ -74,13 +74,13 @@ func newWorld(t *testing.T, voters, spare int, seed uint64) *world {
 func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
 	cryptotest.SetGlobalRandom(t, seed) // Raft's election time-outs
 	w := &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, held: map[[2]int]int64{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, stored: map[[2]int]int64{},
 		witness: newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
 	}
 	conf := &Configuration{}
 	for i := 1; i <= voters; i++ {
 		conf.Voters = append(conf.Voters, uint64(i))
-		conf.nodes = append(conf.nodes, place{uint64(i), nodeID(i)})
+		conf.nodes = append(conf.nodes, replicaNode{uint64(i), nodeID(i)})
 	}
 	w.admin = admin{w: w, next: uint64(voters), wanted: map[uint64]int{}}
 	for i := 1; i <= voters+spare; i++ {
@@ -203,7 +203,7 @@ func (w *world) post(from, to int, frame []byte) {
 		if w.rng.Float64() < w.late {
 			delay = int64(w.rng.IntN(5000))
 		}
-		due := max(w.now+delay, w.held[[2]int{from, to}])
+		due := max(w.now+delay, w.stored[[2]int{from, to}])
 		w.mail = append(w.mail, packet{from, to, due, slices.Clone(frame)})
 	}
 }
@@ -272,7 +272,7 @@ func (w *world) follower() *node {
 func (w *world) heal() {
 	w.loss, w.twice, w.late = 0, 0, 0
 	clear(w.cut)
-	clear(w.held)
+	clear(w.stored)
 	for _, n := range w.nodes {
 		n.pausedUntil, n.disk.stalledUntil = 0, 0
 		if n.host == nil {

@@ -269,7 +269,7 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	}
 	if applied {
 		if err := checkFiles(); err != nil {
-			g.recovery.Lacks(err)
+			g.recovery.SetMissingFile(err)
 		}
 	}
 	for g.recovery.Next() != nil { // a check applies nothing

@@ -159,7 +159,7 @@ var papers = []Paper{
 				"A new node is a **learner** before that: it receives the data and does not count.",
 		},
 		Break: []Break{
-			{"naive-swap", "Raft.change", "./internal/cluster/replica",
+			{"naive-swap", "Raft.applyConfChange", "./internal/cluster/replica",
 				"TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities"},
 		},
 		Puzzles: []string{

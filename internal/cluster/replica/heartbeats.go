@@ -6,30 +6,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// beats holds the heartbeats of all groups, and the answers to those of other nodes. Each group
-// counts its heartbeats from its own election. Without beats, a node at rest would send a frame to
-// each peer with every tick, and one more for each answer. Now all of them leave together, every
-// HeartbeatTicks ticks. Heartbeats are as frequent as before, and elections begin as soon as before.
+// heartbeatBatch collects the heartbeats of all groups, and the answers to those of other nodes.
+// Each group counts its heartbeats from its own election. Without batching, an idle node would send
+// a frame to each peer with every tick, and one more for each answer. With it, all messages leave
+// together, every HeartbeatTicks ticks. This changes neither the rate of heartbeats nor the
+// election timeout.
 //
 // Heartbeats that confirm reads do not wait.
-type beats struct {
+type heartbeatBatch struct {
 	ticks int
 	due   bool                   // send them with the next Work
 	out   map[ring.NodeID][]byte // in the format of Effects.Out
 }
 
-// isBeat reports whether a message may wait for the next common heartbeat.
-func isBeat(m *raftpb.Message) bool {
+// isPlainHeartbeat reports whether a message may wait for the next common heartbeat.
+func isPlainHeartbeat(m *raftpb.Message) bool {
 	return (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp) &&
 		m.Context == nil && !m.GetReject()
 }
 
-func (b *beats) tick(every int) {
+func (b *heartbeatBatch) tick(every int) {
 	b.ticks++
 	b.due = b.due || b.ticks%every == 0
 }
 
-func (b *beats) add(node ring.NodeID, group uint32, m *raftpb.Message) {
+func (b *heartbeatBatch) add(node ring.NodeID, group uint32, m *raftpb.Message) {
 	if b.out == nil {
 		b.out = make(map[ring.NodeID][]byte)
 	}
@@ -37,7 +38,7 @@ func (b *beats) add(node ring.NodeID, group uint32, m *raftpb.Message) {
 }
 
 // send passes the messages on if they are due.
-func (b *beats) send(fx *Effects) {
+func (b *heartbeatBatch) send(fx *Effects) {
 	if !b.due {
 		return
 	}

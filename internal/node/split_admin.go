@@ -16,7 +16,7 @@ var errOnlyPartition = &wire.Error{
 		"If no application needs that, use --force",
 }
 
-// split asks for the split of a partition in the middle of its slots.
+// split proposes to split a partition in the middle of its slots.
 func (a *admin) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.meta.view.Load()
 	slots := view.Slots()

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// life makes sure that Load is called once, and that Close can interrupt it.
-type life struct {
+// lifecycle ensures that Load is called once, and that Close can interrupt it.
+type lifecycle struct {
 	mu      sync.Mutex
 	loading chan struct{}      // guarded by mu; closed when Load has ended, nil before Load
 	cancel  context.CancelFunc // guarded by mu; interrupts Load
@@ -15,7 +15,7 @@ type life struct {
 }
 
 // beginLoad records that Load is running. Load closes the channel when it ends.
-func (l *life) beginLoad(ctx context.Context) (context.Context, chan<- struct{}, error) {
+func (l *lifecycle) beginLoad(ctx context.Context) (context.Context, chan<- struct{}, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing {
@@ -30,7 +30,7 @@ func (l *life) beginLoad(ctx context.Context) (context.Context, chan<- struct{},
 }
 
 // endLoad calls start, unless Close was called in the meantime.
-func (l *life) endLoad(start func()) error {
+func (l *lifecycle) endLoad(start func()) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing {
@@ -41,7 +41,7 @@ func (l *life) endLoad(start func()) error {
 }
 
 // close makes sure that no Load is running or can start.
-func (l *life) close() {
+func (l *lifecycle) close() {
 	l.mu.Lock()
 	l.closing = true
 	loading := l.loading

@@ -8,7 +8,7 @@ import (
 
 func TestPulse_PeriodicWorkWakesAtTheSameMomentsWheneverItBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pulse(new(Machine).stopwatch())
+		p := alignedClock(new(Machine).stopwatch())
 		for _, c := range []struct{ busy, period, want time.Duration }{
 			{7 * time.Millisecond, 50 * time.Millisecond, 50 * time.Millisecond},
 			{0, 50 * time.Millisecond, 100 * time.Millisecond},

@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// A write acknowledges the earlier replies of its session in all partitions, but only its own partition
-// learns of that. So a client that pops jobs from 64 queues leaves a reply in each. When room becomes
-// scarce, the leader passes the acknowledgements on to its other partitions.
+// A write acknowledges the earlier replies of its session in all partitions, but the
+// acknowledgement reaches only the write's own partition. So a client that pops jobs from 64 queues
+// leaves a reply in each partition. When memory becomes scarce, the leader forwards the
+// acknowledgements to its other partitions.
 
-// mostAcks limits the sessions that are noted in one round of the sweeper.
-const mostAcks = 4096
+// maxAcks limits the sessions that are recorded in one round of the sweeper.
+const maxAcks = 4096
 
 // recentAcks holds the latest command.Session.Acked of the sessions that have written in this round.
 type recentAcks struct {
@@ -22,8 +23,9 @@ type recentAcks struct {
 	byID   map[[16]byte]uint64 // guarded by mu
 }
 
-// note records the acknowledgement of a write. It never waits: a later write repeats it.
-func (a *recentAcks) note(id command.Session) {
+// record stores the acknowledgement of a write. It never waits for the lock, because a later write
+// repeats the acknowledgement.
+func (a *recentAcks) record(id command.Session) {
 	if !a.wanted.Load() || !a.mu.TryLock() {
 		return
 	}
@@ -31,7 +33,7 @@ func (a *recentAcks) note(id command.Session) {
 	if a.byID == nil {
 		a.byID = map[[16]byte]uint64{}
 	}
-	if len(a.byID) < mostAcks {
+	if len(a.byID) < maxAcks {
 		a.byID[id.ID] = max(a.byID[id.ID], id.Acked)
 	}
 }
@@ -43,9 +45,9 @@ func (a *recentAcks) take() (byID map[[16]byte]uint64) {
 	return byID
 }
 
-// passAcks writes the recent acknowledgements to the partitions in which they free large replies.
-func (s *sweeper) passAcks(all []*Partition) {
-	n, k := s.n, &s.n.kept
+// forwardAcks writes the recent acknowledgements to the partitions in which they free large replies.
+func (s *sweeper) forwardAcks(all []*Partition) {
+	n, k := s.n, &s.n.clientMemory
 	k.acks.wanted.Store(k.scarce())
 	acks := k.acks.take()
 	if len(acks) == 0 {
@@ -53,7 +55,7 @@ func (s *sweeper) passAcks(all []*Partition) {
 	}
 	var until uint64
 	for _, p := range all {
-		if p.kept[replica.KeptLarge].Load() == 0 || !n.Leads(p) || p.Stalled() {
+		if p.clientBytes[replica.KeptLarge].Load() == 0 || !n.Leads(p) || p.Stalled() {
 			continue
 		}
 		p.mu.Lock()

@@ -61,7 +61,7 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 		}
 	}
 	eventually(t, "all nodes know that one is full", func() bool {
-		return c.nodes[1].cluster.peers.any(repliesFull) && c.nodes[2].cluster.peers.any(repliesFull)
+		return c.nodes[1].cluster.peers.anyHasFlag(repliesFull) && c.nodes[2].cluster.peers.anyHasFlag(repliesFull)
 	})
 	used := small.Used()
 	refused := c.take(strconv.Itoa(clients), sessionAt(began, clients))

@@ -33,13 +33,13 @@ const (
 // offerAfter. On the worker.
 func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
 	p := t.partitions[st.Group-1]
-	if st.Leader != 0 || p.led.IsZero() || p.offers.Load() > 0 || p.snapshotIndex.Load() == 0 {
-		p.led = now
+	if st.Leader != 0 || p.lastLeaderAt.IsZero() || p.offers.Load() > 0 || p.snapshotIndex.Load() == 0 {
+		p.lastLeaderAt = now
 	}
-	if now.Sub(p.led) < offerAfter {
+	if now.Sub(p.lastLeaderAt) < offerAfter {
 		return
 	}
-	p.led = now
+	p.lastLeaderAt = now
 	for _, r := range st.Conf.Replicas() {
 		if r.Node == t.self || r.Role != replica.Voter || t.peers.silent(r.Node) {
 			continue
@@ -55,9 +55,9 @@ func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
 	}
 }
 
-// lacks reports whether this node should have a replica of a partition that was split off, and has
+// missesReplica reports whether this node should have a replica of a partition that was split off, and has
 // never begun it. On the worker.
-func (t *snapshotReceiver) lacks(group uint32, id uint64) bool {
+func (t *snapshotReceiver) missesReplica(group uint32, id uint64) bool {
 	view := t.meta.view.Load()
 	if view == nil || group == 0 || uint64(group) > uint64(len(t.partitions)) {
 		return false
@@ -78,8 +78,8 @@ var errLoaded = errors.New("the snapshot is loaded")
 // refuse to start. So the node writes its own first snapshot, as after a split.
 func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
 	lacks, reserved := false, false
-	if !t.worker.ask(func() { lacks = t.lacks(group, id) }) || !lacks {
-		return t.noUse(group, id)
+	if !t.worker.doAndWait(func() { lacks = t.missesReplica(group, id) }) || !lacks {
+		return t.unwantedError(group, id)
 	}
 	var first snapshot.Meta
 	_, err := t.store(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
@@ -87,10 +87,10 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 			reserved = t.reserve(group, id)
 		}
 		if !reserved {
-			return t.noUse(group, id)
+			return t.unwantedError(group, id)
 		}
 		first = info.Meta
-		return cmp.Or(t.load(arrival{info.Path, info.Meta}), errLoaded)
+		return cmp.Or(t.load(receivedSnapshot{info.Path, info.Meta}), errLoaded)
 	})
 	if !reserved {
 		return err
@@ -110,12 +110,12 @@ func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, s
 	return nil
 }
 
-// reserve ensures that neither the split nor a leader makes the replica too. It returns false if
+// reserve ensures that neither the split nor a leader creates the replica too. It returns false if
 // one of them was first.
 func (t *snapshotReceiver) reserve(group uint32, id uint64) bool {
 	lacks := false
-	return t.worker.ask(func() {
-		if lacks = t.lacks(group, id); lacks {
+	return t.worker.doAndWait(func() {
+		if lacks = t.missesReplica(group, id); lacks {
 			t.partitions[group-1].mode.Store(modeForming)
 		}
 	}) && lacks

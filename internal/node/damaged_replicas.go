@@ -16,15 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Healing of damaged replicas. If all snapshots of a partition are damaged and the log does not contain the
-// same data, this node cannot restore the replica. Other nodes with a replica can:
+// Replacement of damaged replicas. If all snapshots of a partition are damaged and the log does not
+// contain the same data, this node cannot restore the replica. Other nodes with a replica can:
 //
-//  1. At the start, the damaged replica is set apart: the node does not load it and does not change its
-//     files. For its group, the replica is a silent member.
-//  2. This node tells the others about the damage (tellDamaged). The group's leader removes the replica
+//  1. At the start, the damaged replica goes into quarantine: the node does not load it and does
+//     not change its files. For its group, the replica is a silent member.
+//  2. This node reports the damage to its peers (broadcastDamaged). The group's leader removes the replica
 //     from the group and reports that (reconfig.View.Damaged). The meta group assigns a new id to the next
 //     replica (meta.Report).
-//  3. When this node learns of the removal, it gives the old replica up (giveUp). It marks the damaged
+//  3. When this node sees the removal, it discards the old replica (discard). It marks the damaged
 //     files and writes a RecordGone to the log. When that is durable, it moves the damaged files to damaged/
 //     and deletes the replica's other files.
 //  4. The node gets a new, empty replica. It starts as a learner and receives a snapshot.
@@ -33,11 +33,11 @@ import (
 // them, until the removal is durable. If a group has lost too many replicas to change its configuration, it
 // removes none of them. After an operator has restored their files, all data is back.
 
-// apartReplica is a damaged replica that was not loaded.
-type apartReplica struct {
-	hard     replica.HardState
-	unread   []string // snapshots that could not be read and are not marked yet; used by giveUp
-	givingUp bool     // used by the worker
+// damagedReplica is a damaged replica that was not loaded.
+type damagedReplica struct {
+	hard       replica.HardState
+	unreadable []string // snapshots that could not be read and are not marked yet; used by discard
+	discarding bool     // used by the worker
 }
 
 // remover deletes replicas that this node must not or cannot run any more: damaged ones, and those
@@ -48,9 +48,11 @@ type remover struct {
 	badFiles int // number of damaged files that must be moved to damaged/; used by Load
 }
 
-// setApart records a group as damaged, if other nodes can replace its replica. Otherwise refusal says why
-// not; it is "" if that is never possible for this kind of damage.
-func (r *remover) setApart(g *recoveringGroup, why error, problems []snapshot.Problem) (apart bool, refusal string) {
+// quarantine records a group as damaged, if other nodes can replace its replica. Otherwise refusal
+// is the reason; it is "" if this kind of damage can never be repaired.
+func (r *remover) quarantine(
+	g *recoveringGroup, why error, problems []snapshot.Problem,
+) (damaged bool, refusal string) {
 	if !r.dir.Clustered() || g.Damage == nil {
 		return false, ""
 	}
@@ -58,35 +60,35 @@ func (r *remover) setApart(g *recoveringGroup, why error, problems []snapshot.Pr
 	if !only {
 		return false, "" // the log lacks records, perhaps also votes of other groups
 	}
-	if refusal := r.othersSuffice(g.Group()); refusal != "" {
+	if refusal := r.checkReplaceable(g.Group()); refusal != "" {
 		return false, refusal
 	}
 	files, err := snapshot.Bad(r.fs, r.dir.SnapshotDir(), g.Group())
 	if err != nil {
 		return false, err.Error()
 	}
-	lost := &apartReplica{hard: hard}
+	lost := &damagedReplica{hard: hard}
 	for _, p := range problems {
 		if p.Aside == "" {
-			lost.unread = append(lost.unread, p.Path)
+			lost.unreadable = append(lost.unreadable, p.Path)
 		}
 	}
-	files = append(files, lost.unread...)
+	files = append(files, lost.unreadable...)
 	r.badFiles += len(files)
 	if err := r.dir.MakeDamagedDir(r.badFiles); err != nil {
 		return false, err.Error()
 	}
 	p := r.partitions[g.Group()-1]
-	p.void()
+	p.reset()
 	r.lost.setDamaged(g.Group(), lost)
 	r.logger.Error("a replica on this node is damaged and cannot be repaired: other nodes will replace it",
 		"partition", p.Number, "replica", hard.Replica, "files", files, "err", why)
 	return true, ""
 }
 
-// othersSuffice returns "" if the other replicas of the group can replace this one, as far as this node
+// checkReplaceable returns "" if the other replicas of the group can replace this one, as far as this node
 // knows. Otherwise it returns the reason.
-func (r *remover) othersSuffice(group uint32) string {
+func (r *remover) checkReplaceable(group uint32) string {
 	view := r.meta.view.Load()
 	if view == nil || view.Group(uint64(group)) == nil {
 		// the meta group's log here may end before the split that made the partition
@@ -108,12 +110,11 @@ func (r *remover) othersSuffice(group uint32) string {
 	return ""
 }
 
-// A frame about damaged replicas holds for each of them: group u32, replica u64. Older versions ignore this
-// frame.
+// A frame about damaged replicas contains for each of them: group u32, replica u64.
 const damagedBytes = 12
 
-// tellDamaged tells all other members which replicas here are damaged.
-func (c *cluster) tellDamaged() {
+// broadcastDamaged sends the list of this node's damaged replicas to all other members.
+func (c *cluster) broadcastDamaged() {
 	groups := c.lost.damagedGroups()
 	view := c.meta.view.Load()
 	if len(groups) == 0 || view == nil || mutant.On(mutant.UntoldDamage) {
@@ -121,9 +122,9 @@ func (c *cluster) tellDamaged() {
 	}
 	frame := []byte{kindDamaged}
 	for _, group := range groups {
-		if apart := c.lost.damagedIn(group); apart != nil {
+		if damaged := c.lost.damagedIn(group); damaged != nil {
 			frame = binary.LittleEndian.AppendUint32(frame, group)
-			frame = binary.LittleEndian.AppendUint64(frame, apart.hard.Replica)
+			frame = binary.LittleEndian.AppendUint64(frame, damaged.hard.Replica)
 		}
 	}
 	for i := range view.Members {
@@ -133,8 +134,8 @@ func (c *cluster) tellDamaged() {
 	}
 }
 
-// hearDamaged processes such a frame from another node.
-func (c *cluster) hearDamaged(from ring.NodeID, b []byte) {
+// receiveDamaged processes a frame of broadcastDamaged.
+func (c *cluster) receiveDamaged(from ring.NodeID, b []byte) {
 	if len(b)%damagedBytes != 0 || len(b) > damagedBytes*len(c.partitions) {
 		return
 	}
@@ -143,34 +144,34 @@ func (c *cluster) hearDamaged(from ring.NodeID, b []byte) {
 		replicas[binary.LittleEndian.Uint32(b)] = binary.LittleEndian.Uint64(b[4:])
 	}
 	c.peers.setDamaged(from, replicas)
-	c.worker.mindNow.Store(true)
-	c.worker.poke()
+	c.worker.maintainSoon.Store(true)
+	c.worker.notify()
 }
 
-// damagedPatience is how long a node must report a damaged replica before the group removes it. In this
+// damageReportDelay is how long a node must report a damaged replica before the group removes it. In this
 // time, an old leader without a majority steps down, which takes up to two election timeouts. Otherwise its
 // proposal to remove the replica could stay in its log, and take effect after the files were restored.
-const damagedPatience = 4 * electionTicks * tickMs * time.Millisecond
+const damageReportDelay = 4 * electionTicks * tickMs * time.Millisecond
 
-// leaveDamaged gives up a damaged replica after its group has removed it. On the worker.
-func (w *worker) leaveDamaged(group uint32, pl *meta.Placement) {
+// removeDamaged starts to discard a damaged replica after its group has removed it. On the worker.
+func (w *worker) removeDamaged(group uint32, pl *meta.Placement) {
 	c := w.n.cluster
-	apart := c.lost.damagedIn(group)
-	if apart == nil || apart.givingUp || !c.current.Load() ||
-		!reconfig.Unwanted(&replica.Status{Group: group, Replica: apart.hard.Replica}, pl, c.self) {
+	damaged := c.lost.damagedIn(group)
+	if damaged == nil || damaged.discarding || !c.metaCurrent.Load() ||
+		!reconfig.Unwanted(&replica.Status{Group: group, Replica: damaged.hard.Replica}, pl, c.self) {
 		return
 	}
-	apart.givingUp = true
-	w.n.wg.Go(func() { w.n.remover.giveUp(w.n.partitions[group-1], apart) })
+	damaged.discarding = true
+	w.n.wg.Go(func() { w.n.remover.discard(w.n.partitions[group-1], damaged) })
 }
 
-// giveUp deletes a damaged replica after its group has removed it.
-func (r *remover) giveUp(p *Partition, apart *apartReplica) {
-	for _, step := range []func(context.Context, *Partition, *apartReplica) error{
+// discard deletes a damaged replica after its group has removed it.
+func (r *remover) discard(p *Partition, damaged *damagedReplica) {
+	for _, step := range []func(context.Context, *Partition, *damagedReplica) error{
 		r.markBad, r.recordGone, r.dropDamaged,
 	} {
 		for {
-			err := step(r.ctx, p, apart)
+			err := step(r.ctx, p, damaged)
 			if err == nil {
 				break
 			}
@@ -189,33 +190,33 @@ func (r *remover) giveUp(p *Partition, apart *apartReplica) {
 	r.lost.replaced.Add(1)
 	r.logger.Warn("removed a damaged replica; its damaged files are in "+
 		r.dir.DamagedDir()+"; other nodes send the data for a new replica",
-		"partition", p.Number, "replica", apart.hard.Replica)
-	r.worker.poke()
+		"partition", p.Number, "replica", damaged.hard.Replica)
+	r.worker.notify()
 }
 
 // markBad renames files that could not be read, so that no later start uses them, even if they become
 // readable again.
-func (r *remover) markBad(_ context.Context, _ *Partition, apart *apartReplica) error {
-	for len(apart.unread) > 0 {
-		if _, err := snapshot.SetAside(r.fs, apart.unread[0]); err != nil {
+func (r *remover) markBad(_ context.Context, _ *Partition, damaged *damagedReplica) error {
+	for len(damaged.unreadable) > 0 {
+		if _, err := snapshot.SetAside(r.fs, damaged.unreadable[0]); err != nil {
 			return err
 		}
-		apart.unread = apart.unread[1:]
+		damaged.unreadable = damaged.unreadable[1:]
 	}
 	return nil
 }
 
 // recordGone writes to the log that the replica is gone, and waits until that is durable.
-func (r *remover) recordGone(ctx context.Context, p *Partition, apart *apartReplica) (err error) {
-	group, id := groupID(p.Number), apart.hard.Replica
-	asked := r.worker.ask(func() {
+func (r *remover) recordGone(ctx context.Context, p *Partition, damaged *damagedReplica) (err error) {
+	group, id := groupID(p.Number), damaged.hard.Replica
+	ran := r.worker.doAndWait(func() {
 		if err = r.worker.driver.Record(replica.GoneRecord(group, id)); err != nil {
 			return
 		}
 		r.lost.dropped.Add(1)
 		r.lost.setGone(group, id)
 	})
-	if !asked || errors.Is(err, wal.ErrClosed) {
+	if !ran || errors.Is(err, wal.ErrClosed) {
 		return ErrClosed
 	}
 	if err != nil {
@@ -224,7 +225,7 @@ func (r *remover) recordGone(ctx context.Context, p *Partition, apart *apartRepl
 	return r.log.Sync(ctx)
 }
 
-func (r *remover) dropDamaged(_ context.Context, p *Partition, _ *apartReplica) error {
+func (r *remover) dropDamaged(_ context.Context, p *Partition, _ *damagedReplica) error {
 	return r.files.drop(p)
 }
 
@@ -250,5 +251,5 @@ func (r *remover) remove(p *Partition) {
 		}
 	}
 	p.mode.Store(modeAbsent)
-	r.worker.poke()
+	r.worker.notify()
 }
