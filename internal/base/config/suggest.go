@@ -109,7 +109,10 @@ func distance(a, b string) int {
 				row[j] = min(row[j], prev2[j-2]+1)
 			}
 		}
-		prev2, prev, row = prev, row, prev2
+		free := prev2
+		prev2 = prev
+		prev = row
+		row = free
 	}
 	return prev[len(b)]
 }

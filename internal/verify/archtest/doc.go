@@ -15,5 +15,6 @@
 // Other tests check the language and the pages. Comments, messages and pages must not contain phrases that
 // have confused readers (language_test.go). Links must have a target, and tests named on a page must exist.
 // docs/reliability.md must list every fault with a command that runs its tests.
+// style_test.go limits the length of lines and the effects of one statement.
 // A test is named Test<Subject>_<Promise>.
 package archtest

@@ -29,7 +29,7 @@ func queueStep(v visit) {
 	case "several":
 		v.write("lpop @ 3")
 	case "script":
-		v.write(pick(v.rng, []string{
+		v.write("%s", pick(v.rng, []string{
 			"eval return(redis.call('lpop',KEYS[1])) 1 @",
 			"eval return(redis.call('lpop',ARGV[1])) 0 @", // the nodes find the partition
 		}))

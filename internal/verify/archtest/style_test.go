@@ -1,0 +1,131 @@
+package archtest
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+const (
+	maxColumns = 120
+	tabColumns = 4
+
+	// strictFolders have no line above maxColumns.
+	strictFolders = "server/admin server/local server/metrics server/netloop server/otlp server/pubsub"
+
+	// maxLongLines limits the longer lines in all other folders together. They are for rows of tables,
+	// drawings and texts.
+	maxLongLines = 150
+
+	// uncheckedFolders do not follow these rules yet. strictFolders takes precedence.
+	uncheckedFolders = "auth command/... engine/... request server/... types/..."
+)
+
+// styleReport lists the places in a file that break a rule, as "path:line: problem".
+type styleReport struct{ longLines, packedStatements []string }
+
+func checkStyle(t *testing.T, path, text string) (r styleReport) {
+	t.Helper()
+	for i, line := range strings.Split(text, "\n") {
+		columns := utf8.RuneCountInString(line) + (tabColumns-1)*strings.Count(line, "\t")
+		if columns > maxColumns {
+			r.longLines = append(r.longLines, fmt.Sprintf("%s:%d: %d columns", path, i+1, columns))
+		}
+	}
+	fset := token.NewFileSet()
+	parsed, err := parser.ParseFile(fset, path, text, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	report := func(n ast.Node, problem string) {
+		line := fset.Position(n.Pos()).Line
+		r.packedStatements = append(r.packedStatements, fmt.Sprintf("%s:%d: %s", path, line, problem))
+	}
+	ast.Inspect(parsed, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.IfStmt:
+			if assignsField(n.Init) {
+				report(n, "assign the field before the if")
+			}
+		case *ast.AssignStmt:
+			if len(n.Rhs) > 2 {
+				report(n, "assign at most two values in one statement")
+			}
+		}
+		return true
+	})
+	return r
+}
+
+// assignsField reports whether a statement changes anything but a plain variable.
+func assignsField(s ast.Stmt) bool {
+	isField := func(e ast.Expr) bool {
+		_, isVariable := e.(*ast.Ident)
+		return !isVariable
+	}
+	switch s := s.(type) {
+	case *ast.AssignStmt:
+		return slices.ContainsFunc(s.Lhs, isField)
+	case *ast.IncDecStmt:
+		return isField(s.X)
+	}
+	return false
+}
+
+func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
+	files, err := readModule(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var longLines []string
+	for _, f := range files {
+		strict := matches(strictFolders, f.Package)
+		if f.Test || !strict && matches(uncheckedFolders, f.Package) {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(root, f.Path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := checkStyle(t, f.Path, string(text))
+		problems := r.packedStatements
+		if strict {
+			problems = append(problems, r.longLines...)
+		} else {
+			longLines = append(longLines, r.longLines...)
+		}
+		for _, problem := range problems {
+			t.Error(problem)
+		}
+	}
+	if len(longLines) > maxLongLines {
+		t.Errorf("%d lines are above %d columns, and the limit is %d:\n%s",
+			len(longLines), maxColumns, maxLongLines, strings.Join(longLines, "\n"))
+	}
+}
+
+func TestStyle_FindsEachKindOfProblem(t *testing.T) {
+	for code, want := range map[string]int{
+		"if err := f(); err != nil {}":         0,
+		"if err = f(); err != nil {}":          0,
+		"a, b, c := f()":                       0,
+		"a, b = b, a":                          0,
+		"// " + strings.Repeat("µ", 117):       0,
+		"\t// " + strings.Repeat("x", 114):     1,
+		"if s.n, err = f(); err != nil {}":     1,
+		"if ok {} else if s.n++; s.n > max {}": 1,
+		"a, b, c = 1, 2, 3":                    1,
+	} {
+		r := checkStyle(t, "x.go", "package x\nfunc _() {\n"+code+"\n}")
+		if got := append(r.longLines, r.packedStatements...); len(got) != want {
+			t.Errorf("%.40q: %q, want %d problems", code, got, want)
+		}
+	}
+}
