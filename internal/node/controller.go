@@ -29,10 +29,12 @@ type clusterSetting struct {
 func clusterSettings() []clusterSetting {
 	return []clusterSetting{
 		{settingReplicas, "3", "replicas of each partition", checkInt(1, meta.MaxReplicas)},
-		{settingMoveRate, "0", "bytes per second that each node may send to move replicas; 0: no limit", checkInt(0, 1<<40)},
+		{settingMoveRate, "0", "bytes per second that each node may send to move replicas; 0: no limit",
+			checkInt(0, 1<<40)},
 		{settingMaxMoves, "4", "partitions that are moved at the same time", checkInt(1, 1024)},
 		{settingReplaceAfter, "10m", "how long a node may be down before other nodes get new replicas", checkDuration},
-		{settingPerNode, "0", "partitions are split when there are fewer for each node; 0: only by command", checkInt(0, 16)},
+		{settingPerNode, "0",
+			"partitions are split when there are fewer for each node; 0: only by command", checkInt(0, 16)},
 	}
 }
 

@@ -110,12 +110,18 @@ func statusCode(err error) int {
 	}{
 		{client.ErrUnknownOutcome, exitUnknown},
 		{client.ErrNotFound, exitNotFound},
-		{client.ErrAlreadyExists, exitCondition}, {client.ErrConditionFailed, exitCondition}, {client.ErrVersionMismatch, exitCondition},
-		{client.ErrUnauthenticated, exitDenied}, {client.ErrPermission, exitDenied},
-		{context.Canceled, exitInterrupted}, {client.ErrCanceled, exitInterrupted},
+		{client.ErrAlreadyExists, exitCondition},
+		{client.ErrConditionFailed, exitCondition},
+		{client.ErrVersionMismatch, exitCondition},
+		{client.ErrUnauthenticated, exitDenied},
+		{client.ErrPermission, exitDenied},
+		{context.Canceled, exitInterrupted},
+		{client.ErrCanceled, exitInterrupted},
 		{client.ErrUnavailable, exitUnreachable},
-		{client.ErrBusy, exitBusy}, {client.ErrTimeout, exitBusy},
-		{client.ErrMemoryLimit, exitBusy}, {client.ErrNoSpace, exitBusy},
+		{client.ErrBusy, exitBusy},
+		{client.ErrTimeout, exitBusy},
+		{client.ErrMemoryLimit, exitBusy},
+		{client.ErrNoSpace, exitBusy},
 		{context.DeadlineExceeded, exitBusy},
 	} {
 		if errors.Is(err, c.target) {

@@ -39,8 +39,13 @@ func derivedParameters() []derived {
 // returns the defaults, by which OBJECT ENCODING goes.
 func tuningParameters() []Pair {
 	all := []Pair{
-		{"set-max-intset-entries", "512"}, {"set-max-listpack-entries", "128"}, {"set-max-listpack-value", "64"}, {"list-compress-depth", "0"},
-		{"stream-node-max-entries", "100"}, {"hll-sparse-max-bytes", "3000"}, {"sanitize-dump-payload", "yes"},
+		{"set-max-intset-entries", "512"},
+		{"set-max-listpack-entries", "128"},
+		{"set-max-listpack-value", "64"},
+		{"list-compress-depth", "0"},
+		{"stream-node-max-entries", "100"},
+		{"hll-sparse-max-bytes", "3000"},
+		{"sanitize-dump-payload", "yes"},
 	}
 	for _, layout := range []string{"listpack", "ziplist"} {
 		all = append(all, Pair{"list-max-" + layout + "-size", "-2"},

@@ -17,8 +17,9 @@ type Message struct {
 
 // A frame between nodes holds several messages, each encoded as
 //
-//	length u32, little-endian | group uvarint | type u8 | flags u8 | to | from | term | log term | index | commit | reject hint
-//	| [context: length uvarint, bytes] | [entries: count uvarint, then each: type u8 | term | index | length uvarint, bytes]
+//	length u32, little-endian | group uvarint | type u8 | flags u8 | to | from | term
+//	| log term | index | commit | reject hint | [context: length uvarint, bytes]
+//	| [entries: count uvarint, then each: type u8 | term | index | length uvarint, bytes]
 //
 // Numbers are uvarints. Flags: 1 reject, 2 context, 4 entries. The message that announces a snapshot is
 // sent with the snapshot, not here. A frame may also hold rounds, see rounds.go.

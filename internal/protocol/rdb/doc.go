@@ -1,5 +1,6 @@
-// Package rdb reads and writes values in the format of Redis's snapshot files. DUMP, RESTORE and MIGRATE use the same format for a single
-// value, so values can move between VegaDB, Redis and Valkey. Example:
+// Package rdb reads and writes values in the format of Redis's snapshot files. DUMP, RESTORE and
+// MIGRATE use the same format for a single value, so values can move between VegaDB, Redis and
+// Valkey. Example:
 //
 //	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte("a")}}})
 //	value, err := rdb.Restore(payload)
@@ -34,15 +35,16 @@
 //	11000000 i8, 11000001 i16, 11000010 i32    a string that is an integer, little-endian
 //	11000011 compressed length, length, LZF    a compressed string
 //
-// Otherwise a string is its length and its bytes. Small collections are one string with a structure of their own (packed.go). Numbers outside of lengths are
-// little-endian, but stream IDs are big-endian.
+// Otherwise a string is its length and its bytes. Small collections are one string with a structure
+// of their own (packed.go). Numbers outside of lengths are little-endian, but stream IDs are big-endian.
 //
 // # Versions
 //
-// This package reads all types that Redis 2 to 8 and Valkey 7.2 to 9 write, except arrays and those of
-// unknown modules (module.go), and writes only types that Redis 7.0 and later
-// can read (hashes with fields that expire: Redis 7.4). From type 22 on, the meaning depends on the program, which the signature names.
-// A Reader goes on after an array or the value of such a module; only decoding it fails.
+// This package reads all types that Redis 2 to 8 and Valkey 7.2 to 9 write, except arrays and those
+// of unknown modules (module.go), and writes only types that Redis 7.0 and later can read (hashes
+// with fields that expire: Redis 7.4). From type 22 on, the meaning depends on the program, which
+// the signature names. A Reader goes on after an array or the value of such a module; only decoding
+// it fails.
 //
 // # Left out
 //

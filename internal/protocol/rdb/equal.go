@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Equal reports whether two values have the same content. The order of a set's or a hash's elements does not count, nor do consumers of a stream
-// that have no pending entries: a server does not always tell its replicas about them.
+// Equal reports whether two values have the same content. The order of a set's or a hash's elements
+// does not count, nor do consumers of a stream that have no pending entries: a server does not
+// always tell its replicas about them.
 func (v *Value) Equal(w *Value) bool {
 	switch {
 	case v.Type != w.Type:
@@ -26,11 +27,13 @@ func (v *Value) Equal(w *Value) bool {
 		slices.SortFunc(b, byKey)
 	}
 	return slices.EqualFunc(a, b, func(x, y Element) bool {
-		return x.Score == y.Score && x.ExpireAt == y.ExpireAt && bytes.Equal(x.Key, y.Key) && bytes.Equal(x.Value, y.Value)
+		return x.Score == y.Score && x.ExpireAt == y.ExpireAt &&
+			bytes.Equal(x.Key, y.Key) && bytes.Equal(x.Value, y.Value)
 	})
 }
 
-// withoutCount clears the count of a HyperLogLog, which is only a cache: HYLL, encoding u8, 3 unused, count u64, registers.
+// withoutCount clears the count of a HyperLogLog, which is only a cache: HYLL, encoding u8, 3
+// unused, count u64, registers.
 func withoutCount(text []byte) []byte {
 	if len(text) < 16 || string(text[:4]) != "HYLL" {
 		return text
@@ -59,6 +62,7 @@ func sortedGroups(s *Stream) []Group {
 func (g *Group) equal(h *Group) bool {
 	return bytes.Equal(g.Name, h.Name) && g.Last == h.Last && g.Read == h.Read &&
 		slices.EqualFunc(g.Pending, h.Pending, func(x, y Pending) bool {
-			return x.ID == y.ID && x.Delivered == y.Delivered && x.Count == y.Count && bytes.Equal(g.Consumers[x.Consumer].Name, h.Consumers[y.Consumer].Name)
+			return x.ID == y.ID && x.Delivered == y.Delivered && x.Count == y.Count &&
+				bytes.Equal(g.Consumers[x.Consumer].Name, h.Consumers[y.Consumer].Name)
 		})
 }

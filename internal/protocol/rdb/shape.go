@@ -2,7 +2,8 @@ package rdb
 
 import "strings"
 
-// shapes describe where the value of each type ends, so that a file can be divided into values without decoding them:
+// shapes describe where the value of each type ends, so that a file can be divided into values
+// without decoding them:
 //
 //	t   a string          l   a length      i   16 bytes, the ID of a stream's entry
 //	8   8 bytes           s   a score as text, with its length in one byte
@@ -10,7 +11,8 @@ import "strings"
 //	a   an array of Redis 8.8: see skipArray
 //	()  a length, and then so many times what is in the parentheses
 var shapes = [...]string{
-	codeString: "t", codeListZip: "t", codeSetInts: "t", codeSetPack: "t", codeSortedZip: "t", codeSortedPack: "t", codeHashZip: "t", codeHashPack: "t",
+	codeString: "t", codeListZip: "t", codeSetInts: "t", codeSetPack: "t",
+	codeSortedZip: "t", codeSortedPack: "t", codeHashZip: "t", codeHashPack: "t",
 	codeList: "(t)", codeListQuick: "(t)", codeListQuick2: "(lt)",
 	codeSet:        "(t)",
 	codeSortedText: "(ts)", codeSorted: "(t8)",

@@ -70,8 +70,13 @@ func New(o Options) *Console {
 		o.Clock = time.Now
 	}
 	c := &Console{
-		opts: o, mux: http.NewServeMux(), recorder: newRecorder(o.Source, o.Clock), requests: auth.NewLimiter(requestsPerMinute, o.Clock),
-		running: make(chan struct{}, commandsAtOnce), backups: make(chan struct{}, 1), guard: http.NewCrossOriginProtection(),
+		opts:     o,
+		mux:      http.NewServeMux(),
+		recorder: newRecorder(o.Source, o.Clock),
+		requests: auth.NewLimiter(requestsPerMinute, o.Clock),
+		running:  make(chan struct{}, commandsAtOnce),
+		backups:  make(chan struct{}, 1),
+		guard:    http.NewCrossOriginProtection(),
 	}
 	files, err := fs.Sub(page, "page")
 	if err != nil {
@@ -106,7 +111,8 @@ func (c *Console) Close() {
 }
 
 // policy lets the page load its own files and nothing else.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
+	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 type userKey struct{}
 
@@ -117,7 +123,8 @@ func (c *Console) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.U
 	w.Header().Set("Referrer-Policy", "no-referrer")
 	if err := c.requests.Take(addressOf(r).Addr()); err != nil {
 		w.Header().Set("Retry-After", "1")
-		http.Error(w, "too many requests of this address: the console answers "+strconv.Itoa(requestsPerMinute)+" per minute", http.StatusTooManyRequests)
+		http.Error(w, "too many requests of this address: the console answers "+
+			strconv.Itoa(requestsPerMinute)+" per minute", http.StatusTooManyRequests)
 		return
 	}
 	if err := c.guard.Check(r); err != nil {
@@ -151,8 +158,11 @@ type Rights struct {
 func (c *Console) rights(user *auth.User) Rights {
 	access := c.opts.Access()
 	return Rights{
-		User: user.Name, Role: user.Role.String(), Read: access != config.ConsoleNone && user.MayRead(),
-		Write: access == config.ConsoleWrite && user.MayWrite(), Admin: access == config.ConsoleWrite && user.MayAdmin(),
+		User:   user.Name,
+		Role:   user.Role.String(),
+		Read:   access != config.ConsoleNone && user.MayRead(),
+		Write:  access == config.ConsoleWrite && user.MayWrite(),
+		Admin:  access == config.ConsoleWrite && user.MayAdmin(),
 		Backup: access != config.ConsoleNone && user.MayAdmin(),
 	}
 }
@@ -175,13 +185,16 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	reply := Live{Rights: c.rights(userOf(r)), Types: c.typeViews()}
 	reply.Samples, reply.Commands, reply.Facts = c.recorder.since(since)
 	reply.State, reply.About = admin.Describe(c.opts.Source.State()), admin.About(reply.Facts, c.opts.Clock())
-	reply.Facts.Commands, reply.Facts.Cluster, reply.Facts.Log.Fsync = nil, nil, admin.Histogram{}
+	reply.Facts.Commands = nil
+	reply.Facts.Cluster = nil
+	reply.Facts.Log.Fsync = admin.Histogram{}
 	reply.Facts.State = c.opts.Source.State()
 	writeJSON(w, http.StatusOK, reply)
 }
 
-// readJSON decodes the body of a request, or answers with an error. Web pages of other sites cannot send this content
-// type without asking first, so it protects browsers that do not say where a request comes from.
+// readJSON decodes the body of a request, or answers with an error. Web pages of other sites cannot
+// send this content type without asking first, so it protects browsers that do not say where a
+// request comes from.
 func readJSON(w http.ResponseWriter, r *http.Request, to any) bool {
 	return readLarge(w, r, to, maxRequestBytes)
 }

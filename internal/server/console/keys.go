@@ -201,14 +201,16 @@ func (c *Console) value(w http.ResponseWriter, r *http.Request) {
 
 // text reads the value of a string.
 func (cn *connection) text(out *valueReply) error {
-	if out.Large = out.Size > valueBytes; out.Large {
+	out.Large = out.Size > valueBytes
+	if out.Large {
 		return nil
 	}
 	answer, err := cn.do([]byte("GET"), out.Key.Key)
 	if err == nil {
 		err = answer.failure()
 	}
-	if out.Value = string(answer.text); !utf8.Valid(answer.text) || bytes.IndexByte(answer.text, 0) >= 0 {
+	out.Value = string(answer.text)
+	if !utf8.Valid(answer.text) || bytes.IndexByte(answer.text, 0) >= 0 {
 		out.Value, out.Binary = resp.Quote(answer.text), true
 	}
 	return err

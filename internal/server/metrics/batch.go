@@ -32,7 +32,8 @@ func (b *Batch) Begin() {
 	b.Began = time.Now()
 }
 
-// Arrival returns when the present request has arrived: at the start of its batch, or now if it is not part of one.
+// Arrival returns when the present request has arrived: at the start of its batch, or now if it is
+// not part of one.
 func (b *Batch) Arrival() time.Time {
 	if b.Began.IsZero() {
 		return time.Now()

@@ -6,8 +6,8 @@
 //	counters.Commands[spec.ID].Observe(took, failed)
 //	counters.Hits.Add(1)
 //
-// Shared counters and the clock would cost as much as a pipelined GET. So a connection collects the commands of one
-// piece of input in a Batch, and adds them together:
+// Shared counters and the clock would cost as much as a pipelined GET. So a connection collects the
+// commands of one piece of input in a Batch, and adds them together:
 //
 //	batch.Begin()
 //	batch.Count(&counters.Commands[spec.ID]) // for each command

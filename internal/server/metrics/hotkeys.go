@@ -27,11 +27,12 @@ const (
 	hotFor = 30 * time.Second
 )
 
-// HotKeys estimates which keys clients use most, while somebody looks. A command costs one atomic read otherwise.
+// HotKeys estimates which keys clients use most, while somebody looks. A command costs one atomic
+// read otherwise.
 //
-// It counts the keys of sampled commands with the Space-Saving algorithm (Metwally et al., 2005): a key that is not
-// counted yet replaces one with a low count, and continues from there. So a hot key stays, and a crowd of
-// rare keys cannot push it out.
+// It counts the keys of sampled commands with the Space-Saving algorithm (Metwally et al., 2005): a
+// key that is not counted yet replaces one with a low count, and continues from there. So a hot key
+// stays, and a crowd of rare keys cannot push it out.
 type HotKeys struct {
 	until atomic.Int64 // unix ms up to which commands are sampled; 0: no sampling
 
@@ -104,14 +105,16 @@ func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	}
 }
 
-// lowest returns the key with the lowest count among a few random ones. Comparing all would cost more than a command.
+// lowest returns the key with the lowest count among a few random ones. Comparing all would cost
+// more than a command.
 func (r *hotRound) lowest() (lowest *HotKey) {
 	seen := 0
 	for _, k := range r.keys {
 		if lowest == nil || k.uses() < lowest.uses() {
 			lowest = k
 		}
-		if seen++; seen == hotCompared {
+		seen++
+		if seen == hotCompared {
 			break
 		}
 	}

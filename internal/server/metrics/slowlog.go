@@ -52,8 +52,9 @@ const (
 // Init charges the memory of the commands to a budget.
 func (l *SlowLog) Init(memory *budget.Budget) { l.account.Open(memory) }
 
-// MayLog reports whether a log line may be written at the time now (unix ms). It allows one each second, so that
-// a slow disk does not fill itself with log lines. skipped is the number of refusals since the last line.
+// MayLog reports whether a log line may be written at the time now (unix ms). It allows one each
+// second, so that a slow disk does not fill itself with log lines. skipped is the number of
+// refusals since the last line.
 func (l *SlowLog) MayLog(now int64) (skipped int64, ok bool) {
 	last := l.last.Load()
 	if now-last < time.Second.Milliseconds() || !l.last.CompareAndSwap(last, now) {

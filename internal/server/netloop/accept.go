@@ -51,9 +51,9 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 // connection.
 const StopPatience = time.Second
 
-// waitEnded waits for connections that end after their requests were answered. Every StopPatience it calls
-// closeStalled, which closes the connections of clients that read nothing in the meantime. When ctx ends, it calls
-// cut, which closes all connections, and returns the error of ctx.
+// waitEnded waits for connections that end after their requests were answered. Every StopPatience
+// it calls closeStalled, which closes the connections of clients that read nothing in the meantime.
+// When ctx ends, it calls cut, which closes all connections, and returns the error of ctx.
 func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, cut func()) error {
 	ended := make(chan struct{})
 	go func() { running.Wait(); close(ended) }()
@@ -95,9 +95,9 @@ func addrPortOf(a net.Addr) (netip.AddrPort, error) {
 // closes only its own direction, and reads and ignores further input.
 const lingerTime = time.Second
 
-// lingerUntilClosed closes the sending direction of a connection, and waits until the client has closed its own or
-// lingerTime has passed. conn is the connection for replies: raw, or a TLS connection over it. No other
-// goroutine may read from either. The caller closes the connection.
+// lingerUntilClosed closes the sending direction of a connection, and waits until the client has
+// closed its own or lingerTime has passed. conn is the connection for replies: raw, or a TLS
+// connection over it. No other goroutine may read from either. The caller closes the connection.
 func lingerUntilClosed(conn, raw net.Conn) {
 	if conn != raw && !closeWrite(conn) || !closeWrite(raw) {
 		return

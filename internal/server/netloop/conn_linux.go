@@ -235,8 +235,8 @@ func (c *conn) updateEvents(st State) {
 	c.events = want
 }
 
-// closeStalled closes the connection if replies are waiting, the client has received nothing since the last call,
-// and no request is being executed.
+// closeStalled closes the connection if replies are waiting, the client has received nothing since
+// the last call, and no request is being executed.
 func (c *conn) closeStalled() {
 	taken := c.received()
 	if c.unsent.len() > 0 && taken == c.taken && !c.ses.State().Is(Pending) {

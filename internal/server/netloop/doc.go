@@ -3,9 +3,10 @@
 //	d := netloop.New(netloop.Options{Host: host, ...}, 0)
 //	addr, err := d.Start("127.0.0.1:8342")
 //
-// The Host makes a Session for each connection. The driver passes received bytes to Session.Input, and sends the
-// replies of Session.Output. If a reply needs work on another goroutine, that goroutine passes its result to
-// Conn.Deliver, and the driver passes it on to Session.Complete. So a session needs no lock.
+// The Host makes a Session for each connection. The driver passes received bytes to Session.Input,
+// and sends the replies of Session.Output. If a reply needs work on another goroutine, that
+// goroutine passes its result to Conn.Deliver, and the driver passes it on to Session.Complete. So
+// a session needs no lock.
 //
 //	           ──▶ Input ───▶           ──▶ other goroutines
 //	driver     ◀── Output ───  session          │
@@ -16,32 +17,33 @@
 //
 // # Drivers
 //
-// Plain TCP on Linux uses event loops with epoll (epoll_linux.go). Each loop is one goroutine, and the first one
-// also accepts. If a command or a sync takes long, a new goroutine takes over the loop (takeover_linux.go). In a
-// cluster, a single loop waits in Go's network poller (park_linux.go).
+// Plain TCP on Linux uses event loops with epoll (epoll_linux.go). Each loop is one goroutine, and
+// the first one also accepts. If a command or a sync takes long, a new goroutine takes over the
+// loop (takeover_linux.go). In a cluster, a single loop waits in Go's network poller (park_linux.go).
 //
 // TLS and other systems use Streams: one goroutine that accepts, and a reader and a writer for each connection.
 //
 // # Replies that wait for the log
 //
-// A session holds a reply back until the Log is safe up to the position that the reply depends on. The driver
-// calls Log.Settle once for all sessions of a turn (group commit), and asks for output again when the log has made
-// progress. If nearly all sessions of an event loop write, the loop syncs the log itself (sync_linux.go). After an
-// error of the log, the connection is closed.
+// A session holds a reply back until the Log is safe up to the position that the reply depends on.
+// The driver calls Log.Settle once for all sessions of a turn (group commit), and asks for output
+// again when the log has made progress. If nearly all sessions of an event loop write, the loop
+// syncs the log itself (sync_linux.go). After an error of the log, the connection is closed.
 //
 // # Backpressure
 //
-// The driver does not resume a session while its client leaves too much output unread, and it does not read while
-// the session has too much input (InputFull). Replies that wait for the log count as unread. For a client that
-// reads slowly, the limit is PauseOutput. But some clients write a whole pipeline before they read the first
-// reply. So a client that reads nothing gets more room, up to output-limit (backlog.go).
+// The driver does not resume a session while its client leaves too much output unread, and it does
+// not read while the session has too much input (InputFull). Replies that wait for the log count as
+// unread. For a client that reads slowly, the limit is PauseOutput. But some clients write a whole
+// pipeline before they read the first reply. So a client that reads nothing gets more room, up to
+// output-limit (backlog.go).
 //
 // # Closing connections
 //
-// When a session is Closing, its connection is closed after all earlier requests were answered and sent. The
-// socket stays open until the client has closed its side, or for one second, because a TCP reset would destroy
-// replies that the client has not read yet (lingerTime). Driver.Stop ends all connections in this way. It does not
-// wait for clients that read nothing for StopPatience.
+// When a session is Closing, its connection is closed after all earlier requests were answered and
+// sent. The socket stays open until the client has closed its side, or for one second, because a
+// TCP reset would destroy replies that the client has not read yet (lingerTime). Driver.Stop ends
+// all connections in this way. It does not wait for clients that read nothing for StopPatience.
 //
 // # Locks
 //

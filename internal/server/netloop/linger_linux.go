@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lingeringSocket is the socket of an ended connection. Everything was sent. The loop discards further input until
-// the client closes its side, for at most lingerTime.
+// lingeringSocket is the socket of an ended connection. Everything was sent. The loop discards
+// further input until the client closes its side, for at most lingerTime.
 type lingeringSocket struct {
 	fd      int32
 	closed  bool

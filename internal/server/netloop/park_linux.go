@@ -55,15 +55,17 @@ func (p *parker) check(fd uintptr) (done bool) {
 	return p.n > 0 || p.errno != 0
 }
 
-// rawEpoll returns the events that are ready. It does not wait, so like rawRead it need not tell Go's scheduler.
+// rawEpoll returns the events that are ready. It does not wait, so like rawRead it need not tell
+// Go's scheduler.
 func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])),
 		uintptr(len(events)), 0, 0, 0)
 	return int(n), errno
 }
 
-// parks reports whether the loop should wait in Go's poller. Several loops do so only during the start: they have
-// processors to spare, and a long command in one parked loop would delay the others (docs/decisions/0044).
+// parks reports whether the loop should wait in Go's poller. Several loops do so only during the
+// start: they have processors to spare, and a long command in one parked loop would delay the
+// others (docs/decisions/0044).
 func (l *loop) parks() bool {
 	loading, perRequest := l.opts.Host.Background()
 	return loading || perRequest && len(l.driver.loops) == 1

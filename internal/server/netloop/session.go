@@ -1,7 +1,7 @@
 package netloop
 
-// Session is the protocol state of one connection. It does no I/O. The driver calls one method at a time, but not
-// always on the same goroutine. Only HangUp may be called concurrently.
+// Session is the protocol state of one connection. It does no I/O. The driver calls one method at a
+// time, but not always on the same goroutine. Only HangUp may be called concurrently.
 type Session interface {
 	// Input processes received bytes. The driver reuses data afterwards.
 	Input(data []byte)
@@ -31,8 +31,8 @@ type Session interface {
 type Conn interface {
 	// Deliver passes the result of work on another goroutine to Session.Complete.
 	Deliver(result any)
-	// Do calls f, now or soon, at a time when no method of the session runs. It may drop f if the connection has
-	// ended.
+	// Do calls f, now or soon, at a time when no method of the session runs. It may drop f if the
+	// connection has ended.
 	Do(f func())
 	// Close closes the connection soon, without waiting for replies.
 	Close()

@@ -41,8 +41,8 @@ func NewStreams(o Options) *Streams {
 	return d
 }
 
-// Serve serves a connection that was opened elsewhere. It works without Start, and returns at once. open replaces
-// Host.Accept; if it returns nil, the connection is closed.
+// Serve serves a connection that was opened elsewhere. It works without Start, and returns at once.
+// open replaces Host.Accept; if it returns nil, the connection is closed.
 func (d *Streams) Serve(conn net.Conn, open func(Conn) Session) {
 	l := d.newConn(conn)
 	if ses := open(l); ses != nil {

@@ -104,8 +104,8 @@ func (l *streamConn) drain() {
 	signal(l.more)
 }
 
-// closeStalled closes the connection if replies are waiting, the client has received nothing since the last call,
-// and no request is being executed.
+// closeStalled closes the connection if replies are waiting, the client has received nothing since
+// the last call, and no request is being executed.
 func (l *streamConn) closeStalled() {
 	taken := l.received()
 	l.mu.Lock()
@@ -230,8 +230,8 @@ func (l *streamConn) stash() State {
 	return l.ses.State()
 }
 
-// checkRoomLater schedules a check of a client that has used up its room, after it has had time to read. l.mu is
-// held.
+// checkRoomLater schedules a check of a client that has used up its room, after it has had time to
+// read. l.mu is held.
 func (l *streamConn) checkRoomLater() {
 	if l.checkDue {
 		return

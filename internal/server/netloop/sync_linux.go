@@ -14,9 +14,9 @@ import (
 // does this only if nearly all connections that it serves wait for a sync anyway, and if syncs are short.
 // Otherwise the log's own goroutine syncs.
 //
-// Before it syncs, the loop waits for the clients that it has just answered (group commit): it serves them and holds
-// their replies, until 90% of the usual number are there, or nobody has come for syncQuiet. It waits in epoll, so this
-// costs no processor time.
+// Before it syncs, the loop waits for the clients that it has just answered (group commit): it
+// serves them and holds their replies, until 90% of the usual number are there, or nobody has come
+// for syncQuiet. It waits in epoll, so this costs no processor time.
 //
 // A disk can hang at any time. So the connections do not depend on the goroutine that syncs: after a few
 // milliseconds, another goroutine takes over the loop and serves them (package watchdog). When the first one
@@ -49,10 +49,12 @@ func (s *syncer) note(held bool) {
 	s.held += (now - s.held) / 64
 }
 
-// onLoop reports whether the loop should sync, and not the log's goroutine. usual is the usual duration of a sync.
+// onLoop reports whether the loop should sync, and not the log's goroutine. usual is the usual
+// duration of a sync.
 func (s *syncer) onLoop(usual time.Duration) bool { return s.held > 0.9 && usual < syncShort }
 
-// more reports whether to wait for more clients before the sync. waiting is the number of those that wait for it.
+// more reports whether to wait for more clients before the sync. waiting is the number of those
+// that wait for it.
 func (s *syncer) more(waiting int) bool {
 	if waiting*10 >= s.crowd*9 {
 		return false

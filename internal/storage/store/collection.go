@@ -29,8 +29,8 @@ func IsBlob(kind uint8) bool { return kind == KindString || kind >= FirstBlobKin
 // KeepsEmpty reports whether a collection of this kind stays in the table without elements.
 func KeepsEmpty(kind uint8) bool { return kind == KindStream }
 
-// Element is an element of a collection. Its slices are views: they are valid until the collection changes or its
-// stripe is unlocked.
+// Element is an element of a collection. Its slices are views: they are valid until the collection
+// changes or its stripe is unlocked.
 type Element struct {
 	Key   []byte  // hash: the field; set and sorted set: the member; stream: the encoded ID
 	Value []byte  // hash: the value; list: the element; stream: the encoded fields
@@ -39,16 +39,16 @@ type Element struct {
 	ExpireAt int64
 }
 
-// Collection is the value of an entry that has elements: a hash, set, sorted set, list or stream. The stripe must be
-// locked from Open to Close. Example:
+// Collection is the value of an entry that has elements: a hash, set, sorted set, list or stream.
+// The stripe must be locked from Open to Close. Example:
 //
 //	var c store.Collection
 //	c.Open(s, h, key, store.KindHash, false)
 //	c.Set(field, value)
 //	c.Close(store.Meta{Version: index})
 //
-// A small collection is a packed value in the entry, a large one has trees. A Collection may be opened again after Close,
-// and then allocates little.
+// A small collection is a packed value in the entry, a large one has trees. A Collection may be
+// opened again after Close, and then allocates little.
 type Collection struct {
 	stripe *Stripe
 	hash   uint64
@@ -83,11 +83,13 @@ func orderOf(kind uint8) order {
 	return orders[kind]
 }
 
-// Open opens the collection at key, which is of this kind. If exists is false, the collection is empty at first: the key
-// is absent, or Close replaces what it holds, for example an expired entry. key must stay unchanged until Close.
+// Open opens the collection at key, which is of this kind. If exists is false, the collection is
+// empty at first: the key is absent, or Close replaces what it holds, for example an expired entry.
+// key must stay unchanged until Close.
 func (c *Collection) Open(s *Stripe, h uint64, key []byte, kind uint8, exists bool) {
 	e := Entry{Kind: kind}
-	if s.shard.found = (block{}); exists {
+	s.shard.found = (block{})
+	if exists {
 		if f, ok := s.shard.find(h, key); ok {
 			s.shard.found = s.shard.block(f.ref)
 			s.shard.entry(s.shard.found, &e)
@@ -101,7 +103,10 @@ func (c *Collection) Open(s *Stripe, h uint64, key []byte, kind uint8, exists bo
 
 // OpenEntry opens the collection in the entry that Find has just returned for key.
 func (c *Collection) OpenEntry(s *Stripe, h uint64, key []byte, e *Entry) {
-	c.stripe, c.hash, c.key, c.at.ref = s, h, key, 0
+	c.stripe = s
+	c.hash = h
+	c.key = key
+	c.at.ref = 0
 	c.block, c.moves = s.shard.found, s.shard.moves
 	c.view(e)
 	if !c.large {
@@ -109,36 +114,42 @@ func (c *Collection) OpenEntry(s *Stripe, h uint64, key []byte, e *Entry) {
 	}
 }
 
-// touch returns the place of the entry, and saves it for images before its first change. It searches again only if entries have moved.
+// touch returns the place of the entry, and saves it for images before its first change. It
+// searches again only if entries have moved.
 func (c *Collection) touch() (f *found, ok bool) {
 	c.block.p = nil
 	if d := c.stripe.shard; c.at.ref == 0 || c.moves != d.moves {
-		if c.at, ok = c.stripe.touch(c.hash, c.key); !ok {
+		c.at, ok = c.stripe.touch(c.hash, c.key)
+		if !ok {
 			c.at.ref = 0
 		}
 		c.moves = d.moves
 	} else if invariants.Enabled {
 		f, _ := d.find(c.hash, c.key)
-		invariants.Check(f.ref == c.at.ref && f.slot == c.at.slot && f.bucket == c.at.bucket && f.g == c.at.g, "entry %d has moved to %d", c.at.ref, f.ref)
+		invariants.Check(f.ref == c.at.ref && f.slot == c.at.slot && f.bucket == c.at.bucket && f.g == c.at.g,
+			"entry %d has moved to %d", c.at.ref, f.ref)
 	}
 	return &c.at, c.at.ref != 0
 }
 
-// inPlace reports whether c.block is short, still has the entry, and may be changed without a look at images. Most writes then need no
-// second search, and no new header.
+// inPlace reports whether c.block is short, still has the entry, and may be changed without a look
+// at images. Most writes then need no second search, and no new header.
 func (c *Collection) inPlace() bool {
 	ok := c.block.p != nil && c.stripe.newest == 0 && c.moves == c.stripe.shard.moves && c.block.short()
 	if invariants.Enabled && ok {
 		f, found := c.stripe.shard.find(c.hash, c.key)
-		invariants.Check(found && c.stripe.shard.block(f.ref) == c.block, "the collection at %q has the block of another entry", c.key)
+		invariants.Check(found && c.stripe.shard.block(f.ref) == c.block,
+			"the collection at %q has the block of another entry", c.key)
 	}
 	return ok
 }
 
-// overwrite writes a value over one of the same form and length. It returns false if more than the version changes beside it.
+// overwrite writes a value over one of the same form and length. It returns false if more than the
+// version changes beside it.
 func (c *Collection) overwrite(value []byte, m *Meta) bool {
 	b := c.block
-	if !c.inPlace() || b.u8(1)&kindMask != m.Kind || (b.u8(0)&flagTree != 0) != m.tree || b.expireAt() != m.ExpireAt || m.Version > math.MaxUint32 {
+	if !c.inPlace() || b.u8(1)&kindMask != m.Kind || (b.u8(0)&flagTree != 0) != m.tree ||
+		b.expireAt() != m.ExpireAt || m.Version > math.MaxUint32 {
 		return false
 	}
 	old := b.shortValue()
@@ -157,12 +168,16 @@ func (c *Collection) overwrite(value []byte, m *Meta) bool {
 	return true
 }
 
-// View makes c the collection in the value of an entry that Find or Scan has returned, for reading while the entry is valid.
+// View makes c the collection in the value of an entry that Find or Scan has returned, for reading
+// while the entry is valid.
 func (c *Collection) View(e *Entry) { c.view(e) }
 
 // view makes c the collection in the value of an entry.
 func (c *Collection) view(e *Entry) {
-	c.kind, c.changes, c.packed, c.walk.valid = e.Kind, 0, nil, false
+	c.kind = e.Kind
+	c.changes = 0
+	c.packed = nil
+	c.walk.valid = false
 	c.large, c.owns = e.nodes != nil, false
 	c.main = tree{nodes: e.nodes, order: orderOf(e.Kind)}
 	c.members = tree{nodes: e.nodes, order: byField}
@@ -184,10 +199,14 @@ func (c *Collection) roots() roots {
 }
 
 func (c *Collection) setRoots(r roots) {
-	c.main.root, c.main.count, c.members.root, c.members.count = r.main, r.count, r.members, r.count
+	c.main.root = r.main
+	c.main.count = r.count
+	c.members.root = r.members
+	c.members.count = r.count
 	c.main.bytes, c.members.bytes = r.bytes, 0 // only the sum matters
 	if c.kind == KindHash {
-		if c.members.count = 0; r.members != 0 {
+		c.members.count = 0
+		if r.members != 0 {
 			c.members.count = uint32(c.members.nodes.node(r.members).total())
 		}
 	}
@@ -196,7 +215,8 @@ func (c *Collection) setRoots(r roots) {
 // Changed reports whether the collection has changed since Open.
 func (c *Collection) Changed() bool { return c.owner().changes > 0 }
 
-// Close stores the collection if it has changed. If no element is left, it removes the entry; only streams stay.
+// Close stores the collection if it has changed. If no element is left, it removes the entry; only
+// streams stay.
 func (c *Collection) Close(m Meta) {
 	if c.changes == 0 {
 		return
@@ -204,7 +224,8 @@ func (c *Collection) Close(m Meta) {
 	c.changes = 0
 	if c.large {
 		if invariants.Enabled {
-			invariants.Check(c.kind != KindSorted || c.main.count == c.members.count, "%d elements, %d members", c.main.count, c.members.count)
+			invariants.Check(c.kind != KindSorted || c.main.count == c.members.count,
+				"%d elements, %d members", c.main.count, c.members.count)
 		}
 		c.pack()
 	}
@@ -216,8 +237,8 @@ func (c *Collection) Close(m Meta) {
 	c.trimBuffers()
 }
 
-// Detach must be called before the entry is deleted or replaced, if c will still be used. It then stays readable until
-// Discard.
+// Detach must be called before the entry is deleted or replaced, if c will still be used. It then
+// stays readable until Discard.
 func (c *Collection) Detach() {
 	switch {
 	case !c.large:
@@ -230,13 +251,15 @@ func (c *Collection) Detach() {
 	}
 }
 
-// Discard ends the use of a collection that is not closed, and gives up its changes. A collection that has changed must be
-// closed, or its entry be deleted or replaced.
+// Discard ends the use of a collection that is not closed, and gives up its changes. A collection
+// that has changed must be closed, or its entry be deleted or replaced.
 func (c *Collection) Discard() {
 	if c.owns {
 		c.drop()
 	}
-	c.changes, c.large, c.packed = 0, false, nil
+	c.changes = 0
+	c.large = false
+	c.packed = nil
 	c.trimBuffers()
 }
 
@@ -279,8 +302,8 @@ func (c *Collection) trimBuffers() {
 	}
 }
 
-// take must be called before trees change. It saves the entry for images and removes the roots from it, so that the trees
-// belong to c until Close.
+// take must be called before trees change. It saves the entry for images and removes the roots from
+// it, so that the trees belong to c until Close.
 func (c *Collection) take() {
 	c.changes++
 	if c.owns {
@@ -326,7 +349,8 @@ func (c *Collection) splice(from, to int, e ...[]byte) {
 	c.turn ^= 1
 }
 
-// overwritePacked is splice for one element that keeps its length, so that all starts stay. It returns false if the length changes.
+// overwritePacked is splice for one element that keeps its length, so that all starts stay. It
+// returns false if the length changes.
 func (c *Collection) overwritePacked(i int, e []byte) bool {
 	from := c.packed.start(i)
 	if c.packed.start(i+1)-from != len(e) {
@@ -362,8 +386,8 @@ func (c *Collection) Len() int {
 	return to - from
 }
 
-// write writes an element to c.elem. It copies key and value, which may be views into the collection. order is the score of a member,
-// or when a field expires.
+// write writes an element to c.elem. It copies key and value, which may be views into the
+// collection. order is the score of a member, or when a field expires.
 func (c *Collection) write(key, value []byte, order uint64) []byte {
 	b := c.elem[:0]
 	switch c.kind {
@@ -435,7 +459,8 @@ func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 	return c.packed.find(c.main.order, key)
 }
 
-// Set adds an element to a hash, set (value is nil) or stream, or replaces its value. A set that has the member does not change.
+// Set adds an element to a hash, set (value is nil) or stream, or replaces its value. A set that
+// has the member does not change.
 func (c *Collection) Set(key, value []byte) (created bool) {
 	o, key := c.resolve(key)
 	return o.add(key, o.write(key, value, 0))
@@ -537,10 +562,13 @@ func (c *Collection) Replace(i int, value []byte) {
 	c.main.replace(&c.p, e, 0)
 }
 
-// Cut removes the elements at the places from … to-1. In a large list or stream, it reads one cache line for each leaf of them.
+// Cut removes the elements at the places from … to-1. In a large list or stream, it reads one cache
+// line for each leaf of them.
 func (c *Collection) Cut(from, to int) {
 	first, _ := c.places()
-	c, from, to = c.owner(), first+from, first+to
+	c = c.owner()
+	from = first + from
+	to = first + to
 	switch {
 	case from >= to:
 		return
@@ -558,8 +586,8 @@ func (c *Collection) Cut(from, to int) {
 	c.main.cut(from, to)
 }
 
-// BelowKey returns how many elements have a key below this one, or an equal one too. It is for streams, and for sorted
-// sets in which all scores are equal.
+// BelowKey returns how many elements have a key below this one, or an equal one too. It is for
+// streams, and for sorted sets in which all scores are equal.
 func (c *Collection) BelowKey(key []byte, orEqual bool) int {
 	o, key := c.resolve(key)
 	from, to := c.places()

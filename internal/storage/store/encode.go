@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// AppendTo appends all elements to dst, in the form that Load reads: their number, then their parts, each with its length. For a hash, the
-// fields that expire follow, with their times.
+// AppendTo appends all elements to dst, in the form that Load reads: their number, then their
+// parts, each with its length. For a hash, the fields that expire follow, with their times.
 func (c *Collection) AppendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.Len()))
 	for _, e := range c.From(0) {
@@ -34,8 +34,8 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 	return dst
 }
 
-// AppendValue appends the value of an entry that Find has returned, in the form that Collection.Load reads. A blob is
-// appended as it is.
+// AppendValue appends the value of an entry that Find has returned, in the form that
+// Collection.Load reads. A blob is appended as it is.
 func (s *Stripe) AppendValue(dst []byte, h uint64, e *Entry) []byte {
 	if IsBlob(e.Kind) {
 		return append(dst, e.Value...)
@@ -51,7 +51,8 @@ func appendPart(dst, b []byte) []byte {
 
 var errCollection = errors.New("store: the encoding of a collection is damaged")
 
-// Load replaces all elements by those that AppendTo has encoded. After an error, the collection has some of them.
+// Load replaces all elements by those that AppendTo has encoded. After an error, the collection has
+// some of them.
 func (c *Collection) Load(b []byte) error {
 	if c.large {
 		c.take()

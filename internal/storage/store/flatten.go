@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// Parts of a value. An Image returns a large collection as several entries: first a FirstPart, then as many NextParts as it
-// needs. All have the same key and metadata, and come directly one after the other.
+// Parts of a value. An Image returns a large collection as several entries: first a FirstPart, then
+// as many NextParts as it needs. All have the same key and metadata, and come directly one after
+// the other.
 const (
 	Whole     = iota // the entry has its whole value
 	FirstPart        // the value begins here; there may be more parts
@@ -18,8 +19,8 @@ const (
 // partBytes is the length at which a part ends. Only a single element can make a part much longer.
 const partBytes = 64 << 10
 
-// flattener converts the large collections of an image to parts. A part contains elements in order, each with its length
-// before it.
+// flattener converts the large collections of an image to parts. A part contains elements in order,
+// each with its length before it.
 type flattener struct {
 	waiting []Entry // with the roots as values
 	walk    walk
@@ -31,11 +32,12 @@ type flattener struct {
 // add keeps an entry with a large collection for later. Its views must stay valid until it is flattened.
 func (f *flattener) add(e *Entry) { f.waiting = append(f.waiting, *e) }
 
-// read returns the next part, which is valid until the next call. The nodes do not change, because the image has a reference
-// to the roots. So it needs no lock.
+// read returns the next part, which is valid until the next call. The nodes do not change, because
+// the image has a reference to the roots. So it needs no lock.
 func (f *flattener) read() Entry {
 	e := f.waiting[0]
-	if e.Part = NextPart; f.next == 0 {
+	e.Part = NextPart
+	if f.next == 0 {
 		e.Part = FirstPart
 		f.walk.valid = false
 		f.c.view(&e)
@@ -53,11 +55,13 @@ func (f *flattener) read() Entry {
 
 var errPart = errors.New("store: a part of a large collection is damaged")
 
-// Load stores an entry that an Image has returned, of this or another table. The parts of a large collection must come in
-// their order. It returns an error if the value cannot be what an Image has returned.
+// Load stores an entry that an Image has returned, of this or another table. The parts of a large
+// collection must come in their order. It returns an error if the value cannot be what an Image has
+// returned.
 func (t *Table) Load(e *Entry) error { return t.load(t.Hash(e.Key), e) }
 
-// LoadAll is Load for several entries, until the first error. It is faster if the table is larger than the processor's cache.
+// LoadAll is Load for several entries, until the first error. It is faster if the table is larger
+// than the processor's cache.
 func (t *Table) LoadAll(entries []Entry) error {
 	var ahead Prefetcher
 	var hashes [prefetchAtOnce]uint64
@@ -143,7 +147,8 @@ func validElement(kind uint8, e []byte) bool {
 	case KindHash, KindStream:
 		d := decoder{b: e}
 		if kind == KindHash && len(e) > 0 && e[0] == expiring {
-			if d.take(expiringHead); d.bad || expiryOf(e) <= 0 {
+			d.take(expiringHead)
+			if d.bad || expiryOf(e) <= 0 {
 				return false
 			}
 		}

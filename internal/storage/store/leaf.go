@@ -254,8 +254,10 @@ func (n node) moveStarts(dst node, from, to, m, by int) {
 		}
 		return
 	}
-	for ; m >= 4; m, from, to = m-4, from+8, to+8 { // by ≤ 0
+	for ; m >= 4; m -= 4 { // by ≤ 0
 		le.PutUint64(dst.at(to, 8), load8(n.at(from, 8))-uint64(-by)*each)
+		from += 8
+		to += 8
 	}
 	for i := range m {
 		le.PutUint16(dst.at(to+2*i, 2), le.Uint16(n.at(from+2*i, 2))-uint16(-by))

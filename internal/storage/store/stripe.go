@@ -2,9 +2,10 @@ package store
 
 import "fmt"
 
-// Find looks up a key and fills e with views that are valid while the stripe is locked. It does not find an
-// entry that has expired by the log's time (Table.SetTime), but also fills e with it. The caller also checks the
-// expiry time with its own clock, which may be ahead. h is the Hash of the key, here and below.
+// Find looks up a key and fills e with views that are valid while the stripe is locked. It does not
+// find an entry that has expired by the log's time (Table.SetTime), but also fills e with it. The
+// caller also checks the expiry time with its own clock, which may be ahead. h is the Hash of the
+// key, here and below.
 func (s *Stripe) Find(h uint64, key []byte, e *Entry) bool {
 	f, ok := s.shard.find(h, key)
 	if !ok {
@@ -67,8 +68,8 @@ func (s *Stripe) Append(h uint64, key, tail []byte, m Meta) (newLen int) {
 	return newLen
 }
 
-// WriteAt replaces the bytes of a value from place at on by b, sets its metadata, and returns the new length of the value. If the value is
-// shorter, zeros fill the gap. An absent key is created.
+// WriteAt replaces the bytes of a value from place at on by b, sets its metadata, and returns the
+// new length of the value. If the value is shorter, zeros fill the gap. An absent key is created.
 func (s *Stripe) WriteAt(h uint64, key []byte, at int, b []byte, m Meta) (newLen int) {
 	f, ok := s.touch(h, key)
 	if !ok {
@@ -160,7 +161,8 @@ func (s *shard) dropTrees(ref uint32) (bytes int64) {
 	r := b.roots()
 	r.each(s.nodesOf(&r).drop)
 	if r.far != 0 && r.main != 0 {
-		// Usually a script's copy ends. Until the path that it has changed is freed, the original's nodes count as shared.
+		// Usually a script's copy ends. Until the path that it has changed is freed, the original's
+		// nodes count as shared.
 		s.nodesOf(&r).sweep(2 * innerMost)
 	}
 	s.leaveFar(r.far)
@@ -199,7 +201,13 @@ func (s *Stripe) resize(f *found, keep, valueLen int, m Meta, roomy bool) (block
 	d := s.shard
 	b := d.block(f.ref)
 	was := b.header()
-	now := header{Meta: m, flags: flagsFor(was.keyLen, valueLen, m), keyLen: was.keyLen, valueLen: valueLen, generation: was.generation}
+	now := header{
+		Meta:       m,
+		flags:      flagsFor(was.keyLen, valueLen, m),
+		keyLen:     was.keyLen,
+		valueLen:   valueLen,
+		generation: was.generation,
+	}
 	if m.tree {
 		f.g.header().trees = 1
 	}
@@ -243,7 +251,8 @@ func (s *Stripe) expire(f *found, from, to int64) {
 // longer.
 func (s *shard) newBlock(n *header, roomy bool) uint32 {
 	if uint64(n.keyLen) > MaxLen || uint64(n.valueLen) > MaxLen {
-		panic(fmt.Sprintf("store: a key of %d and a value of %d bytes: neither may exceed %d", n.keyLen, n.valueLen, uint64(MaxLen)))
+		panic(fmt.Sprintf("store: a key of %d and a value of %d bytes: neither may exceed %d",
+			n.keyLen, n.valueLen, uint64(MaxLen)))
 	}
 	size := uint64(n.len())
 	class := classOf(size)
@@ -286,7 +295,8 @@ func (s *shard) fits(ref uint32, was, now *header) bool {
 		return true
 	case was.flags&flagClass != 0:
 		room := classSize(class)
-		if size++; size > room || size < room/2 {
+		size++
+		if size > room || size < room/2 {
 			return false
 		}
 		now.flags |= flagClass

@@ -102,8 +102,8 @@ func checkSnapshot(fs vfs.FS, path string, m *Manifest, f *File) error {
 	return checkMeta(path, &info.Meta, m, f)
 }
 
-// Readable returns an error if All would end at a value whose type this program does not know. Call Verify first. A
-// restore needs to know it before it writes the first entry.
+// Readable returns an error if All would end at a value whose type this program does not know. Call
+// Verify first. A restore needs to know it before it writes the first entry.
 func (b *Backup) Readable() error {
 	for i := range b.Files {
 		if kind := b.Files[i].maxKind; types.Table().TypeOf(kind) == nil {
@@ -114,7 +114,8 @@ func (b *Backup) Readable() error {
 }
 
 func errKind(path string, kind uint8) error {
-	return fmt.Errorf("%s contains a value of type %d, which this program does not know: use a newer version", path, kind)
+	return fmt.Errorf("%s contains a value of type %d, which this program does not know: use a newer version",
+		path, kind)
 }
 
 // checkMeta compares a snapshot's header with the manifest.
@@ -122,11 +123,15 @@ func checkMeta(path string, s *snapshot.Meta, m *Manifest, f *File) error {
 	cluster := hex.EncodeToString(s.Cluster[:])
 	switch {
 	case cluster != m.ClusterID:
-		return fmt.Errorf("%s is %w: it belongs to cluster %s, the backup to %s", path, ErrDamaged, cluster, m.ClusterID)
-	case int(s.Group) != f.Partition+1 || int(s.Partitions) > m.Partitions: // s has the number with which the cluster began
-		return fmt.Errorf("%s is %w: it contains partition %d of %d, not %d of %d", path, ErrDamaged, int(s.Group)-1, s.Partitions, f.Partition, m.Partitions)
+		return fmt.Errorf("%s is %w: it belongs to cluster %s, the backup to %s",
+			path, ErrDamaged, cluster, m.ClusterID)
+	case int(s.Group) != f.Partition+1 || int(s.Partitions) > m.Partitions:
+		// s has the number with which the cluster began
+		return fmt.Errorf("%s is %w: it contains partition %d of %d, not %d of %d",
+			path, ErrDamaged, int(s.Group)-1, s.Partitions, f.Partition, m.Partitions)
 	case s.Index != f.Index || s.Entries != f.Entries:
-		return fmt.Errorf("%s is %w: it contains %d entries at index %d, the manifest says %d at %d", path, ErrDamaged, s.Entries, s.Index, f.Entries, f.Index)
+		return fmt.Errorf("%s is %w: it contains %d entries at index %d, the manifest says %d at %d",
+			path, ErrDamaged, s.Entries, s.Index, f.Entries, f.Index)
 	}
 	return nil
 }
@@ -169,7 +174,14 @@ func (b *Backup) walk(ctx context.Context, f *File, yield func(Entry, error) boo
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case !yield(Entry{Key: e.Key, Value: value, Typed: e.Kind != store.KindString, ExpireAt: e.ExpireAt, Version: e.Version, File: f.Name}, nil):
+		case !yield(Entry{
+			Key:      e.Key,
+			Value:    value,
+			Typed:    e.Kind != store.KindString,
+			ExpireAt: e.ExpireAt,
+			Version:  e.Version,
+			File:     f.Name,
+		}, nil):
 			return errStop
 		}
 		return nil

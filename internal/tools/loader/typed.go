@@ -19,7 +19,8 @@ import (
 //	{"key":"s","value_type":"set","value":["a","b"]}
 //	{"key":"z","value_type":"zset","value":[["a","1.5"],["b","inf"]]}
 //
-// If a value cannot be written so, because it has bytes that are not UTF-8, fields that expire, or is a stream or a module's value, value_base64 is its payload of DUMP.
+// If a value cannot be written so, because it has bytes that are not UTF-8, fields that expire, or
+// is a stream or a module's value, value_base64 is its payload of DUMP.
 
 // typedJSON returns the name of a payload's type, and its readable form, or nil if that would lose something.
 func typedJSON(payload []byte) (name string, readable json.RawMessage, err error) {
@@ -27,14 +28,15 @@ func typedJSON(payload []byte) (name string, readable json.RawMessage, err error
 	if err != nil {
 		return "", nil, err
 	}
-	if v.Type != rdb.StreamType && !slices.ContainsFunc(v.Elements, func(e rdb.Element) bool { return e.ExpireAt != 0 }) {
+	if v.Type != rdb.StreamType &&
+		!slices.ContainsFunc(v.Elements, func(e rdb.Element) bool { return e.ExpireAt != 0 }) {
 		readable = elementsJSON(v)
 	}
 	return v.TypeName(), readable, nil
 }
 
-// Describe returns a payload of DUMP as people read it: its type, and its elements as in JSONL. It leaves out the expiry of fields, and the consumer
-// groups of a stream. Example:
+// Describe returns a payload of DUMP as people read it: its type, and its elements as in JSONL. It
+// leaves out the expiry of fields, and the consumer groups of a stream. Example:
 //
 //	stream {"1-0":{"sensor":"a"},"2-0":{"sensor":"b"}}
 func Describe(payload []byte) string {

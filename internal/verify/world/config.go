@@ -85,8 +85,14 @@ func (c Config) withDefaults() Config {
 	}
 	draw := rand.New(rand.NewPCG(c.Seed, streamConfig))
 	for _, field := range []struct{ at, otherwise *int }{
-		{&c.Nodes, new(3 + 2*(draw.IntN(4)/3))}, {&c.Partitions, new(1 + draw.IntN(4))}, {&c.Clients, new(3 + draw.IntN(6))}, {&c.Keys, new(1 + draw.IntN(8))},
-		{&c.EveryMs, new(100 + draw.IntN(800))}, {&c.SafetyMs, new(6000)}, {&c.LivenessMs, new(15000)}, {&c.Rate, new(60 + 240*(draw.IntN(16)/15))},
+		{&c.Nodes, new(3 + 2*(draw.IntN(4)/3))},
+		{&c.Partitions, new(1 + draw.IntN(4))},
+		{&c.Clients, new(3 + draw.IntN(6))},
+		{&c.Keys, new(1 + draw.IntN(8))},
+		{&c.EveryMs, new(100 + draw.IntN(800))},
+		{&c.SafetyMs, new(6000)},
+		{&c.LivenessMs, new(15000)},
+		{&c.Rate, new(60 + 240*(draw.IntN(16)/15))},
 	} {
 		if *field.at == 0 {
 			*field.at = *field.otherwise

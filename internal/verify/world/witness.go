@@ -39,12 +39,18 @@ type seenEntry struct {
 
 func newWitness(w *World) *witness {
 	return &witness{
-		w: w, groups: map[uint32]*applied{}, replicas: map[*store.Table]*replica.Group{}, owners: map[*store.Table]seeded.Machine{}, open: map[*replica.Group]*watched{},
+		w:        w,
+		groups:   map[uint32]*applied{},
+		replicas: map[*store.Table]*replica.Group{},
+		owners:   map[*store.Table]seeded.Machine{},
+		open:     map[*replica.Group]*watched{},
 	}
 }
 
 // Applies implements replica.Witness.
-func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
+func (v *witness) Applies(
+	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
+) command.Sink {
 	if v.duration != nil && len(g.Configuration().Voters) > 1 {
 		time.Sleep(v.duration(entry))
 	}
@@ -61,8 +67,9 @@ func (v *witness) Applies(g *replica.Group, t *store.Table, index, term uint64, 
 	return o
 }
 
-// checkUnknownOutcome reports a retry whose reply is lost. After a split, a retry with one operation can be a part of a batch whose
-// first attempt had more. The session cannot tell which of its results belongs to that part, so an unknown outcome is correct.
+// checkUnknownOutcome reports a retry whose reply is lost. After a split, a retry with one
+// operation can be a part of a batch whose first attempt had more. The session cannot tell which of
+// its results belongs to that part, so an unknown outcome is correct.
 func (v *witness) checkUnknownOutcome(g *replica.Group, index uint64) {
 	for _, t := range v.tables {
 		if len(v.replicas[t].Splits()) > 0 {
@@ -86,7 +93,8 @@ func (v *witness) note(g *replica.Group, index, term, hash uint64) *seenEntry {
 		log.entries[index] = e
 	}
 	if e.entry != hash || e.term != term {
-		v.w.fail("two replicas of group %d have applied different entries at index %d, in terms %d and %d", g.ID(), index, e.term, term)
+		v.w.fail("two replicas of group %d have applied different entries at index %d, in terms %d and %d",
+			g.ID(), index, e.term, term)
 	}
 	return e
 }
@@ -146,12 +154,16 @@ func (v *witness) newest(group uint32) (tables []*store.Table) {
 	return tables
 }
 
-// alive reports whether the process of a table still runs. A crash of a single node can undo what the table shows.
+// alive reports whether the process of a table still runs. A crash of a single node can undo what
+// the table shows.
 func (v *witness) alive(t *store.Table) bool {
-	return slices.ContainsFunc(v.w.machines, func(m *machine) bool { return m.life != nil && m.life.goroutines == v.owners[t] })
+	return slices.ContainsFunc(v.w.machines, func(m *machine) bool {
+		return m.life != nil && m.life.goroutines == v.owners[t]
+	})
 }
 
-// compare waits until all replicas of each partition have applied everything, and checks that they hold the same data.
+// compare waits until all replicas of each partition have applied everything, and checks that they
+// hold the same data.
 func (v *witness) compare() {
 	ctx, cancel := v.w.liveness()
 	defer cancel()
@@ -160,10 +172,12 @@ func (v *witness) compare() {
 		tables := v.newest(group)
 		for ; len(tables) < len(p.Replicas); tables = v.newest(group) {
 			if ctx.Err() != nil {
-				v.w.fail("group %d: not all replicas have applied the newest entry within %d ms", group, v.w.cfg.LivenessMs)
+				v.w.fail("group %d: not all replicas have applied the newest entry within %d ms",
+					group, v.w.cfg.LivenessMs)
 				return
 			}
-			_, _ = v.w.clients[0].client.Put(ctx, keyIn(&p), nil) // the witness does not see what a replica gets by a snapshot
+			// The witness does not see what a replica gets by a snapshot.
+			_, _ = v.w.clients[0].client.Put(ctx, keyIn(&p), nil)
 			time.Sleep(150 * time.Millisecond)
 		}
 		first := contents(tables[0], v.replicas[tables[0]])
