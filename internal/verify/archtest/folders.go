@@ -15,7 +15,7 @@ const common = "base/... protocol/..."
 var mayImport = map[string]string{
 	// Programs and public packages.
 	"cmd/...":        "",
-	"cmd/server/...": ". cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
+	"cmd/server/...": ". auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
 	"cmd/router/...": "cmd/router/... cmd/internal/... server/router",
 	"cmd/client/...": "cmd/client/... client cluster/status command tools/... types",
 	"cmd/lab":        "verify/lab/...",
@@ -30,7 +30,7 @@ var mayImport = map[string]string{
 	"retry":      "",
 
 	// The assembly of a node.
-	"app": "client cluster/... command engine node/... script server/... storage/... tools/backup " +
+	"app": "auth client cluster/... command engine node/... script server/... storage/... tools/backup " +
 		"types verify/faultfs",
 
 	// Front ends. They reach the data through a command.Backend.
