@@ -30,6 +30,9 @@ type Call struct {
 	W   *resp.Writer
 	// MaxValue is the largest string that the command may build, in bytes.
 	MaxValue int64
+	// PeerVersion is what Spec.PeerVersionOf has returned when the write was logged. It is 0 in the
+	// entries of versions without that function, which must have the results that they had then.
+	PeerVersion int
 	// InScript is set for the reads of a script.
 	InScript bool
 	// Limits are for each call of Read or Write. Account pays for the reply and the scratch memory
@@ -160,6 +163,7 @@ func (c *Call) ReplyValue(value []byte) {
 func (c *Call) Write(spec *Spec, args [][]byte, w *resp.Writer, data Data, now, maxValue int64, version uint64) (changed bool) {
 	c.begin(spec, args, w, data, now, version)
 	c.MaxValue = maxValue
+	c.PeerVersion = spec.peerVersionOf(args)
 	c.used = Usage{}
 	c.run(true)
 	return c.end()
@@ -348,6 +352,17 @@ func (c *Call) WriteAt(key []byte, at int, b []byte) {
 	}
 	s.WriteAt(h, key, at, b, store.Meta{Version: c.index, ExpireAt: c.entry.ExpireAt})
 	c.Notify(key, KindString, "", false)
+}
+
+// EditBlob returns the bytes of the blob at key, for a change in place. They are valid until the next
+// call of a method. If the blob is shorter than length, zeros are added. The command must have
+// checked that the blob exists, its type and the limit of the length.
+func (c *Call) EditBlob(key []byte, length int) []byte {
+	s, h, _ := c.data.Find(key, &c.entry)
+	m := store.Meta{Version: c.index, ExpireAt: c.entry.ExpireAt, Kind: c.entry.Kind}
+	blob := s.Edit(h, key, length, m)
+	c.Notify(key, m.Kind, "", false)
+	return blob
 }
 
 // Copy sets key to to the value of from, which has any type, with another expiry. It returns false if from is absent.

@@ -26,13 +26,13 @@ func (t *Table) typeOfValue(v *rdb.Value) (*Type, error) {
 }
 
 // AppendRestore appends an op that creates a key from a payload of DUMP, as RESTORE does. at is when it expires, in unix ms; 0: never.
-func AppendRestore(dst, key, payload []byte, at int64, replace bool) []byte {
+func (t *Table) AppendRestore(dst, key, payload []byte, at int64, replace bool) []byte {
 	args := [...][]byte{[]byte("RESTORE"), key, strconv.AppendInt(nil, at, 10), payload, []byte("ABSTTL"), []byte("REPLACE")}
 	n := len(args)
 	if !replace {
 		n--
 	}
-	return AppendCall(dst, args[:n])
+	return t.Lookup(args[0]).AppendCall(dst, args[:n])
 }
 
 // partBytes is the scratch memory for a decoded string of a payload, in which it may have far less
@@ -58,6 +58,9 @@ func (c *Call) Restore(key, payload []byte, at int64) error {
 	typ, err := c.Table().typeOfValue(v)
 	if err != nil {
 		return err
+	}
+	if typ.PeerVersion > c.PeerVersion { // the version that has logged the entry has refused it
+		return rdb.ErrUnknownModule
 	}
 	if Expired(at, c.Now) {
 		c.Delete(key)

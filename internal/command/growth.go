@@ -108,13 +108,25 @@ type Sizes struct {
 	MaxValue int64 // see Call.MaxValue
 	Pending  int64 // what earlier entries that are not applied yet add at most
 
-	data *store.Table
-	spec *Spec
-	ends map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
+	data  *store.Table
+	spec  *Spec
+	entry store.Entry
+	ends  map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
 }
 
 // ValueBytes returns the present size of the value at key; 0 if it is absent.
 func (s *Sizes) ValueBytes(key []byte) int64 { return s.data.ValueBytes(key) }
+
+// Visit calls f with the entry of key, if there is one. f must be short: a stripe is locked.
+func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
+	h := s.data.Hash(key)
+	stripe := s.data.Stripe(h)
+	stripe.Lock()
+	defer stripe.Unlock()
+	if stripe.Find(h, key, &s.entry) {
+		f(&s.entry)
+	}
+}
 
 // Extend returns by how much the blob at key grows if it needs this length. A length above MaxValue
 // adds nothing, because the command will fail.

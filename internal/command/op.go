@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -106,7 +107,7 @@ var formats = [...]struct {
 	opFlush:   {flushBits, 0},
 	opClock:   {0, 0},
 	opCheck:   {IfVersion, hasKey | mayCompare},
-	opCall:    {0, hasArgs},
+	opCall:    {math.MaxUint8, hasArgs}, // the flags are Call.PeerVersion
 	opTime:    {0, hasTime},
 	opStore:   {hasExpiry | storeCompact, hasKey | mayExpire | hasKind | hasValue},
 	opOnce:    {onceCut, hasSession | hasValue},
@@ -389,7 +390,7 @@ func (o *op) decodeArgs(b []byte) (rest []byte, err error) {
 		return b, nil
 	}
 	o.spec, err = o.commands.Resolve(o.args)
-	if err != nil || o.spec.Do == nil {
+	if err != nil || o.spec.Do == nil || int(o.flags) > o.commands.newest {
 		return nil, fmt.Errorf("the command %.32q is unknown to this version: %s", o.args[0], runNewer)
 	}
 	return b, nil

@@ -95,8 +95,10 @@ type Spec struct {
 	ShortRead bool
 
 	// PeerVersion is the first version of the peer protocol whose nodes can apply the command; 0: all
-	// can. PeerVersionOf raises it for some requests, and may be nil. See Table.PeerVersion.
-	PeerVersion   int
+	// can. See Table.PeerVersion.
+	PeerVersion int
+	// PeerVersionOf is for an old command that some requests execute differently from a version on.
+	// It returns that version for them, and otherwise 0. See Call.PeerVersion. May be nil.
 	PeerVersionOf func(t *Table, args [][]byte) int
 
 	// Events are the names of the keyspace events for the first key and for the other keys. "" means
@@ -210,11 +212,6 @@ func (t *Table) Resolve(args [][]byte) (*Spec, error) {
 		return s.Variant, nil
 	}
 	return s, nil
-}
-
-// encodeCall is Encode for commands of Spec.Do.
-func encodeCall(dst []byte, args [][]byte, _ int64) ([]byte, error) {
-	return AppendCall(dst, args), nil
 }
 
 // HelpSubcommand returns the HELP subcommand that every container has. WriteHelp renders its reply.

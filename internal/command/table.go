@@ -21,12 +21,13 @@ type Table struct {
 	byKind     [store.Kinds]*Type
 	groups     []Group
 	categories []string
+	newest     int // the highest peer version that an op may name
 }
 
 // NewTable checks the types and the other commands, and computes their derived fields. The table
 // owns them from then on.
 func NewTable(types []*Type, others ...Family) (*Table, error) {
-	t := &Table{types: types, categories: redisCategories()}
+	t := &Table{types: types, categories: redisCategories(), newest: VersionOfCalls}
 	var families []Family
 	for _, typ := range types {
 		if err := t.addType(typ); err != nil {
@@ -64,6 +65,7 @@ func (t *Table) addType(typ *Type) error {
 		return fmt.Errorf("types %q and %q have the same Kind", other.Name, typ.Name)
 	}
 	t.byKind[typ.Kind] = typ
+	t.newest = max(t.newest, typ.PeerVersion)
 	for _, s := range typ.Commands {
 		s.PeerVersion = max(s.PeerVersion, typ.PeerVersion)
 	}
@@ -123,7 +125,7 @@ func (t *Table) derive(s *Spec, group Group) {
 		s.Kind = KindRead
 	default:
 		s.Kind = KindWrite
-		s.Encode, s.Reply = encodeCall, replyCall
+		s.Encode, s.Reply = s.encodeCall, replyCall
 	}
 	if s.KeyFlags != "" && s.FirstKey == 0 && s.FindKeys == nil { // one key, the first argument
 		s.FirstKey, s.LastKey, s.KeyStep = 1, 1, 1

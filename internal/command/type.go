@@ -12,7 +12,7 @@ import (
 // Type is a data type. Each folder in package types exports one, and types.Table lists them.
 //
 // A type is a blob or a collection, by its Kind (see store.IsBlob). A blob is one run of bytes, which
-// commands read with Call.Blob and change with Call.PutBlob and Call.WriteAt. The log, snapshots and
+// commands read with Call.Blob and change with Call.PutBlob and Call.EditBlob. The log, snapshots and
 // Raft treat it like a string.
 type Type struct {
 	// Kind is the number of the type in logs and snapshots, so it never changes.
@@ -94,6 +94,8 @@ type Preview struct {
 	Columns []string
 	// Cursor says that the reply begins with a cursor, as that of HSCAN does.
 	Cursor bool
+	// Summary says that Read returns facts about the value, and not the elements that Size counts.
+	Summary bool
 }
 
 // check returns an error if the type is incomplete.

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Versions of the peer protocol with messages that older nodes cannot read. A node sends these
@@ -42,6 +43,30 @@ func (n *Node) MayLogReads() bool {
 // MayNameClients reports whether all nodes accept the name and address of an administrator in VEGA AS.
 func (n *Node) MayNameClients() bool {
 	return !n.clustered.Load() || n.meta.agreedVersion() >= versionOrigin
+}
+
+// errOldNodes refuses a write with a command or a type that some nodes do not know.
+var errOldNodes = &wire.Error{
+	Status: wire.Unsupported,
+	Text:   "this command has to wait until all nodes of the cluster are upgraded",
+}
+
+// peersKnow returns an error unless all nodes can apply an entry. The caller has called lockWrites.
+func (r *raftRequests) peersKnow(p *Partition, entry []byte) error {
+	view := r.meta.view.Load()
+	if view != nil && view == p.upgradedView {
+		return nil // nearly always
+	}
+	agreed := agreedVersion(view)
+	if agreed >= transport.NewestVersion {
+		p.upgradedView = view
+		return nil
+	}
+	needed, err := p.commands.PeerVersion(entry)
+	if err == nil && needed > int(agreed) {
+		return errOldNodes
+	}
+	return err
 }
 
 func agreedVersion(view *meta.State) uint8 {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -32,7 +33,9 @@ type Partition struct {
 	hold      *Hold // guarded by lockWrites; nil: the partition is not reserved
 	commands  *command.Table
 	estimator *command.Estimator // guarded by lockWrites
-	reserved  reservations       // guarded by proposing
+	// upgradedView is the last state of the cluster in which all nodes had the newest version.
+	upgradedView *meta.State  // guarded by lockWrites
+	reserved     reservations // guarded by proposing
 
 	// snapshotting is held while a snapshot is written, by the snapshotter or for a backup. To remove the
 	// partition, the node holds both snapshotting and publishing.

@@ -39,6 +39,9 @@ func (r *raftRequests) propose(p *Partition, now int64, entry []byte, copied boo
 	case r.tooLarge(entry):
 		return wal.ErrTooLarge
 	}
+	if err := r.peersKnow(p, entry); err != nil {
+		return err
+	}
 	if err := r.spaceFor(p); err != nil {
 		return err
 	}

@@ -187,7 +187,7 @@ func (x *execution) encode(i int, c *transactionReply) error {
 		switch {
 		case c.spec.IsCall():
 			command.SetProto(*entry, c.reply.Proto)
-			*entry = command.AppendCall(*entry, c.args)
+			*entry = c.spec.AppendCall(*entry, c.args)
 			x.results[part].calls = true
 			if c.spec.Kind == command.KindWrite && c.spec.NeedsLimits(c.args) {
 				x.results[part].large = true

@@ -115,7 +115,7 @@ func (s *nativeSession) encodeOp(dst []byte, op wire.Op, flags uint8, body []byt
 			at := s.expireAt(flags, put.Expiry)
 			if flags&wire.WriteDumped != 0 {
 				err = tooLarge(command.CheckPayload(put.Value, s.srv.live.Current().MaxValueBytes))
-				entry = command.AppendRestore(dst, put.Key, put.Value, at, flags&wire.WriteIfAbsent == 0)
+				entry = s.srv.table.AppendRestore(dst, put.Key, put.Value, at, flags&wire.WriteIfAbsent == 0)
 			} else {
 				entry = command.AppendPut(dst, put.Key, put.Value, command.PutOp{Flags: putFlags(flags), ExpireAt: at, IfVersion: put.IfVersion})
 			}

@@ -187,7 +187,7 @@ func TestRestore_CountsWhatItsPayloadBecomes(t *testing.T) {
 		command.ErrGrowthLimit: {Type: rdb.StreamType, Stream: stream},
 		command.ErrBufferLimit: {Type: rdb.List, Elements: make([]rdb.Element, 100_000)},
 	} {
-		entry := command.AppendRestore(command.Begin(nil), []byte("result"), rdb.Dump(v), 0, false)
+		entry := types.Table().AppendRestore(command.Begin(nil), []byte("result"), rdb.Dump(v), 0, false)
 		x.Entry = command.AppendLimits(entry, command.Limits{Growth: 20_000, Scratch: 20_000})
 		var reply string
 		allocated := allocatedBy(func() { x.Apply(command.SinkFunc(func(_ int, r *command.Result) { reply = string(r.Bytes) })) })

@@ -12,6 +12,9 @@ import (
 // an UnsupportedError.
 var knownModules = []string{}
 
+// ErrUnknownModule is that error.
+var ErrUnknownModule error = UnsupportedError{codeModule}
+
 // ModuleValue is the value of a module: a sequence of numbers and strings, whose meaning only the
 // module knows.
 type ModuleValue struct {
@@ -89,7 +92,7 @@ func (d *decoder) module() *ModuleValue {
 	id := d.length()
 	m := &ModuleValue{Name: moduleName(id), Version: int(id & (1<<versionBits - 1))}
 	if !slices.Contains(knownModules, m.Name) {
-		d.fail(UnsupportedError{codeModule})
+		d.fail(ErrUnknownModule)
 	}
 	for kind := d.length(); kind != 0 && d.mayRead(1); kind = d.length() {
 		item := Item{Kind: ItemKind(min(kind, math.MaxUint8))}

@@ -14,12 +14,15 @@ type TypeView struct {
 	Unit    string   `json:"unit"` // of Key.Size; "": bytes
 	Units   string   `json:"units"`
 	Columns []string `json:"columns"` // none: the value is text
+	Summary bool     `json:"summary"`
 }
 
 func (c *Console) typeViews() (views []TypeView) {
 	for _, typ := range c.opts.Commands.Types() {
 		p := &typ.Preview
-		views = append(views, TypeView{Name: typ.Name, Unit: p.Unit, Units: p.Units, Columns: p.Columns})
+		views = append(views, TypeView{
+			Name: typ.Name, Unit: p.Unit, Units: p.Units, Columns: p.Columns, Summary: p.Summary,
+		})
 	}
 	return views
 }

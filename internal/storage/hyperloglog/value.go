@@ -2,9 +2,10 @@ package hyperloglog
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"math/bits"
+
+	"github.com/prakashpandey/vegadb/internal/base/murmur"
 )
 
 const (
@@ -55,22 +56,8 @@ func place(element []byte) (index int, rank uint8) {
 	return int(h % registers), uint8(bits.TrailingZeros64(h>>indexBits|1<<rankBits)) + 1
 }
 
-// hash is MurmurHash64A by Austin Appleby, with Redis's seed.
-func hash(b []byte) uint64 {
-	const m = 0xc6a4a7935bd1e995
-	h := 0xadc83b19 ^ uint64(len(b))*m
-	for ; len(b) >= 8; b = b[8:] {
-		k := binary.LittleEndian.Uint64(b) * m
-		h = (h ^ (k^k>>47)*m) * m
-	}
-	if len(b) > 0 {
-		var last [8]byte
-		copy(last[:], b)
-		h = (h ^ binary.LittleEndian.Uint64(last[:])) * m
-	}
-	h = (h ^ h>>47) * m
-	return h ^ h>>47
-}
+// hash has Redis's seed.
+func hash(b []byte) uint64 { return murmur.Hash64A(b, 0xadc83b19) }
 
 // Add adds elements to a value, which Check accepts. If a register changes, the result is a new
 // value; v never changes.

@@ -86,6 +86,18 @@ func (s *Stripe) WriteAt(h uint64, key []byte, at int, b []byte, m Meta) (newLen
 	return newLen
 }
 
+// Edit sets the metadata of a blob that exists, and returns its bytes, which the caller may change
+// until the next use of the stripe. If the blob is shorter than length, zeros are added.
+func (s *Stripe) Edit(h uint64, key []byte, length int, m Meta) []byte {
+	f, _ := s.touch(h, key)
+	was := s.shard.block(f.ref).header().valueLen
+	length = max(was, length)
+	to, start := s.resize(&f, was, length, m, false)
+	blob := to.bytes(start, length)
+	clear(blob[was:])
+	return blob
+}
+
 // SetMeta changes the metadata of a key and leaves the value. It returns false if the key does not exist.
 func (s *Stripe) SetMeta(h uint64, key []byte, m Meta) bool {
 	f, ok := s.touch(h, key)

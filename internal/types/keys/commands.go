@@ -41,6 +41,7 @@ func keyCommands() []*command.Spec {
 			Summary: "Returns how many of the keys exist.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 			Kind:    command.KindRead, Merge: command.MergeSum, Read: readExists, Do: doExists, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "touch", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
@@ -48,12 +49,14 @@ func keyCommands() []*command.Spec {
 			Summary: "Returns how many of the keys exist, like EXISTS.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 			Kind:    command.KindRead, Merge: command.MergeSum, Read: readExists, Do: doExists, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "type", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
 			Do:      doType, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "move", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
@@ -139,6 +142,7 @@ func expiryReads() []*command.Spec {
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    []string{"nondeterministic_output"},
 			Kind:    command.KindRead, Read: readTTL, Do: doTTL, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "pttl", Arity: 2, Flags: flags, KeyFlags: "RO access",
@@ -146,18 +150,21 @@ func expiryReads() []*command.Spec {
 			Summary: "Returns the remaining time to live of a key in milliseconds; -1: no expiry, -2: no such key.",
 			Tips:    []string{"nondeterministic_output"},
 			Kind:    command.KindRead, Read: readPTTL, Do: doPTTL, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "expiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
 			Kind:    command.KindRead, Read: readExpireTime, Do: doExpireTime, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "pexpiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix milliseconds; -1: no expiry, -2: no such key.",
 			Kind:    command.KindRead, Read: readPExpireTime, Do: doPExpireTime, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 	}
 }

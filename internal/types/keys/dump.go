@@ -24,7 +24,8 @@ func dumpCommands() []*command.Spec {
 			Do:            doRestore,
 			GenericEvents: true,
 			Growth:        restoreGrowth, CheckSize: checkRestoreSize,
-			MayBeLong: func(i int) bool { return i == 3 },
+			MayBeLong:     func(i int) bool { return i == 3 },
+			PeerVersionOf: restoreVersion,
 		},
 	}
 	return command.InGroup("generic", specs)
@@ -106,4 +107,12 @@ func restoreGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 
 func checkRestoreSize(args [][]byte, maxValue int64) error {
 	return command.CheckPayload(args[3], maxValue)
+}
+
+// restoreVersion is Spec.PeerVersionOf: older versions refuse the values of newer types.
+func restoreVersion(t *command.Table, args [][]byte) int {
+	if typ := t.TypeNamed([]byte(rdb.ModuleOf(args[3]))); typ != nil {
+		return typ.PeerVersion
+	}
+	return 0
 }

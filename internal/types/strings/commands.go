@@ -12,6 +12,7 @@ func stringCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the value of a key.",
 			Kind:    command.KindRead, Read: readValue, Do: doGet, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "set", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update variable_flags",
@@ -64,6 +65,7 @@ func stringCommands() []*command.Spec {
 			Summary: "Returns the values of several keys.",
 			Tips:    []string{"request_policy:multi_shard"},
 			Kind:    command.KindRead, Merge: command.MergeArray, Read: readValue, Do: doMGet,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "mset", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
@@ -84,12 +86,14 @@ func stringCommands() []*command.Spec {
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of the value of a key.",
 			Kind:    command.KindRead, Read: readLength, Do: doStrLen, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "getrange", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "2.4.0", Complexity: "O(N), N being the number of bytes returned", Syntax: "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key. Negative positions count from the end.",
 			Kind:    command.KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
+			PeerVersion: command.VersionOfCalls,
 		},
 	}
 	specs = append(specs, counterCommands()...)

@@ -93,7 +93,7 @@ async function run(...args) {
 function content(k) {
   const shown = k.elements ?? [], cells = { list: (e, i) => [i, ...e], stream: ([id, ...fields]) => [id, fields.flatMap((f, i) => i % 2 ? [] : h('div', {}, `${f}: ${fields[i + 1]}`))] }[k.type] ?? (e => e);
   return [table(types[k.type]?.columns ?? ['element'], shown.map(cells)),
-    shown.length < k.size && h('p', { class: 'none' }, `The ${k.type === 'stream' ? 'last' : 'first'} ${count(shown.length)} of ${size(k)}.`)];
+    shown.length < k.size && !types[k.type]?.summary && h('p', { class: 'none' }, `The ${k.type === 'stream' ? 'last' : 'first'} ${count(shown.length)} of ${size(k)}.`)];
 }
 
 async function look(key) {
