@@ -26,6 +26,7 @@ var element = strings.Repeat("x", elementBytes)
 var keyOfGroup = map[string]string{
 	"string": "{m}string", "bitmap": "{m}string", "hash": "{m}hash", "list": "{m}list", "set": "{m}set",
 	"sorted-set": "{m}zset", "geo": "{m}zset", "stream": "{m}stream", "hyperloglog": "{m}hll",
+	"bf": "{m}bloom",
 }
 
 // fillKey returns the commands that give a key one large element, and a small one named "a".
@@ -38,7 +39,8 @@ func fillKey(key string) [][]string {
 		"{m}zset":   {{"GEOADD", key, "1", "1", element, "1", "1", "a"}},
 		"{m}stream": {{"XADD", key, "1", "a", element}, {"XGROUP", "CREATE", key, "a", "0"},
 			{"XREADGROUP", "GROUP", "a", "a", "STREAMS", key, ">"}},
-		"{m}hll": {{"PFADD", key, "a"}},
+		"{m}hll":   {{"PFADD", key, "a"}},
+		"{m}bloom": {{"BF.INSERT", key, "CAPACITY", "400000", "ITEMS", "a"}},
 	}[key]...)
 }
 

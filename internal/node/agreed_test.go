@@ -1,9 +1,12 @@
 package node
 
 import (
+	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -15,11 +18,24 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 	}
 	c.settled(3)
 	c.put("key", "value")
+	addToFilter := func() (err error) {
+		args := bytes.Fields([]byte("BF.ADD filter item"))
+		eventually(t, "a leader accepts or refuses BF.ADD", func() bool {
+			n := c.leader(c.partitionOf("filter"))
+			entry := command.AppendCall(command.Begin(nil), args)
+			_, err = n.Submit(n.Partition(args[1]), n.Now(), entry, newOutcome())
+			return err == nil || errors.Is(err, errOldNodes)
+		})
+		return err
+	}
 	for i := range c.nodes {
 		for _, n := range c.nodes {
 			if v := n.meta.agreedVersion(); v != transport.OldestVersion {
 				t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
 			}
+		}
+		if err := addToFilter(); !errors.Is(err, errOldNodes) {
+			t.Fatalf("BF.ADD after %d of 3 upgrades: %v", i, err)
 		}
 		c.stop(i)
 		c.opts[i].Cluster.NewestVersion = 0
@@ -39,6 +55,9 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		if got := c.get("key"); got != "value" {
 			t.Fatalf("read %q when node %d knew", got, i)
 		}
+	}
+	if err := addToFilter(); err != nil {
+		t.Errorf("BF.ADD after all upgrades: %v", err)
 	}
 }
 

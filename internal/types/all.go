@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/types/bloom"
 	"github.com/prakashpandey/vegadb/internal/types/hash"
 	"github.com/prakashpandey/vegadb/internal/types/keys"
 	"github.com/prakashpandey/vegadb/internal/types/list"
@@ -23,6 +24,7 @@ func all() []*command.Type {
 		set.Type(),
 		zset.Type(),
 		stream.Type(),
+		bloom.Type(),
 	}
 }
 

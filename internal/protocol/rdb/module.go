@@ -10,7 +10,7 @@ import (
 
 // knownModules are the names of the modules' types that VegaDB has. The values of all others are
 // an UnsupportedError.
-var knownModules = []string{}
+var knownModules = []string{"MBbloom--"}
 
 // ErrUnknownModule is that error.
 var ErrUnknownModule error = UnsupportedError{codeModule}

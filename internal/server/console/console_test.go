@@ -259,11 +259,12 @@ func TestConsole_KeysAreFoundByPrefixWithTheirExpiryAndSize(t *testing.T) {
 func TestConsole_ValuesOfAllTypesAreShownAsElements(t *testing.T) {
 	b := start(t, config.ConsoleWrite)
 	for kind, c := range map[string]struct{ write, size, elements string }{
-		"hash":   {"HSET hash name ann", "1", `[["name","ann"]]`},
-		"list":   {"RPUSH list a b \"\\x00\"", "3", `[["a"],["b"],["\"\\x00\""]]`},
-		"set":    {"SADD set m", "1", `[["m"]]`},
-		"zset":   {"ZADD zset 2 b 1.5 a", "2", `[["a","1.5"],["b","2"]]`},
-		"stream": {"XADD stream 1-1 f v g w", "1", `[["1-1","f","v","g","w"]]`},
+		"hash":      {"HSET hash name ann", "1", `[["name","ann"]]`},
+		"list":      {"RPUSH list a b \"\\x00\"", "3", `[["a"],["b"],["\"\\x00\""]]`},
+		"set":       {"SADD set m", "1", `[["m"]]`},
+		"zset":      {"ZADD zset 2 b 1.5 a", "2", `[["a","1.5"],["b","2"]]`},
+		"MBbloom--": {"BF.MADD MBbloom-- a b", "2", `[["Capacity","100"],["Size","240"],`},
+		"stream":    {"XADD stream 1-1 f v g w", "1", `[["1-1","f","v","g","w"]]`},
 	} {
 		b.run(c.write)
 		want := `"type":"` + kind + `","ttl":-1,"size":` + c.size

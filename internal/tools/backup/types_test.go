@@ -107,6 +107,10 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 			do(from, "RPUSH", "list"+size, name)
 			do(from, "XADD", "stream"+size, name+"-1", "field", name)
 		}
+		for i := range 3 { // two layers
+			size := strconv.Itoa(n)
+			do(from, "BF.INSERT", "bloom"+size, "CAPACITY", "2", "EXPANSION", size, "ITEMS", strconv.Itoa(i))
+		}
 	}
 	do(from, "SET", "text", "word")
 	do(from, "EXPIRE", "list3000", "1000")
@@ -136,7 +140,7 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 			t.Errorf("%s: %.100q, restored as %.100q", e.Key, was, is)
 		}
 	}
-	if found != 11 {
+	if found != 13 {
 		t.Errorf("%d entries", found)
 	}
 	if ttl := do(to, "TTL", "list3000"); ttl == ":-1\r\n" {

@@ -1,0 +1,327 @@
+package bloom_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"runtime"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+type executor struct {
+	*commandtest.Executor
+	t testing.TB
+}
+
+func start(t testing.TB) executor { return executor{commandtest.New(t, types.Table(), 2), t} }
+
+func (x executor) do(args ...string) string {
+	request := make([][]byte, len(args))
+	for i, arg := range args {
+		request[i] = []byte(arg)
+	}
+	return x.Run(request)
+}
+
+func (x executor) want(line, reply string) {
+	x.t.Helper()
+	if got := x.Line(line); got != reply {
+		x.t.Errorf("%.80s: %.200q, want %q", line, got, reply)
+	}
+}
+
+func (x executor) dump(key string) []byte {
+	r, _, _ := resp.CutReply([]byte(x.do("DUMP", key)))
+	return r.Bulk
+}
+
+// scanDump returns the arguments of BF.LOADCHUNK for a filter: iterators and chunks.
+func (x executor) scanDump(key string) (chunks [][2]string) {
+	for iterator := "0"; ; {
+		_, rest, _ := resp.CutReply([]byte(x.do("BF.SCANDUMP", key, iterator)))
+		next, rest, _ := resp.CutReply(rest)
+		chunk, _, _ := resp.CutReply(rest)
+		if next.N == 0 {
+			return chunks
+		}
+		iterator = strconv.FormatInt(next.N, 10)
+		chunks = append(chunks, [2]string{iterator, string(chunk.Bulk)})
+	}
+}
+
+// items returns n different items, each after a space.
+func items(prefix string, n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprint(&b, " ", prefix, i)
+	}
+	return b.String()
+}
+
+func errorReply(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
+
+// fromRedis is the DUMP of Redis 8 after BF.INSERT k CAPACITY 50 ERROR 0.05 EXPANSION 3 ITEMS a b c.
+var fromRedis, _ = hex.DecodeString("07813016e5a289bef80402030201020502030232049a9999999999993f0206" +
+	"040bd81f7830b61e400241800200053010000000000001200040200000c2000000000008001000000000008400000000" +
+	"000400020000000020000080100000000203000f000ec4213c2476ee3a")
+
+func TestDump_HasTheBytesOfRedis(t *testing.T) {
+	const trailer = 10 // version and checksum
+	x := start(t)
+	x.Line("BF.INSERT k CAPACITY 50 ERROR 0.05 EXPANSION 3 ITEMS a b c")
+	ours := x.dump("k")
+	if !bytes.Equal(ours[:len(ours)-trailer], fromRedis[:len(fromRedis)-trailer]) {
+		t.Errorf("\n%x, want\n%x", ours, fromRedis)
+	}
+	x.do("RESTORE", "restored", "0", string(fromRedis))
+	x.want("BF.MEXISTS restored a b c d", "*4\r\n:1\r\n:1\r\n:1\r\n:0\r\n")
+}
+
+// Older versions have logged such a RESTORE, and have then refused it.
+func TestRestore_OfAnOldLogStillFails(t *testing.T) {
+	x := start(t)
+	args := [][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), fromRedis}
+	x.Entry = command.AppendCall(command.Begin(nil), args)
+	x.Apply(nil)
+	x.want("EXISTS k", ":0\r\n")
+	entry := x.Commands.AppendRestore(command.Begin(nil), args[1], fromRedis, 0, false)
+	if version, err := x.Commands.PeerVersion(entry); version != 11 || err != nil {
+		t.Errorf("a new entry needs version %d: %v", version, err)
+	}
+}
+
+func TestBFAdd_KeepsTheErrorRateFarBeyondTheCapacity(t *testing.T) {
+	const added, asked, rate = 20_000, 50_000, 0.01
+	x := start(t)
+	x.do("BF.RESERVE", "k", fmt.Sprint(rate), "500")
+	x.do(strings.Fields("BF.MADD k" + items("in", added))...)
+	x.want("BF.INFO k FILTERS", "*1\r\n:6\r\n")
+	found := func(prefix string, n int) int {
+		return strings.Count(x.do(strings.Fields("BF.MEXISTS k"+items(prefix, n))...), ":1")
+	}
+	if n := found("in", added); n != added {
+		t.Errorf("%d of %d items are found", n, added)
+	}
+	if n := float64(found("out", asked)); n < 0.7*rate*asked || n > 1.2*rate*asked {
+		t.Errorf("%v false positives in %d queries", n, asked)
+	}
+}
+
+func TestBFAdd_ChangesALargeFilterInPlace(t *testing.T) {
+	x := start(t)
+	x.want("BF.RESERVE k 0.01 5000000", "+OK\r\n")
+	place := func() *byte {
+		var e store.Entry
+		x.Find([]byte("k"), &e)
+		return &e.Value[0]
+	}
+	at := place()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for i := range 100 {
+		if got := x.do("BF.ADD", "k", strconv.Itoa(i)); got != ":1\r\n" || place() != at {
+			t.Fatalf("item %d: %q; the value has moved: %v", i, got, place() != at)
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 1<<20 {
+		t.Errorf("100 items have allocated %d bytes", bytes)
+	}
+}
+
+func TestBFAdd_IsInvisibleToAnEarlierImage(t *testing.T) {
+	x := start(t)
+	x.Line("BF.RESERVE k 0.01 1000000")
+	before := x.dump("k")
+	image := x.Data.Image()
+	defer image.Close()
+	x.Line("BF.ADD k item")
+	entries := image.Next(nil)
+	if len(entries) != 1 || !bytes.Equal(x.Commands.Dump(&entries[0]), before) {
+		t.Error("the image has changed")
+	}
+}
+
+// WATCH relies on it.
+func TestBFAdd_OfAKnownItemIsNoChange(t *testing.T) {
+	x := start(t)
+	x.Line("BF.ADD k a")
+	version := x.Line("VEGA VERSION k")
+	x.Line("BF.MADD k a a")
+	x.want("VEGA VERSION k", version)
+	x.Line("BF.ADD k b")
+	if x.Line("VEGA VERSION k") == version {
+		t.Error("a new item has not changed the version")
+	}
+}
+
+func TestBFAdd_EndsWhenTheErrorRateCannotBeHalved(t *testing.T) {
+	x := start(t)
+	reply := x.Line("BF.INSERT k CAPACITY 1 EXPANSION 1 ERROR 1e-320 ITEMS" + items("i", 100))
+	if !strings.HasSuffix(reply, "-ERR the filter cannot get a layer with a lower error rate\r\n") {
+		t.Errorf("%q", reply)
+	}
+	if got := x.do("RESTORE", "copy", "0", string(x.dump("k"))); got != "+OK\r\n" {
+		t.Errorf("RESTORE: %q", got)
+	}
+}
+
+func TestBFScanDump_IsLoadedAsTheSameFilter(t *testing.T) {
+	x := start(t)
+	x.Line("BF.INSERT k CAPACITY 40 EXPANSION 30000 ITEMS" + items("i", 200))
+	chunks := x.scanDump("k")
+	if len(chunks) != 4 { // the outline, a small layer, and a large one in two chunks
+		t.Fatalf("%d chunks", len(chunks))
+	}
+	for _, chunk := range chunks {
+		if got := x.do("BF.LOADCHUNK", "copy", chunk[0], chunk[1]); got != "+OK\r\n" {
+			t.Fatalf("iterator %s: %q", chunk[0], got)
+		}
+	}
+	if !bytes.Equal(x.dump("k"), x.dump("copy")) {
+		t.Error("the filters differ")
+	}
+}
+
+func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
+	for _, c := range []struct {
+		line   string
+		limits command.Limits
+		want   *resp.Error
+	}{
+		{"BF.RESERVE new 0.01 100000", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
+		{"BF.INSERT new CAPACITY 100000 ITEMS a", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
+		{"BF.MADD k b c", command.Limits{Growth: 10_000}, command.ErrGrowthLimit},
+		{"BF.MADD new" + items("i", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
+		{"BF.MADD k" + strings.Repeat(" a", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
+	} {
+		leader, follower := start(t), start(t)
+		var replies []string
+		for x, into := range map[executor]*[]string{leader: &replies, follower: nil} {
+			x.Line("BF.INSERT k CAPACITY 2 EXPANSION 30000 ITEMS a")
+			before := command.Fingerprint(x.Data, x.Now)
+			x.ApplyLimited(c.limits, into, c.line)
+			if command.Fingerprint(x.Data, x.Now) != before {
+				t.Errorf("%.40s has changed the data", c.line)
+			}
+		}
+		args := bytes.Fields([]byte(c.line))
+		spec, _ := leader.Commands.Resolve(args)
+		if !spec.NeedsLimits(args) || replies[0] != errorReply(c.want) {
+			t.Errorf("%.40s: %.100q", c.line, replies)
+		}
+	}
+}
+
+func TestLimits_NoFilterIsLargerThanTheLargestValue(t *testing.T) {
+	const limit, tooLarge = 8192, "-ERR the filter would be larger than max-value-bytes\r\n"
+	x := start(t)
+	x.Line("BF.RESERVE large 0.01 10000")
+	limited := func(args ...string) (reply string) {
+		var request [][]byte
+		for _, arg := range args {
+			request = append(request, []byte(arg))
+		}
+		x.Entry = command.AppendCall(command.Begin(nil), request)
+		command.SetValueLimit(x.Entry, limit)
+		x.Apply(command.SinkFunc(func(_ int, r *command.Result) { reply = string(r.Bytes) }))
+		return reply
+	}
+	for _, args := range [][]string{
+		{"BF.RESERVE", "k", "0.01", "10000"},
+		{"BF.RESERVE", "k", "1e-300", "1073741824"},
+		{"BF.INSERT", "k", "CAPACITY", "10000", "ITEMS", "a"},
+		{"BF.LOADCHUNK", "k", "1", x.scanDump("large")[0][1]},
+		strings.Fields("BF.MADD grows" + items("i", 10_000)),
+	} {
+		if reply := limited(args...); !strings.HasSuffix(reply, tooLarge) {
+			t.Errorf("%.30q: %.100q", args[:3], reply)
+		}
+	}
+	x.want("EXISTS k", ":0\r\n")
+	if err := command.CheckPayload(x.dump("grows"), limit); err != nil {
+		t.Errorf("a backup of the largest filter cannot be restored: %v", err)
+	}
+	if command.CheckPayload(x.dump("large"), limit) == nil {
+		t.Error("RESTORE accepts a filter above the limit")
+	}
+}
+
+func TestEstimate_KnowsTheNextLayer(t *testing.T) {
+	x := start(t)
+	x.Line("BF.INSERT full CAPACITY 100 EXPANSION 1000 ITEMS" + items("i", 100))
+	x.Line("BF.RESERVE empty 0.01 100000")
+	for line, want := range map[string][2]int64{
+		"BF.ADD empty a":                        {0, 0},
+		"BF.MADD full" + items("new", 10):       {0, 155_952},
+		"BF.RESERVE new 0.01 100000":            {137_912, 137_912},
+		"BF.INSERT new CAPACITY 100000 ITEMS a": {137_912, 137_912},
+	} {
+		entry := command.AppendCall(command.Begin(nil), bytes.Fields([]byte(line)))
+		g := command.NewEstimator(x.Commands).Estimate(x.Data, entry, 0)
+		if !g.Adds || [2]int64{g.Least, g.Computed} != want {
+			t.Errorf("%.30s: %+v, want %v", line, g, want)
+		}
+	}
+}
+
+// use runs every command on the filter at k, and checks that a backup can restore it.
+func (x executor) use() {
+	x.ApplyLimited(command.Limits{Growth: 1 << 20}, nil, "BF.MADD k"+items("i", 20))
+	for _, line := range []string{"BF.MEXISTS k a i1", "BF.INFO k", "BF.DEBUG k", "BF.SCANDUMP k 1"} {
+		x.Line(line)
+	}
+	if got := x.do("RESTORE", "copy", "0", string(x.dump("k"))); got != "+OK\r\n" {
+		x.t.Errorf("RESTORE: %q", got)
+	}
+}
+
+func FuzzLoadChunk(f *testing.F) {
+	x := start(f)
+	x.Line("BF.INSERT k CAPACITY 2 ITEMS a b c")
+	outline := []byte(x.scanDump("k")[0][1])
+	for at := range outline {
+		changed := bytes.Clone(outline)
+		changed[at] ^= 0x84
+		f.Add(changed)
+	}
+	f.Fuzz(func(t *testing.T, chunk []byte) {
+		x := start(t)
+		args := [][]byte{[]byte("BF.LOADCHUNK"), []byte("k"), []byte("1"), chunk}
+		x.Entry = command.AppendCall(command.Begin(nil), args)
+		command.SetValueLimit(x.Entry, 1<<20)
+		x.Apply(nil)
+		if x.Line("EXISTS k") == ":1\r\n" {
+			x.use()
+		}
+	})
+}
+
+func FuzzRestore(f *testing.F) {
+	value := fromRedis[:len(fromRedis)-10]
+	for at := range value {
+		changed := bytes.Clone(value)
+		changed[at] ^= 0x04
+		f.Add(changed)
+	}
+	f.Fuzz(func(t *testing.T, value []byte) {
+		x := start(t)
+		payload := rdb.Seal(bytes.Clone(value), 10)
+		if command.CheckPayload(payload, 1<<20) != nil {
+			return
+		}
+		x.do("RESTORE", "k", "0", string(payload))
+		if x.Line("TYPE k") == "+MBbloom--\r\n" {
+			x.use()
+		}
+	})
+}

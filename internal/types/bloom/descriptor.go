@@ -1,0 +1,118 @@
+package bloom
+
+import (
+	"encoding/binary"
+	"math"
+	"math/big"
+	"math/bits"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+const (
+	// filterOverhead and layerOverhead are the bytes that a filter and a layer count beside their bits.
+	// With them, the size of a filter equals rdb.ModuleValue.Bytes of its dump, which RESTORE limits.
+	filterOverhead = 32
+	layerOverhead  = 64
+
+	// tightening is the error rate of a layer, as a part of the rate of the layer before.
+	tightening = 0.5
+
+	// After 1,075 halvings a float64 is 0. So no filter that was built by commands has more layers,
+	// and no layer has more hashes.
+	maxLayers = 1075
+	maxHashes = 1075
+	// maxCount bounds the numbers of a foreign descriptor, so that no sum or product overflows.
+	maxCount = 1 << 40
+)
+
+// descriptor is the decoded descriptor of a layer.
+type descriptor struct {
+	bytes, bits, items, capacity uint64
+	errorRate, bitsPerItem       float64
+	hashes                       uint32
+	log2                         uint8
+}
+
+func decodeDescriptor(b []byte) descriptor {
+	return descriptor{
+		bytes: u64(b, atBytes), bits: u64(b, atBits),
+		items: u64(b, atItems), capacity: u64(b, atCapacity),
+		errorRate:   math.Float64frombits(u64(b, atErrorRate)),
+		bitsPerItem: math.Float64frombits(u64(b, atBitsPerItem)),
+		hashes:      u32(b, atHashes), log2: b[atLog2],
+	}
+}
+
+func (d *descriptor) append(dst []byte) []byte {
+	errorRate, bitsPerItem := math.Float64bits(d.errorRate), math.Float64bits(d.bitsPerItem)
+	for _, n := range [...]uint64{d.bytes, d.bits, d.items, errorRate, bitsPerItem} {
+		dst = binary.LittleEndian.AppendUint64(dst, n)
+	}
+	dst = binary.LittleEndian.AppendUint32(dst, d.hashes)
+	dst = binary.LittleEndian.AppendUint64(dst, d.capacity)
+	return append(dst, d.log2)
+}
+
+// size returns what the layer adds to filter.size.
+func (d *descriptor) size() int64 { return layerOverhead + int64(d.bytes) }
+
+// valid reports whether commands can safely use a layer that a client has described.
+func (d *descriptor) valid() bool {
+	sized := d.bytes > 0 && d.bytes <= maxCount && d.bits == 8*d.bytes
+	counted := d.capacity > 0 && d.capacity <= maxCount && d.items <= maxCount
+	hashed := d.hashes > 0 && d.hashes <= maxHashes && d.log2 < 64 && 1<<d.log2 <= d.bits
+	return sized && counted && hashed && d.errorRate > 0 && d.errorRate < 1
+}
+
+// newDescriptor returns the smallest layer that holds capacity items with an error rate below 1. The
+// optimum is -ln(rate) / ln(2)² bits for each item, and ln(2) times as many hashes.
+func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error) {
+	const ln2, ln2Squared = 0.693147180559945, 0.480453013918201 // rounded as in Redis
+	if errorRate == 0 {
+		return descriptor{}, errRateExhausted
+	}
+	d := descriptor{capacity: capacity, errorRate: errorRate}
+	d.bitsPerItem = -logarithm(errorRate) / ln2Squared
+	d.hashes = uint32(math.Ceil(ln2 * d.bitsPerItem))
+	needed := float64(capacity) * d.bitsPerItem
+	if needed > maxCount {
+		return descriptor{}, errTooLarge
+	}
+	words := max((uint64(needed)+63)/64, 1)
+	d.bytes, d.bits = 8*words, 64*words
+	return d, nil
+}
+
+// next returns the layer that follows d.
+func (d *descriptor) next(expansion uint32) (descriptor, *resp.Error) {
+	return newDescriptor(d.capacity*uint64(expansion), d.errorRate*tightening)
+}
+
+// logarithm returns ln(x) for 0 < x < 1, with the same bits on every processor. math.Log does not
+// promise that, and replicas must choose the same sizes. So it computes with integers that have 62
+// binary places, and rounds once at the end.
+func logarithm(x float64) float64 {
+	const (
+		places = 62
+		one    = 1 << places
+		ln2    = 0x2c5c85fdf473de6b // times one
+	)
+	times := func(a, b uint64) uint64 {
+		high, low := bits.Mul64(a, b)
+		return high<<(64-places) | low>>places
+	}
+	// x is m·2^exponent with ½ ≤ m < 1. With s = (1-m) / (1+m), -ln(m) is 2 (s + s³/3 + s⁵/5 + …).
+	fraction, exponent := math.Frexp(x)
+	m := uint64(math.Ldexp(fraction, places))
+	s, _ := bits.Div64((one-m)>>(64-places), (one-m)<<places, one+m)
+	var sum uint64
+	for power, n := s, uint64(1); power > 0; n += 2 {
+		sum += 2 * power / n
+		power = times(power, times(s, s))
+	}
+	total := new(big.Int).Mul(big.NewInt(ln2), big.NewInt(int64(-exponent)))
+	total.Add(total, new(big.Int).SetUint64(sum))
+	rounded, _ := total.Float64()
+	return -math.Ldexp(rounded, -places)
+}

@@ -1,0 +1,94 @@
+package bloom
+
+import (
+	"errors"
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// In Redis's format a filter is the value of a module, with these items:
+//
+//	items, layers, options, expansion
+//	for each layer: capacity, error rate, hashes, bits per item, bits, log2, the bits, items
+const formatVersion = 4
+
+var errBadValue = errors.New("the Bloom filter is damaged, or in an old format")
+
+func dump(e *store.Entry) rdb.Value {
+	f := filter(e.Value)
+	h := decodeHeader(f)
+	items := []rdb.Item{
+		rdb.Unsigned(h.items), rdb.Unsigned(uint64(h.layers)),
+		rdb.Unsigned(uint64(h.options)), rdb.Unsigned(uint64(h.expansion)),
+	}
+	for l := range f.layers() {
+		d := decodeDescriptor(l)
+		items = append(items,
+			rdb.Unsigned(d.capacity), rdb.Double(d.errorRate),
+			rdb.Unsigned(uint64(d.hashes)), rdb.Double(d.bitsPerItem),
+			rdb.Unsigned(d.bits), rdb.Unsigned(uint64(d.log2)),
+			rdb.Item{Kind: rdb.ItemText, Text: l.bits()}, rdb.Unsigned(d.items),
+		)
+	}
+	module := &rdb.ModuleValue{Name: typeName, Version: formatVersion, Items: items}
+	return rdb.Value{Type: rdb.Module, Module: module}
+}
+
+func restore(v *rdb.Value) ([]byte, error) {
+	r := itemReader{items: v.Module.Items}
+	o := outline{header: header{
+		items:     r.unsigned(math.MaxUint64),
+		layers:    uint32(r.unsigned(maxLayers)),
+		options:   uint32(r.unsigned(allOptions)),
+		expansion: uint32(r.unsigned(maxExpansion)),
+	}}
+	blob := o.header.append(make([]byte, 0, v.Module.Bytes()))
+	for range o.layers {
+		d := descriptor{
+			capacity:    r.unsigned(maxCount),
+			errorRate:   r.double(),
+			hashes:      uint32(r.unsigned(maxHashes)),
+			bitsPerItem: r.double(),
+			bits:        r.unsigned(math.MaxUint64),
+			log2:        uint8(r.unsigned(math.MaxUint8)),
+		}
+		bits := r.next(rdb.ItemText).Text
+		d.bytes = uint64(len(bits))
+		d.items = r.unsigned(maxCount)
+		o.descriptors = append(o.descriptors, d)
+		blob = append(d.append(blob), bits...)
+	}
+	if v.Module.Version != formatVersion || r.bad || len(r.items) > 0 || !o.valid() {
+		return nil, errBadValue
+	}
+	return blob, nil
+}
+
+// itemReader reads the items of a module's value. An item that is not as expected sets bad.
+type itemReader struct {
+	items []rdb.Item
+	bad   bool
+}
+
+func (r *itemReader) next(kind rdb.ItemKind) rdb.Item {
+	if len(r.items) == 0 || r.items[0].Kind != kind {
+		r.bad = true
+		return rdb.Item{}
+	}
+	item := r.items[0]
+	r.items = r.items[1:]
+	return item
+}
+
+func (r *itemReader) unsigned(most uint64) uint64 {
+	n := r.next(rdb.ItemUnsigned).Number
+	if n > most {
+		r.bad = true
+		return 0
+	}
+	return n
+}
+
+func (r *itemReader) double() float64 { return math.Float64frombits(r.next(rdb.ItemDouble).Number) }

@@ -1,0 +1,189 @@
+package bloom
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// The defaults and limits of Redis.
+const (
+	defaultErrorRate = 0.01
+	defaultCapacity  = 100
+	defaultExpansion = 2
+
+	maxErrorRate = 0.25 // a higher rate is lowered to this one
+	maxCapacity  = 1 << 30
+	maxExpansion = 32768
+)
+
+// Errors with the texts of Redis. Some begin with an ordinary word instead of a code.
+var (
+	errNotFound = redisError("ERR not found")
+	errExists   = redisError("ERR item exists")
+	errFull     = redisError("ERR non scaling filter is full")
+	errBadData  = redisError("ERR received bad data")
+)
+
+// Errors for the limits of this server.
+var (
+	errTooLarge      = redisError("ERR the filter would be larger than max-value-bytes")
+	errRateExhausted = redisError("ERR the filter cannot get a layer with a lower error rate")
+)
+
+func redisError(text string) *resp.Error {
+	code, rest, _ := strings.Cut(text, " ")
+	return &resp.Error{Code: code, Text: rest}
+}
+
+func arityError(name string) *resp.Error {
+	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", name)
+}
+
+// settings are the properties of a new filter.
+type settings struct {
+	errorRate  float64
+	capacity   int64
+	expansion  int64
+	nonScaling bool
+}
+
+func defaultSettings() settings {
+	return settings{errorRate: defaultErrorRate, capacity: defaultCapacity, expansion: defaultExpansion}
+}
+
+// header returns the header of a filter without layers.
+func (s *settings) header() header {
+	h := header{options: optionExactSize | optionHash64, expansion: uint32(s.expansion)}
+	if s.nonScaling || s.expansion == 0 {
+		h.options |= optionNonScaling
+	}
+	return h
+}
+
+// firstLayer returns the first layer. If more can follow, it leaves half of the error rate to them.
+func (s *settings) firstLayer() (descriptor, *resp.Error) {
+	errorRate := min(s.errorRate, maxErrorRate)
+	if s.header().scales() {
+		errorRate *= tightening
+	}
+	return newDescriptor(uint64(s.capacity), errorRate)
+}
+
+func validRate(rate float64) bool { return rate > 0 && rate < 1 }
+func validCapacity(n int64) bool  { return n >= 1 && n <= maxCapacity }
+func validExpansion(n int64) bool { return n >= 0 && n <= maxExpansion }
+
+// parseReserve reads BF.RESERVE key rate capacity [EXPANSION n] [NONSCALING]. Like Redis, it
+// ignores words that it does not know.
+func parseReserve(args [][]byte) (s settings, err *resp.Error) {
+	if len(args) > 7 {
+		return s, arityError("bf.reserve")
+	}
+	rate, isRate := resp.ParseDouble(args[2])
+	capacity, isCapacity := resp.ParseInt(args[3])
+	switch {
+	case !isRate:
+		return s, redisError("ERR bad error rate")
+	case !validRate(rate):
+		return s, redisError("ERR error rate must be in the range (0.000000, 1.000000)")
+	case !isCapacity:
+		return s, redisError("ERR bad capacity")
+	case !validCapacity(capacity):
+		return s, resp.Errorf("ERR", "capacity must be in the range [1, %d]", maxCapacity)
+	}
+	options := args[4:]
+	find := func(word string) int {
+		return slices.IndexFunc(options, func(arg []byte) bool { return resp.EqualFold(arg, word) })
+	}
+	s = settings{errorRate: rate, capacity: capacity, expansion: defaultExpansion}
+	s.nonScaling = find("nonscaling") >= 0
+	at := find("expansion")
+	if at < 0 {
+		return s, nil
+	}
+	if at+1 == len(options) {
+		return s, redisError("ERR no expansion")
+	}
+	expansion, ok := resp.ParseInt(options[at+1])
+	switch {
+	case !ok:
+		return s, redisError("ERR bad expansion")
+	case expansion != 0 && s.nonScaling:
+		return s, redisError("Nonscaling filters cannot expand")
+	case !validExpansion(expansion):
+		return s, resp.Errorf("ERR", "expansion must be in the range [0, %d]", maxExpansion)
+	}
+	s.expansion = expansion
+	return s, nil
+}
+
+// insertion is a request of BF.ADD, BF.MADD or BF.INSERT.
+type insertion struct {
+	settings // if the key is absent
+	noCreate bool
+	items    [][]byte
+}
+
+// parseAdd reads BF.ADD and BF.MADD.
+func parseAdd(args [][]byte) (insertion, *resp.Error) {
+	return insertion{settings: defaultSettings(), items: args[2:]}, nil
+}
+
+// parseInsert reads BF.INSERT key [option...] ITEMS item...
+func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
+	in.settings = defaultSettings()
+	for args = args[2:]; len(args) > 1; {
+		used, err := in.option(args[0], args[1])
+		if err != nil {
+			return in, err
+		}
+		if used == 0 {
+			in.items = args[1:]
+			return in, nil
+		}
+		args = args[used:]
+	}
+	if len(args) == 1 {
+		if _, err := in.option(args[0], nil); err == errUnknownOption {
+			return in, err
+		}
+	}
+	return in, arityError("bf.insert")
+}
+
+var errUnknownOption = redisError("Unknown argument received")
+
+// option reads an option of BF.INSERT, and returns the number of its arguments; 0 for ITEMS.
+func (in *insertion) option(word, value []byte) (used int, err *resp.Error) {
+	var ok bool
+	switch {
+	case resp.EqualFold(word, "items"):
+		return 0, nil
+	case resp.EqualFold(word, "nocreate"):
+		in.noCreate = true
+		return 1, nil
+	case resp.EqualFold(word, "nonscaling"):
+		in.nonScaling = true
+		return 1, nil
+	case resp.EqualFold(word, "error"):
+		in.errorRate, ok = resp.ParseDouble(value)
+		if !ok || !validRate(in.errorRate) {
+			return 0, redisError("Bad error rate")
+		}
+	case resp.EqualFold(word, "capacity"):
+		in.capacity, ok = resp.ParseInt(value)
+		if !ok || !validCapacity(in.capacity) {
+			return 0, redisError("Bad capacity")
+		}
+	case resp.EqualFold(word, "expansion"):
+		in.expansion, ok = resp.ParseInt(value)
+		if !ok || !validExpansion(in.expansion) {
+			return 0, redisError("Bad expansion")
+		}
+	default:
+		return 0, errUnknownOption
+	}
+	return 2, nil
+}

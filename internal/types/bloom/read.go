@@ -1,0 +1,125 @@
+package bloom
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// open returns the filter of the command. If there is none, it replies with an error and returns nil.
+func open(c *command.Call) filter {
+	blob, exists, ok := c.Blob(c.Args[1], kind)
+	if ok && !exists {
+		c.W.Error(errNotFound)
+	}
+	return blob
+}
+
+func doExists(c *command.Call) { replyPresent(c) }
+
+func doMExists(c *command.Call) {
+	c.W.Array(len(c.Args) - 2)
+	replyPresent(c)
+}
+
+// replyPresent replies for each item whether the filter probably has it. As in Redis, a key of
+// another type has no items.
+func replyPresent(c *command.Call) {
+	items := c.Args[2:]
+	var f filter
+	if e := c.Entry(c.Args[1]); e != nil && e.Kind == kind {
+		f = e.Value
+	}
+	if f != nil && !mayProbe(c, items, f.hashes()) {
+		return
+	}
+	for _, item := range items {
+		c.W.Bool(f != nil && f.has(hashOf(item)))
+	}
+}
+
+func doCard(c *command.Call) {
+	switch blob, exists, ok := c.Blob(c.Args[1], kind); {
+	case !ok:
+	case exists:
+		c.W.Int(int64(decodeHeader(blob).items))
+	default:
+		c.W.Int(0)
+	}
+}
+
+// fact is a part of the reply of BF.INFO.
+type fact struct {
+	option, name string
+	value        int64 // -1: null
+}
+
+func factsOf(f filter) []fact {
+	h := decodeHeader(f)
+	var capacity int64
+	for l := range f.layers() {
+		capacity += int64(u64(l, atCapacity))
+	}
+	expansion := int64(-1)
+	if h.scales() {
+		expansion = int64(h.expansion)
+	}
+	return []fact{
+		{"capacity", "Capacity", capacity},
+		{"size", "Size", f.size()},
+		{"filters", "Number of filters", int64(h.layers)},
+		{"items", "Number of items inserted", int64(h.items)},
+		{"expansion", "Expansion rate", expansion},
+	}
+}
+
+func doInfo(c *command.Call) {
+	if len(c.Args) > 3 {
+		c.W.Error(arityError("bf.info"))
+		return
+	}
+	f := open(c)
+	if f == nil {
+		return
+	}
+	facts := factsOf(f)
+	if len(c.Args) == 3 {
+		facts = slices.DeleteFunc(facts, func(x fact) bool { return !resp.EqualFold(c.Args[2], x.option) })
+	}
+	named := len(facts) > 1 || c.W.Proto >= 3
+	switch {
+	case len(facts) == 0:
+		c.W.Error(redisError("Invalid information value"))
+	case named:
+		c.W.Map(len(facts))
+	default:
+		c.W.Array(1)
+	}
+	for _, x := range facts {
+		if named {
+			c.W.Simple(x.name)
+		}
+		if x.value < 0 {
+			c.W.Null()
+		} else {
+			c.W.Int(x.value)
+		}
+	}
+}
+
+func doDebug(c *command.Call) {
+	f := open(c)
+	if f == nil {
+		return
+	}
+	h := decodeHeader(f)
+	c.W.Array(1 + int(h.layers))
+	c.W.BulkString(fmt.Sprintf("size:%d", h.items))
+	for l := range f.layers() {
+		d := decodeDescriptor(l)
+		c.W.BulkString(fmt.Sprintf("bytes:%d bits:%d hashes:%d hashwidth:64 capacity:%d size:%d ratio:%.6g",
+			d.bytes, d.bits, d.hashes, d.capacity, d.items, d.errorRate))
+	}
+}

@@ -1,0 +1,249 @@
+package bloom
+
+import (
+	"encoding/binary"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
+)
+
+// probesPerStep is the number of positions that count as one step of Limits.Work.
+const probesPerStep = 8
+
+// mayProbe counts the work of hashing items, and of visiting so many positions for each.
+func mayProbe(c *command.Call, items [][]byte, hashes int) bool {
+	steps := 0
+	for _, item := range items {
+		steps += command.StepsOf(len(item)) + hashes/probesPerStep
+	}
+	return c.MayWork(steps)
+}
+
+// plan is the layers that a filter may get during one command.
+type plan struct {
+	layers []descriptor
+	bytes  int64       // of these layers
+	hashes int         // of these layers
+	end    *resp.Error // why no layer can follow them; nil: no more are needed
+}
+
+// planFor returns the layers that so many new items need. f is nil if the filter does not exist
+// yet; it then gets a layer even without items.
+func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
+	h, size := s.header(), int64(filterOverhead)
+	var last descriptor
+	var room uint64
+	if f != nil {
+		h, size = decodeHeader(f), f.size()
+		last, room = decodeDescriptor(f.last()), f.last().room()
+	}
+	for layers := h.layers; layers == 0 || room < items; layers++ {
+		switch {
+		case layers == 0:
+			last, p.end = s.firstLayer()
+		case !h.scales():
+			p.end = errFull
+		case layers == maxLayers:
+			p.end = errRateExhausted
+		default:
+			last, p.end = last.next(h.expansion)
+		}
+		if p.end == nil && size+p.bytes+last.size() > maxBytes {
+			p.end = errTooLarge
+		}
+		if p.end != nil {
+			break
+		}
+		p.layers = append(p.layers, last)
+		p.bytes += last.size()
+		p.hashes += int(last.hashes)
+		room += last.capacity
+	}
+	return p
+}
+
+// create stores a filter with empty layers, and returns it for changes.
+func create(c *command.Call, h header, layers []descriptor) filter {
+	h.layers = 0
+	c.PutBlob(c.Args[1], kind, h.append(nil), 0)
+	return extend(c, headerBytes, layers)
+}
+
+// extend adds empty layers to the filter, which has this length now, and returns it for changes.
+func extend(c *command.Call, length int, layers []descriptor) filter {
+	end := length
+	for i := range layers {
+		end += descriptorBytes + int(layers[i].bytes)
+	}
+	f := c.EditBlob(c.Args[1], end)
+	for i := range layers {
+		layers[i].append(f[:length])
+		length += descriptorBytes + int(layers[i].bytes)
+	}
+	binary.LittleEndian.PutUint32(f[atLayers:], u32(f, atLayers)+uint32(len(layers)))
+	return f
+}
+
+func doReserve(c *command.Call) {
+	s, err := parseReserve(c.Args)
+	if err != nil {
+		c.W.Error(err)
+		return
+	}
+	_, exists, ok := c.Blob(c.Args[1], kind)
+	if !ok {
+		return
+	}
+	p := planFor(nil, &s, 0, c.MaxValue)
+	switch {
+	case exists:
+		c.W.Error(errExists)
+	case p.end != nil:
+		c.W.Error(p.end)
+	case c.MayGrow(int(p.bytes)):
+		create(c, s.header(), p.layers)
+		c.W.OK()
+	}
+}
+
+func doAdd(c *command.Call) {
+	in, _ := parseAdd(c.Args)
+	if a, ok := prepare(c, &in); ok {
+		a.add(in.items[0])
+	}
+}
+
+// doInsert returns Do for BF.MADD and BF.INSERT. The reply ends with the first item that fails.
+func doInsert(read func(args [][]byte) (insertion, *resp.Error)) func(*command.Call) {
+	return func(c *command.Call) {
+		in, err := read(c.Args)
+		if err != nil {
+			c.W.Error(err)
+			return
+		}
+		a, ok := prepare(c, &in)
+		if !ok {
+			return
+		}
+		collection.ReplyCounted(c.W, c.W.Array, func() int {
+			for i, item := range in.items {
+				if !a.add(item) {
+					return i + 1
+				}
+			}
+			return len(in.items)
+		})
+	}
+}
+
+// adder adds the items of one command.
+type adder struct {
+	c        *command.Call
+	f        filter
+	editable bool // f is from Call.EditBlob
+	plan
+}
+
+// prepare checks the key and all limits, and creates the filter if it is absent. If ok is false,
+// the command has failed without a change.
+func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
+	a.c = c
+	blob, exists, ok := c.Blob(c.Args[1], kind)
+	if !ok {
+		return a, false
+	}
+	if !exists && in.noCreate {
+		c.W.Error(errNotFound)
+		return a, false
+	}
+	absent := uint64(len(in.items))
+	if exists {
+		a.f = blob
+		if !mayProbe(c, in.items, a.f.hashes()) {
+			return a, false
+		}
+		if absent > a.f.last().room() { // only then the exact number matters
+			absent = countAbsent(a.f, in.items)
+		}
+	}
+	a.plan = planFor(a.f, &in.settings, absent, c.MaxValue)
+	if len(a.layers) > 0 && !(c.MayGrow(int(a.bytes)) && mayProbe(c, in.items, a.hashes)) {
+		return a, false
+	}
+	if exists {
+		return a, true
+	}
+	if len(a.layers) == 0 {
+		c.W.Error(a.end)
+		return a, false
+	}
+	a.f = create(c, in.header(), a.layers[:1])
+	a.layers, a.editable = a.layers[1:], true
+	return a, true
+}
+
+func countAbsent(f filter, items [][]byte) (n uint64) {
+	for _, item := range items {
+		if !f.has(hashOf(item)) {
+			n++
+		}
+	}
+	return n
+}
+
+// add adds an item, and replies whether it was new. It returns false if it has replied with an error.
+func (a *adder) add(item []byte) bool {
+	h := hashOf(item)
+	switch {
+	case a.f.has(h): // the key keeps its version
+		a.c.W.Bool(false)
+		return true
+	case a.f.last().room() == 0 && len(a.layers) == 0:
+		a.c.W.Error(a.end)
+		return false
+	case a.f.last().room() == 0:
+		a.f = extend(a.c, len(a.f), a.layers[:1])
+		a.layers = a.layers[1:]
+	case !a.editable:
+		a.f = a.c.EditBlob(a.c.Args[1], 0)
+	}
+	a.editable = true
+	a.f.add(h)
+	a.c.W.Bool(true)
+	return true
+}
+
+// insertGrowth returns Spec.Growth for the commands that add items.
+func insertGrowth(read func(args [][]byte) (insertion, *resp.Error)) growthFunc {
+	return func(s *command.Sizes, args [][]byte) (least, most int64) {
+		in, err := read(args)
+		if err != nil {
+			return 0, 0
+		}
+		items, exists := uint64(len(in.items)), false
+		s.Visit(args[1], func(e *store.Entry) {
+			exists = true
+			if e.Kind == kind {
+				most = planFor(e.Value, &in.settings, items, s.MaxValue).bytes
+			}
+		})
+		if exists || in.noCreate {
+			return 0, most
+		}
+		least = planFor(nil, &in.settings, 0, s.MaxValue).bytes
+		return least, planFor(nil, &in.settings, items, s.MaxValue).bytes
+	}
+}
+
+type growthFunc = func(s *command.Sizes, args [][]byte) (least, most int64)
+
+func reserveGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+	settings, err := parseReserve(args)
+	if err != nil || s.ValueBytes(args[1]) > 0 {
+		return 0, 0
+	}
+	bytes := planFor(nil, &settings, 0, s.MaxValue).bytes
+	return bytes, bytes
+}

@@ -1,0 +1,68 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+)
+
+// wantReplies sends each request, and compares the first line of its reply and the elements.
+func wantReplies(t *testing.T, c *plainClient, steps [][2]string) {
+	t.Helper()
+	for _, step := range steps {
+		reply, elements := c.ask(step[0])
+		if got := strings.Join(append([]string{reply}, elements...), " "); got != step[1] {
+			t.Errorf("%s: %s, want %s", step[0], got, step[1])
+		}
+	}
+}
+
+func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writes := [][2]string{
+		{"BF.INSERT k CAPACITY 2 ERROR 0.0001 ITEMS a b c", "*3 :1 :1 :1"},
+		{`EVAL "return redis.call('BF.ADD', KEYS[1], 'scripted')" 1 k`, ":1"},
+	}
+	var reads [][2]string
+	for i := range 4 { // some of these keys are in other partitions than k
+		writes = append(writes,
+			[2]string{fmt.Sprint("COPY k copy", i), ":1"},
+			[2]string{fmt.Sprintf("RENAME copy%d moved%d", i, i), "+OK"})
+		reads = append(reads,
+			[2]string{fmt.Sprintf("BF.MEXISTS moved%d a c scripted other", i), "*4 :1 :1 :1 :0"})
+	}
+	save := [][2]string{{"SAVE", "+OK"}}
+	for _, steps := range [][][2]string{writes, append(reads, save...), reads} {
+		cfg := vegadb.DefaultConfig()
+		cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+		cfg.DataDir, cfg.Partitions = dir, 8
+		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		node, err := vegadb.Start(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantReplies(t, dialPlain(t, node.Addr()), append(steps, [2]string{
+			"BF.RESERVE large 0.01 1000000", "-ERR the filter would be larger than max-value-bytes",
+		}))
+		if err := node.Close(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestBloom_WorksAtEveryProxyPortOfACluster(t *testing.T) {
+	t.Parallel()
+	nodes := startProxyClusterAt(t, 0, 3).Nodes()
+	for i, node := range nodes {
+		wantReplies(t, dialPlain(t, node.ProxyAddr()), [][2]string{
+			{fmt.Sprint("BF.ADD k item", i), ":1"},
+			{fmt.Sprintf(`EVAL "return redis.call('BF.ADD', KEYS[1], ARGV[1])" 1 k other%d`, i), ":1"},
+			{"BF.MEXISTS k item0 other0 none", "*3 :1 :1 :0"},
+			{"BF.CARD k", fmt.Sprint(":", 2*i+2)},
+		})
+	}
+}
