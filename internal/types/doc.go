@@ -17,4 +17,5 @@
 // Make a folder with a function that returns a command.Type. For a blob, three files change outside
 // it: the list in all.go, the version of the peer protocol in package transport, and the list of
 // modules in package rdb. The log, snapshots, backups, the tools and the console need no change.
+// Folder bloom is the example.
 package types

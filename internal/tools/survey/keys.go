@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // namedKeys is how many keys of one kind of problem a report names. It counts the others.
@@ -112,14 +114,15 @@ func (k *keyCheck) replies(n int) (all []resp.Value, refusal error) {
 
 func (k *keyCheck) check(key, kind string, size int64) error {
 	const refused = ", so it is not copied, and the switch-over needs --force"
+	typ := types.Table().TypeNamed([]byte(kind))
 	switch {
 	case kind == "none":
 		return nil
 	case len(key) > wire.MaxKeyBytes:
 		k.report(key, "its name is too long"+refused)
-	case !slices.Contains([]string{"string", "list", "set", "zset", "hash", "stream"}, kind):
+	case typ == nil:
 		k.report(key, "VegaDB has no type "+kind+refused)
-	case size > k.maxValue && kind == "string":
+	case size > k.maxValue && store.IsBlob(typ.Kind):
 		k.report(key, "it is larger than max-value-bytes"+refused)
 	case size > k.maxValue:
 		dump, err := k.c.Do("DUMP", key)
