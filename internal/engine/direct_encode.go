@@ -234,7 +234,7 @@ func (w *write) encodeOps(r *request.Request) error {
 		}
 		n := w.partOf(r, p)
 		part := &w.encoder.parts[n]
-		part.Entry = appendOp(part.Entry, op, r.Now)
+		part.Entry = appendOp(w.conn.engine.table, part.Entry, op, r.Now)
 		w.sinks[n].items = append(w.sinks[n].items, int32(i))
 	}
 	if prefetch {
@@ -267,7 +267,7 @@ func restores(code wire.Op, flags uint8) bool {
 }
 
 // appendOp appends the log's form of a native write.
-func appendOp(entry []byte, op *request.Op, now int64) []byte {
+func appendOp(table *command.Table, entry []byte, op *request.Op, now int64) []byte {
 	var expireAt int64
 	switch {
 	case op.Flags&wire.WriteTTL != 0:
@@ -278,7 +278,8 @@ func appendOp(entry []byte, op *request.Op, now int64) []byte {
 	switch op.Code {
 	case wire.OpPut:
 		if restores(op.Code, op.Flags) {
-			return command.AppendRestore(entry, op.Key, op.Value, expireAt, op.Flags&wire.WriteIfAbsent == 0)
+			replace := op.Flags&wire.WriteIfAbsent == 0
+			return table.AppendRestore(entry, op.Key, op.Value, expireAt, replace)
 		}
 		put := command.PutOp{Flags: opFlags(op.Flags, putFlags), ExpireAt: expireAt, IfVersion: op.IfVersion}
 		return command.AppendPut(entry, op.Key, op.Value, put)

@@ -110,8 +110,8 @@
 //	   packages command and replica: sessions store replies of any size (KeepReplies), also in snapshots,
 //	   within the limits of the node (SetRoom)
 //	11 package engine: the reads of a transaction are calls in its entry, also GET
-//	11 package server: a proxy port sends a whole request as one native frame
-//	   package command: all reads can be calls, and the flags of a call are a version
+//	   package server: a proxy port sends a whole request as one native frame
+//	   package command: the flags of a call are a version
 //	   package types/bloom: Bloom filters
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
