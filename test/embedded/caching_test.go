@@ -116,12 +116,12 @@ var cachingCases = map[string]cachingCase{
 		writer.expect("SET beside 1", "OK")
 		c.next("invalidate beside")
 	},
-	"expiry and FLUSHALL": func(t *testing.T, addr string, writer *pushClient) {
-		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST PREFIX brief")
-		writer.expect("PSETEX brief 200 1", "OK")
-		c.next("invalidate brief", "invalidate brief")
-		writer.expect("FLUSHALL", "OK")
-		c.until("invalidate nil")
+	"expiry": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		writer.expect("PSETEX brief 100 1", "OK")
+		for c.ask("GET brief") != "nil" {
+			c.until("invalidate brief")
+		}
 	},
 }
 
@@ -144,6 +144,11 @@ func TestClientTracking_WorksInAllModesAtEveryPort(t *testing.T) {
 					test(t, port.addr, writer)
 				})
 			}
+			// This is the last case, because each partition may send a message of its own.
+			writer.t = t
+			c := dialRESP3(t, port.addr, "CLIENT TRACKING ON")
+			writer.expect("FLUSHALL", "OK")
+			c.until("invalidate nil")
 		})
 	}
 }

@@ -133,12 +133,9 @@ func (r *Request) Finish(w *resp.Writer, start int) {
 
 // concerns reports whether an invalidation may be about the request's reply or its writes.
 func (r *Request) concerns(inv invalidation) bool {
-	if inv.all {
-		return len(r.read) > 0
-	}
 	_, read := r.read[inv.key]
 	_, written := r.written[inv.key]
-	return read || written
+	return inv.all || read || written
 }
 
 func (t *Tracker) noteWrites(written map[string]uint64) {
