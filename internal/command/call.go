@@ -100,8 +100,8 @@ type openKey struct {
 	kind     uint8
 	expireAt int64
 	store.Collection
-	existed  bool   // before the command
-	also     string // see tellAlso
+	existed  bool // before the command
+	events   collectionEvents
 	deleted  bool
 	replaces bool // the key's value, even if it is empty
 	state    any  // see State
@@ -184,9 +184,9 @@ func (c *Call) end() (changed bool) {
 			c.Delete(k.key)
 		}
 		if !k.deleted && k.Changed() {
-			n := k.Len()
+			n, changes := k.Len(), k.Changes()
 			k.Close(store.Meta{Version: c.index, ExpireAt: k.expireAt})
-			c.notifyStored(k, n)
+			c.notifyStored(k, n, changes)
 		}
 		k.Discard()
 		k.key = nil
@@ -265,7 +265,8 @@ func (c *Call) newKey(key []byte, kind uint8, existed bool) *openKey {
 	}
 	k := c.open[c.opens]
 	k.key, k.kind, k.expireAt, k.deleted, k.replaces = key, kind, 0, false, false
-	k.existed, k.also = existed, ""
+	k.existed = existed
+	k.events = collectionEvents{}
 	c.opens++
 	return k
 }
@@ -330,6 +331,11 @@ func (c *Call) Put(key, value []byte, expireAt int64) { c.PutBlob(key, KindStrin
 
 // PutBlob is Put for any kind of blob.
 func (c *Call) PutBlob(key []byte, kind uint8, value []byte, expireAt int64) {
+	c.PutWithEvent(key, kind, value, expireAt, "")
+}
+
+// PutWithEvent is PutBlob with an event as in Notify.
+func (c *Call) PutWithEvent(key []byte, kind uint8, value []byte, expireAt int64, event string) {
 	c.forget(key)
 	s, h, found := c.data.Find(key, &c.entry)
 	if Expired(expireAt, c.Now) {
@@ -339,7 +345,7 @@ func (c *Call) PutBlob(key []byte, kind uint8, value []byte, expireAt int64) {
 	}
 	s.Put(h, key, value, store.Meta{Version: c.index, ExpireAt: expireAt, Kind: kind})
 	c.notifyNew(key, found)
-	c.Notify(key, kind, "", false)
+	c.Notify(key, kind, event, false)
 }
 
 // WriteAt replaces the bytes of the string at key from place at on by b, and keeps its expiry. If the string is shorter, zeros fill the gap.
@@ -351,7 +357,9 @@ func (c *Call) WriteAt(key []byte, at int, b []byte) {
 		return
 	}
 	s.WriteAt(h, key, at, b, store.Meta{Version: c.index, ExpireAt: c.entry.ExpireAt})
-	c.Notify(key, KindString, "", false)
+	if !c.wrote { // BITFIELD writes several parts, and has one event
+		c.Notify(key, KindString, "", false)
+	}
 }
 
 // EditBlob returns the bytes of the blob at key, for a change in place. They are valid until the next

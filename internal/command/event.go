@@ -93,7 +93,18 @@ func (a *Applier) notify(o store.Observer, existed bool) {
 // Notify emits a generic event such as "del" for a key that the command has changed. An empty event
 // means the command's own. gone says that the key was removed. The methods that change keys call it.
 func (c *Call) Notify(key []byte, kind uint8, event string, gone bool) {
-	c.notifyLen(key, kind, event, gone, 0)
+	c.wrote = true
+	if c.observer == nil {
+		return
+	}
+	change := store.Change{
+		Key: key, Event: event, Class: classGeneric, Kind: kind, Gone: gone, Version: c.index,
+	}
+	if event == "" {
+		change.Event = c.spec.event(c.Args, key)
+		change.Class = c.classOf(change.Event, kind)
+	}
+	c.observer.KeyChanged(&change)
 }
 
 // notifyNew emits the event "new", unless the key has existed.
@@ -103,52 +114,64 @@ func (c *Call) notifyNew(key []byte, existed bool) {
 	}
 }
 
-// AddEvent adds an event after the command's own for an open collection. Example: XADD with MAXLEN
-// causes xadd and xtrim.
-func (c *Call) AddEvent(key []byte, event string) {
-	for _, k := range c.open[:c.opens] {
-		if bytes.Equal(k.key, key) {
-			k.also = event
-		}
-	}
+// collectionEvents are the events of an open collection, in their order.
+type collectionEvents struct {
+	expired int    // Collection.Changes after fields have expired; 0: none has
+	own     string // replaces the command's own event; "": it stays
+	after   string
 }
 
-// notifyStored emits the events of a collection that the command has changed. It has n elements now.
-func (c *Call) notifyStored(k *openKey, n int) {
+// FieldsExpired says that all changes of the open hash at key so far have removed expired fields.
+// They get the event hexpired. The command's own event follows only if it changes more.
+func (c *Call) FieldsExpired(key []byte) {
+	k := c.findOpen(key)
+	k.events.expired = k.Changes()
+}
+
+// SetEvent replaces the command's own event for the open collection at key. Example: HEXPIRE with a
+// time in the past causes hdel.
+func (c *Call) SetEvent(key []byte, event string) { c.findOpen(key).events.own = event }
+
+// AddEvent adds an event after the command's own for an open collection. Example: XADD with MAXLEN
+// causes xadd and xtrim.
+func (c *Call) AddEvent(key []byte, event string) { c.findOpen(key).events.after = event }
+
+// notifyStored emits the events of a collection that the command has changed. It has n elements
+// now, and changes is its Collection.Changes.
+func (c *Call) notifyStored(k *openKey, n, changes int) {
 	c.wrote = true
 	if c.observer == nil {
 		return
 	}
 	empty := n == 0 && !store.KeepsEmpty(k.kind)
-	c.notifyNew(k.key, k.existed || empty)
-	c.notifyLen(k.key, k.kind, "", empty, n)
-	if k.also != "" {
-		class := c.Table().TypeOf(k.kind).EventClass
+	emit := func(event string) {
 		c.observer.KeyChanged(&store.Change{
-			Key: k.key, Event: k.also, Class: class, Kind: k.kind, Len: n, Version: c.index,
+			Key: k.key, Event: event, Class: c.classOf(event, k.kind),
+			Kind: k.kind, Len: n, Gone: empty, Version: c.index,
 		})
+	}
+	c.notifyNew(k.key, k.existed)
+	if k.events.expired > 0 {
+		emit("hexpired")
+	}
+	if changes > k.events.expired {
+		emit(cmp.Or(k.events.own, c.spec.event(c.Args, k.key)))
+	}
+	if k.events.after != "" {
+		emit(k.events.after)
 	}
 	if empty {
 		c.Notify(k.key, k.kind, "del", true)
 	}
 }
 
-// notifyLen is Notify for a collection with n elements.
-func (c *Call) notifyLen(key []byte, kind uint8, event string, gone bool, n int) {
-	c.wrote = true
-	if c.observer == nil {
-		return
+// classOf returns the class of one of the command's own events.
+func (c *Call) classOf(event string, kind uint8) byte {
+	switch {
+	case event == Silent:
+		return 0
+	case c.spec.GenericEvents:
+		return classGeneric
 	}
-	change := store.Change{
-		Key: key, Event: event, Class: classGeneric, Kind: kind, Len: n, Gone: gone, Version: c.index,
-	}
-	if event == "" {
-		change.Event = c.spec.event(c.Args, key)
-		if change.Event == Silent {
-			change.Class = 0
-		} else if !c.spec.GenericEvents {
-			change.Class = c.Table().TypeOf(kind).EventClass
-		}
-	}
-	c.observer.KeyChanged(&change)
+	return c.Table().TypeOf(kind).EventClass
 }

@@ -112,6 +112,7 @@
 //	11 package engine: the reads of a transaction are calls in its entry, also GET
 //	   package server: a proxy port sends a whole request as one native frame
 //	   package command: the flags of a call are a version
+//	   package types/stream: XGROUP limits ENTRIESREAD
 //	   package types/bloom: Bloom filters
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records

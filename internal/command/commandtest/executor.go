@@ -23,14 +23,17 @@ type Executor struct {
 
 	parser resp.Parser
 	args   [][]byte
+	events eventLog
 }
 
 // New returns an Executor without keys, which replies in this version of RESP.
 func New(t testing.TB, commands *command.Table, proto int) *Executor {
 	x := &Executor{
 		Commands: commands, Applier: command.NewApplier(commands),
-		Data: store.New(store.Options{}), Now: 1_700_000_000_000,
+		Now: 1_700_000_000_000,
 	}
+	x.events.Begin(&x.events)
+	x.Data = store.New(store.Options{Observation: &x.events.Observation})
 	x.W.Proto = proto
 	x.parser.Limits = resp.DefaultLimits()
 	t.Cleanup(x.Data.Close)

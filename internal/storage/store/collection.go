@@ -215,6 +215,9 @@ func (c *Collection) setRoots(r roots) {
 // Changed reports whether the collection has changed since Open.
 func (c *Collection) Changed() bool { return c.owner().changes > 0 }
 
+// Changes returns a number that grows with each change since Open.
+func (c *Collection) Changes() int { return c.owner().changes }
+
 // Close stores the collection if it has changed. If no element is left, it removes the entry; only
 // streams stay.
 func (c *Collection) Close(m Meta) {

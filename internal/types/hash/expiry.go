@@ -13,13 +13,18 @@ import (
 // openHash is Open for a hash that the command changes. It removes expired fields: all those that the command names, and some others.
 func openHash(c *command.Call) *store.Collection {
 	h := c.Open(c.Args[1], store.KindHash)
-	if h == nil || h.RemoveExpired(c.Now, command.ExpiredAtOnce) {
-		return h
+	if h == nil {
+		return nil
 	}
-	for _, arg := range c.Args[2:] {
-		if _, found := liveField(c, h, arg); !found {
-			h.Delete(arg)
+	if removedAll := h.RemoveExpired(c.Now, command.ExpiredAtOnce); !removedAll {
+		for _, arg := range c.Args[2:] {
+			if _, found := liveField(c, h, arg); !found {
+				h.Delete(arg)
+			}
 		}
+	}
+	if h.Changed() {
+		c.FieldsExpired(c.Args[1])
 	}
 	return h
 }
@@ -30,6 +35,14 @@ func liveField(c *command.Call, h *store.Collection, name []byte) (e store.Eleme
 		return store.Element{}, false
 	}
 	return e, found
+}
+
+// expiryEvent returns the event for fields that get this expiry.
+func expiryEvent(c *command.Call, at int64) string {
+	if at <= c.Now {
+		return "hdel"
+	}
+	return "hexpire"
 }
 
 // setExpiry sets when a field expires, or removes it if the time has passed.
@@ -72,6 +85,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 			c.W.Error(err)
 			return
 		}
+		c.SetEvent(c.Args[1], expiryEvent(c, at))
 		c.W.Array(len(fields))
 		for _, name := range fields {
 			e, found := liveField(c, h, name)
@@ -164,6 +178,11 @@ func doHGetEX(c *command.Call) {
 	if !mayReplyFields(c, h, fields) {
 		return
 	}
+	if x.chosen {
+		c.SetEvent(c.Args[1], "hpersist")
+	} else {
+		c.SetEvent(c.Args[1], expiryEvent(c, x.at))
+	}
 	c.W.Array(len(fields))
 	for _, name := range fields {
 		e, found := liveField(c, h, name)
@@ -214,6 +233,9 @@ func doHSetEX(c *command.Call) {
 		if at != 0 || x.given && !x.chosen {
 			setExpiry(c, h, name, at)
 		}
+	}
+	if x.given && !x.chosen {
+		c.AddEvent(c.Args[1], expiryEvent(c, x.at))
 	}
 	c.W.Int(1)
 }

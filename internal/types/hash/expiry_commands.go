@@ -14,7 +14,6 @@ func hashExpiryCommands() []*command.Spec {
 			Name: name, Arity: -6, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW update",
 			Since: "7.4.0", Complexity: perField, Syntax: "key " + unit + parse.ConditionSyntax + fields,
 			Summary: "Sets the expiry of fields in a hash, " + when + ".",
-			Events:  [2]string{"hexpire"},
 			Do:      do,
 		}
 	}

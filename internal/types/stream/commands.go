@@ -153,7 +153,8 @@ func groupCommand() *command.Spec {
 			Name: "create", Arity: -5, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic,
 			Syntax:  "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 			Summary: "Creates a group, which begins after an ID, or with $ after the last entry.", Do: doXGroupCreate,
-			Events: [2]string{"xgroup-create"},
+			Events:        [2]string{"xgroup-create"},
+			PeerVersionOf: entriesReadVersion,
 		},
 		&command.Spec{
 			Name: "createconsumer", Arity: 5, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic, Since: "6.2.0",
@@ -174,7 +175,8 @@ func groupCommand() *command.Spec {
 			Name: "setid", Arity: -5, Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
 			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
 			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
-			Events: [2]string{"xgroup-setid"},
+			Events:        [2]string{"xgroup-setid"},
+			PeerVersionOf: entriesReadVersion,
 		},
 	)
 }

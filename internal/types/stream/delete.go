@@ -105,6 +105,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	if !c.MayWork(len(ids) * len(groups)) {
 		return
 	}
+	entries := s.Len()
 	c.W.Array(len(ids))
 	for _, id := range ids {
 		if g != nil && !g.acknowledge(id) {
@@ -112,6 +113,9 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 			continue
 		}
 		c.W.Int(s.removeReferenced(groups, id, refs, g != nil))
+	}
+	if s.Len() == entries {
+		c.SetEvent(c.Args[1], command.Silent)
 	}
 	s.save()
 }

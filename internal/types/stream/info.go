@@ -29,6 +29,25 @@ type groupOptions struct {
 	read   int64 // ENTRIESREAD
 }
 
+// entriesRead returns ENTRIESREAD for a group of s, which cannot have read more entries than were
+// added. Older versions have stored any number.
+func (o groupOptions) entriesRead(c *command.Call, s *stream) int64 {
+	if c.PeerVersion < command.VersionOfCalls {
+		return o.read
+	}
+	return min(o.read, s.added)
+}
+
+// entriesReadVersion is Spec.PeerVersionOf for XGROUP CREATE and SETID.
+func entriesReadVersion(_ *command.Table, args [][]byte) int {
+	for _, word := range args[5:] {
+		if resp.EqualFold(word, "entriesread") {
+			return command.VersionOfCalls
+		}
+	}
+	return 0
+}
+
 // parseGroupOptions parses them. If something is wrong, it replies with an error and returns false.
 func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool) {
 	o.read = unknownRead
@@ -88,7 +107,7 @@ func doXGroupCreate(c *command.Call) {
 		c.W.Errorf("BUSYGROUP", "Consumer Group name already exists")
 		return
 	}
-	s.create(c.Args[3], last, o.read)
+	s.create(c.Args[3], last, o.entriesRead(c, s))
 	c.W.OK()
 }
 
@@ -109,7 +128,7 @@ func doXGroupSetID(c *command.Call) {
 		wrongSubcommand(c)
 		return
 	}
-	g.last, g.read = s.last, o.read
+	g.last, g.read = s.last, o.entriesRead(c, s)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
 		if g.last, err = parseRangeEnd(c.Args[4], false, 0); err != nil {

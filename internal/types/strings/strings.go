@@ -167,7 +167,12 @@ func doMSetEX(c *command.Call) {
 		if o.flags&command.KeepTTL != 0 {
 			at = c.ExpiryOf(c.Args[i])
 		}
-		c.Put(c.Args[i], c.Args[i+1], at)
+		if expireAt <= c.Now { // no new expiry, or the key is removed
+			c.Put(c.Args[i], c.Args[i+1], at)
+			continue
+		}
+		c.PutWithEvent(c.Args[i], command.KindString, c.Args[i+1], at, "expire") // Redis's order
+		c.Notify(c.Args[i], command.KindString, "", false)
 	}
 	c.W.Int(1)
 }
@@ -224,11 +229,16 @@ func doSetIfEqual(c *command.Call) {
 	default:
 		c.W.OK()
 	}
-	if o.flags&command.KeepTTL != 0 {
-		expireAt = c.ExpiryOf(key)
+	if !equal {
+		return
 	}
-	if equal {
-		c.Put(key, c.Args[2], expireAt)
+	if o.flags&command.KeepTTL != 0 {
+		c.Put(key, c.Args[2], c.ExpiryOf(key))
+		return
+	}
+	c.Put(key, c.Args[2], expireAt)
+	if expireAt > c.Now {
+		c.Notify(key, command.KindString, "expire", false)
 	}
 }
 

@@ -1,0 +1,88 @@
+package hash_test
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// The events are those that Redis 8.8 has sent.
+func TestEvents_OfFieldsAreThoseOfRedis(t *testing.T) {
+	prepare := func(x *commandtest.Executor) {
+		x.Line("HSET h a 1 b 2")
+		x.Line("HPEXPIREAT h 9999999999999 FIELDS 1 b")
+	}
+	commandtest.WantEvents(t, types.Table(), prepare, map[string]string{
+		"HSET h a 2":                       "hset",
+		"HSETNX h a 1":                     "",
+		"HSETNX h n 1":                     "hset",
+		"HDEL h a":                         "hdel",
+		"HDEL h n":                         "",
+		"HDEL h a b":                       "hdel del",
+		"HINCRBY h a 1":                    "hincrby",
+		"HINCRBYFLOAT h a 1":               "hincrbyfloat",
+		"HEXPIRE h 100 FIELDS 1 a":         "hexpire",
+		"HEXPIRE h 100 XX FIELDS 1 a":      "",
+		"HEXPIRE h 100 FIELDS 1 n":         "",
+		"HEXPIRE h 0 FIELDS 1 a":           "hdel",
+		"HEXPIRE h 0 FIELDS 2 a b":         "hdel del",
+		"HPEXPIREAT h 1 FIELDS 1 a":        "hdel",
+		"HPERSIST h FIELDS 1 a":            "",
+		"HPERSIST h FIELDS 1 b":            "hpersist",
+		"HGETDEL h FIELDS 1 a":             "hdel",
+		"HGETDEL h FIELDS 1 n":             "",
+		"HGETDEL h FIELDS 2 a b":           "hdel del",
+		"HGETEX h FIELDS 1 a":              "",
+		"HGETEX h EX 100 FIELDS 1 a":       "hexpire",
+		"HGETEX h EX 100 FIELDS 1 n":       "",
+		"HGETEX h PERSIST FIELDS 1 a":      "",
+		"HGETEX h PERSIST FIELDS 1 b":      "hpersist",
+		"HGETEX h PXAT 1 FIELDS 1 a":       "hdel",
+		"HGETEX h PXAT 1 FIELDS 2 a b":     "hdel del",
+		"HSETEX h FIELDS 1 a 2":            "hset",
+		"HSETEX h KEEPTTL FIELDS 1 b 2":    "hset",
+		"HSETEX h KEEPTTL FIELDS 1 a 2":    "hset",
+		"HSETEX h EX 100 FIELDS 1 a 2":     "hset hexpire",
+		"HSETEX h PXAT 1 FIELDS 1 a 2":     "hset hdel",
+		"HSETEX h PXAT 1 FIELDS 1 n 2":     "hset hdel",
+		"HSETEX h PXAT 1 FIELDS 2 a 2 b 2": "hset hdel del",
+		"HSETEX h FNX FIELDS 1 a 2":        "",
+		"HSETEX h FXX EX 100 FIELDS 1 a 2": "hset hexpire",
+		"HSETEX n EX 100 FIELDS 1 a 2":     "new hset hexpire",
+		"HSETEX n PXAT 1 FIELDS 1 a 2":     "new hset hdel del",
+		"HSET h a 1":                       "hset",
+	})
+}
+
+func TestEvents_ExpiredFieldsComeBeforeTheWrite(t *testing.T) {
+	prepare := func(x *commandtest.Executor) {
+		x.Line("HSET h a 1 b 2")
+		x.Line("HPEXPIRE h 5 FIELDS 1 b")
+		x.Now += 5
+	}
+	commandtest.WantEvents(t, types.Table(), prepare, map[string]string{
+		"HSETNX h b 1":                 "hexpired hset",
+		"HINCRBY h b 1":                "hexpired hincrby",
+		"HINCRBYFLOAT h b 1":           "hexpired hincrbyfloat",
+		"HGETDEL h FIELDS 1 b":         "hexpired",
+		"HGETDEL h FIELDS 2 a b":       "hexpired hdel del",
+		"HGETEX h EX 100 FIELDS 2 a b": "hexpired hexpire",
+		"HSETEX h FNX FIELDS 1 b 1":    "hexpired hset",
+		"HSETEX h FXX FIELDS 1 b 1":    "hexpired",
+	})
+}
+
+func TestEvents_FieldsThatTheSweeperRemovesHaveExpired(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	x.Line("HSET h a 1 b 2")
+	for _, step := range [][2]string{{"a", "hexpired"}, {"b", "hexpired del"}} {
+		x.Line("HPEXPIRE h 5 FIELDS 1 " + step[0])
+		x.Now += 5
+		x.Entry = command.AppendRemoveExpired(command.Begin(nil), []byte("h"))
+		if got := x.Events(func() { x.Apply(nil) }); got != step[1] {
+			t.Errorf("field %s: events %q, want %q", step[0], got, step[1])
+		}
+	}
+}

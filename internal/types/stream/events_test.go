@@ -1,0 +1,20 @@
+package stream_test
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func TestXDelEx_HasAnEventOnlyIfItDeletes(t *testing.T) {
+	prepare := func(x *commandtest.Executor) {
+		x.Line("XADD s 1-1 f v")
+		x.Line("XGROUP CREATE s g 0")
+	}
+	commandtest.WantEvents(t, types.Table(), prepare, map[string]string{
+		"XDELEX s ACKED IDS 1 1-1": "",
+		"XACKDEL s g IDS 1 1-1":    "",
+		"XDELEX s IDS 1 1-1":       "xdel",
+	})
+}
