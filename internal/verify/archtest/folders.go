@@ -15,7 +15,7 @@ const common = "base/... protocol/..."
 var mayImport = map[string]string{
 	// Programs and public packages.
 	"cmd/...":        "",
-	"cmd/server/...": ". auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
+	"cmd/server/...": ". auth auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
 	"cmd/router/...": "cmd/router/... cmd/internal/... server/router",
 	"cmd/client/...": "cmd/client/... client cluster/status command tools/... types",
 	"cmd/lab":        "verify/lab/...",
