@@ -16,7 +16,7 @@ type Options struct {
 	// continue sooner after a crash. A longer one survives longer failovers and pauses: it should
 	// be at least 3 s.
 	TTL time.Duration
-	// Owner says who holds the lock, for people and for Leader.
+	// Owner names the holder of the lock, for people and for Leader.
 	Owner string
 }
 
@@ -28,7 +28,7 @@ func (o Options) ttl() time.Duration {
 }
 
 // ErrLost is the cause of the end of Lock.Context if the lock was not released: it could not be
-// renewed in time, or somebody has deleted it.
+// renewed in time, or another client has deleted it.
 var ErrLost = errors.New("the lock is lost")
 
 // Lock is a lock that this program holds, or has held.
@@ -51,7 +51,7 @@ func Acquire(ctx context.Context, db *client.Client, key string, o Options) (*Lo
 	return acquire(ctx, db, []string{key}, key, o)
 }
 
-// TryAcquire is Acquire without waiting. If somebody else has the lock, it returns nil and no error.
+// TryAcquire is Acquire without waiting. If another program has the lock, it returns nil and no error.
 func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (*Lock, error) {
 	l := &Lock{db: db, key: key, ttl: o.ttl(), value: []byte(rand.Text() + " " + o.Owner)}
 	began := time.Now()
@@ -61,7 +61,7 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 		return nil, nil
 	case errors.Is(err, client.ErrUnknownOutcome):
 		l.version = 0
-		l.release() // if it is ours
+		l.release() // in case the Put has taken effect
 		return nil, err
 	case err != nil:
 		return nil, err
@@ -96,8 +96,8 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 	}
 }
 
-// awaitRelease waits until one of the keys may be free, and at most for a while, because a watcher
-// may come too late.
+// awaitRelease waits until one of the keys may be free. The time is limited, because the watch may
+// miss a change.
 func awaitRelease(ctx context.Context, changes *client.Watcher, keys []string, most time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -118,8 +118,8 @@ func (l *Lock) Token() uint64 { return l.token }
 // Key returns the key of the lock.
 func (l *Lock) Key() string { return l.key }
 
-// Context ends when the lock does. Use it for the work that the lock protects. context.Cause tells
-// why it has ended.
+// Context ends when the lock does. Use it for the work that the lock protects. context.Cause
+// returns why it has ended.
 func (l *Lock) Context() context.Context { return l.ctx }
 
 // Release ends the lock, so that others get it at once. If no server answers, Release returns after
@@ -157,7 +157,7 @@ func (l *Lock) renew(until time.Time) {
 			until = began.Add(l.ttl)
 			timer.Reset(l.ttl / 3)
 		default:
-			timer.Reset(l.ttl / 20) // it may pass until the time is over
+			timer.Reset(l.ttl / 20) // the error may be transient: retry until the lock expires
 		}
 	}
 }
@@ -180,7 +180,7 @@ func (l *Lock) extend(ctx context.Context) error {
 	return l.extend(ctx)
 }
 
-// find looks the lock up, and reports whether it is this one.
+// find reads the entry of the lock, and reports whether this Lock still owns it.
 func (l *Lock) find(ctx context.Context) (mine bool, err error) {
 	entry, err := l.db.GetEntry(ctx, l.key)
 	if errors.Is(err, client.ErrNotFound) {

@@ -306,7 +306,7 @@ func (a *admin) handlePinLeader(body []byte) error {
 
 // pinLeader suspends the balancing of a group's leadership for pinLeaderFor. On the worker.
 func (a *admin) pinLeader(group uint32) {
-	a.mover.Hold(group, time.Now().Add(pinLeaderFor))
+	a.mover.PinLeader(group, time.Now().Add(pinLeaderFor))
 }
 
 // handleTransfer starts the leader transfer of a partition that this node leads. The new leader

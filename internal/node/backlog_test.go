@@ -39,7 +39,7 @@ func (c *peers) holdRecords(i int) (release func()) {
 	c.t.Cleanup(end)
 	eventually(c.t, "records wait for room", func() bool {
 		waits := false
-		n.worker.doAndWait(func() { waits = n.worker.driver.Waits() })
+		n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
 		return waits
 	})
 	return func() {

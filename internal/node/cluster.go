@@ -38,11 +38,11 @@ type ClusterOptions struct {
 	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it lower
 	NewestVersion uint8
 
-	KeepBytes     int64 // log of each group in memory, for slow followers; 0: 256 KiB
-	Crowd         int   // see raftloop.Options
-	SecretCreated bool  // Secret was created at this start, so no other node can have it
-	TLS           *tls.Config
-	Settings      func() map[string]string // returns the settings that should be equal on all nodes; may be nil
+	KeepBytes       int64 // log of each group in memory, for slow followers; 0: 256 KiB
+	GroupCommitFrom int   // see raftloop.Options
+	SecretCreated   bool  // Secret was created at this start, so no other node can have it
+	TLS             *tls.Config
+	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
 	// Requests serves a connection on which another node forwards requests of its clients; see
 	// transport.Options.
 	Requests func(conn net.Conn)
@@ -191,7 +191,7 @@ func (n *Node) openCluster() error {
 		Handler:       (*peerHandler)(n),
 		Admit:         c.admitPeer,
 		Refused:       c.refusedByPeer,
-		Misled:        c.peerOfAnotherCluster,
+		WrongCluster:  c.peerOfAnotherCluster,
 		Lost:          c.framesLost,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
 		Limits: transport.Limits{

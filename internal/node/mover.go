@@ -81,7 +81,7 @@ func (w *worker) maintain() {
 func (w *worker) peerView() *reconfig.View {
 	c := w.n.cluster
 	return &reconfig.View{
-		Progress: w.host.Progress, Rests: c.declinesLeadership(), Resting: c.peerDeclinesLeadership,
+		Progress: w.host.Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
 		Heard:   func(node ring.NodeID) bool { return !c.peers.silent(node) },
 		Damaged: c.peers.isDamaged,
 	}

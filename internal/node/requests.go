@@ -90,11 +90,11 @@ func (r *raftRequests) spaceFor(p *Partition) error {
 		return nil
 	}
 	disks := raftloop.Disks{
-		Self:     r.self,
-		Full:     r.diskFull.Load(),
-		FullMs:   r.worker.nowMs() - r.diskFullSince.Load(),
-		HandMs:   2 * reconfig.HandPatience.Milliseconds(),
-		PeerFull: func(node ring.NodeID) bool { return r.peers.hasFlag(node, leadersDiskFull) },
+		Self:       r.self,
+		Full:       r.diskFull.Load(),
+		FullMs:     r.worker.nowMs() - r.diskFullSince.Load(),
+		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
+		PeerFull:   func(node ring.NodeID) bool { return r.peers.hasFlag(node, leadersDiskFull) },
 	}
 	err := disks.Refusal(p.reading.Configuration())
 	if err == wal.ErrNoSpace {

@@ -132,7 +132,7 @@ func (t *snapshotReceiver) checkWanted(group uint32, to, term, index uint64) err
 	upToDate := false
 	waits := false
 	t.worker.doAndWait(func() {
-		waits = t.worker.driver.Waits()
+		waits = t.worker.driver.HasBacklog()
 		st, ok := t.worker.host.Status(group)
 		wanted = ok && st.Replica == to && !st.Installing && st.Term <= term
 		upToDate = wanted && st.Commit >= index

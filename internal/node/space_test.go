@@ -219,7 +219,7 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	eventually(t, "something waits for room", func() bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			waits := false
-			n.worker.doAndWait(func() { waits = n.worker.driver.Waits() })
+			n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
 			return waits
 		})
 	})

@@ -19,11 +19,11 @@ type raftloopNode worker
 func (w *worker) begin() {
 	n := w.n
 	w.driver = raftloop.New(w.host, workerLog{n.log, w}, (*raftloopNode)(w), raftloop.Options{
-		TickMs:       tickMs,
-		Crowd:        w.n.opts.Cluster.Crowd,
-		SegmentBytes: n.opts.LogSegmentBytes,
-		Partitions:   n.opts.Partitions,
-		Policy:       n.opts.Durability,
+		TickMs:          tickMs,
+		GroupCommitFrom: w.n.opts.Cluster.GroupCommitFrom,
+		SegmentBytes:    n.opts.LogSegmentBytes,
+		Partitions:      n.opts.Partitions,
+		Policy:          n.opts.Durability,
 	})
 }
 
@@ -139,7 +139,7 @@ func (s *raftloopNode) Full(full bool, roomBytes int64) {
 func (s *raftloopNode) Stalled(stalled bool) {
 	n := s.n
 	if stalled {
-		n.logger.Error("the disk does not answer: other nodes are to lead", "after", raftloop.StallPatience)
+		n.logger.Error("the disk does not answer: other nodes are to lead", "after", raftloop.StallTimeout)
 	} else {
 		n.logger.Info("the disk answers again")
 	}

@@ -56,7 +56,7 @@ func (s *State) Retriable(r Request, open bool) bool {
 		case wire.NotLeader, wire.WrongEpoch:
 			return !r.Stays
 		case wire.Busy:
-			// A proxy passes it on to the owner of the session, which may have to acknowledge replies.
+			// A proxy returns BUSY to the owner of the session, which may have to acknowledge replies.
 			return r.Own || !r.Numbered || s.Doubt
 		case wire.Unavailable, wire.ShuttingDown, wire.Loading:
 			return true

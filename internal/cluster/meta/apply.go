@@ -73,27 +73,27 @@ func (s *State) Apply(index uint64, stampMs int64, command []byte) (Result, erro
 	if changed {
 		s.Epoch++
 	}
-	s.remember(id, result)
+	s.recordRequest(id, result)
 	return result, nil
 }
 
 // Lookup returns the result of a recently applied command.
 func (s *State) Lookup(id RequestID) (Result, bool) {
-	remembered := s.remembered()
+	recent := s.recentRequests()
 	// Search from the newest, because callers usually look for a recent request.
-	for i := len(remembered) - 1; i >= 0; i-- {
-		if remembered[i].id == id {
-			return remembered[i].result, true
+	for i := len(recent) - 1; i >= 0; i-- {
+		if recent[i].id == id {
+			return recent[i].result, true
 		}
 	}
 	return Result{}, false
 }
 
-// remembered returns the valid requests, oldest first. The slice may contain older ones before them, which
+// recentRequests returns the valid requests, oldest first. The slice may contain older ones before them, which
 // are removed in groups of thousands, by copying to a new array, because clones share this one.
-func (s *State) remembered() []request { return s.recent[max(0, len(s.recent)-maxRecent):] }
+func (s *State) recentRequests() []request { return s.recent[max(0, len(s.recent)-maxRecent):] }
 
-func (s *State) remember(id RequestID, result Result) {
+func (s *State) recordRequest(id RequestID, result Result) {
 	if len(s.recent) >= 2*maxRecent {
 		s.recent = slices.Clone(s.recent[len(s.recent)-maxRecent:])
 	}

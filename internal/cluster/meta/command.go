@@ -125,7 +125,7 @@ func DecodeCommand(command []byte) (RequestID, Op, error) {
 	if len(command) > maxCommandBytes {
 		return fail(fmt.Sprintf("it has %d bytes, at most %d are allowed", len(command), maxCommandBytes))
 	}
-	if err := strict(command, &e); err != nil {
+	if err := decodeStrict(command, &e); err != nil {
 		return fail(err)
 	}
 	if e.Version != CommandVersion {
@@ -138,13 +138,13 @@ func DecodeCommand(command []byte) (RequestID, Op, error) {
 	if op == nil {
 		return fail("its type is unknown: upgrade this program")
 	}
-	if err := strict(e.Args, op); err != nil {
+	if err := decodeStrict(e.Args, op); err != nil {
 		return fail(err)
 	}
 	return e.ID, op, nil
 }
 
-func strict(data []byte, into any) error {
+func decodeStrict(data []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {

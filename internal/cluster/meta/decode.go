@@ -120,15 +120,15 @@ func (d *decoder) fail(why string) {
 }
 
 // uint reads a number up to most, in its shortest encoding.
-func (d *decoder) uint(most uint64) uint64 {
+func (d *decoder) uint(limit uint64) uint64 {
 	v, n := binary.Uvarint(d.b)
 	switch {
 	case n <= 0:
 		d.fail("it is cut short, or a number is too long")
 	case n > 1 && d.b[n-1] == 0:
 		d.fail("a number is not in its shortest form")
-	case v > most:
-		d.fail(fmt.Sprintf("a number is %d, at most %d is possible", v, most))
+	case v > limit:
+		d.fail(fmt.Sprintf("a number is %d, at most %d is possible", v, limit))
 	default:
 		d.b = d.b[n:]
 		return v
@@ -139,8 +139,8 @@ func (d *decoder) uint(most uint64) uint64 {
 func (d *decoder) ms() int64 { return int64(d.uint(math.MaxInt64)) }
 
 // count reads the length of a list whose items need at least itemMin bytes each.
-func (d *decoder) count(most, itemMin int) int {
-	n := int(d.uint(uint64(most)))
+func (d *decoder) count(limit, itemMin int) int {
+	n := int(d.uint(uint64(limit)))
 	if n > len(d.b)/itemMin {
 		d.fail("it is cut short in a list")
 		return 0
@@ -157,15 +157,15 @@ func (d *decoder) fixed(into []byte) {
 	d.b = d.b[len(into):]
 }
 
-func (d *decoder) text(most int) string {
-	n := d.count(most, 1)
+func (d *decoder) text(limit int) string {
+	n := d.count(limit, 1)
 	s := string(d.b[:n])
 	d.b = d.b[n:]
 	return s
 }
 
-func (d *decoder) ids(most int) []ring.NodeID {
-	n := d.count(most, len(ring.NodeID{}))
+func (d *decoder) ids(limit int) []ring.NodeID {
+	n := d.count(limit, len(ring.NodeID{}))
 	if n == 0 {
 		return nil
 	}
@@ -204,15 +204,15 @@ func (d *decoder) member(m *Member) {
 	m.JoinedMs, m.DownSinceMs = d.ms(), d.ms()
 }
 
-func (d *decoder) placement(p *Placement, mostTarget, mostActual int) {
+func (d *decoder) placement(p *Placement, maxTarget, actualLimit int) {
 	p.Revision = d.uint(math.MaxUint64)
 	p.ActualIndex = d.uint(math.MaxUint64)
 	p.NextID = d.uint(math.MaxInt64)
-	p.Target, p.Actual = d.replicas(mostTarget), d.replicas(mostActual)
+	p.Target, p.Actual = d.replicas(maxTarget), d.replicas(actualLimit)
 }
 
-func (d *decoder) replicas(most int) []Replica {
-	list := make([]Replica, d.count(most, 2))
+func (d *decoder) replicas(limit int) []Replica {
+	list := make([]Replica, d.count(limit, 2))
 	for i := range list {
 		list[i].Node = d.node()
 		v := d.uint(math.MaxUint64)

@@ -48,7 +48,7 @@ const stateMagic = "VEGAMETA"
 func (s *State) Encode() []byte {
 	e := encoder{nodes: s.nodes()}
 	e.b = append(e.b, stateMagic...)
-	splits := s.Placements[s.founding():]
+	splits := s.Placements[s.initialPartitions():]
 	version := byte(2)
 	switch {
 	case len(splits) > 0:
@@ -81,7 +81,7 @@ func (s *State) Encode() []byte {
 	}
 	e.text(s.UsersDoc)
 	e.ids(s.Tombstones)
-	recent := s.remembered()
+	recent := s.recentRequests()
 	e.uint(uint64(len(recent)))
 	for i := range recent {
 		e.b = append(e.b, recent[i].id[:]...)

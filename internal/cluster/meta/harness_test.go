@@ -34,7 +34,7 @@ func describe(n int) Describe {
 func member(n int) Member {
 	var m Member
 	d := describe(n)
-	d.describes(&m)
+	d.copyTo(&m)
 	return m
 }
 

@@ -44,7 +44,7 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 // raised. Lookup finds its id afterwards.
 func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 	_, r := c.apply(s)
-	s.remember(id, r)
+	s.recordRequest(id, r)
 	return r
 }
 
@@ -73,7 +73,7 @@ func (l *Libraries) Clone() []Library {
 	return slices.Clone(l.All)
 }
 
-// Find returns the place of a library in a list in the order of names, and whether it is there.
+// Find returns the index of a library in a list that is sorted by name, and whether it is there.
 func Find(all []Library, name string) (int, bool) {
 	return slices.BinarySearchFunc(all, name, func(l Library, name string) int { return strings.Compare(l.Name, name) })
 }

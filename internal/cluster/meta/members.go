@@ -23,8 +23,8 @@ type Describe struct {
 	Boot      uint64      `json:"boot"`
 }
 
-// describes updates m.
-func (d *Describe) describes(m *Member) {
+// copyTo sets the fields of m that a node reports about itself.
+func (d *Describe) copyTo(m *Member) {
 	m.ID = d.ID
 	m.Addr = d.Addr
 	m.PeerAddr = d.PeerAddr
@@ -58,8 +58,8 @@ func (d *Describe) check() error {
 }
 
 // validText reports whether s is printable and short enough.
-func validText(s string, most int) bool {
-	return len(s) <= most && utf8.ValidString(s) &&
+func validText(s string, limit int) bool {
+	return len(s) <= limit && utf8.ValidString(s) &&
 		!strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 
@@ -134,10 +134,10 @@ func (c *Join) apply(s *State) (bool, Result) {
 	case c.Cluster != s.Cluster:
 		return false, refuse(WrongCluster,
 			"this is the cluster %v, but the node belongs to %v: use an empty data directory", s.Cluster, c.Cluster)
-	case c.Partitions != 0 && c.Partitions != s.founding():
+	case c.Partitions != 0 && c.Partitions != s.initialPartitions():
 		return false, refuse(WrongCluster,
 			"this cluster has %d partitions, but the node's data directory has %d: use an empty data directory",
-			s.founding(), c.Partitions)
+			s.initialPartitions(), c.Partitions)
 	case s.Tombstoned(c.Node.ID):
 		return false, refuse(RemovedNode,
 			"the node %v was removed from the cluster and cannot return with this id: use an empty data directory",
@@ -157,7 +157,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
 	m := Member{JoinedMs: s.StampMs}
-	c.Node.describes(&m)
+	c.Node.copyTo(&m)
 	at, _ := s.memberIndex(m.ID)
 	s.Members = slices.Insert(slices.Clone(s.Members), at, m)
 	s.Meta.Target = append(slices.Clone(s.Meta.Target), Replica{m.ID, s.Meta.NextID, Learner})
@@ -190,7 +190,7 @@ func (s *State) update(d *Describe) (bool, Result) {
 		return false, r
 	}
 	updated := *m
-	d.describes(&updated)
+	d.copyTo(&updated)
 	updated.DownSinceMs = 0
 	return s.setMember(updated), Result{}
 }
@@ -336,7 +336,7 @@ func (c *Remove) apply(s *State) (bool, Result) {
 			"the node %v is up: remove it without force. If it has just failed, try again in a few seconds", c.Node)
 	}
 	if c.Force {
-		s.bury(c.Node)
+		s.addTombstone(c.Node)
 		return s.setState(*m, Removed), Result{}
 	}
 	return s.setState(*m, Leaving), Result{}
@@ -350,7 +350,7 @@ func (s *State) setState(m Member, state MemberState) bool {
 	return s.setMember(m)
 }
 
-func (s *State) bury(id ring.NodeID) {
+func (s *State) addTombstone(id ring.NodeID) {
 	if at, found := slices.BinarySearchFunc(s.Tombstones, id, compareIDs); !found {
 		s.Tombstones = slices.Insert(slices.Clone(s.Tombstones), at, id)
 	}
@@ -373,10 +373,10 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	if m.State != Leaving && m.State != Removed {
 		return false, refuse(NotNow, "the node %v is %v: it is not being removed", c.Node, m.State)
 	}
-	if what := s.holds(c.Node); what != "" {
+	if what := s.remainingRole(c.Node); what != "" {
 		return false, refuse(NotNow, "the node %v still has %s", c.Node, what)
 	}
-	s.bury(c.Node)
+	s.addTombstone(c.Node)
 	s.Members = slices.Delete(slices.Clone(s.Members), at, at+1)
 	target := slices.DeleteFunc(slices.Clone(s.Meta.Target), func(r Replica) bool { return r.Node == c.Node })
 	if len(target) < len(s.Meta.Target) {
@@ -385,9 +385,9 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// holds returns the reason why a node cannot be forgotten yet, or "". A learner of the meta group is no
+// remainingRole returns the reason why a node cannot be forgotten yet, or "". A learner of the meta group is no
 // reason.
-func (s *State) holds(id ring.NodeID) string {
+func (s *State) remainingRole(id ring.NodeID) string {
 	for p := range s.Placements {
 		for _, list := range [][]Replica{s.Placements[p].Target, s.Placements[p].Actual} {
 			if slices.ContainsFunc(list, func(r Replica) bool { return r.Node == id }) {

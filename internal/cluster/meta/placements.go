@@ -76,8 +76,8 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	return true, Result{}
 }
 
-// checkTarget enforces what must hold for every target, however it was decided. It returns the
-// group's NextID when the target is accepted.
+// checkTarget checks the rules for every target, whatever its origin. It returns the group's NextID
+// when the target is accepted.
 func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err error) {
 	limit := MaxReplicas
 	if t.Group == 0 {
@@ -97,7 +97,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 		if find(pl.Actual, r.Node, r.ID) >= 0 || find(pl.Target, r.Node, r.ID) >= 0 {
 			continue
 		}
-		// A new one.
+		// The replica is new.
 		if r.ID != next {
 			return 0, fmt.Errorf("replica %d is new, its id should be %d", r.ID, next)
 		}
@@ -119,7 +119,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	return next, nil
 }
 
-// find returns the place of a replica in a list, whatever its role, or -1.
+// find returns the index of a replica in a list, whatever its role, or -1.
 func find(list []Replica, node ring.NodeID, id uint64) int {
 	return slices.IndexFunc(list, func(r Replica) bool { return r.Node == node && r.ID == id })
 }
@@ -133,7 +133,7 @@ func voters(list []Replica) (count int) {
 	return count
 }
 
-// voterChanges counts the voters of to that from has not, and the other way round.
+// voterChanges counts the voters that are only in to, and those that are only in from.
 func voterChanges(from, to []Replica) (more, fewer int) {
 	for _, r := range to {
 		if r.Role == Voter && !slices.Contains(from, r) {
@@ -171,13 +171,13 @@ func (c *Report) apply(s *State) (bool, Result) {
 		if s.Group(g.Group) == nil {
 			return false, refuse(Invalid, "there is no group %d", g.Group)
 		}
-		most := maxActual
+		limit := maxActual
 		if g.Group == 0 {
-			most = MaxMembers
+			limit = MaxMembers
 		}
-		if voters(g.Replicas) == 0 || len(g.Replicas) > most {
+		if voters(g.Replicas) == 0 || len(g.Replicas) > limit {
 			return false, refuse(Invalid,
-				"group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, most)
+				"group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, limit)
 		}
 		for i, r := range g.Replicas {
 			if r.ID == 0 || r.ID >= 1<<63 || r.Role > Learner ||

@@ -68,14 +68,14 @@ func Plan(s *State, v *View) Decision {
 	if p.graceMs <= 0 {
 		p.graceMs = DefaultGraceMs
 	}
-	p.marks()
-	p.partitions()
-	p.metaGroup()
-	p.split()
+	p.planMarks()
+	p.planPartitions()
+	p.planMetaGroup()
+	p.planSplit()
 	if len(p.targets) > 0 {
 		p.Commands = append(p.Commands, &SetTargets{Groups: p.targets})
 	}
-	p.forgets()
+	p.planForgets()
 	return p.Decision
 }
 
@@ -97,10 +97,10 @@ func Waiting(s *State) (count int) {
 	for i := range s.Placements {
 		present[i] = nodesOf(s.Placements[i].Target)
 	}
-	wish := ring.Place(members, len(present), s.Replicas, present)
+	desired := ring.Place(members, len(present), s.Replicas, present)
 	for i := range s.Placements {
 		pl := &s.Placements[i]
-		if target, _ := p.step(pl, wish[i]); pl.Settled() && moreOrFewer(pl.Target, target) {
+		if target, _ := p.step(pl, desired[i]); pl.Settled() && votersDiffer(pl.Target, target) {
 			count++
 		}
 	}
@@ -169,8 +169,8 @@ func (p *planner) majority(list []Replica) bool {
 	return 2*alive > voters
 }
 
-// marks proposes to mark nodes as up or down, according to the view.
-func (p *planner) marks() {
+// planMarks proposes to mark nodes as up or down, according to the view.
+func (p *planner) planMarks() {
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
 		switch alive := p.v.Alive[m.ID]; {
@@ -182,12 +182,12 @@ func (p *planner) marks() {
 	}
 }
 
-// forgets ends the membership of removed nodes that are empty.
-func (p *planner) forgets() {
+// planForgets ends the membership of removed nodes that are empty.
+func (p *planner) planForgets() {
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
 		if m.State == Leaving || m.State == Removed {
-			if what := p.s.holds(m.ID); what != "" {
+			if what := p.s.remainingRole(m.ID); what != "" {
 				p.note("node %v is being removed; it still has %s", m.ID, what)
 			} else {
 				p.Commands = append(p.Commands, &Forget{m.ID})

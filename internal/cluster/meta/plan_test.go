@@ -529,7 +529,7 @@ func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
 		s.control()
 		for i := range s.Placements {
 			from, to := before.Placements[i].Target, s.Placements[i].Target
-			if holds[gone] > 0 && moreOrFewer(from, to) && !onNode(from, gone) {
+			if holds[gone] > 0 && votersDiffer(from, to) && !onNode(from, gone) {
 				t.Fatalf("partition %d goes from %v to %v while others wait for a replacement of what was lost", i, from, to)
 			}
 		}

@@ -14,27 +14,27 @@ const (
 	manyVoters = 5
 )
 
-// metaGroup plans the voters of the meta group: it adds, removes or replaces one voter at a time. Learners
+// planMetaGroup plans the voters of the meta group: it adds, removes or replaces one voter at a time. Learners
 // need no plan: a node is a learner from joining until it is forgotten.
-func (p *planner) metaGroup() {
+func (p *planner) planMetaGroup() {
 	pl := &p.s.Meta
 	now := votersOf(pl.Actual)
-	if moreOrFewer(now, votersOf(pl.Target)) {
+	if votersDiffer(now, votersOf(pl.Target)) {
 		p.note("the meta group is changing its voters")
-		if p.pointless(pl) {
+		if p.targetObsolete(pl) {
 			p.setVoters(now)
 		}
 		return
 	}
-	wish, want := p.metaWish(now)
-	if len(wish) == 0 {
+	desired, want := p.desiredMetaVoters(now)
+	if len(desired) == 0 {
 		return
 	}
 	voters := slices.Clone(now)
-	promote := slices.IndexFunc(wish, func(id ring.NodeID) bool { return !onNode(now, id) })
+	promote := slices.IndexFunc(desired, func(id ring.NodeID) bool { return !onNode(now, id) })
 	var demote []Replica
 	for _, r := range now {
-		if !slices.Contains(wish, r.Node) {
+		if !slices.Contains(desired, r.Node) {
 			demote = append(demote, r)
 		}
 	}
@@ -46,11 +46,11 @@ func (p *planner) metaGroup() {
 		p.note("node %v keeps its vote in the meta group until another node can take it", demote[0].Node)
 		return
 	}
-	if len(demote) > 0 && (promote < 0 || len(now) >= len(wish) || p.dead(demote[0].Node)) {
+	if len(demote) > 0 && (promote < 0 || len(now) >= len(desired) || p.dead(demote[0].Node)) {
 		voters = slices.DeleteFunc(voters, func(r Replica) bool { return r == demote[0] })
 	}
 	if promote >= 0 {
-		at := slices.IndexFunc(pl.Target, func(r Replica) bool { return r.Node == wish[promote] })
+		at := slices.IndexFunc(pl.Target, func(r Replica) bool { return r.Node == desired[promote] })
 		voters = append(voters, Replica{pl.Target[at].Node, pl.Target[at].ID, Voter})
 	}
 	p.setVoters(voters)
@@ -80,10 +80,11 @@ func (p *planner) setVoters(voters []Replica) {
 	}
 }
 
-// metaWish returns the nodes that should be voters: different zones first, then present voters. A node can
-// become a voter only if it is up and its learner has caught up. want is the final number of voters.
-func (p *planner) metaWish(now []Replica) (wish []ring.NodeID, want int) {
-	var fit []ring.Member
+// desiredMetaVoters returns the nodes that should be voters: different zones first, then present
+// voters. A node can become a voter only if it is up and its learner has caught up. want is the
+// final number of voters.
+func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {
+	var eligible []ring.Member
 	nodes := 0
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
@@ -92,14 +93,14 @@ func (p *planner) metaWish(now []Replica) (wish []ring.NodeID, want int) {
 		}
 		nodes++
 		if onNode(now, m.ID) || p.alive(m.ID) && p.caughtUp(m.ID) {
-			fit = append(fit, ring.Member{ID: m.ID, Zone: m.Zone})
+			eligible = append(eligible, ring.Member{ID: m.ID, Zone: m.Zone})
 		}
 	}
 	count := fewVoters
 	if nodes >= manyVoters {
 		count = manyVoters
 	}
-	return ring.Place(fit, 1, count, [][]ring.NodeID{nodesOf(now)})[0], min(count, nodes)
+	return ring.Place(eligible, 1, count, [][]ring.NodeID{nodesOf(now)})[0], min(count, nodes)
 }
 
 func (p *planner) caughtUp(id ring.NodeID) bool {

@@ -37,15 +37,15 @@ type move struct {
 	target    []Replica
 }
 
-// partitions plans the next steps of partitions.
-func (p *planner) partitions() {
+// planPartitions plans the next steps of partitions.
+func (p *planner) planPartitions() {
 	members := p.members()
 	if len(members) == 0 {
 		p.note("no active node can store replicas: nothing is moved")
 		return
 	}
 	present := make([][]ring.NodeID, len(p.s.Placements))
-	onTheMove, stuck := 0, 0
+	moving, stuck := 0, 0
 	for i := range p.s.Placements {
 		pl := &p.s.Placements[i]
 		present[i] = nodesOf(pl.Target)
@@ -53,17 +53,17 @@ func (p *planner) partitions() {
 		case pl.Settled():
 		case pl.Splitting():
 			p.splitting[i], p.splitting[pl.From.Partition] = true, true
-		case p.pointless(pl):
+		case p.targetObsolete(pl):
 			present[i] = nodesOf(votersOf(pl.Actual))
-			p.takeBack(i)
-		case !moreOrFewer(votersOf(pl.Actual), pl.Target): // only a learner has to be removed, which costs nothing
+			p.revertTarget(i)
+		case !votersDiffer(votersOf(pl.Actual), pl.Target): // only a learner has to be removed, which costs nothing
 		case p.majority(pl.Actual) && p.majority(pl.Target):
-			onTheMove++
+			moving++
 		default:
 			stuck++ // it waits for nodes and does not block other moves
 		}
 	}
-	wish := ring.Place(members, len(present), p.s.Replicas, present)
+	desired := ring.Place(members, len(present), p.s.Replicas, present)
 
 	var moves [urgencies][]move
 	var reorders []move
@@ -73,15 +73,15 @@ func (p *planner) partitions() {
 		if !pl.Settled() || p.splitting[i] {
 			continue
 		}
-		target, why := p.step(pl, wish[i])
+		target, why := p.step(pl, desired[i])
 		switch {
-		case target[0] == pl.Target[0] && !moreOrFewer(pl.Target, target):
+		case target[0] == pl.Target[0] && !votersDiffer(pl.Target, target):
 			// only the first replica matters for the order
 		case p.s.Paused && why != purging:
 		case !p.majority(pl.Target) || !p.majority(target):
 			blocked++
-		case !moreOrFewer(pl.Target, target):
-			if !p.mayReorder(pl.Target, wish[i]) {
+		case !votersDiffer(pl.Target, target):
+			if !p.mayReorder(pl.Target, desired[i]) {
 				continue
 			}
 			reorders = append(reorders, move{i, target})
@@ -92,9 +92,9 @@ func (p *planner) partitions() {
 	left := 0
 	for _, list := range moves {
 		for _, m := range list {
-			if onTheMove < p.maxMoves {
+			if moving < p.maxMoves {
 				p.setTarget(m.partition, m.target)
-				onTheMove++
+				moving++
 			} else {
 				left++
 			}
@@ -103,24 +103,24 @@ func (p *planner) partitions() {
 	for _, m := range reorders[:min(len(reorders), maxReorders)] {
 		p.setTarget(m.partition, m.target)
 	}
-	p.notePartitions(onTheMove, left, stuck, blocked)
+	p.notePartitions(moving, left, stuck, blocked)
 }
 
 // mayReorder reports whether a partition without a move may get another preferred leader, because its
 // replicas are on the right nodes, or because the present preferred leader is on a node that should have no
 // replicas. While replicas cannot move to the desired nodes, the order of the others is not meaningful, and
 // would change with every call.
-func (p *planner) mayReorder(from []Replica, wish []ring.NodeID) bool {
+func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
 	if !p.wanted(from[0].Node) {
 		return true
 	}
-	return len(from) == len(wish) &&
-		!slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(wish, r.Node) })
+	return len(from) == len(desired) &&
+		!slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(desired, r.Node) })
 }
 
-func (p *planner) notePartitions(onTheMove, left, stuck, blocked int) {
-	if onTheMove > 0 || left > 0 {
-		p.note("%d partitions are moving, %d are waiting", onTheMove, left)
+func (p *planner) notePartitions(moving, left, stuck, blocked int) {
+	if moving > 0 || left > 0 {
+		p.note("%d partitions are moving, %d are waiting", moving, left)
 	}
 	if stuck > 0 {
 		p.note("%d partitions cannot continue to move until nodes that are down come back", stuck)
@@ -156,10 +156,10 @@ func (p *planner) setTarget(partition int, target []Replica) {
 	})
 }
 
-// pointless reports whether a group is moving to a target that is no longer useful: the node of the new
+// targetObsolete reports whether a group is moving to a target that is no longer useful: the node of the new
 // replica has died or is being drained, or so many nodes have died that the target would have no majority,
 // while the present voters have one.
-func (p *planner) pointless(pl *Placement) bool {
+func (p *planner) targetObsolete(pl *Placement) bool {
 	lost := p.majority(pl.Actual) && !p.majority(pl.Target)
 	for _, r := range votersOf(pl.Target) {
 		if !slices.Contains(pl.Actual, r) && !p.wanted(r.Node) || lost && p.dead(r.Node) {
@@ -169,26 +169,28 @@ func (p *planner) pointless(pl *Placement) bool {
 	return false
 }
 
-// takeBack plans that a partition returns to its present voters. The next Plan decides about the next step.
-func (p *planner) takeBack(partition int) {
+// revertTarget plans that a partition returns to its present voters. The next Plan decides about the next step.
+func (p *planner) revertTarget(partition int) {
 	pl := &p.s.Placements[partition]
 	if target := votersOf(pl.Actual); p.majority(pl.Actual) {
 		p.setTarget(partition, target)
 	}
 }
 
-// moreOrFewer reports whether the lists differ in more than their order.
-func moreOrFewer(from, to []Replica) bool {
+// votersDiffer reports whether the lists differ in more than their order.
+func votersDiffer(from, to []Replica) bool {
 	more, fewer := voterChanges(from, to)
 	return more+fewer > 0
 }
 
 // step returns the next target of a partition that is not moving, towards the desired nodes. It returns the
 // present voters if there is nothing to do now.
-func (p *planner) step(pl *Placement, wish []ring.NodeID) (target []Replica, why urgency) {
+func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, why urgency) {
 	from := pl.Target
-	adds := slices.DeleteFunc(slices.Clone(wish), func(id ring.NodeID) bool { return onNode(from, id) || !p.alive(id) })
-	drops := slices.DeleteFunc(slices.Clone(from), func(r Replica) bool { return slices.Contains(wish, r.Node) })
+	adds := slices.DeleteFunc(slices.Clone(desired), func(id ring.NodeID) bool {
+		return onNode(from, id) || !p.alive(id)
+	})
+	drops := slices.DeleteFunc(slices.Clone(from), func(r Replica) bool { return slices.Contains(desired, r.Node) })
 	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
 	add, drop := len(adds) > 0, len(drops) > 0
 	why = growing
@@ -196,7 +198,7 @@ func (p *planner) step(pl *Placement, wish []ring.NodeID) (target []Replica, why
 		why = p.urgencyOf(drops[0])
 	}
 	switch {
-	case add && drop && len(from) < len(wish) && why > replacing:
+	case add && drop && len(from) < len(desired) && why > replacing:
 		drop, why = false, growing
 	case add && drop && why == rebalancing && !p.allAlive(from):
 		add, drop = false, false // this can wait until all nodes are back
@@ -212,10 +214,10 @@ func (p *planner) step(pl *Placement, wish []ring.NodeID) (target []Replica, why
 	}
 	// Sort by the desired order, with the preferred leader first and other replicas last.
 	place := func(r Replica) int {
-		if i := slices.Index(wish, r.Node); i >= 0 {
+		if i := slices.Index(desired, r.Node); i >= 0 {
 			return i
 		}
-		return len(wish)
+		return len(desired)
 	}
 	slices.SortStableFunc(target, func(a, b Replica) int { return cmp.Compare(place(a), place(b)) })
 	return target, why

@@ -63,7 +63,7 @@ func (s *sim) view() *View {
 // moving counts the partitions that are on the move and can get on. What only has to drop a learner is not moving.
 func (s *sim) moving() (count int) {
 	for i := range s.Placements {
-		if pl := &s.Placements[i]; moreOrFewer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
+		if pl := &s.Placements[i]; votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
 			count++
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// SplitFrom says where the slots of a partition come from: it got those of Partition from slot At on.
+// SplitFrom is the origin of a partition: it got the slots of Partition from slot At on.
 type SplitFrom struct {
 	Partition int
 	At        uint16
@@ -16,10 +16,10 @@ type SplitFrom struct {
 // Split is the request to split a partition. The new one gets the next number, and the slots from
 // At on. Its group begins with the replicas of the old one, under the same ids.
 //
-// The command only reserves the place. The split itself is an entry in the log of the old
-// partition, which its leader proposes when it sees the new placement. It has happened for
-// everybody when the new group's leader reports its configuration. Until then, the replicas of both
-// stay where they are.
+// The command only reserves the placement. The split itself is an entry in the log of the old
+// partition, which its leader proposes when it sees the new placement. The split is complete for
+// the cluster when the new group's leader reports its configuration. Until then, the replicas of
+// both partitions do not move.
 type Split struct {
 	Partition int    `json:"partition"`
 	At        uint16 `json:"at"`
@@ -38,12 +38,12 @@ func (c *Split) apply(s *State) (bool, Result) {
 		return false, refuse(NotNow,
 			"partition %d is moving or being split: try again when that has ended", c.Partition)
 	}
-	if len(from.Target) < fewestReplicas {
+	if len(from.Target) < minSplitReplicas {
 		return false, refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
 	}
-	if into >= ring.Room(s.founding()) {
+	if into >= ring.Room(s.initialPartitions()) {
 		return false, refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
-			s.founding(), into)
+			s.initialPartitions(), into)
 	}
 	slots := s.slots(true)
 	if first, last := slots.Range(c.Partition); c.At <= first || c.At > last {
@@ -60,8 +60,8 @@ func (c *Split) apply(s *State) (bool, Result) {
 	return true, refuse(OK, "partition %d gets the slots from %d on", into, c.At)
 }
 
-// fewestReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
-const fewestReplicas = 2
+// minSplitReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
+const minSplitReplicas = 2
 
 // Splitting reports whether the partition is reserved for a split that has not happened yet.
 func (p *Placement) Splitting() bool { return p.From != nil && len(p.Actual) == 0 }
@@ -73,8 +73,8 @@ func (s *State) splits(partition int) bool {
 	})
 }
 
-// founding returns the number of partitions with which the cluster began.
-func (s *State) founding() int {
+// initialPartitions returns the number of partitions with which the cluster began.
+func (s *State) initialPartitions() int {
 	if n := slices.IndexFunc(s.Placements, func(p Placement) bool { return p.From != nil }); n >= 0 {
 		return n
 	}
@@ -85,7 +85,7 @@ func (s *State) founding() int {
 func (s *State) Slots() *ring.Table { return s.slots(false) }
 
 func (s *State) slots(reserved bool) *ring.Table {
-	t := ring.Even(s.founding())
+	t := ring.Even(s.initialPartitions())
 	for p := t.Len(); p < len(s.Placements); p++ {
 		if pl := &s.Placements[p]; reserved || !pl.Splitting() {
 			t, _ = t.Split(pl.From.At, p) // checked when the command was applied or the state was read
@@ -94,28 +94,29 @@ func (s *State) slots(reserved bool) *ring.Table {
 	return t
 }
 
-// fewestFounding is the number of partitions from which the controller splits. A cluster that began
-// with fewer was asked for so, because a transaction can only use the keys of one partition.
-const fewestFounding = 12
+// minInitialPartitions is the initial number of partitions from which the controller splits. A
+// smaller number was the operator's choice, because a transaction can only use the keys of one partition.
+const minInitialPartitions = 12
 
-// split splits the largest partition if there are too few for the nodes. It waits until nothing else changes.
-func (p *planner) split() {
+// planSplit splits the largest partition if there are too few for the nodes. It waits until nothing
+// else changes.
+func (p *planner) planSplit() {
 	members, have := p.members(), len(p.s.Placements)
-	if have >= p.v.PerNode*len(members) || p.s.founding() < fewestFounding ||
-		have >= ring.Room(p.s.founding()) || p.s.Paused || len(p.targets) > 0 {
+	if have >= p.v.PerNode*len(members) || p.s.initialPartitions() < minInitialPartitions ||
+		have >= ring.Room(p.s.initialPartitions()) || p.s.Paused || len(p.targets) > 0 {
 		return
 	}
 	for i := range p.s.Placements {
-		if pl := &p.s.Placements[i]; !pl.Settled() || !p.allAlive(pl.Actual) || len(pl.Target) < fewestReplicas {
+		if pl := &p.s.Placements[i]; !pl.Settled() || !p.allAlive(pl.Actual) || len(pl.Target) < minSplitReplicas {
 			return
 		}
 	}
 	slots := p.s.Slots()
 	largest := 0
-	most := 0
+	widest := 0
 	for i := range slots.Len() {
-		if first, last := slots.Range(i); int(last)-int(first) > most {
-			largest, most = i, int(last)-int(first)
+		if first, last := slots.Range(i); int(last)-int(first) > widest {
+			largest, widest = i, int(last)-int(first)
 		}
 	}
 	p.note("partition %d is split: %d nodes should have at least %d partitions",
@@ -125,7 +126,7 @@ func (p *planner) split() {
 
 // checkSplits returns an error if a split is not possible.
 func (s *State) checkSplits() error {
-	t := ring.Even(s.founding())
+	t := ring.Even(s.initialPartitions())
 	for p := t.Len(); p < len(s.Placements); p++ {
 		from := s.Placements[p].From
 		if from == nil || from.Partition >= p || t.OfSlot(from.At) != from.Partition {

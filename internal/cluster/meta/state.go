@@ -208,7 +208,7 @@ func (s *State) Clone() *State {
 // is the only voter.
 func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *State {
 	node.State, node.DownSinceMs = Active, 0
-	lone := func() Placement {
+	single := func() Placement {
 		only := []Replica{{Node: node.ID, ID: 1}}
 		return Placement{Target: only, Actual: only, NextID: 2}
 	}
@@ -217,11 +217,11 @@ func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *Stat
 		Cluster:    cluster,
 		Replicas:   min(max(replicas, 1), MaxReplicas),
 		Members:    []Member{node},
-		Meta:       lone(),
+		Meta:       single(),
 		Placements: make([]Placement, partitions),
 	}
 	for p := range s.Placements {
-		s.Placements[p] = lone()
+		s.Placements[p] = single()
 	}
 	return s
 }

@@ -28,9 +28,9 @@ type Log interface {
 type Node interface {
 	// NowMs returns the time of a monotonic clock, in ms.
 	NowMs() int64
-	// Take returns everything that has arrived since the last call. If hold is true, proposals stay in the
-	// inbox. The Driver empties the result before the turn ends.
-	Take(hold bool) *Inbox
+	// Take returns everything that has arrived since the last call. With keepProposals, proposals
+	// stay in the inbox. The Driver empties the result before the turn ends.
+	Take(keepProposals bool) *Inbox
 	// UnknownGroup is called before a message for a group without a replica on this node reaches the host. The
 	// node may then create a replica.
 	UnknownGroup(m *replica.Message)
@@ -67,11 +67,11 @@ type Node interface {
 
 // Options configure a Driver.
 type Options struct {
-	TickMs       int64
-	SegmentBytes int64 // size of the log's segments; 0: the default of the log
-	Partitions   int
-	Policy       wal.SyncPolicy
-	Crowd        int // minimum number of proposals per sync for them to wait for its end; 0: the default
+	TickMs          int64
+	SegmentBytes    int64 // size of the log's segments; 0: the default of the log
+	Partitions      int
+	Policy          wal.SyncPolicy
+	GroupCommitFrom int // minimum number of proposals per sync for them to wait for its end; 0: the default
 }
 
 // Inbox contains the requests of other goroutines to the host.
@@ -125,7 +125,7 @@ type Driver struct {
 	o    Options
 	fx   replica.Effects
 
-	bytes    int64   // of the records that were appended since the last batch
+	bytes    int64   // size of the records that were appended since the last batch
 	unsynced []batch // not known to be durable, oldest first
 	// State for a full disk; see space.go. backlog contains the records for which the log has no room,
 	// oldest first. room is the room that the log has at least, and claimed the part of it for the entries that
@@ -135,22 +135,22 @@ type Driver struct {
 	full          bool
 	reserve       int64 // reserved room of the log
 
-	hasApplied bool // in this turn
-	stalled    bool
-	crowd      crowd
-	ticks      int64
-	skipped    uint64
-	lost       []ring.NodeID // peers that did not receive a frame
-	recs       []*wal.Record // reused memory
-	to         []ring.NodeID // reused memory
-	sizes      []int         // reused memory
+	hasApplied  bool // in this turn
+	stalled     bool
+	groupCommit groupCommit
+	ticks       int64
+	skipped     uint64
+	lost        []ring.NodeID // peers that did not receive a frame
+	recs        []*wal.Record // reused memory
+	to          []ring.NodeID // reused memory
+	sizes       []int         // reused memory
 }
 
 // batch is a sequence of records that the log contains up to pos.
 type batch struct {
 	pos, number uint64
 	since       int64 // ms
-	bytes       int64 // of the records
+	bytes       int64 // size of the records
 }
 
 const (
@@ -169,30 +169,30 @@ const (
 	// pauseSegment is the longest pause while the log prepares a segment. Large values need that
 	// often, and no heartbeat leaves meanwhile.
 	pauseSegment = 16 * time.Millisecond
-	// stallPatienceMs is how long records may wait for the disk before the node gives up its leaderships.
-	// Otherwise a leader with a hanging disk would continue to send heartbeats, and its groups would be
-	// blocked.
-	stallPatienceMs = 2000
+	// stallTimeoutMs is how long records may wait for the disk before the node transfers its
+	// leaderships. Otherwise a leader with a hanging disk would continue to send heartbeats, and
+	// its groups would be blocked.
+	stallTimeoutMs = 2000
 	// slowDiskBytesPerMs is how much more time the disk has for large records.
 	slowDiskBytesPerMs = 8 << 10
 )
 
-// StallPatience is how long a disk may not answer before Node.Stalled is called.
-const StallPatience = stallPatienceMs * time.Millisecond
+// StallTimeout is how long a disk may not answer before Node.Stalled is called.
+const StallTimeout = stallTimeoutMs * time.Millisecond
 
 // New returns a Driver for host. The log must have been opened with LogReserve as its reserve.
 func New(host *replica.Host, log Log, node Node, o Options) *Driver {
-	if o.Crowd == 0 {
-		o.Crowd = crowdFrom
+	if o.GroupCommitFrom == 0 {
+		o.GroupCommitFrom = defaultGroupCommitFrom
 	}
 	return &Driver{
-		host:    host,
-		log:     log,
-		node:    node,
-		o:       o,
-		crowd:   crowd{from: o.Crowd},
-		reserve: LogReserve(o.SegmentBytes, o.Partitions),
-		ticks:   node.NowMs() / o.TickMs, // the time in which the node has loaded its data is no pause
+		host:        host,
+		log:         log,
+		node:        node,
+		o:           o,
+		groupCommit: groupCommit{threshold: o.GroupCommitFrom},
+		reserve:     LogReserve(o.SegmentBytes, o.Partitions),
+		ticks:       node.NowMs() / o.TickMs, // the time in which the node has loaded its data is no pause
 	}
 }
 
@@ -206,19 +206,19 @@ func (d *Driver) Turn() error {
 	began := d.node.NowMs()
 	d.host.Now(began)
 	d.hasApplied = false
-	if err := d.workOff(); err != nil {
+	if err := d.appendBacklog(); err != nil {
 		return err
 	}
-	d.lookAtSpace()
-	synced := d.durable()
-	in := d.node.Take(!synced && d.crowd.hold(len(d.unsynced) > 0, d.node.NowMs()/d.o.TickMs > d.ticks))
-	d.crowd.proposed(len(in.Proposals))
+	d.checkSpace()
+	synced := d.reportDurable()
+	in := d.node.Take(!synced && d.groupCommit.shouldDelay(len(d.unsynced) > 0, d.node.NowMs()/d.o.TickMs > d.ticks))
+	d.groupCommit.proposed(len(in.Proposals))
 	if synced {
-		d.crowd.synced()
+		d.groupCommit.synced()
 	}
 	d.receive(in)
 	d.tick()
-	d.watchDisk()
+	d.checkStall()
 	for _, f := range in.Calls {
 		f()
 	}
@@ -229,7 +229,7 @@ func (d *Driver) Turn() error {
 			return err
 		}
 		witnessWork(d)
-		again, err := d.carryOut()
+		again, err := d.executeEffects()
 		if err != nil {
 			return err
 		}
@@ -264,8 +264,8 @@ func (d *Driver) apply(until int64) (applied bool, err error) {
 	return applied, nil
 }
 
-// durable reports newly durable records to the host. It returns whether there were any.
-func (d *Driver) durable() bool {
+// reportDurable reports newly durable records to the host. It returns whether there were any.
+func (d *Driver) reportDurable() bool {
 	upTo := d.log.DurablePos()
 	n := 0
 	for n < len(d.unsynced) && d.unsynced[n].pos <= upTo {
@@ -283,7 +283,7 @@ func (d *Driver) receive(in *Inbox) {
 	for _, f := range in.Frames {
 		witnessReceive(f)
 		err := replica.DecodeMessages(f.Data, func(m *replica.Message) {
-			if d.deaf(m) {
+			if d.mustDrop(m) {
 				return
 			}
 			d.limitEntries(m)
@@ -337,18 +337,18 @@ func (d *Driver) tick() {
 	d.ticks += due
 }
 
-// watchDisk detects that the disk hangs, and that it answers again.
-func (d *Driver) watchDisk() {
+// checkStall detects that the disk hangs, and that it answers again.
+func (d *Driver) checkStall() {
 	stalled := len(d.unsynced) > 0 &&
-		d.node.NowMs()-d.unsynced[0].since > stallPatienceMs+d.unsynced[0].bytes/slowDiskBytesPerMs
+		d.node.NowMs()-d.unsynced[0].since > stallTimeoutMs+d.unsynced[0].bytes/slowDiskBytesPerMs
 	if stalled != d.stalled {
 		d.stalled = stalled
 		d.node.Stalled(stalled)
 	}
 }
 
-// carryOut executes the actions of the host. again means that the host has more to do at once.
-func (d *Driver) carryOut() (again bool, err error) {
+// executeEffects executes the actions of the host. again means that the host has more to do at once.
+func (d *Driver) executeEffects() (again bool, err error) {
 	fx := &d.fx
 	if len(fx.Records) > 0 {
 		if again, err = d.record(fx.Records, fx.Batch, fx.Sync); err != nil {
@@ -416,9 +416,9 @@ func (d *Driver) sendFrames(node ring.NodeID, messages []byte) bool {
 	return true
 }
 
-// keep makes records as durable as the policy requires (the policy is not always). If sync is true, the
+// persist makes records as durable as the policy requires (the policy is not always). If sync is true, the
 // records are synced with every policy: see replica.Effects.
-func (d *Driver) keep(pos uint64, sync bool) error {
+func (d *Driver) persist(pos uint64, sync bool) error {
 	if sync {
 		return d.log.Sync(context.Background()) // returns at the latest when the log is closed
 	}
@@ -428,13 +428,13 @@ func (d *Driver) keep(pos uint64, sync bool) error {
 // append appends records in order, and waits while the log is busy. done is the number of appended records.
 // It is smaller than len(recs) if the log has no space.
 func (d *Driver) append(recs []wal.Record) (done int, pos uint64, err error) {
-	most := int(d.batchBytes())
+	limit := int(d.batchBytes())
 	for done < len(recs) {
 		d.recs = d.recs[:0]
 		size := 0
 		for i := range recs[done:] {
 			size += len(recs[done+i].Payload) + recordOverhead
-			if i > 0 && size > most {
+			if i > 0 && size > limit {
 				break
 			}
 			d.recs = append(d.recs, &recs[done+i])

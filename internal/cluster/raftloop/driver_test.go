@@ -262,7 +262,7 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	for range 2 { // the second finds the first waiting, and must not overtake it
 		w.in.Proposals = []Proposal{{Group: 1, Entry: entry()}}
 		w.turn(t, d)
-		if !d.Waits() {
+		if !d.HasBacklog() {
 			t.Fatal("nothing waits")
 		}
 	}
@@ -271,7 +271,7 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	}
 	w.durable = w.pos
 	w.turn(t, d)
-	if d.Waits() {
+	if d.HasBacklog() {
 		t.Fatal("there is room, and they wait")
 	}
 	w.durable = w.pos
@@ -320,12 +320,12 @@ func TestDisk_HasMoreTimeForALargeValue(t *testing.T) {
 	leads(t, w, d)
 	w.in.Proposals = []Proposal{{Group: 1, Entry: make([]byte, 16<<20)}}
 	w.turn(t, d)
-	w.now += 2 * stallPatienceMs // 4 MiB/s
+	w.now += 2 * stallTimeoutMs // 4 MiB/s
 	w.turn(t, d)
 	if slices.Contains(w.events, "stalled true") {
 		t.Error("a disk that writes 4 MiB/s counts as one that does not answer")
 	}
-	w.now += stallPatienceMs
+	w.now += stallTimeoutMs
 	w.turn(t, d)
 	if !slices.Contains(w.events, "stalled true") {
 		t.Errorf("a disk that does not answer is not noticed: %v", w.events)
@@ -338,7 +338,7 @@ func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
 	leads(t, w, d)
 	w.in.Proposals = []Proposal{{Group: 1, Entry: entry()}}
 	w.turn(t, d)
-	w.now += stallPatienceMs
+	w.now += stallTimeoutMs
 	w.turn(t, d)
 	if slices.Contains(w.events, "stalled true") {
 		t.Error("too early")
@@ -370,7 +370,7 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 		{[]byte{1}, 1000, wal.ErrNoSpace},
 		{[]byte{1, 2}, 0, wal.ErrNoSpace},
 	} {
-		disks := Disks{Self: ring.NodeID{1}, Full: slices.Contains(c.full, 1), FullMs: c.fullMs, HandMs: 1000,
+		disks := Disks{Self: ring.NodeID{1}, Full: slices.Contains(c.full, 1), FullMs: c.fullMs, TransferMs: 1000,
 			PeerFull: func(n ring.NodeID) bool { return slices.Contains(c.full, n[0]) }}
 		if got := disks.Refusal(conf); got != c.want {
 			t.Errorf("full: %v for %d ms: %v, want %v", c.full, c.fullMs, got, c.want)
@@ -419,8 +419,8 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 	for _, r := range w.appends[before:] {
 		used += int64(len(r.Payload)) + recordOverhead
 	}
-	if used > d.reserve/2 || used < d.reserve/4 || d.Waits() {
-		t.Errorf("%d bytes were appended, with a reserve of %d; waiting: %v", used, d.reserve, d.Waits())
+	if used > d.reserve/2 || used < d.reserve/4 || d.HasBacklog() {
+		t.Errorf("%d bytes were appended, with a reserve of %d; waiting: %v", used, d.reserve, d.HasBacklog())
 	}
 }
 

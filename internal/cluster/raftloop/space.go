@@ -48,9 +48,9 @@ func LogReserve(segmentBytes int64, partitions int) int64 {
 	return min(segmentBytes/4, max(min(segmentBytes/8, most), int64(partitions+1)*perGroup))
 }
 
-// lookAtSpace checks how much room the log has, and reports when the disk becomes full or is no longer
+// checkSpace checks how much room the log has, and reports when the disk becomes full or is no longer
 // full. It runs once per turn.
-func (d *Driver) lookAtSpace() {
+func (d *Driver) checkSpace() {
 	free, left, limited := d.log.Room()
 	d.room, d.claimed = free+left, 0
 	full := len(d.backlog) > 0 || limited && (free < d.reserve/4 || d.full && free < d.reserve)
@@ -90,30 +90,30 @@ func (d *Driver) claim(keep int64, sizes ...int) error {
 	return nil
 }
 
-// Disks is a node's knowledge about the full disks of its cluster.
+// Disks describes which nodes of a cluster have full disks.
 type Disks struct {
-	Self     ring.NodeID
-	Full     bool  // this node's disk is full
-	FullMs   int64 // how long it has been full
-	HandMs   int64 // time in which another node may take over a group from a full node
-	PeerFull func(ring.NodeID) bool
+	Self       ring.NodeID
+	Full       bool  // this node's disk is full
+	FullMs     int64 // how long it has been full
+	TransferMs int64 // time in which another node may take over a group from a full node
+	PeerFull   func(ring.NodeID) bool
 }
 
 // Refusal returns the error for a write to a group if disks are full. It returns wal.ErrBusy while a node
 // with space may take over the group, and then wal.ErrNoSpace.
 func (k *Disks) Refusal(conf *replica.Configuration) error {
-	most := k.most(conf, conf.Voters) && (!conf.Joint() || k.most(conf, conf.Outgoing))
+	most := k.majorityHasSpace(conf, conf.Voters) && (!conf.Joint() || k.majorityHasSpace(conf, conf.Outgoing))
 	switch {
 	case most && !k.Full:
 		return nil
-	case most && k.FullMs < k.HandMs:
+	case most && k.FullMs < k.TransferMs:
 		return wal.ErrBusy
 	}
 	return wal.ErrNoSpace
 }
 
-// most reports whether most of the voters' nodes have space on their disks.
-func (k *Disks) most(conf *replica.Configuration, voters []uint64) bool {
+// majorityHasSpace reports whether a majority of the voters' nodes have space on their disks.
+func (k *Disks) majorityHasSpace(conf *replica.Configuration, voters []uint64) bool {
 	have := 0
 	for _, id := range voters {
 		node, _ := conf.Node(id)
@@ -127,12 +127,12 @@ func (k *Disks) most(conf *replica.Configuration, voters []uint64) bool {
 // admit refuses a proposal for which this node's log has no room.
 func (d *Driver) admit(p *Proposal) error {
 	err := d.claim(d.reserve, len(p.Entry))
-	lacks := errors.Is(err, wal.ErrNoSpace)
-	if err != nil && !lacks {
+	noRoom := errors.Is(err, wal.ErrNoSpace)
+	if err != nil && !noRoom {
 		return err
 	}
-	if lacks || d.full {
-		return d.node.NoSpace(p.Group, lacks)
+	if noRoom || d.full {
+		return d.node.NoSpace(p.Group, noRoom)
 	}
 	return nil
 }
@@ -145,9 +145,9 @@ func (d *Driver) ProposeMeta(entry []byte) {
 	d.host.Propose(0, entry, nil, false)
 }
 
-// deaf reports whether a message must be dropped, because the answer needs a record and other records already
-// wait for room. Raft repeats important messages.
-func (d *Driver) deaf(m *replica.Message) bool {
+// mustDrop reports whether a message must be dropped, because the answer needs a record and other
+// records already wait for room. Raft repeats important messages.
+func (d *Driver) mustDrop(m *replica.Message) bool {
 	if len(d.backlog) == 0 {
 		return false
 	}
@@ -161,8 +161,9 @@ func (d *Driver) deaf(m *replica.Message) bool {
 // limitEntries removes the writes in a message from a partition's leader if they would use the
 // second half of the reserve. Without that half, the log could never be truncated (see above).
 //
-// The message itself is still useful. The answer tells the leader up to which index both logs are the same, and
-// what is committed up to there can be applied here. Snapshots then include it, so the log can be truncated.
+// The message itself is still useful. The answer shows the leader up to which index both logs are
+// the same, and the committed entries up to there can be applied here. Snapshots then include them,
+// so the log can be truncated.
 func (d *Driver) limitEntries(m *replica.Message) {
 	if m.Group == 0 || m.Raft.GetType() != raftpb.MsgApp {
 		return
@@ -208,15 +209,15 @@ func (d *Driver) recorded(pos, number uint64, sync bool) (again bool, err error)
 		d.bytes = 0
 		return false, nil
 	}
-	if err := d.keep(pos, sync); err != nil {
+	if err := d.persist(pos, sync); err != nil {
 		return false, err
 	}
 	d.host.Persisted(number)
 	return true, nil
 }
 
-// workOff appends the records of the backlog for which there is room now.
-func (d *Driver) workOff() error {
+// appendBacklog appends the records of the backlog for which there is room now.
+func (d *Driver) appendBacklog() error {
 	for len(d.backlog) > 0 {
 		b := &d.backlog[0]
 		done, pos, err := d.append(b.recs)
@@ -235,8 +236,8 @@ func (d *Driver) workOff() error {
 	return nil
 }
 
-// Waits reports whether records wait for room in the log. Call it only within a turn.
-func (d *Driver) Waits() bool { return len(d.backlog) > 0 }
+// HasBacklog reports whether records wait for room in the log. Call it only within a turn.
+func (d *Driver) HasBacklog() bool { return len(d.backlog) > 0 }
 
 // Record appends the node's own records: all of them, or none with wal.ErrNoSpace. Call it only within a
 // turn.

@@ -16,7 +16,7 @@ func damaged(st *replica.Status, v *View) uint64 {
 	live := map[uint64]bool{st.Replica: true}
 	v.Progress(st.Group, func(p replica.Progress) { live[p.ID] = p.Active })
 	voters := 0
-	fit := 0
+	healthy := 0
 	found := uint64(0)
 	for _, r := range st.Conf.Replicas() {
 		broken := r.ID != st.Replica && v.Damaged(st.Group, r)
@@ -26,11 +26,11 @@ func damaged(st *replica.Status, v *View) uint64 {
 		if r.Role == replica.Voter {
 			voters++
 			if live[r.ID] && !broken {
-				fit++
+				healthy++
 			}
 		}
 	}
-	if 2*fit <= voters {
+	if 2*healthy <= voters {
 		return 0
 	}
 	return found

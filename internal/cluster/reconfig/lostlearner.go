@@ -7,9 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 )
 
-// learnerPatience is usually long enough for a restarted node to load its data. If a learner is given up
-// too early, its data must be sent again.
-const learnerPatience = 15 * time.Second
+// defaultLearnerTimeout is usually long enough for a restarted node to load its data. If a learner
+// is removed too early, its data must be sent again.
+const defaultLearnerTimeout = 15 * time.Second
 
 // lostLearner returns the id of a learner that cannot become a voter, because its node is alive but no
 // longer has the replica. 0 means that there is none.
@@ -34,7 +34,7 @@ func (m *Mover) lostLearner(
 		s.silent, s.since = silent, now
 		m.steps[st.Group] = s
 	}
-	if silent == 0 || now.Sub(s.since) < m.LearnerPatience {
+	if silent == 0 || now.Sub(s.since) < m.LearnerTimeout {
 		return 0
 	}
 	return silent

@@ -11,35 +11,36 @@ import (
 
 // Mover manages the configurations of the groups of which one node is the leader.
 type Mover struct {
-	// LearnerPatience is how long a learner may be silent while its node is alive.
-	LearnerPatience time.Duration
+	// LearnerTimeout is how long a learner may be silent while its node is alive.
+	LearnerTimeout time.Duration
 
-	steps         map[uint32]step
-	begins, hands spacing // spacing of rebalancing moves and of leader transfers
+	steps            map[uint32]step
+	moves, transfers spacing // spacing of rebalancing moves and of leader transfers
 }
 
 // step records the last changes that this node has made to a group.
 type step struct {
-	conf     uint64 // index of the configuration before the change
-	at       time.Time
-	handed   time.Time // time of the last leader transfer; see Hold
-	reported uint64    // index of the last reported configuration
-	changed  time.Time // time of that report
+	conf        uint64 // index of the configuration before the change
+	at          time.Time
+	transferred time.Time // time of the last leader transfer; see PinLeader
+	reported    uint64    // index of the last reported configuration
+	changed     time.Time // time of that report
 	// silent is the id of a learner that should become a voter but does not answer since `since`.
 	silent uint64
 	since  time.Time
 }
 
 const (
-	// Every is how often the caller should call Drive for a group without news.
+	// Every is how often the caller should call Drive for a group without changes.
 	Every = 100 * time.Millisecond
-	// stepPatience is how long a change of the configuration may take before it is tried again.
-	stepPatience = 2 * time.Second
-	// HandPatience is the time between two attempts to transfer the leadership to the preferred leader.
-	HandPatience = 3 * time.Second
-	// calm is how long a group keeps its configuration before the leadership goes to the preferred leader. A
-	// group often gets several new replicas one after the other, and a new leader would begin with an election.
-	calm = time.Second
+	// stepTimeout is how long a change of the configuration may take before it is tried again.
+	stepTimeout = 2 * time.Second
+	// TransferInterval is the time between two attempts to transfer the leadership to the preferred leader.
+	TransferInterval = 3 * time.Second
+	// transferDelay is how long a group keeps its configuration before the leadership goes to the
+	// preferred leader. A group often gets several new replicas one after the other, and a new
+	// leader would begin with an election.
+	transferDelay = time.Second
 )
 
 // metaGroup is the number of the group of all nodes. It is small, and a new node waits for its replica of it.
@@ -48,8 +49,10 @@ const metaGroup = 0
 // New returns a Mover for a node in a cluster with that many partitions.
 func New(partitions int) *Mover {
 	return &Mover{
-		LearnerPatience: learnerPatience, steps: make(map[uint32]step),
-		begins: newSpacing(movesSpread, partitions, movesApart), hands: newSpacing(handsSpread, partitions, handsApart),
+		LearnerTimeout: defaultLearnerTimeout,
+		steps:          make(map[uint32]step),
+		moves:          newSpacing(movesSpread, partitions, maxMoveInterval),
+		transfers:      newSpacing(transfersSpread, partitions, maxTransferInterval),
 	}
 }
 
@@ -58,9 +61,9 @@ type View struct {
 	// Progress calls f for every other replica of a group of which this node is the leader; see
 	// replica.Host.
 	Progress func(group uint32, f func(replica.Progress))
-	// Rests: this node wants no leadership. Resting reports the same for another node.
-	Rests   bool
-	Resting func(node ring.NodeID) bool
+	// Declines is set if this node should lead no group. PeerDeclines reports the same for another node.
+	Declines     bool
+	PeerDeclines func(node ring.NodeID) bool
 	// Heard reports whether a message from a node has arrived within the last few seconds.
 	Heard func(node ring.NodeID) bool
 	// Damaged reports whether the node of a replica has reported this replica as damaged. nil: there is
@@ -73,14 +76,14 @@ type Action struct {
 	Report   *meta.GroupReport // send it to the meta group, which does not have this configuration yet
 	Change   *replica.Change   // propose it
 	Transfer uint64            // transfer the leadership to the replica with this id
-	Lost     uint64            // learner that Change gives up although its node is alive
+	Lost     uint64            // learner that Change removes although its node is alive
 	Damaged  uint64            // replica that Change removes because its node has reported it as damaged
 }
 
 // Drive returns the next step for a group of which this node is the leader.
 func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.Time) Action {
-	if v.Rests {
-		return m.prefer(st, pl, v, now)
+	if v.Declines {
+		return m.nextTransfer(st, pl, v, now)
 	}
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
 		return Action{}
@@ -98,7 +101,7 @@ func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.
 			Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)},
 		}
 	}
-	if st.Conf.Index == s.conf && now.Sub(s.at) < stepPatience || pl.Revision < st.Conf.Revision {
+	if st.Conf.Index == s.conf && now.Sub(s.at) < stepTimeout || pl.Revision < st.Conf.Revision {
 		return Action{}
 	}
 	if id := damaged(st, v); id != 0 {
@@ -108,7 +111,7 @@ func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.
 	}
 	change, lost, wait := m.next(st, pl, v, now)
 	switch {
-	case st.Group != metaGroup && len(change.Add) > 0 && tidies(st, pl, v) && !m.begins.take(now):
+	case st.Group != metaGroup && len(change.Add) > 0 && isRebalancing(st, pl, v) && !m.moves.take(now):
 		return Action{}
 	case len(change.Add)+len(change.Promote)+len(change.Demote)+len(change.Remove) > 0:
 		s = m.steps[st.Group]
@@ -119,21 +122,20 @@ func (m *Mover) Drive(st *replica.Status, pl *meta.Placement, v *View, now time.
 	case wait:
 		return Action{}
 	}
-	return m.prefer(st, pl, v, now)
+	return m.nextTransfer(st, pl, v, now)
 }
 
-// NotReported tells the Mover that a report may not have reached the meta group. Drive will return it
-// again.
+// NotReported records that a report may not have reached the meta group. Drive will return it again.
 func (m *Mover) NotReported(group uint32) {
 	s := m.steps[group]
 	s.reported = 0
 	m.steps[group] = s
 }
 
-// Hold prevents a transfer to the preferred leader until the given time.
-func (m *Mover) Hold(group uint32, until time.Time) {
+// PinLeader prevents a transfer to the preferred leader until the given time.
+func (m *Mover) PinLeader(group uint32, until time.Time) {
 	s := m.steps[group]
-	s.handed = until
+	s.transferred = until
 	m.steps[group] = s
 }
 
@@ -150,8 +152,8 @@ func actual(c *replica.Configuration) []meta.Replica {
 	return all
 }
 
-// next returns the next change from a group's configuration towards its target. lost is a learner that the
-// change gives up. wait means that replicas must catch up first.
+// next returns the next change from a group's configuration towards its target. lost is a learner
+// that the change removes. wait means that replicas must catch up first.
 func (m *Mover) next(
 	st *replica.Status, pl *meta.Placement, v *View, now time.Time,
 ) (c replica.Change, lost uint64, wait bool) {
@@ -200,9 +202,9 @@ func (m *Mover) next(
 	return c, 0, false
 }
 
-// tidies reports whether a move can wait without a risk: the group has the desired number of voters, and
+// isRebalancing reports whether a move can wait without a risk: the group has the desired number of voters, and
 // all are active.
-func tidies(st *replica.Status, pl *meta.Placement, v *View) bool {
+func isRebalancing(st *replica.Status, pl *meta.Placement, v *View) bool {
 	active := map[uint64]bool{st.Replica: true}
 	v.Progress(st.Group, func(p replica.Progress) { active[p.ID] = p.Active })
 	voters := 0
@@ -223,30 +225,30 @@ func tidies(st *replica.Status, pl *meta.Placement, v *View) bool {
 	return voters >= 0
 }
 
-// prefer returns a leader transfer if there should be one: to the preferred replica, away from a replica
-// that will be removed, or away from a node that wants no leadership.
-func (m *Mover) prefer(st *replica.Status, pl *meta.Placement, v *View, now time.Time) Action {
+// nextTransfer returns a leader transfer if there should be one: to the preferred replica, away
+// from a replica that will be removed, or away from a node that declines leadership.
+func (m *Mover) nextTransfer(st *replica.Status, pl *meta.Placement, v *View, now time.Time) Action {
 	s := m.steps[st.Group]
 	mine := slices.IndexFunc(pl.Target, func(r meta.Replica) bool { return r.ID == st.Replica && r.Role == meta.Voter })
-	held := s.handed.After(now) && mine >= 0 // see Hold; does not apply to a replica that will be removed
-	held = held || mine >= 0 && now.Sub(s.changed) < calm
-	if (held || !s.handed.After(now) && now.Sub(s.handed) < HandPatience) && !v.Rests {
+	pinned := s.transferred.After(now) && mine >= 0 // see PinLeader; does not apply to a replica that will be removed
+	pinned = pinned || mine >= 0 && now.Sub(s.changed) < transferDelay
+	if (pinned || !s.transferred.After(now) && now.Sub(s.transferred) < TransferInterval) && !v.Declines {
 		return Action{}
 	}
-	if mine == 0 && !v.Rests || mine > 0 && st.Group == metaGroup && !v.Rests {
+	if mine == 0 && !v.Declines || mine > 0 && st.Group == metaGroup && !v.Declines {
 		return Action{}
 	}
 	ready := make(map[uint64]bool)
 	v.Progress(st.Group, func(p replica.Progress) { ready[p.ID] = p.CaughtUp && !p.Learner })
 	for i, t := range pl.Target {
-		if i == mine && !v.Rests {
+		if i == mine && !v.Declines {
 			return Action{} // the more preferred replicas are not ready
 		}
-		if t.ID != st.Replica && ready[t.ID] && !v.Resting(t.Node) {
-			if !v.Rests && !m.hands.take(now) {
+		if t.ID != st.Replica && ready[t.ID] && !v.PeerDeclines(t.Node) {
+			if !v.Declines && !m.transfers.take(now) {
 				return Action{}
 			}
-			s.handed = now
+			s.transferred = now
 			m.steps[st.Group] = s
 			return Action{Transfer: t.ID}
 		}
@@ -254,9 +256,10 @@ func (m *Mover) prefer(st *replica.Status, pl *meta.Placement, v *View, now time
 	return Action{}
 }
 
-// Unwanted reports whether node self should drop its replica with status st, because the group has removed
-// it. The meta state decides this, because the group may never tell the removed replica. The meta state
-// must be newer than the node's start; an older one may not contain a replica that was added since.
+// Unwanted reports whether node self should drop its replica with status st, because the group has
+// removed it. The meta state decides this, because the group may never inform the removed replica.
+// The meta state must be newer than the node's start; an older one may not contain a replica that
+// was added since.
 func Unwanted(st *replica.Status, pl *meta.Placement, self ring.NodeID) bool {
 	mine := func(r meta.Replica) bool { return r.Node == self && r.ID == st.Replica }
 	return !slices.ContainsFunc(pl.Target, mine) && !slices.ContainsFunc(pl.Actual, mine) && !st.Installing

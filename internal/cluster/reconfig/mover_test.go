@@ -56,8 +56,8 @@ func newScene(voters []int, learners ...int) *scene {
 				f(p)
 			}
 		},
-		Resting: func(n ring.NodeID) bool { return s.rest[n] },
-		Heard:   func(n ring.NodeID) bool { return !s.deaf[n] },
+		PeerDeclines: func(n ring.NodeID) bool { return s.rest[n] },
+		Heard:        func(n ring.NodeID) bool { return !s.deaf[n] },
 	}
 	return s
 }
@@ -107,7 +107,7 @@ func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
 		"not sealed":   func(s *scene) { s.st.Sealed = false },
 		"transferring": func(s *scene) { s.st.Transferring = true },
 		"older target": func(s *scene) { s.st.Conf.Revision = 5 },
-		"resting":      func(s *scene) { s.v.Rests, s.rest[node(2)] = true, true },
+		"resting":      func(s *scene) { s.v.Declines, s.rest[node(2)] = true, true },
 	} {
 		s := newScene([]int{1, 2})
 		s.retarget(1, 2, 3)
@@ -121,7 +121,7 @@ func TestMover_MoveGoesByALearnerThatHasCaughtUp(t *testing.T) {
 	s.retarget(1, 2, 4)
 	s.wants(t, "first the learner", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
 	s.wants(t, "that is under way", Action{})
-	s.now = s.now.Add(stepPatience)
+	s.now = s.now.Add(stepTimeout)
 	s.wants(t, "it seems to be lost", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
 
 	s = newScene([]int{1, 2, 3}, 4)
@@ -161,7 +161,7 @@ func TestMover_MovesThatTidyAreSpacedAndThoseThatHealAreNot(t *testing.T) {
 	s.progress(3).Active = false
 	s.wants(t, "one that heals", add)
 	s.progress(3).Active = true
-	s.st.Group, s.now = 3, s.now.Add(movesApart)
+	s.st.Group, s.now = 3, s.now.Add(maxMoveInterval)
 	s.wants(t, "another later", add)
 }
 
@@ -172,21 +172,21 @@ func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s.progress(3).CaughtUp = false
 	s.wants(t, "nobody is fit", Action{})
 	s.progress(3).CaughtUp = true
-	s.m.Hold(1, s.now.Add(time.Minute))
+	s.m.PinLeader(1, s.now.Add(time.Minute))
 	s.wants(t, "it is held", Action{})
-	s.m.Hold(1, time.Time{})
+	s.m.PinLeader(1, time.Time{})
 	s.wants(t, "the next best", Action{Transfer: 3})
 	s.wants(t, "that is under way", Action{})
 	delete(s.rest, node(2))
-	s.now = s.now.Add(HandPatience)
+	s.now = s.now.Add(TransferInterval)
 	s.wants(t, "the best", Action{Transfer: 2})
-	s.now = s.now.Add(HandPatience)
+	s.now = s.now.Add(TransferInterval)
 	s.st.Group = 0
 	s.wants(t, "the meta group stays", Action{})
 	s.pl.Target = target(1, 2, 3)
 	s.st.Group = 1
 	s.wants(t, "it is preferred itself", Action{})
-	s.v.Rests = true
+	s.v.Declines = true
 	s.wants(t, "it wants none", Action{Transfer: 2})
 }
 
@@ -195,12 +195,12 @@ func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s.retarget(1, 2, 3)
 	s.progress(3).Active, s.progress(3).CaughtUp = false, false
 	s.wants(t, "at first", Action{})
-	s.now = s.now.Add(learnerPatience - 1)
+	s.now = s.now.Add(defaultLearnerTimeout - 1)
 	s.deaf[node(3)] = true
 	s.wants(t, "its node is gone", Action{})
 	delete(s.deaf, node(3))
 	s.wants(t, "its node is back", Action{})
-	s.now = s.now.Add(learnerPatience)
+	s.now = s.now.Add(defaultLearnerTimeout)
 	want := change(replica.Change{Remove: []uint64{3}})
 	want.Lost = 3
 	s.wants(t, "its node has been there all the time", want)

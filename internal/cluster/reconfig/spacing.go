@@ -7,8 +7,8 @@ import "time"
 // the same time, all requests would be delayed together. With spacing, only a few requests are delayed at
 // any time. Used by one goroutine.
 type spacing struct {
-	apart time.Duration
-	next  time.Time // earliest start of the next operation
+	interval time.Duration
+	next     time.Time // earliest start of the next operation
 }
 
 const (
@@ -16,16 +16,16 @@ const (
 	// it is the leader of all. A move costs a snapshot, three changes of the configuration, and a dozen
 	// syncs on several nodes.
 	movesSpread = 32 * time.Second
-	// handsSpread is the same for leader transfers. The partition is unavailable until the next leader is
+	// transfersSpread is the same for leader transfers. The partition is unavailable until the next leader is
 	// elected and has committed an entry, which takes some tens of milliseconds.
-	handsSpread = 8 * time.Second
+	transfersSpread = 8 * time.Second
 	// These are upper limits for clusters with few partitions, where the times above would be very long.
-	movesApart = 500 * time.Millisecond
-	handsApart = 250 * time.Millisecond
+	maxMoveInterval     = 500 * time.Millisecond
+	maxTransferInterval = 250 * time.Millisecond
 )
 
-func newSpacing(spread time.Duration, partitions int, most time.Duration) spacing {
-	return spacing{apart: min(spread/time.Duration(partitions), most)}
+func newSpacing(spread time.Duration, partitions int, maxInterval time.Duration) spacing {
+	return spacing{interval: min(spread/time.Duration(partitions), maxInterval)}
 }
 
 // take reports whether an operation may start now, and counts it if so. Callers check only once per Every,
@@ -37,6 +37,6 @@ func (s *spacing) take(now time.Time) bool {
 	if late := now.Add(-Every); s.next.Before(late) {
 		s.next = late
 	}
-	s.next = s.next.Add(s.apart)
+	s.next = s.next.Add(s.interval)
 	return true
 }

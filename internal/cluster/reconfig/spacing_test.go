@@ -19,17 +19,17 @@ func begun(s spacing, rng *rand.Rand) (at []time.Time) {
 
 func TestSpacing_NoWindowHoldsMoreThanItsShare(t *testing.T) {
 	for _, partitions := range []int{1, 16, 64, 1024, 16384} {
-		for _, s := range []spacing{newSpacing(movesSpread, partitions, movesApart), newSpacing(handsSpread, partitions, handsApart)} {
+		for _, s := range []spacing{newSpacing(movesSpread, partitions, maxMoveInterval), newSpacing(transfersSpread, partitions, maxTransferInterval)} {
 			at := begun(s, rand.New(rand.NewPCG(1, uint64(partitions))))
 			for _, window := range []time.Duration{Every, time.Second, 10 * time.Second} {
-				most := int((window+Every)/s.apart) + 1
+				most := int((window+Every)/s.interval) + 1
 				end := 0
 				for i := range at {
 					for end < len(at) && at[end].Sub(at[i]) <= window {
 						end++
 					}
 					if n := end - i; n > most {
-						t.Fatalf("%d partitions, %v apart: %d in %v, at most %d are promised", partitions, s.apart, n, window, most)
+						t.Fatalf("%d partitions, %v apart: %d in %v, at most %d are promised", partitions, s.interval, n, window, most)
 					}
 				}
 			}
@@ -39,16 +39,16 @@ func TestSpacing_NoWindowHoldsMoreThanItsShare(t *testing.T) {
 
 func TestSpacing_WhatIsSpacedIsNotSlowedByRareLooks(t *testing.T) {
 	for _, partitions := range []int{16, 64, 1024, 16384} {
-		s := newSpacing(movesSpread, partitions, movesApart)
+		s := newSpacing(movesSpread, partitions, maxMoveInterval)
 		n := len(begun(s, rand.New(rand.NewPCG(2, uint64(partitions)))))
-		if want := int(time.Minute / s.apart); n < want*9/10 {
-			t.Errorf("%d partitions, %v apart: %d in a minute, want about %d", partitions, s.apart, n, want)
+		if want := int(time.Minute / s.interval); n < want*9/10 {
+			t.Errorf("%d partitions, %v apart: %d in a minute, want about %d", partitions, s.interval, n, want)
 		}
 	}
 }
 
 func TestSpacing_PauseIsNotFollowedByABurst(t *testing.T) {
-	s := newSpacing(handsSpread, 64, handsApart)
+	s := newSpacing(transfersSpread, 64, maxTransferInterval)
 	now := time.Unix(1_000_000, 0)
 	s.take(now)
 	now = now.Add(time.Hour)

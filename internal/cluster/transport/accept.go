@@ -23,7 +23,7 @@ func (t *Transport) accept() {
 			return
 		}
 		if err != nil { // for example, too many open files
-			if t.quiet.allow("accept") {
+			if t.logLimiter.allow("accept") {
 				t.log.Error("cannot accept a peer's connection", "error", err)
 			}
 			select {
@@ -69,7 +69,7 @@ func (t *Transport) dequeue(c *conn) {
 // serve handles an incoming connection from start to end.
 func (t *Transport) serve(c *conn) {
 	from := host(c)
-	h, err := c.greet(t.failures.delay(from))
+	h, err := c.acceptHello(t.failures.delay(from))
 	if errors.Is(err, errNotProved) {
 		c.Write((&answer{version: t.newest(), code: NotProved, text: errNotProved.Error()}).append(nil))
 		c.drain()
@@ -79,18 +79,18 @@ func (t *Transport) serve(c *conn) {
 		t.failures.add(from)
 		// Do not log connections that end without sending anything: port scanners and load balancers do
 		// that.
-		if err != io.EOF && t.ctx.Err() == nil && t.quiet.allow("handshake "+from) {
+		if err != io.EOF && t.ctx.Err() == nil && t.logLimiter.allow("handshake "+from) {
 			t.log.Warn("a connection to the peer port was closed before it was established",
 				"from", c.RemoteAddr(), "error", err)
 		}
 		return
 	}
-	p, refusal := t.judge(h)
+	p, refusal := t.checkHello(h)
 	if refusal == nil {
 		refusal = t.establish(c, h)
 	}
 	if refusal != nil {
-		if t.quiet.allow(refusal.Code.String() + h.from.String()) {
+		if t.logLimiter.allow(refusal.Code.String() + h.from.String()) {
 			level := slog.LevelWarn
 			if refusal.Code == CopyRunning || refusal.Code == DuplicateID {
 				level = slog.LevelError
@@ -98,8 +98,8 @@ func (t *Transport) serve(c *conn) {
 			t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(),
 				"purpose", h.purpose, "reason", refusal.Code, "text", refusal.Text)
 		}
-		if refusal.Code == WrongCluster && t.options.Misled != nil && !h.to.IsZero() {
-			t.options.Misled(h.cluster, h.to)
+		if refusal.Code == WrongCluster && t.options.WrongCluster != nil && !h.to.IsZero() {
+			t.options.WrongCluster(h.cluster, h.to)
 		}
 		b := (&answer{version: t.newest(), code: refusal.Code, text: refusal.Text}).append(nil)
 		c.Write(append(b, c.proof.tag(b)...))
@@ -118,7 +118,7 @@ func (t *Transport) serve(c *conn) {
 	case purposeRequests:
 		err = t.receiveRequests(c, h)
 	}
-	if err != nil && t.ctx.Err() == nil && t.quiet.allow(h.purpose.String()+from) {
+	if err != nil && t.ctx.Err() == nil && t.logLimiter.allow(h.purpose.String()+from) {
 		t.log.Warn("closed a peer's connection",
 			"peer", h.from, "from", c.RemoteAddr(), "purpose", h.purpose, "error", err)
 	}
@@ -130,8 +130,8 @@ func host(c *conn) string {
 	return host
 }
 
-// greet does the first half of the handshake on the accepting side, after a pause.
-func (c *conn) greet(pause time.Duration) (hello, error) {
+// acceptHello does the first half of the handshake on the accepting side, after a pause.
+func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 	select {
 	case <-time.After(pause):
 	case <-c.t.ctx.Done():
@@ -153,16 +153,17 @@ func (c *conn) greet(pause time.Duration) (hello, error) {
 	if err := c.beginProof(false); err != nil {
 		return hello{}, err
 	}
-	var said bytes.Buffer
-	h, err := readHello(io.TeeReader(c, &said))
+	var received bytes.Buffer
+	h, err := readHello(io.TeeReader(c, &received))
 	if err == nil {
-		err = c.proof.readTag(c, said.Bytes())
+		err = c.proof.readTag(c, received.Bytes())
 	}
 	return h, err
 }
 
-// welcome does the second half. After that, the connection is used for its purpose.
-func (c *conn) welcome(h hello) error {
+// sendAnswer completes the handshake on the accepting side. After that, the connection is used for
+// its purpose.
+func (c *conn) sendAnswer(h hello) error {
 	a := answer{
 		version: min(c.t.newest(), h.highest),
 		node:    c.t.options.Node,
@@ -176,8 +177,8 @@ func (c *conn) welcome(h hello) error {
 	return c.send(append(b, c.proof.tag(b)...))
 }
 
-// judge decides whether the sender of a hello is accepted. The peer is nil for nodes outside the cluster.
-func (t *Transport) judge(h hello) (*peer, *RefusedError) {
+// checkHello decides whether the sender of a hello is accepted. The peer is nil for nodes outside the cluster.
+func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 	refuse := func(code RefusalCode, format string, args ...any) (*peer, *RefusedError) {
 		return nil, &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
 	}

@@ -54,7 +54,7 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 
 // receiveCall answers one call.
 func (t *Transport) receiveCall(c *conn, h hello) error {
-	if err := c.welcome(h); err != nil {
+	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
 	from, largest := h.from, t.limits.CallBytes
@@ -80,7 +80,7 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 	ctx, cancel := context.WithTimeout(t.ctx, limit)
 	defer cancel()
 	var reply []byte
-	c.whileAlive(ctx, func(ctx context.Context) {
+	c.withKeepalives(ctx, func(ctx context.Context) {
 		reply, err = t.options.Handler.Call(ctx, from, request[0], request[callHeader:])
 	})
 	if err == nil && len(reply) > t.limits.CallBytes {

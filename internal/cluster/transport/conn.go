@@ -78,9 +78,9 @@ func (c *conn) frames(largest int, idle time.Duration) *frameReader {
 // keepalive is a frame without payload.
 var keepalive [frameHeader]byte
 
-// whileAlive sends keepalives while f runs. If that fails, the other side is gone, and whileAlive cancels
-// f's context.
-func (c *conn) whileAlive(ctx context.Context, f func(ctx context.Context)) {
+// withKeepalives sends keepalives while f runs. If that fails, the other side is gone, and
+// withKeepalives cancels f's context.
+func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var beat sync.WaitGroup
 	beat.Go(func() {

@@ -29,7 +29,7 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what 
 		return nil, answer{}, ErrClosed
 	}
 	stop := context.AfterFunc(ctx, c.abort)
-	a, err := c.introduce(ctx, addr, to, what)
+	a, err := c.sendHello(ctx, addr, to, what)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -51,8 +51,8 @@ func (t *Transport) cause(ctx context.Context, err error) error {
 	return err
 }
 
-// introduce does the handshake on the side that has dialled.
-func (c *conn) introduce(ctx context.Context, addr string, to ring.NodeID, what purpose) (answer, error) {
+// sendHello does the handshake on the side that has dialled.
+func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what purpose) (answer, error) {
 	t := c.t
 	if err := c.SetDeadline(time.Now().Add(t.limits.Handshake)); err != nil {
 		return answer{}, err
@@ -71,11 +71,11 @@ func (c *conn) introduce(ctx context.Context, addr string, to ring.NodeID, what 
 	if _, err := c.Write(append(b, c.proof.tag(b)...)); err != nil {
 		return answer{}, fmt.Errorf("%s: hello: %w", addr, err)
 	}
-	var said bytes.Buffer
-	a, err := readAnswer(io.TeeReader(c, &said))
+	var received bytes.Buffer
+	a, err := readAnswer(io.TeeReader(c, &received))
 	if err == nil && a.code != NotProved {
 		// a node that refuses because of a missing proof need not prove anything itself
-		err = c.proof.readTag(c, said.Bytes())
+		err = c.proof.readTag(c, received.Bytes())
 	}
 	if err != nil {
 		return answer{}, c.noAnswer(addr, err)
@@ -109,10 +109,10 @@ func (c *conn) noAnswer(addr string, err error) error {
 	}
 	overTLS := c.t.options.TLS != nil
 	if errors.Is(err, os.ErrDeadlineExceeded) && !overTLS {
-		err = c.nudge(err)
+		err = c.probeProtocol(err)
 	}
 	if stranger := (*notAnAnswerError)(nil); errors.As(err, &stranger) {
-		return &StrangerError{Addr: addr, Text: stranger.guess(overTLS)}
+		return &StrangerError{Addr: addr, Text: stranger.describe(overTLS)}
 	}
 	hint := ""
 	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errNotProved) {
@@ -121,15 +121,15 @@ func (c *conn) noAnswer(addr string, err error) error {
 	return fmt.Errorf("%s: no answer to the hello%s: %w", addr, hint, err)
 }
 
-// nudge finds out what kind of server has not answered the hello. Text protocols such as HTTP wait for the
-// end of a line, so nudge sends one and looks at the answer. The connection cannot be used afterwards. If
-// nothing is found out, it returns err.
-func (c *conn) nudge(err error) error {
-	const farewell, within = "\r\n\r\n", 300 * time.Millisecond
+// probeProtocol finds out what kind of server has not answered the hello. Text protocols such as
+// HTTP wait for the end of a line, so probeProtocol sends one and reads the answer. The connection
+// cannot be used afterwards. Without a result, it returns err.
+func (c *conn) probeProtocol(err error) error {
+	const lineEnd, within = "\r\n\r\n", 300 * time.Millisecond
 	if c.SetDeadline(time.Now().Add(within)) != nil {
 		return err
 	}
-	if _, writeErr := io.WriteString(c, farewell); writeErr != nil {
+	if _, writeErr := io.WriteString(c, lineEnd); writeErr != nil {
 		return err
 	}
 	var b [len(magic)]byte

@@ -1,5 +1,5 @@
-// Package transport sends messages between the nodes of a cluster. It uses TCP, with or without mutual TLS.
-// It does not look into the messages.
+// Package transport sends messages between the nodes of a cluster. It uses TCP, with or without
+// mutual TLS. It does not interpret the messages.
 //
 // # Use
 //
@@ -117,7 +117,8 @@
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that
-// does not speak it is refused, and told why.
+// does not speak it is refused, with the reason. So is a node that speaks only versions below
+// [OldestVersion].
 //
 // To add or change a message:
 //

@@ -42,7 +42,7 @@ func (c RefusalCode) String() string {
 	return fmt.Sprintf("refusal %d", uint16(c))
 }
 
-// RefusedError says that the other side has refused the connection, and why.
+// RefusedError means that the other side has refused the connection.
 type RefusedError struct {
 	Addr string // dialled address
 	Code RefusalCode
@@ -53,8 +53,8 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s refused (%s): %s", e.Addr, e.Code, e.Text)
 }
 
-// StrangerError says that the server at an address is not a node's peer port, because it uses another
-// protocol. Another attempt would not help.
+// StrangerError means that the server at an address is not a node's peer port, because it uses
+// another protocol. Another attempt would not help.
 type StrangerError struct {
 	Addr string // dialled address
 	Text string // what the server seems to be

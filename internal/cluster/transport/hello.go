@@ -174,9 +174,9 @@ type notAnAnswerError struct{ first [len(magic)]byte }
 
 func (e *notAnAnswerError) Error() string { return "what answers is not a node's peer port" }
 
-// guess returns a text that says what kind of server has answered. overTLS: this node and the connection
-// use TLS.
-func (e *notAnAnswerError) guess(overTLS bool) string {
+// describe returns a guess of the kind of server that has answered. overTLS: this node and the
+// connection use TLS.
+func (e *notAnAnswerError) describe(overTLS bool) string {
 	switch first := string(e.first[:]); {
 	case strings.HasPrefix(first, "HTTP/"):
 		return "HTTP answers there, as at a node's port for metrics; peer ports are 8344 by default"

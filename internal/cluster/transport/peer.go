@@ -17,8 +17,8 @@ type peer struct {
 	node  ring.NodeID
 	queue queue
 	// urgent are frames that must not wait behind others: see urgent.go.
-	urgent queue
-	kick   chan struct{} // capacity 1: the other side is alive, dial now
+	urgent  queue
+	dialNow chan struct{} // capacity 1: the other side is alive, dial now
 
 	stop  context.CancelFunc // guarded by t.mu; stops run
 	ended chan struct{}      // guarded by t.mu; closed when the last run has ended
@@ -43,7 +43,7 @@ type peer struct {
 const maxStale = 8
 
 func newPeer(t *Transport, node ring.NodeID) *peer {
-	p := &peer{t: t, node: node, kick: make(chan struct{}, 1), since: t.now()}
+	p := &peer{t: t, node: node, dialNow: make(chan struct{}, 1), since: t.now()}
 	p.queue.wake, p.urgent.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	return p
 }
@@ -88,14 +88,14 @@ func (p *peer) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
-		case <-p.kick:
+		case <-p.dialNow:
 			pause = t.limits.PauseMin
 		}
 	}
 }
 
-// discard drops what is queued, and reports whether that was anything: raft sends anew what still
-// matters, and old frames would only be in its way.
+// discard drops the queued frames, and reports whether there were any. Raft repeats the messages
+// that still matter, and old frames would only delay them.
 func (p *peer) discard(q *queue) bool {
 	q.take()
 	frames, _ := q.done()
@@ -125,7 +125,7 @@ func (p *peer) failed(addr string, err error) (was bool) {
 	if was {
 		p.connected, p.since = false, p.t.now()
 	}
-	known := !was && (text == p.logged || !p.t.quiet.allow("dial "+p.node.String()))
+	known := !was && (text == p.logged || !p.t.logLimiter.allow("dial "+p.node.String()))
 	if !known {
 		p.logged = text
 	}
@@ -143,24 +143,24 @@ func (p *peer) failed(addr string, err error) (was bool) {
 	return was
 }
 
-// stream writes a queue to a connection until either is over.
+// stream writes a queue to a connection until ctx ends or the connection fails.
 func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	defer context.AfterFunc(ctx, c.abort)()
-	heard := make(chan error, 1)
+	readErr := make(chan error, 1)
 	p.t.tasks.Go(func() {
-		heard <- listen(c.frames(0, p.t.limits.Idle))
+		readErr <- readKeepalives(c.frames(0, p.t.limits.Idle))
 		c.abort() // stops a write in progress
 	})
-	err := p.write(c, heard, q)
+	err := p.write(c, readErr, q)
 	c.abort()
-	if cause := <-heard; err == nil {
+	if cause := <-readErr; err == nil {
 		err = cause
 	}
 	return err
 }
 
-// listen reads keepalives until the connection ends.
-func listen(frames *frameReader) error {
+// readKeepalives reads keepalives until the connection ends.
+func readKeepalives(frames *frameReader) error {
 	for {
 		if _, err := frames.next(); err != nil {
 			return err
@@ -168,9 +168,10 @@ func listen(frames *frameReader) error {
 	}
 }
 
-// write sends keepalives and what is queued. It returns nil when heard has something to say.
-func (p *peer) write(c *conn, heard chan error, q *queue) error {
-	if err := c.send(keepalive[:]); err != nil { // the first says that this process is alive
+// write sends keepalives and the queued frames. It returns nil when the reader has ended, and
+// leaves the reader's error in readErr.
+func (p *peer) write(c *conn, readErr chan error, q *queue) error {
+	if err := c.send(keepalive[:]); err != nil { // the first keepalive confirms that this process is alive
 		return err
 	}
 	ticker := time.NewTicker(p.t.limits.Keepalive)
@@ -178,8 +179,8 @@ func (p *peer) write(c *conn, heard chan error, q *queue) error {
 	busy := false
 	for {
 		select {
-		case err := <-heard:
-			heard <- err
+		case err := <-readErr:
+			readErr <- err
 			return nil
 		case <-ticker.C:
 			q.trim()
@@ -223,10 +224,10 @@ type incoming struct {
 	c     *conn
 	boot  uint64
 	since time.Time
-	done  chan struct{} // closed when the Handler will hear no more of it
+	done  chan struct{} // closed after the last call of the Handler for this connection
 
-	hearing sync.Mutex // held while an urgent frame is handled
-	up      bool       // guarded by hearing: urgent frames may be handled
+	urgentMu sync.Mutex // held while an urgent frame is handled
+	up       bool       // guarded by urgentMu: urgent frames may be handled
 }
 
 // stalePeer reports whether a newer process with the same node id has replaced this one.
@@ -236,8 +237,8 @@ func (p *peer) stalePeer(boot uint64) bool {
 	return slices.Contains(p.stale, boot)
 }
 
-// enter makes in the present connection, and returns the previous one.
-func (p *peer) enter(in *incoming) *incoming {
+// setIncoming makes in the present connection, and returns the previous one.
+func (p *peer) setIncoming(in *incoming) *incoming {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.in
@@ -245,8 +246,8 @@ func (p *peer) enter(in *incoming) *incoming {
 	return old
 }
 
-// leave removes a connection that enter has set.
-func (p *peer) leave(in *incoming) {
+// clearIncoming removes a connection that enter has set.
+func (p *peer) clearIncoming(in *incoming) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.in == in {
@@ -254,10 +255,10 @@ func (p *peer) leave(in *incoming) {
 	}
 }
 
-// proved records that the process of this boot is alive, because it has sent a frame. Only then the
+// confirmBoot records that the process of this boot is alive, because it has sent a frame. Only then the
 // previous process counts as replaced. A hello is not enough: it may have waited in the network buffers
 // after its sender had ended.
-func (p *peer) proved(boot uint64) {
+func (p *peer) confirmBoot(boot uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.boot != 0 && p.boot != boot && !slices.Contains(p.stale, p.boot) {

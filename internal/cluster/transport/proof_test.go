@@ -190,7 +190,7 @@ func TestSecret_FailuresOfAnAddressDelayIt(t *testing.T) {
 	if len(f.byHost) > maxFailures {
 		t.Errorf("%d addresses are remembered", len(f.byHost))
 	}
-	now = now.Add(failuresLast)
+	now = now.Add(failuresExpire)
 	if f.delay("a") != 0 {
 		t.Error("failures are not forgotten")
 	}

@@ -21,7 +21,7 @@ type chunk struct {
 }
 
 // seal completes the header of a large frame. The sender does it, because a checksum of 64 MiB
-// would hold up the caller of add.
+// would delay the caller of add.
 func (c *chunk) seal() {
 	if c.large != nil {
 		crc := crc32.Update(crc32.Checksum(c.b[frameHeader:], castagnoli), castagnoli, c.large)
@@ -60,9 +60,8 @@ const (
 	queueClosed
 )
 
-// add copies a frame made of parts, of size bytes in total, to the end. A queue of which less than
-// half is used takes any frame: otherwise small frames could keep a large one out for as long as
-// they come.
+// add copies a frame made of parts, of size bytes in total, to the end. A queue that is less than
+// half full accepts any frame: otherwise a stream of small frames could starve a large one.
 func (q *queue) add(size int, parts [][]byte) addResult {
 	var header [frameHeader]byte
 	var crc uint32

@@ -8,9 +8,9 @@ import (
 // receiveFrames passes a peer's frames to the Handler until the connection ends.
 func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	in := &incoming{c: c, boot: h.boot, since: t.now(), done: make(chan struct{})}
-	old := p.enter(in)
+	old := p.setIncoming(in)
 	defer close(in.done)
-	defer p.leave(in)
+	defer p.clearIncoming(in)
 	if old != nil {
 		if old.boot != h.boot {
 			t.log.Warn(
@@ -28,15 +28,15 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	defer t.options.Handler.PeerDown(p.node)
 	in.setUp(true)
 	defer in.setUp(false)
-	if err := c.welcome(h); err != nil {
+	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
 	select {
-	case p.kick <- struct{}{}:
+	case p.dialNow <- struct{}{}:
 	default:
 	}
 	var err error
-	c.whileAlive(t.ctx, func(context.Context) { err = p.deliver(c, h.boot) })
+	c.withKeepalives(t.ctx, func(context.Context) { err = p.deliver(c, h.boot) })
 	if err == io.EOF {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (p *peer) deliver(c *conn, boot uint64) error {
 			return err
 		}
 		if first {
-			p.proved(boot)
+			p.confirmBoot(boot)
 		}
 		p.receivedBytes.Add(uint64(len(frame)) + frameHeader)
 		if len(frame) > 0 {

@@ -30,7 +30,7 @@ func (t *Transport) DialRequests(ctx context.Context, to ring.NodeID) (net.Conn,
 
 // receiveRequests passes a connection to Options.Requests and waits until it is closed.
 func (t *Transport) receiveRequests(c *conn, h hello) error {
-	if err := c.welcome(h); err != nil {
+	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
 	r := newRequestConn(c)

@@ -49,7 +49,7 @@ func (t *Transport) SendSnapshot(
 		c.abort()
 	})
 	var local bool
-	c.whileAlive(ctx, func(context.Context) { local, err = c.sendBody(header, size, body, pace) })
+	c.withKeepalives(ctx, func(context.Context) { local, err = c.sendBody(header, size, body, pace) })
 	if local {
 		c.abort()
 	}
@@ -100,7 +100,7 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 
 // receiveSnapshot passes an incoming snapshot to the Handler.
 func (t *Transport) receiveSnapshot(c *conn, h hello) error {
-	if err := c.welcome(h); err != nil {
+	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
 	frames := c.frames(max(t.limits.CallBytes+snapshotHeader, 1+bodyPiece), t.limits.Idle)
@@ -114,7 +114,7 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 	size := int64(le.Uint64(first))
 	header := append([]byte(nil), first[snapshotHeader:]...)
 	body := &bodyReader{frames: frames, size: max(size, -1)}
-	c.whileAlive(t.ctx, func(ctx context.Context) {
+	c.withKeepalives(t.ctx, func(ctx context.Context) {
 		if err = t.options.Handler.Snapshot(ctx, h.from, header, body.size, body); err == nil {
 			_, err = io.Copy(io.Discard, body) // the end must have arrived before the snapshot is accepted
 		}

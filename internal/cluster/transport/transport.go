@@ -36,7 +36,7 @@ type Handler interface {
 	Call(ctx context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error)
 }
 
-// Options identify this node and say how it reaches the others.
+// Options identify this node and configure how it reaches the others.
 type Options struct {
 	Cluster ring.NodeID // zero: no cluster yet, see SetCluster
 	Node    ring.NodeID
@@ -66,13 +66,13 @@ type Options struct {
 	// DialRequests), serves it on other goroutines and closes it. nil: such connections are refused.
 	Requests func(conn net.Conn)
 
-	// Admit, if not nil, may turn away a node that knows the cluster's id, such as a removed
-	// member. The error's text goes to that node.
+	// Admit, if not nil, may refuse a node that knows the cluster's id, such as a removed member.
+	// The error's text goes to that node.
 	Admit func(node ring.NodeID, boot uint64) error
 	// Refused, if not nil, is called when another node has refused this one.
 	Refused func(err *RefusedError)
-	// Misled, if not nil, is called when a node of another cluster expects one of its own nodes here.
-	Misled func(cluster, expected ring.NodeID)
+	// WrongCluster, if not nil, is called when a node of another cluster expects one of its own nodes here.
+	WrongCluster func(cluster, expected ring.NodeID)
 	// Lost, if not nil, is called when accepted frames for a node were lost, or may have been. The call
 	// comes from a goroutine of the transport.
 	Lost func(node ring.NodeID)
@@ -85,17 +85,17 @@ type Options struct {
 
 // Transport sends messages between this node and its peers. See the package comment.
 type Transport struct {
-	options  Options
-	limits   Limits
-	log      *slog.Logger
-	now      func() time.Time
-	random   func() float64
-	listener net.Listener    // nil: no peer port
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
-	tasks    sync.WaitGroup // all goroutines
-	quiet    quiet
-	failures failures
+	options    Options
+	limits     Limits
+	log        *slog.Logger
+	now        func() time.Time
+	random     func() float64
+	listener   net.Listener    // nil: no peer port
+	ctx        context.Context // ends with Close
+	cancel     context.CancelFunc
+	tasks      sync.WaitGroup // all goroutines
+	logLimiter logLimiter
+	failures   failures
 
 	mu      sync.RWMutex          // locked before a peer's mu, never after it
 	closed  bool                  // guarded by mu
@@ -139,7 +139,7 @@ func New(options Options) (*Transport, error) {
 	if t.random == nil {
 		t.random = rand.Float64
 	}
-	t.quiet.now, t.failures.now = t.now, t.now
+	t.logLimiter.now, t.failures.now = t.now, t.now
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if options.Listen == "" {
 		return t, nil

@@ -9,16 +9,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A heartbeat that waits behind a value of 64 MiB for five seconds, at 100 Mbit/s, costs an
-// election. So urgent frames have a connection of their own. It lives within the one for the other
-// frames: that one alone decides who is connected and what is lost.
+// A heartbeat that waits behind a value of 64 MiB for five seconds, at 100 Mbit/s, causes an
+// election. So urgent frames have their own connection. It exists only while the main connection
+// does, and only the main connection determines whether a peer is connected and whether frames were lost.
 
 // urgentBytes bounds the urgent frames that wait for one peer. They are small, and Raft repeats
 // those that are dropped.
 const urgentBytes = 4 << 20
 
 // SendUrgent is SendParts for a small frame that must not wait behind others, and may overtake
-// them. To a peer that has no connection for urgent frames it goes with the others.
+// them. Without a connection for urgent frames, it uses the main connection.
 func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	t.mu.RLock()
 	p := t.peers[to]
@@ -56,7 +56,7 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 			p.urgent.stop()
 			p.discard(&p.urgent)
 		}
-		if ctx.Err() == nil && t.quiet.allow("urgent "+p.node.String()) {
+		if ctx.Err() == nil && t.logLimiter.allow("urgent "+p.node.String()) {
 			t.log.Warn("no connection for urgent frames to a peer; they go with the others meanwhile",
 				"peer", p.node, "addr", addr, "error", err)
 		}
@@ -67,14 +67,14 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 	}
 }
 
-// receiveUrgent hands a peer's urgent frames to the Handler, as long as the same process has a
-// connection for the others.
+// receiveUrgent passes a peer's urgent frames to the Handler, as long as the same process has a
+// main connection.
 func (t *Transport) receiveUrgent(c *conn, p *peer, h hello) error {
-	if err := c.welcome(h); err != nil {
+	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
 	var err error
-	c.whileAlive(t.ctx, func(context.Context) {
+	c.withKeepalives(t.ctx, func(context.Context) {
 		frames := c.frames(urgentBytes, t.limits.Idle)
 		for {
 			var frame []byte
@@ -83,7 +83,7 @@ func (t *Transport) receiveUrgent(c *conn, p *peer, h hello) error {
 			}
 			if len(frame) > 0 {
 				p.receivedFrames.Add(1)
-				p.hear(h.boot, frame)
+				p.deliverUrgent(h.boot, frame)
 			}
 		}
 	})
@@ -93,26 +93,27 @@ func (t *Transport) receiveUrgent(c *conn, p *peer, h hello) error {
 	return err
 }
 
-// hear hands an urgent frame to the Handler, between PeerUp and PeerDown of the process that has sent it.
-func (p *peer) hear(boot uint64, frame []byte) {
+// deliverUrgent passes an urgent frame to the Handler, between PeerUp and PeerDown of the process
+// that has sent it.
+func (p *peer) deliverUrgent(boot uint64, frame []byte) {
 	p.mu.Lock()
 	in := p.in
 	p.mu.Unlock()
 	if in == nil || in.boot != boot {
 		return
 	}
-	in.hearing.Lock()
-	defer in.hearing.Unlock()
+	in.urgentMu.Lock()
+	defer in.urgentMu.Unlock()
 	if in.up {
 		p.t.options.Handler.Frame(p.node, frame)
 	}
 }
 
-// setUp says whether the Handler is between PeerUp and PeerDown. It waits for an urgent frame that
-// is being handled.
+// setUp records whether the Handler is between PeerUp and PeerDown. It waits for an urgent frame
+// that is being handled.
 func (in *incoming) setUp(up bool) {
-	in.hearing.Lock()
-	defer in.hearing.Unlock()
+	in.urgentMu.Lock()
+	defer in.urgentMu.Unlock()
 	in.up = up
 }
 

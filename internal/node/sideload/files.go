@@ -25,7 +25,7 @@ type Value struct {
 	Group  uint32
 	Held   *store.Held // nil: closed, or Files has taken it over
 	Lent   bool        // an earlier entry of the log lends it
-	Index  uint64      // of the entry that takes it, or a later one
+	Index  uint64      // index of the entry that takes it, or a later one
 	bound  int64       // Held.MaxBytes, while the value waits for its file
 }
 
@@ -51,7 +51,7 @@ type Files struct {
 	// Due has a message if Flush has work to do.
 	Due chan struct{}
 
-	last      atomic.Uint64 // number
+	last      atomic.Uint64 // the last number that Next has returned
 	unwritten atomic.Int64  // values in waiting, and commits in progress
 	reserved  atomic.Int64  // sum of their bounds
 

@@ -59,7 +59,7 @@ func (r *Replay) lend(t *store.Table, op command.Sideload) {
 	}
 }
 
-// After notes which files an entry needs, and which of them are still to be written.
+// After records which files an entry needs, and which of them are still to be written.
 func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command.Sideload) {
 	f := r.files
 	for _, op := range ops {

@@ -63,7 +63,7 @@ func (m *machine) config(l *life) vegadb.Config {
 // adjust sets the options that a server has no setting for.
 func (m *machine) adjust(o *node.Options) {
 	o.MaxRecordBytes = m.valueLimit() + 6<<10
-	o.Cluster.Crowd = 3
+	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.KeepBytes, o.Cluster.NewestVersion = 8<<10, m.version
 }
 
