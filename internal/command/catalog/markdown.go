@@ -32,7 +32,8 @@ single node its keys can be any; in a cluster they must be in one partition. A c
 		var names []string
 		for _, s := range t.All() {
 			if s.Group == g.Name {
-				names = append(names, fmt.Sprintf("[%s](#%s)", strings.ToUpper(s.Name), s.Name))
+				anchor := strings.ReplaceAll(s.Name, ".", "") // a heading's anchor has no dots
+				names = append(names, fmt.Sprintf("[%s](#%s)", strings.ToUpper(s.Name), anchor))
 			}
 		}
 		fmt.Fprintf(&b, "| %s | %s |\n", g.Title, strings.Join(names, " "))
