@@ -24,6 +24,7 @@ const (
 
 // allowLists open the commands whose flags do not determine their access. Read only.
 var allowLists = map[Access][]string{
+	AccessAdmin: {"migrate"}, // it names its keys, but connects to any address
 	AccessInspect: {
 		"acl|dryrun", "acl|getuser", "acl|list", "acl|users", "client|list", "client|no-evict",
 		"cluster|replicas", "cluster|slaves", "config|get", "lastsave", "latency|doctor",
@@ -67,8 +68,8 @@ func (s *Spec) deriveAccess() Access {
 		}
 	}
 	switch {
-	case s.Flags&FlagAdmin != 0, s.InCategory("dangerous") && s.Flags&FlagWrite != 0:
-		return AccessAdmin // MIGRATE names its keys, but connects to any address
+	case s.Flags&FlagAdmin != 0:
+		return AccessAdmin
 	case s.Flags&FlagWrite != 0 && s.Keyed():
 		return AccessWrite
 	case s.Flags&FlagReadOnly != 0, len(s.Subs) > 0, s.Name == "help":

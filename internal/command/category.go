@@ -23,9 +23,10 @@ func (t *Table) categoriesOf(s *Spec, group Group) []string {
 		"admin":     s.Flags&FlagAdmin != 0,
 		"dangerous": s.Flags&FlagAdmin != 0,
 	}
-	has[group.Category] = len(s.Subs) == 0 || group.Category != "connection"
+	has[group.Category] = len(s.Subs) == 0
 	for _, name := range strings.Fields(s.Categories) {
-		has[name] = true
+		name, removed := strings.CutPrefix(name, "-")
+		has[name] = !removed
 	}
 	return slices.DeleteFunc(slices.Clone(t.categories), func(name string) bool { return !has[name] })
 }

@@ -24,6 +24,10 @@ const (
 	FlagNoMulti
 	FlagAllowBusy
 	FlagBlocking // may wait for its keys: see Wait
+	FlagPubSub
+	FlagSkipMonitor
+	FlagSkipSlowlog
+	FlagNoMandatoryKeys
 )
 
 // Kind determines which functions of Spec execute the command.
@@ -64,8 +68,13 @@ type Spec struct {
 	Flags  Flags
 	Access Access // derived: see access.go
 
-	FirstKey, LastKey, KeyStep int    // as in COMMAND; 0, 0, 0: no keys
-	KeyFlags                   string // how the keys are used, as in COMMAND INFO; "" without keys
+	FirstKey, LastKey, KeyStep int // as in COMMAND; 0, 0, 0: no keys
+	// KeyFlags say how the keys are used, as in COMMAND INFO. A command whose keys have different
+	// roles or places has KeySpecs instead: the first one for its first key, the last one for the others.
+	KeyFlags string
+	KeySpecs []KeySpec
+	// KeyFlagsOf returns the flags for one request, if they depend on its options. May be nil.
+	KeyFlagsOf func(args [][]byte) string
 
 	Group      string // as in COMMAND DOCS
 	Since      string // the Redis version that introduced the command
@@ -73,7 +82,7 @@ type Spec struct {
 	Complexity string
 	Syntax     string       // the arguments, see syntax.go
 	Args       []syntax.Arg // Syntax, parsed
-	Categories string       // ACL categories that cannot be derived from flags and group
+	Categories string       // ACL categories beside those of flags and group; -name removes one
 	Tips       []string
 
 	Kind  Kind

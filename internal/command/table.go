@@ -106,7 +106,7 @@ func (t *Table) add(s *Spec) (err error) {
 	if v := s.Variant; v != nil {
 		v.ID, v.Name = s.ID, s.Name
 		v.Arity, v.Group = s.Arity, s.Group
-		v.PeerVersion = s.PeerVersion
+		v.PeerVersion, v.Categories = s.PeerVersion, s.Categories
 		t.derive(v, t.groups[at])
 	}
 	s.Args, err = syntax.Parse(s.Syntax)
@@ -127,18 +127,13 @@ func (t *Table) derive(s *Spec, group Group) {
 		s.Kind = KindWrite
 		s.Encode, s.Reply = s.encodeCall, replyCall
 	}
-	if s.KeyFlags != "" && s.FirstKey == 0 && s.FindKeys == nil { // one key, the first argument
-		s.FirstKey, s.LastKey, s.KeyStep = 1, 1, 1
-	}
-	if s.Merge != MergeNone {
-		s.LastKey = -1
-	}
+	s.deriveKeys()
 	s.categories = t.categoriesOf(s, group)
 	s.Access = s.deriveAccess()
 }
 
 func (s *Spec) check() error {
-	hasKey := s.KeyFlags != ""
+	hasKey := s.Keyed() && len(s.KeySpecs) > 0
 	switch s.Kind {
 	case KindRead:
 		if s.Do == nil || !hasKey || s.Flags&FlagReadOnly == 0 {

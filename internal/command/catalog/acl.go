@@ -37,14 +37,17 @@ func aclCommands() []*command.Spec {
 			{Name: "load", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: perUser, Summary: "Reads the users file again."},
 			{
 				Name: "setuser", Arity: -3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username [rule...]",
+				Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 				Summary: "Creates or changes a user of the whole cluster.",
 			},
 			{
 				Name: "save", Arity: 2, Flags: admin, Since: "6.0.0", Complexity: "O(1)",
+				Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 				Summary: "Has no effect: every change of a user is stored at once.",
 			},
 			{
 				Name: "deluser", Arity: -3, Flags: admin, Since: "6.0.0", Complexity: "O(1)", Syntax: "username...",
+				Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 				Summary: "Removes users from the whole cluster.",
 			},
 			command.HelpSubcommand("6.0.0"),

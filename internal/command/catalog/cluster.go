@@ -59,6 +59,7 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "myshardid", Arity: 2, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Tips:    []string{"nondeterministic_output"},
 			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
 		},
 		{

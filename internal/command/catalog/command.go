@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"strings"
-
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -89,7 +87,7 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 			}
 			w.Bulk(keys.At(i))
 			if flags {
-				writeWords(w, "", strings.Fields(s.KeyFlags))
+				writeWords(w, "", flagsOfKey(s, request, i))
 			}
 		}
 	}
@@ -120,8 +118,7 @@ func writeList(t *command.Table, w *resp.Writer, filter [][]byte) {
 	var names []string
 	for id := range t.MaxID() + 1 {
 		s := t.ByID(uint16(id))
-		// Without a filter Redis lists only commands; with a filter, subcommands too.
-		if (s.Parent == nil || len(filter) > 0) && keep(s) {
+		if keep(s) {
 			names = append(names, s.FullName())
 		}
 	}

@@ -93,10 +93,12 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "setname", Arity: 3, Flags: flags, Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
+			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 			Summary: "Sets the connection's name.",
 		},
 		{
 			Name: "setinfo", Arity: 4, Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 			Syntax:  "attr:(LIB-NAME libname | LIB-VER libver)",
 			Summary: "Sets the name or version of the client library.",
 		},

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -13,9 +14,22 @@ var flagNames = []struct {
 	flag command.Flags
 	name string
 }{
-	{command.FlagWrite, "write"}, {command.FlagReadOnly, "readonly"}, {command.FlagDenyOOM, "denyoom"}, {command.FlagAdmin, "admin"},
-	{command.FlagNoScript, "noscript"}, {command.FlagBlocking, "blocking"}, {command.FlagLoading, "loading"}, {command.FlagStale, "stale"}, {command.FlagFast, "fast"},
-	{command.FlagNoAuth, "no_auth"}, {command.FlagNoAsyncLoading, "no_async_loading"}, {command.FlagNoMulti, "no_multi"},
+	{command.FlagWrite, "write"},
+	{command.FlagReadOnly, "readonly"},
+	{command.FlagDenyOOM, "denyoom"},
+	{command.FlagAdmin, "admin"},
+	{command.FlagPubSub, "pubsub"},
+	{command.FlagNoScript, "noscript"},
+	{command.FlagBlocking, "blocking"},
+	{command.FlagLoading, "loading"},
+	{command.FlagStale, "stale"},
+	{command.FlagSkipMonitor, "skip_monitor"},
+	{command.FlagSkipSlowlog, "skip_slowlog"},
+	{command.FlagFast, "fast"},
+	{command.FlagNoAuth, "no_auth"},
+	{command.FlagNoMandatoryKeys, "no_mandatory_keys"},
+	{command.FlagNoAsyncLoading, "no_async_loading"},
+	{command.FlagNoMulti, "no_multi"},
 	{command.FlagAllowBusy, "allow_busy"},
 }
 
@@ -25,7 +39,7 @@ func flagWords(s *command.Spec) (words []string) {
 			words = append(words, f.name)
 		}
 	}
-	if s.FindKeys != nil {
+	if slices.ContainsFunc(s.KeySpecs, movable) {
 		words = append(words, "movablekeys")
 	}
 	return words
@@ -41,19 +55,17 @@ func WriteInfo(w *resp.Writer, s *command.Spec) {
 	w.BulkString(s.FullName())
 	w.Int(int64(s.Arity))
 	writeWords(w, "", flagWords(s))
-	w.Int(int64(s.FirstKey))
-	w.Int(int64(s.LastKey))
-	w.Int(int64(s.KeyStep))
+	for _, n := range keyRange(s) {
+		w.Int(int64(n))
+	}
 	writeWords(w, "@", s.AllCategories())
 	w.Set(len(s.Tips))
 	for _, tip := range s.Tips {
 		w.BulkString(tip)
 	}
-	if s.KeyFlags == "" {
-		w.Set(0)
-	} else {
-		w.Set(1)
-		writeKeySpec(w, s)
+	w.Set(len(s.KeySpecs))
+	for _, k := range s.KeySpecs {
+		writeKeySpec(w, k)
 	}
 	w.Set(len(s.Subs))
 	for _, sub := range s.Subs {
@@ -66,49 +78,6 @@ func writeWords(w *resp.Writer, prefix string, words []string) {
 	for _, word := range words {
 		w.Simple(prefix + word)
 	}
-}
-
-// writeKeySpec describes how to find the keys of a request: a range that starts at FirstKey. For commands with FindKeys, clients ask with
-// COMMAND GETKEYS.
-func writeKeySpec(w *resp.Writer, s *command.Spec) {
-	w.Map(3)
-	w.BulkString("flags")
-	writeWords(w, "", strings.Fields(s.KeyFlags))
-	if s.FindKeys != nil {
-		for _, part := range []string{"begin_search", "find_keys"} {
-			w.BulkString(part)
-			w.Map(2)
-			w.BulkString("type")
-			w.BulkString("unknown")
-			w.BulkString("spec")
-			w.Map(0)
-		}
-		return
-	}
-	w.BulkString("begin_search")
-	w.Map(2)
-	w.BulkString("type")
-	w.BulkString("index")
-	w.BulkString("spec")
-	w.Map(1)
-	w.BulkString("index")
-	w.Int(int64(s.FirstKey))
-	w.BulkString("find_keys")
-	w.Map(2)
-	w.BulkString("type")
-	w.BulkString("range")
-	w.BulkString("spec")
-	w.Map(3)
-	w.BulkString("lastkey") // relative to the first key, or -1
-	last := s.LastKey
-	if last > 0 {
-		last -= s.FirstKey
-	}
-	w.Int(int64(last))
-	w.BulkString("keystep")
-	w.Int(int64(s.KeyStep))
-	w.BulkString("limit")
-	w.Int(0)
 }
 
 // WriteDocs writes a command's name and documentation: one pair of the map that COMMAND DOCS returns.

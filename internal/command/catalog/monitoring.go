@@ -78,10 +78,12 @@ func waitCommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "wait", Arity: 3, Group: "generic", Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer", Tips: tips,
+			Flags: command.FlagBlocking, Categories: "-keyspace connection",
 			Summary: "Returns how many replicas certainly have this connection's writes. It never waits, because replies to writes do.",
 		},
 		{
 			Name: "waitaof", Arity: 4, Group: "generic", Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer", Tips: tips,
+			Flags: command.FlagBlocking, Categories: "-keyspace connection",
 			Summary: "Waits until this connection's writes are on the disk, and returns on how many nodes they are: here, and on replicas.",
 		},
 	}

@@ -1,18 +1,27 @@
 package catalog
 
 import (
+	"strings"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // pubsubCommands are the commands of publish and subscribe. Channels are no keys: package server checks their names against a user's prefixes.
 func pubsubCommands() []*command.Spec {
-	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const flags = command.FlagPubSub | command.FlagNoScript | command.FlagLoading | command.FlagStale
+	const publishes = command.FlagPubSub | command.FlagLoading | command.FlagStale | command.FlagFast
+	help := command.HelpSubcommand("6.2.0")
+	help.Categories = "-pubsub"
 	subscribe := func(name, since, syntax, complexity, summary string) *command.Spec {
 		arity := -2
 		if syntax[0] == '[' {
 			arity = -1
 		}
-		return &command.Spec{Name: name, Arity: arity, Flags: flags, Since: since, Complexity: complexity, Syntax: syntax, Summary: summary}
+		s := &command.Spec{Name: name, Arity: arity, Flags: flags, Since: since, Complexity: complexity, Syntax: syntax, Summary: summary}
+		if strings.Contains(syntax, "shardchannel") { // cluster clients route by it
+			s.KeySpecs = []command.KeySpec{command.KeysFrom(1, "not_key")}
+		}
+		return s
 	}
 	specs := []*command.Spec{
 		subscribe("subscribe", "2.0.0", "channel...", "O(N), N being the number of channels", "Listens for messages in channels."),
@@ -22,12 +31,13 @@ func pubsubCommands() []*command.Spec {
 		subscribe("ssubscribe", "7.0.0", "shardchannel...", "O(N), N being the number of channels", "Listens for messages in sharded channels."),
 		subscribe("sunsubscribe", "7.0.0", "[shardchannel...]", "O(N), N being the number of channels", "Stops listening in sharded channels, or in all."),
 		{
-			Name: "publish", Arity: 3, Flags: command.FlagLoading | command.FlagStale | command.FlagFast, Since: "2.0.0", Syntax: "channel message",
+			Name: "publish", Arity: 3, Flags: publishes, Since: "2.0.0", Syntax: "channel message",
 			Complexity: "O(N+M), N being the number of subscribers of the channel, M that of all patterns",
 			Summary:    "Sends a message to the subscribers of a channel, on all nodes.",
 		},
 		{
-			Name: "spublish", Arity: 3, Flags: command.FlagLoading | command.FlagStale | command.FlagFast, Since: "7.0.0", Syntax: "shardchannel message",
+			Name: "spublish", Arity: 3, Flags: publishes, Since: "7.0.0", Syntax: "shardchannel message",
+			KeySpecs:   []command.KeySpec{command.KeyAt(1, "not_key")},
 			Complexity: "O(N), N being the number of subscribers of the channel",
 			Summary:    "Sends a message to the subscribers of a sharded channel, on all nodes.",
 		},
@@ -40,7 +50,7 @@ func pubsubCommands() []*command.Spec {
 				{Name: "numpat", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)", Summary: "Returns the number of patterns that clients have subscribed to."},
 				{Name: "shardchannels", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of channels", Syntax: "[pattern:pattern]", Summary: "Lists sharded channels with subscribers."},
 				{Name: "shardnumsub", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of channels", Syntax: "[shardchannel...]", Summary: "Returns how many subscribers sharded channels have."},
-				command.HelpSubcommand("6.2.0"),
+				help,
 			},
 		},
 	}

@@ -7,34 +7,43 @@ import (
 
 // scriptCommands run Lua scripts. Package server also checks the keys of each command that a script calls.
 func scriptCommands() []*command.Spec {
+	const flags = command.FlagNoScript | command.FlagStale | command.FlagSkipMonitor | command.FlagNoMandatoryKeys
+	reads := []command.KeySpec{command.KeysCounted(2, "RO access")}
+	writes := []command.KeySpec{command.KeysCounted(2, "RW access update")}
 	specs := []*command.Spec{
 		{
-			Name: "eval", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale,
+			Name: "eval", Arity: -3, Kind: command.KindScript, Flags: flags,
+			FindKeys: scriptKeys(2), KeySpecs: writes,
 			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script.",
 		},
 		{
-			Name: "evalsha", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale,
+			Name: "evalsha", Arity: -3, Kind: command.KindScript, Flags: flags,
+			FindKeys: scriptKeys(2), KeySpecs: writes,
 			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "sha1 numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script that the server has, by its SHA-1 digest.",
 		},
 		{
-			Name: "eval_ro", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale | command.FlagReadOnly,
+			Name: "eval_ro", Arity: -3, Kind: command.KindScript, Flags: flags | command.FlagReadOnly, Categories: "-read",
+			FindKeys: scriptKeys(2), KeySpecs: reads,
 			Since: "7.0.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script that may only read.",
 		},
 		{
-			Name: "evalsha_ro", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale | command.FlagReadOnly,
+			Name: "evalsha_ro", Arity: -3, Kind: command.KindScript, Flags: flags | command.FlagReadOnly, Categories: "-read",
+			FindKeys: scriptKeys(2), KeySpecs: reads,
 			Since: "7.0.0", Complexity: "Depends on the script", Syntax: "sha1 numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script that may only read, by its SHA-1 digest.",
 		},
 		{
-			Name: "fcall", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale,
+			Name: "fcall", Arity: -3, Kind: command.KindScript, Flags: flags,
+			FindKeys: scriptKeys(2), KeySpecs: writes,
 			Since: "7.0.0", Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
 			Summary: "Calls a function of a library.",
 		},
 		{
-			Name: "fcall_ro", Arity: -3, Kind: command.KindScript, FindKeys: scriptKeys(2), KeyFlags: "RW access update", Flags: command.FlagNoScript | command.FlagStale | command.FlagReadOnly,
+			Name: "fcall_ro", Arity: -3, Kind: command.KindScript, Flags: flags | command.FlagReadOnly, Categories: "-read",
+			FindKeys: scriptKeys(2), KeySpecs: reads,
 			Since: "7.0.0", Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
 			Summary: "Calls a function of a library that may only read.",
 		},
@@ -60,20 +69,24 @@ func scriptSubcommands() []*command.Spec {
 		},
 		{
 			Name: "exists", Arity: -3, Flags: command.FlagNoScript, Since: "2.6.0", Complexity: "O(N), N being the number of digests",
+			Tips:    []string{"request_policy:all_shards", "response_policy:agg_logical_and"},
 			Syntax:  "sha1...",
 			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
 			Name: "flush", Arity: -2, Flags: command.FlagNoScript, Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
+			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Removes all scripts from the server.",
 		},
 		{
 			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
+			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 			Summary: "Ends the script that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
 			Name: "load", Arity: 3, Flags: command.FlagNoScript | command.FlagStale, Since: "2.6.0", Complexity: "O(N), N being the length of the script",
+			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 			Syntax:  "script",
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
@@ -90,6 +103,7 @@ func functionSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "delete", Arity: 3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
+			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "library-name",
 			Summary: "Deletes a library with its functions.",
 		},
@@ -99,30 +113,36 @@ func functionSubcommands() []*command.Spec {
 		},
 		{
 			Name: "flush", Arity: -2, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Deletes all libraries.",
 		},
 		{
 			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
+			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 			Summary: "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
 			Name: "list", Arity: -2, Kind: command.KindScript, Flags: command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+			Tips:    []string{"nondeterministic_output_order"},
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Summary: "Returns the libraries with their functions.",
 		},
 		{
 			Name: "load", Arity: -3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "[REPLACE] function-code",
 			Summary: "Adds a library and returns its name.",
 		},
 		{
 			Name: "restore", Arity: -3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "serialized-value [policy:(FLUSH | APPEND | REPLACE)]",
 			Summary: "Adds the libraries that FUNCTION DUMP has returned.",
 		},
 		{
 			Name: "stats", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
+			Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 			Summary: "Returns the function that has run for the longest time, and the number of libraries and functions.",
 		},
 		command.HelpSubcommand("7.0.0"),

@@ -41,7 +41,7 @@ func serverCommands() []*command.Spec {
 			Summary: "Starts writing a snapshot in the background.",
 		},
 		{
-			Name: "bgrewriteaof", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript, Since: "1.0.0", Complexity: "O(1)",
+			Name: "bgrewriteaof", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Starts writing a snapshot in the background, after which the log is shorter.",
 		},
 		{
@@ -52,7 +52,10 @@ func serverCommands() []*command.Spec {
 			Name: "module", Arity: -2, Since: "4.0.0", Complexity: "Depends on the subcommand",
 			Summary: "Commands about modules, which VegaDB does not have.",
 			Subs: []*command.Spec{
-				{Name: "list", Arity: 2, Flags: command.FlagAdmin | command.FlagNoScript, Since: "4.0.0", Complexity: "O(1)", Summary: "Returns an empty list."},
+				{
+					Name: "list", Arity: 2, Flags: command.FlagAdmin | command.FlagNoScript, Since: "4.0.0", Complexity: "O(1)", Summary: "Returns an empty list.",
+					Tips: []string{"nondeterministic_output_order"},
+				},
 				command.HelpSubcommand("5.0.0"),
 			},
 		},

@@ -13,7 +13,7 @@ func transactionCommands() []*command.Spec {
 			Summary: "Begins a transaction: the commands up to EXEC are executed together.",
 		},
 		{
-			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
+			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagSkipSlowlog, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
 			Summary: "Executes all commands of the transaction, or none if a watched key has changed.",
 		},
 		{

@@ -11,7 +11,7 @@ func hashExpiryCommands() []*command.Spec {
 	const fields = " FIELDS numfields:integer field..."
 	expire := func(name, unit, when string, do func(*command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -6, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW update",
+			Name: name, Arity: -6, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW update",
 			Since: "7.4.0", Complexity: perField, Syntax: "key " + unit + parse.ConditionSyntax + fields,
 			Summary: "Sets the expiry of fields in a hash, " + when + ".",
 			Do:      do,
@@ -25,13 +25,17 @@ func hashExpiryCommands() []*command.Spec {
 			Do:      do,
 		}
 	}
+	changing := func(s *command.Spec) *command.Spec {
+		s.Tips = []string{"nondeterministic_output"}
+		return s
+	}
 	return []*command.Spec{
 		expire("hexpire", "seconds", "in seconds from now", doHExpire(parse.InSeconds)),
 		expire("hpexpire", "milliseconds", "in milliseconds from now", doHExpire(parse.InMillis)),
 		expire("hexpireat", "unix-time-seconds", "as a time in unix seconds", doHExpire(parse.AtSeconds)),
 		expire("hpexpireat", "unix-time-milliseconds", "as a time in unix milliseconds", doHExpire(parse.AtMillis)),
-		read("httl", "the remaining time to live of fields in a hash, in seconds", doHTTL(true, 1000)),
-		read("hpttl", "the remaining time to live of fields in a hash, in milliseconds", doHTTL(true, 1)),
+		changing(read("httl", "the remaining time to live of fields in a hash, in seconds", doHTTL(true, 1000))),
+		changing(read("hpttl", "the remaining time to live of fields in a hash, in milliseconds", doHTTL(true, 1))),
 		read("hexpiretime", "when fields of a hash expire, in unix seconds", doHTTL(false, 1000)),
 		read("hpexpiretime", "when fields of a hash expire, in unix milliseconds", doHTTL(false, 1)),
 		{

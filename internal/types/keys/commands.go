@@ -59,12 +59,16 @@ func keyCommands() []*command.Spec {
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
-			Name: "move", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "move", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
 		{
-			Name: "migrate", Arity: -6, Kind: command.KindScript, Flags: command.FlagWrite, KeyFlags: "RW access delete", FindKeys: migrateKeys, Categories: "dangerous",
+			Name: "migrate", Arity: -6, Kind: command.KindScript, Flags: command.FlagWrite, FindKeys: migrateKeys, Categories: "dangerous",
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(3, "RW access delete"),
+				{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
+			},
 			Since: "2.6.0", Complexity: "O(N), N being the size of the values",
 			Syntax:  "host port key destination-db:integer timeout:integer [COPY] [REPLACE] [authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
 			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
@@ -75,7 +79,7 @@ func keyCommands() []*command.Spec {
 			Since: "2.8.0", Complexity: "O(1) per call",
 			Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 			Summary: "Lists keys page by page.",
-			Tips:    []string{"nondeterministic_output", "request_policy:special"},
+			Tips:    []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 		},
 		{
 			Name: "keys", Arity: 2, Flags: command.FlagReadOnly, Categories: "dangerous",
@@ -90,7 +94,7 @@ func keyCommands() []*command.Spec {
 		Name: "randomkey", Arity: 1, Flags: command.FlagReadOnly,
 		Since: "1.0.0", Complexity: "O(1)",
 		Summary: "Returns any key.",
-		Tips:    []string{"request_policy:all_shards", "nondeterministic_output"},
+		Tips:    []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 	})
 	return command.InGroup("generic", specs)
 }

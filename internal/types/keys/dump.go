@@ -12,13 +12,15 @@ func dumpCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "dump", Arity: 2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Tips:  []string{"nondeterministic_output"},
 			Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
 			Summary: "Returns a value in the format of Redis's snapshots, for RESTORE.",
 			Do:      doDump,
 		},
 		{
 			Name: "restore", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
-			Since: "2.6.0", Complexity: "O(N*log(N)), N being the number of elements",
+			Categories: "dangerous",
+			Since:      "2.6.0", Complexity: "O(N*log(N)), N being the number of elements",
 			Syntax:        "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency:integer]",
 			Summary:       "Creates a key from a value that DUMP has returned, also of Redis or Valkey.",
 			Do:            doRestore,

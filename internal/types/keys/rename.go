@@ -13,7 +13,11 @@ import (
 func renameCommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "rename", Arity: 3, Flags: command.FlagWrite, KeyFlags: "RW access delete", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "rename", Arity: 3, Flags: command.FlagWrite, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "OW update"),
+			},
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 			Summary:       "Gives a key another name, and replaces the key that has it.",
 			Do:            doRename,
@@ -22,7 +26,11 @@ func renameCommands() []*command.Spec {
 			MayBeLong:     sourceKey,
 		},
 		{
-			Name: "renamenx", Arity: 3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "renamenx", Arity: 3, Flags: command.FlagWrite | command.FlagFast, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "OW insert"),
+			},
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 			Summary:       "Gives a key another name that no other key has.",
 			Do:            doRenameNX,
@@ -31,7 +39,11 @@ func renameCommands() []*command.Spec {
 			MayBeLong:     sourceKey,
 		},
 		{
-			Name: "copy", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "copy", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RO access"),
+				command.KeyAt(2, "OW update"),
+			},
 			Since: "6.2.0", Complexity: "O(1) for collections, O(N) for a string of N bytes", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
 			Summary:       "Copies the value of a key to another key.",
 			Do:            doCopy,

@@ -20,7 +20,13 @@ func sortCommands() []*command.Spec {
 	)
 	return []*command.Spec{
 		{
-			Name: "sort", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RO access", FindKeys: sortKeys, FindPatterns: sortPatterns,
+			Name: "sort", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, FindKeys: sortKeys, FindPatterns: sortPatterns,
+			Categories: "-keyspace set sortedset list dangerous",
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RO access"),
+				{Flags: "RO access"},
+				{Flags: "OW update"},
+			},
 			Since: "1.0.0", Complexity: complexity, Syntax: syntax + " [STORE destination:key]",
 			Summary: "Sorts the elements of a list, set or sorted set, and returns or stores them.",
 			Do:      doSort,
@@ -29,7 +35,13 @@ func sortCommands() []*command.Spec {
 			Growth: command.GrowthOfResult,
 		},
 		{
-			Name: "sort_ro", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access", FindPatterns: sortPatterns,
+			Name: "sort_ro", Arity: -2, Flags: command.FlagReadOnly, FindPatterns: sortPatterns,
+			FirstKey: 1, LastKey: 1, KeyStep: 1,
+			Categories: "-keyspace set sortedset list dangerous",
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RO access"),
+				{Flags: "RO access"},
+			},
 			Since: "7.0.0", Complexity: complexity, Syntax: syntax,
 			Summary: "Sorts the elements of a list, set or sorted set.",
 			Do:      doSortRO,

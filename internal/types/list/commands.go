@@ -119,7 +119,8 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmpop", Arity: -4, Flags: command.FlagWrite, KeyFlags: "RW access delete",
+			Name: "lmpop", Arity: -4, Flags: command.FlagWrite,
+			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
 			FindKeys: parse.FindNumberedKeys(1), Since: "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
 			Syntax:      "numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
 			Summary:     "Removes elements from the first list that has any, and returns its key and them.",
@@ -128,7 +129,11 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access delete insert", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "RW insert"),
+			},
 			Since: "6.2.0", Complexity: "O(1)",
 			Syntax:      "source:key destination:key wherefrom:(LEFT | RIGHT) whereto:(LEFT | RIGHT)",
 			Summary:     "Moves an element from one end of a list to an end of another list, or of the same, and returns it.",
@@ -137,7 +142,11 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access delete insert", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "RW insert"),
+			},
 			Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
 			Summary: "Moves the last element of a list to the head of another list, or of the same, and returns it.",
 			Do: func(c *command.Call) {

@@ -31,7 +31,8 @@ func waitingListCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "blmpop", Arity: -5, Flags: flags, KeyFlags: "RW access delete", FindKeys: parse.FindNumberedKeys(2),
+			Name: "blmpop", Arity: -5, Flags: flags, FindKeys: parse.FindNumberedKeys(2),
+			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
 			Syntax:  "timeout numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
@@ -41,7 +42,11 @@ func waitingListCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "blmove", Arity: 6, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW access delete insert", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "blmove", Arity: 6, Flags: flags | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "RW insert"),
+			},
 			Since: "6.2.0", Complexity: "O(1)",
 			Syntax:  "source:key destination:key wherefrom:(LEFT | RIGHT) whereto:(LEFT | RIGHT) timeout",
 			Summary: "LMOVE that waits until the source has an element.",
@@ -50,7 +55,11 @@ func waitingListCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "brpoplpush", Arity: 4, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW access delete insert", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "brpoplpush", Arity: 4, Flags: flags | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "RW insert"),
+			},
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "source:key destination:key timeout",
 			Summary: "RPOPLPUSH that waits until the source has an element.",
 			Wait:    move, Do: collection.CheckTimeout(move, func(c *command.Call) {

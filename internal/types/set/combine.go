@@ -24,8 +24,9 @@ func setCombinations() []*command.Spec {
 	}
 	write := func(name, complexity, summary string, combine combination) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FirstKey: 1, LastKey: -1, KeyStep: 1,
-			Since: "1.0.0", Complexity: complexity, Syntax: "destination:key key...", Summary: "Stores " + summary,
+			Name: name, Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1,
+			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysFrom(2, "RO access")},
+			Since:    "1.0.0", Complexity: complexity, Syntax: "destination:key key...", Summary: "Stores " + summary,
 			Do:     func(c *command.Call) { storeCombination(c, combine) },
 			Growth: command.GrowthOfResult,
 		}
@@ -38,8 +39,9 @@ func setCombinations() []*command.Spec {
 		write("sunionstore", all, "the members of several sets, and returns their number.", union),
 		write("sdiffstore", all, "the members of the first set that no other set has, and returns their number.", difference),
 		{
-			Name: "sintercard", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access", FindKeys: parse.FindNumberedKeys(1),
-			Since: "7.0.0", Complexity: smallest, Syntax: "numkeys:integer key... [LIMIT limit:integer]",
+			Name: "sintercard", Arity: -3, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
+			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
+			Since:    "7.0.0", Complexity: smallest, Syntax: "numkeys:integer key... [LIMIT limit:integer]",
 			Summary: "Returns how many members several sets have in common.",
 			Do:      doSInterCard,
 		},

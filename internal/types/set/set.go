@@ -30,7 +30,11 @@ func setWrites() []*command.Spec {
 			Element: 2,
 		},
 		{
-			Name: "smove", Arity: 4, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access delete",
+			Name: "smove", Arity: 4, Flags: command.FlagWrite | command.FlagFast,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access delete"),
+				command.KeyAt(2, "RW insert"),
+			},
 			FirstKey: 1, LastKey: 2, KeyStep: 1,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "source:key destination:key member",
 			Summary: "Moves a member from one set to another.",

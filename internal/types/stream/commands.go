@@ -43,7 +43,7 @@ func streamCommands() []*command.Spec {
 			Events: [2]string{"xdel"},
 		},
 		{
-			Name: "xackdel", Arity: -6, Flags: write, KeyFlags: "RW delete",
+			Name: "xackdel", Arity: -6, Flags: write, KeyFlags: "RW update delete",
 			Since: "8.2.0", Complexity: "O(log(N)) for each entry and group", Syntax: "key group " + refs + ids,
 			Summary: "Acknowledges entries of a group and removes them from the stream.",
 			Do:      doXAckDel, Unbounded: command.AlwaysUnbounded,
@@ -74,14 +74,20 @@ func streamCommands() []*command.Spec {
 			Do:      doXRevRange,
 		},
 		{
-			Name: "xread", Arity: -4, Flags: command.FlagReadOnly | command.FlagBlocking, KeyFlags: "RO access", FindKeys: streamReadKeys,
+			Name: "xread", Arity: -4, Flags: command.FlagReadOnly | command.FlagBlocking, FindKeys: streamReadKeys,
+			KeySpecs: []command.KeySpec{
+				{Flags: "RO access", Index: 1, Keyword: "STREAMS", Last: -1, Step: 1, Share: 2},
+			},
 			Since: "5.0.0", Complexity: "O(log(N)+M) for each stream, M being the number of returned entries",
 			Syntax:  block + "STREAMS streams:(key... id...)",
 			Summary: "Returns the entries of streams after certain IDs.",
 			Do:      doXRead, Wait: waitForStreams,
 		},
 		{
-			Name: "xreadgroup", Arity: -7, Flags: command.FlagWrite | command.FlagBlocking, KeyFlags: "RO access", FindKeys: streamReadKeys,
+			Name: "xreadgroup", Arity: -7, Flags: command.FlagWrite | command.FlagBlocking, FindKeys: streamReadKeys,
+			KeySpecs: []command.KeySpec{
+				{Flags: "RO access", Index: 4, Keyword: "STREAMS", Last: -1, Step: 1, Share: 2},
+			},
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "5.0.0", Complexity: "O(M*log(N)) for each stream, M being the number of returned entries",
 			Syntax:  "GROUP group-block:(group consumer) " + block + "[NOACK] STREAMS streams:(key... id...)",
@@ -118,7 +124,7 @@ func streamCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "xautoclaim", Arity: -6, Flags: write, KeyFlags: "RW access delete",
+			Name: "xautoclaim", Arity: -6, Flags: write, KeyFlags: "RW delete",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "6.2.0", Complexity: "O(log(N)) for each entry", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
 			Summary:     "Gives pending entries to a consumer that were not acknowledged for some time.",

@@ -37,7 +37,11 @@ func bitCommands() []*command.Spec {
 			Do:      doBitPos,
 		},
 		{
-			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FirstKey: 2, LastKey: -1, KeyStep: 1,
+			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 2, LastKey: -1, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(2, "OW update"),
+				command.KeysFrom(3, "RO access"),
+			},
 			Since: "2.6.0", Complexity: "O(N)", Syntax: "operation:(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key...",
 			Summary: "Combines strings bit by bit and stores the result.",
 			Do:      doBitOp,
@@ -46,7 +50,8 @@ func bitCommands() []*command.Spec {
 		},
 		{
 			Name: "bitfield", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update variable_flags",
-			Since: "3.2.0", Complexity: "O(1) for each operation",
+			KeyFlagsOf: bitFieldKeyFlags,
+			Since:      "3.2.0", Complexity: "O(1) for each operation",
 			Syntax: "key operation:[GET get-block:(encoding offset:integer) | " +
 				"write:([OVERFLOW overflow-block:(WRAP | SAT | FAIL)] write-operation:(SET set-block:(encoding offset:integer value:integer) | " +
 				"INCRBY incrby-block:(encoding offset:integer increment)))]...",
@@ -268,4 +273,12 @@ func bitFieldGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	_, end, _ := parseBitField(args[2:], s.MaxValue)
 	grown := s.Extend(args[1], end)
 	return grown, grown
+}
+
+// bitFieldKeyFlags is Spec.KeyFlagsOf for BITFIELD, which may only read.
+func bitFieldKeyFlags(args [][]byte) string {
+	if _, end, err := parseBitField(args[2:], command.MaxValueBytes); err == nil && end == 0 {
+		return "RO access"
+	}
+	return "RW access update"
 }

@@ -16,7 +16,8 @@ func stringCommands() []*command.Spec {
 		},
 		{
 			Name: "set", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update variable_flags",
-			Since: "1.0.0", Complexity: "O(1)",
+			KeyFlagsOf: setKeyFlags,
+			Since:      "1.0.0", Complexity: "O(1)",
 			Syntax:  "key value condition:[NX | XX | IFEQ comparison-value] [GET] expiration:[" + parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the value of a key, optionally with a condition and an expiry.",
 			Kind:    command.KindWrite, Encode: encodeSet, Mode: modeSet, Reply: replySet,

@@ -127,3 +127,11 @@ func encodeDecrBy(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 }
 
 var errDecrOverflow = &resp.Error{Code: "ERR", Text: "decrement would overflow"}
+
+// setKeyFlags is Spec.KeyFlagsOf for SET, which reads its key only with GET.
+func setKeyFlags(args [][]byte) string {
+	if modeSet(args) == modeReturnOld {
+		return "RW access update"
+	}
+	return "OW update"
+}

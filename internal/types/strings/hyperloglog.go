@@ -17,13 +17,17 @@ func hyperloglogCommands() []*command.Spec {
 			Do:      doPFAdd,
 		},
 		{
-			Name: "pfcount", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access", FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Name: "pfcount", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RW access", FirstKey: 1, LastKey: -1, KeyStep: 1,
 			Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Estimates how many different elements were added to HyperLogLogs. The standard error is 0.81 %.",
 			Do:      doPFCount,
 		},
 		{
-			Name: "pfmerge", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access insert", FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Name: "pfmerge", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "RW access insert"),
+				command.KeysFrom(2, "RO access"),
+			},
 			Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "destination:key [key...]",
 			Summary: "Adds the elements of several HyperLogLogs to another one.",
 			Do:      doPFMerge,

@@ -40,8 +40,10 @@ func moreStringCommands() []*command.Spec {
 			Events:  [2]string{"set", "set"},
 		},
 		{
-			Name: "msetex", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FindKeys: msetexKeys,
-			Since: "8.4.0", Complexity: every,
+			Name: "msetex", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, FindKeys: msetexKeys,
+			Tips:     []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
+			Since:    "8.4.0", Complexity: every,
 			Syntax:  "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" + parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the values of several keys, optionally with a condition and an expiry for all.",
 			Do:      doMSetEX,

@@ -22,7 +22,11 @@ func sortedRanges() []*command.Spec {
 			Do:      func(c *command.Call) { returnRange(c, sortedRange{}, true) },
 		},
 		{
-			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			KeySpecs: []command.KeySpec{
+				command.KeyAt(1, "OW update"),
+				command.KeyAt(2, "RO access"),
+			},
 			Since: "6.2.0", Complexity: rangeReads,
 			Syntax:  "dst:key src:key min max sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count]",
 			Summary: "Stores the members in a range, as ZRANGE has it, and returns their number.",

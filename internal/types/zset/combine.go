@@ -26,14 +26,16 @@ func sortedCombinations() []*command.Spec {
 	)
 	read := func(name, since, complexity, syntax, summary string, do func(c *command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access", FindKeys: parse.FindNumberedKeys(1),
-			Since: since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: do,
+			Name: name, Arity: -3, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
+			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
+			Since:    since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: do,
 		}
 	}
 	write := func(name, since, complexity, syntax, summary string, op setOperation) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update", FindKeys: parse.FindNumberedKeys(2, 1),
-			Since: since, Complexity: complexity, Syntax: "destination:key " + syntax, Summary: summary,
+			Name: name, Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, FindKeys: parse.FindNumberedKeys(2, 1),
+			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
+			Since:    since, Complexity: complexity, Syntax: "destination:key " + syntax, Summary: summary,
 			Do:     func(c *command.Call) { storeSorted(c, op) },
 			Growth: command.GrowthOfResult,
 		}

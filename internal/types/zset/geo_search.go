@@ -56,9 +56,15 @@ func geoSearches() []*command.Spec {
 		read("georadiusbymember_ro", "3.2.10", member, "Returns the members in a circle around a member.", -5, geoForm{source: 1, options: 5, member: true}),
 	}
 	specs[1].FirstKey, specs[1].LastKey, specs[1].KeyStep = 1, 2, 1
+	specs[1].KeySpecs = []command.KeySpec{command.KeyAt(1, "OW update"), command.KeyAt(2, "RO access")}
 	for _, i := range []int{2, 4} { // GEORADIUS and GEORADIUSBYMEMBER only read if they have no STORE
 		s, reader := specs[i], specs[i+1]
 		s.Events[1] = "georadiusstore"
+		s.KeySpecs = []command.KeySpec{
+			command.KeyAt(1, "RO access"),
+			{Flags: "OW update", Index: -s.Arity, Keyword: "STORE", Step: 1},
+			{Flags: "OW update", Index: -s.Arity, Keyword: "STOREDIST", Step: 1},
+		}
 		s.FindKeys = findStoreKey(-s.Arity)
 		s.Variant = &command.Spec{Flags: reader.Flags, KeyFlags: reader.KeyFlags, Do: s.Do}
 		s.UseVariant = func(args [][]byte) bool { return len(s.FindKeys(args)) == 1 }

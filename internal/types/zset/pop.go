@@ -28,8 +28,9 @@ func sortedPops() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "zmpop", Arity: -4, Flags: command.FlagWrite, KeyFlags: "RW access delete", FindKeys: parse.FindNumberedKeys(1),
-			Since: "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
+			Name: "zmpop", Arity: -4, Flags: command.FlagWrite, FindKeys: parse.FindNumberedKeys(1),
+			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
+			Since:    "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
 			Syntax:      "numkeys:integer key... where:(MIN | MAX) [COUNT count]",
 			Summary:     "Removes members from the first sorted set that has any, and returns its key and them.",
 			Do:          doZMPop,

@@ -30,7 +30,8 @@ func waitingSortedCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "bzmpop", Arity: -5, Flags: flags, KeyFlags: "RW access delete", FindKeys: parse.FindNumberedKeys(2),
+			Name: "bzmpop", Arity: -5, Flags: flags, FindKeys: parse.FindNumberedKeys(2),
+			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
 			Syntax:  "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
