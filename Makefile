@@ -290,13 +290,13 @@ docker: ## container image with a static binary and a non-root user
 	docker build --build-arg COMMIT="$$(git rev-parse HEAD)" -t $(IMAGE) .
 
 .PHONY: release
-release: ## all files of a release in dist/release: archives, deb, rpm, SBOM, checksums (ARGS="--snapshot" for any commit)
-	$(GO) run ./scripts/release $(ARGS)
+release: ## all files of a release in dist/release: archives, deb, rpm, SBOM, checksums (ARGS="--snapshot" for any commit; micromamba installs GoReleaser)
+	./scripts/release.sh $(ARGS)
 
 .PHONY: test-release
-test-release: ## builds the release of this commit for this processor, installs its deb in a folder and removes it (Debian)
-	$(GO) vet -tags release ./scripts/release
-	$(GO) test -count=1 -tags release ./scripts/release
+test-release: ## builds the release of this commit for this processor twice, installs its deb in a folder and removes it (Debian, micromamba)
+	$(GO) vet -tags release ./test/release
+	$(GO) test -count=1 -timeout 30m -tags release ./test/release
 
 .PHONY: clean
 clean: ## remove what the other targets made (never data directories)

@@ -28,7 +28,7 @@ for tool in podman runc debootstrap; do command -v "$tool" >/dev/null || missing
 if ((${#missing[@]})); then
 	apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" netavark aardvark-dns
 fi
-go run ./scripts/release --snapshot --out "$work/release" --targets "linux/$(go env GOARCH)"
+TARGETS="linux_$(go env GOARCH)" scripts/release.sh --snapshot
 
 if ! podman image exists vega-machine; then
 	debootstrap --variant=minbase --include=systemd-sysv,dbus,openssh-server,sudo,ca-certificates bookworm "$work/debian"
@@ -43,7 +43,7 @@ for i in 1 2 3; do start+=(--add-host "db$i:$subnet.$i" --add-host "db$i.example
 for i in "${!machines[@]}"; do
 	name="${machines[$i]}"
 	podman "${start[@]}" --name "vega-$name" --hostname "$name" --ip "$subnet.$((i + 1))" vega-machine /sbin/init >/dev/null
-	podman cp "$work"/release/*.deb "vega-$name:/root/vegadb.deb"
+	podman cp dist/release/*.deb "vega-$name:/root/vegadb.deb"
 	until on "$name" systemctl is-system-running --wait 2>/dev/null | grep -q -e running -e degraded; do sleep 0.2; done
 	on "$name" mount --make-rshared /
 	on "$name" dpkg --install /root/vegadb.deb

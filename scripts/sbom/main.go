@@ -1,3 +1,9 @@
+// Command sbom writes the list of the libraries in a Go program (a software bill of materials).
+// packaging/goreleaser.yaml runs it for each program of a release:
+//
+//	go run ./scripts/sbom PROGRAM VERSION TIME OUTPUT
+//
+// TIME is in the format of RFC 3339. The same arguments and program give the same file.
 package main
 
 import (
@@ -5,11 +11,27 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"os"
 	"runtime/debug"
 	"strings"
 	"time"
 )
+
+func main() {
+	if len(os.Args) != 5 {
+		fmt.Fprintln(os.Stderr, "usage: sbom PROGRAM VERSION TIME OUTPUT")
+		os.Exit(2)
+	}
+	built, err := time.Parse(time.RFC3339, os.Args[3])
+	if err == nil {
+		err = writeSBOM(os.Args[4], os.Args[1], os.Args[2], built)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "sbom:", err)
+		os.Exit(1)
+	}
+}
 
 // bom is a list of the libraries in a program, in the format CycloneDX 1.6
 // (https://cyclonedx.org/docs/1.6/json).

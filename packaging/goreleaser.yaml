@@ -1,0 +1,74 @@
+# What a release consists of. scripts/release.sh runs GoReleaser with this file.
+# Every file has the commit's time and a fixed owner and mode, so that the archives are reproducible.
+version: 2
+project_name: vegadb
+dist: dist/release
+
+snapshot:
+  version_template: "{{ .Env.RELEASE }}+{{ slice .Env.COMMIT 0 12 }}"
+
+builds:
+  - &program
+    id: client
+    main: ./cmd/client
+    binary: vega-client
+    targets: [linux_amd64, linux_arm64, darwin_amd64, darwin_arm64, windows_amd64, windows_arm64]
+    env: [CGO_ENABLED=0]
+    flags: [-trimpath, -buildvcs=false]
+    ldflags: ["-s -w -X github.com/prakashpandey/vegadb/internal/base/version.commit={{ .Env.COMMIT }}"]
+    mod_timestamp: "{{ .Env.SOURCE_DATE_EPOCH }}"
+  - <<: *program
+    id: router
+    main: ./cmd/router
+    binary: vega-router
+  - <<: *program
+    id: server
+    main: ./cmd/server
+    binary: vega-server
+    flags: [-trimpath, -buildvcs=false, -pgo=packaging/vega-server.pgo] # see docs/decisions/0042
+
+archives:
+  - name_template: "vegadb_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
+    wrap_in_directory: true
+    format_overrides: [{goos: windows, formats: [zip]}]
+    builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .Env.DATE }}"}
+    files:
+      - {src: README.md, info: &document {owner: root, group: root, mode: 0644, mtime: "{{ .Env.DATE }}"}}
+      - {src: CHANGELOG.md, info: *document}
+      - {src: internal/base/licenses/LICENSES.txt, strip_parent: true, info: *document}
+      - src: '{{ if eq .Os "linux" }}packaging/*.{service,timer,conf}{{ end }}'
+        dst: systemd
+        info: *document
+
+nfpms:
+  - formats: [deb, rpm]
+    file_name_template: "{{ .ConventionalFileName }}"
+    section: database
+    maintainer: The VegaDB authors <https://github.com/prakashpandey/vegadb>
+    description: |
+      Distributed in-memory key-value store.
+      VegaDB keeps data in memory and every write on disk, speaks the Redis protocol,
+      and replicates with Raft.
+    homepage: https://github.com/prakashpandey/vegadb
+    license: MIT
+    mtime: "{{ .Env.DATE }}"
+    contents:
+      - {dst: /etc/vegadb, type: dir}
+      - {src: packaging/*.service, dst: /usr/lib/systemd/system/, file_info: &readable {mode: 0644}}
+      - {src: packaging/*.timer, dst: /usr/lib/systemd/system/, file_info: *readable}
+      - {src: packaging/vega-server-cluster.conf, dst: /usr/share/doc/vegadb/, file_info: *readable}
+      - {src: packaging/users.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
+      - {src: packaging/vega-server.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
+      - {src: internal/base/licenses/LICENSES.txt, dst: /usr/share/doc/vegadb/copyright, file_info: *readable}
+
+sboms:
+  - artifacts: binary
+    documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
+    cmd: go
+    args: [run, ../../scripts/sbom, $artifact, "{{ .Version }}", "{{ .Env.DATE }}", $document]
+
+checksum:
+  name_template: SHA256SUMS
+
+changelog:
+  disable: true # the notes are a part of CHANGELOG.md

@@ -1,0 +1,98 @@
+//go:build release
+
+package release
+
+import (
+	"encoding/json"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/version"
+)
+
+// TestRelease_IsReproducibleInstallsAndRuns builds the release of this commit for the machine's
+// processor. Then it does what a user does: check the sums, install the deb into a folder, start the
+// programs, and remove the package again.
+func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
+	t.Chdir("../..")
+	t.Setenv("TARGETS", "linux_"+command(t, "go", "env", "GOARCH"))
+	build := func(umask, zone string) (sums string) {
+		t.Setenv("TZ", zone)
+		command(t, "sh", "-c", "umask "+umask+" && scripts/release.sh --snapshot")
+		return command(t, "cat", "dist/release/SHA256SUMS")
+	}
+	if first, second := build("077", "Asia/Tokyo"), build("022", "UTC"); first != second {
+		t.Errorf("two builds differ:\n%s\n\n%s", first, second)
+	}
+	want := version.Release + "+" + command(t, "git", "rev-parse", "HEAD")[:12]
+	t.Chdir("dist/release")
+	command(t, "sha256sum", "--check", "--strict", "SHA256SUMS")
+	if notes := command(t, "cat", "notes.md"); notes == "" || strings.Contains(notes, "## [") {
+		t.Errorf("the notes are not one part of the changelog: %q", notes)
+	}
+
+	root := t.TempDir()
+	for _, folder := range []string{"updates", "info", "triggers"} {
+		if err := os.MkdirAll(filepath.Join(root, "var/lib/dpkg", folder), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(root, "var/lib/dpkg/status"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	command(t, "dpkg", "--root="+root, "--install", single(t, "*.deb"))
+	for _, program := range []string{"server", "client", "router"} {
+		if got := command(t, filepath.Join(root, "usr/bin/vega-"+program), "version"); !strings.HasPrefix(got, "vega-"+program+" "+want+" (") {
+			t.Errorf("%s says %q, want version %s", program, got, want)
+		}
+		var list struct{ Components []any }
+		text, err := os.ReadFile(single(t, "vega-"+program+"_*.cdx.json"))
+		if err == nil {
+			err = json.Unmarshal(text, &list)
+		}
+		if err != nil || len(list.Components) < 5 {
+			t.Errorf("%s: a list of %d libraries, %v", program, len(list.Components), err)
+		}
+	}
+	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
+	filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && !strings.Contains(path, "var/lib/dpkg") {
+			t.Errorf("%s is left when the package is removed", path)
+		}
+		return err
+	})
+}
+
+func TestRelease_IsRefusedForAVersionInDevelopment(t *testing.T) {
+	if !strings.Contains(version.Release, "-dev") {
+		return // this commit is a release
+	}
+	out, err := exec.CommandContext(t.Context(), "../../scripts/release.sh").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "set Release") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// single returns the one file in the folder that matches.
+func single(t *testing.T, pattern string) string {
+	t.Helper()
+	files, err := filepath.Glob(pattern)
+	if err != nil || len(files) != 1 {
+		t.Fatalf("%s: %v %v", pattern, files, err)
+	}
+	return files[0]
+}
+
+func command(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return strings.TrimSpace(string(out))
+}
