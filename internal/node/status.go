@@ -123,7 +123,7 @@ func (c *statusCollector) fillPartition(part *wire.PartitionStatus, st *replica.
 // collect combines the reports of all nodes.
 func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	view := c.meta.view.Load()
-	reports := c.gather(ctx, view)
+	reports := c.fetchReports(ctx, view)
 	s := &wire.ClusterStatus{
 		TimeMs:       time.Now().UnixMilli(),
 		ClusterID:    c.dir.Cluster.String(),
@@ -316,8 +316,8 @@ func memberState(m *meta.Member, replicas int, answers bool) string {
 	return wire.NodeActive
 }
 
-// gather requests the reports of all reachable nodes in parallel.
-func (c *statusCollector) gather(ctx context.Context, view *meta.State) map[ring.NodeID]nodeReport {
+// fetchReports requests the reports of all reachable nodes in parallel.
+func (c *statusCollector) fetchReports(ctx context.Context, view *meta.State) map[ring.NodeID]nodeReport {
 	reports := map[ring.NodeID]nodeReport{c.self: c.local()}
 	var mu sync.Mutex
 	var all sync.WaitGroup

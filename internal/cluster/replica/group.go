@@ -275,22 +275,22 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 }
 
 // Lock locks the stripes of t that an entry needs, so that Apply can be called for entries of
-// several groups before a reader sees any of them. holds reports whether all checks of the entry
-// pass. If there is no error, call Unlock after Apply, or instead of it.
-func (g *Group) Lock(t *store.Table, entry []byte) (holds bool, err error) {
-	g.locked, holds, err = g.applier.Lock(t, entry)
+// several groups before a reader sees any of them. passed reports whether all checks of the entry
+// succeed. If there is no error, call Unlock after Apply, or instead of it.
+func (g *Group) Lock(t *store.Table, entry []byte) (passed bool, err error) {
+	g.locked, passed, err = g.applier.Lock(t, entry)
 	if err == nil {
 		g.applier.SetLocked(true)
 	}
-	if !holds || !command.HasSessions(entry) || !checkedByLock(entry) {
-		return holds, err
+	if !passed || !command.HasSessions(entry) || !checkedByLock(entry) {
+		return passed, err
 	}
 	stamp := max(command.Stamp(entry), g.appliedStamp)
 	if id, ok := command.EntrySession(entry); ok {
 		return g.sessions.executes(id, stamp), err
 	}
-	holds = g.sessions.allNew(entry, stamp)
-	return holds, err
+	passed = g.sessions.allNew(entry, stamp)
+	return passed, err
 }
 
 // Unlock ends Lock.
