@@ -73,7 +73,9 @@ func describe(err error) string {
 	var at *toml.DecodeError
 	if errors.As(err, &at) {
 		line, _ := at.Position()
-		return fmt.Sprintf("line %d is not valid TOML, or its value has the wrong type (role and password are strings, prefixes is a list of strings)", line)
+		return fmt.Sprintf("line %d is not valid TOML, or its value has the wrong "+
+			"type (role and password are strings, prefixes is a list of strings)",
+			line)
 	}
 	return "not valid TOML"
 }

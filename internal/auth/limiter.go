@@ -106,7 +106,8 @@ func (l *Limiter) evict(now time.Time) {
 		if level := l.level(addr, now); level > fullest {
 			victim, fullest = addr, level
 		}
-		if seen++; seen >= evictSample {
+		seen++
+		if seen >= evictSample {
 			break
 		}
 	}

@@ -69,19 +69,23 @@ type stored struct {
 func parseStored(text string) (stored, error) {
 	parts := strings.Split(text, "$")
 	if parts[0] != scheme || len(parts) != 4 {
-		return stored{}, errors.New("the password is not a hash: store the text that `vega-server hash-password` prints")
+		return stored{}, errors.New(
+			"the password is not a hash: store the text that `vega-server hash-password` prints")
 	}
 	n, err := strconv.Atoi(parts[1])
 	if err != nil || n < minIterations || n > maxIterations {
-		return stored{}, fmt.Errorf("the password hash's iterations are not a number from %d to %d", minIterations, maxIterations)
+		return stored{}, fmt.Errorf("the password hash's iterations are not a number from %d to %d",
+			minIterations, maxIterations)
 	}
 	salt, err := base64.RawStdEncoding.Strict().DecodeString(parts[2])
 	if err != nil || len(salt) < saltBytes || len(salt) > 64 {
-		return stored{}, errors.New("the password hash's salt is damaged: make a new one with `vega-server hash-password`")
+		return stored{}, errors.New(
+			"the password hash's salt is damaged: make a new one with `vega-server hash-password`")
 	}
 	hash, err := base64.RawStdEncoding.Strict().DecodeString(parts[3])
 	if err != nil || len(hash) != hashBytes {
-		return stored{}, errors.New("the password hash is incomplete or damaged: make a new one with `vega-server hash-password`")
+		return stored{}, errors.New(
+			"the password hash is incomplete or damaged: make a new one with `vega-server hash-password`")
 	}
 	return stored{n, salt, hash}, nil
 }

@@ -12,8 +12,9 @@ import (
 	toml "github.com/pelletier/go-toml/v2"
 )
 
-// The rules of Redis's ACL SETUSER, as far as a user of this package can have them: a role, categories
-// of commands, prefixes of keys, and one password. A rule that these cannot express is refused, never approximated.
+// The rules of Redis's ACL SETUSER, as far as a user of this package can have them: a role,
+// categories of commands, prefixes of keys, and one password. A rule that these cannot express is
+// refused, never approximated.
 
 // RuleError is the error for a rule that cannot be applied.
 type RuleError struct{ Rule, Why string }
@@ -29,7 +30,8 @@ type rights struct {
 	categories         []string // they count unless whole is set
 }
 
-// Set returns the users file in which the user has these rules beside those that it has. A new user begins without rights.
+// Set returns the users file in which the user has these rules beside those that it has. A new user
+// begins without rights.
 func (s *Users) Set(name string, rules []string) (document string, err error) {
 	accounts := maps.Clone(s.table.Load().accounts)
 	a := account{user: User{Name: name}}
@@ -58,7 +60,8 @@ func (s *Users) Set(name string, rules []string) (document string, err error) {
 			if err != nil {
 				return "", &RuleError{">…", err.Error()}
 			}
-			if a.pass, err = parseStored(text); err != nil {
+			a.pass, err = parseStored(text)
+			if err != nil {
 				return "", err
 			}
 		case rule == "resetpass":
@@ -186,8 +189,9 @@ func render(accounts map[string]*account) (string, error) {
 		}
 		b64 := base64.RawStdEncoding
 		users[name] = map[string]any{
-			"role":     a.user.Role.String(),
-			"password": fmt.Sprintf("%s$%d$%s$%s", scheme, a.pass.iterations, b64.EncodeToString(a.pass.salt), b64.EncodeToString(a.pass.hash)),
+			"role": a.user.Role.String(),
+			"password": fmt.Sprintf("%s$%d$%s$%s",
+				scheme, a.pass.iterations, b64.EncodeToString(a.pass.salt), b64.EncodeToString(a.pass.hash)),
 		}
 		if !a.user.HasWholeRole() {
 			users[name]["categories"] = a.user.Categories
@@ -201,7 +205,8 @@ func render(accounts map[string]*account) (string, error) {
 		}
 	}
 	if admins == 0 {
-		return "", errors.New("at least one user must have +@all and all keys, otherwise nobody could change the users again")
+		return "", errors.New(
+			"at least one user must have +@all and all keys, otherwise nobody could change the users again")
 	}
 	text, err := toml.Marshal(map[string]any{"users": users})
 	if err != nil {

@@ -88,7 +88,9 @@ func (s *Users) Reload() error { return s.load(false) }
 func (s *Users) load(logOut bool) error {
 	s.reload.Lock()
 	defer s.reload.Unlock()
-	data, source, err := s.document, "the cluster's users", error(nil)
+	data := s.document
+	source := "the cluster's users"
+	err := error(nil)
 	if data == nil {
 		source = s.path
 		if data, err = s.read(); err != nil {

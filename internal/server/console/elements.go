@@ -34,8 +34,9 @@ func (cn *connection) preview(typeName string) *command.Preview {
 	return &cmp.Or(commands.TypeNamed([]byte(typeName)), commands.TypeOf(command.KindString)).Preview
 }
 
-// elements returns the first elements of a key as text, for a stream the last ones. Each has the columns of its type: field and value,
-// member and score, or the ID of an entry with its fields and values. large: they are longer than the console reads.
+// elements returns the first elements of a key as text, for a stream the last ones. Each has the
+// columns of its type: field and value, member and score, or the ID of an entry with its fields and
+// values. large: they are longer than the console reads.
 func (cn *connection) elements(k *command.Preview, key []byte) (out [][]string, large bool, err error) {
 	args := append(words(k.Read[0]), key)
 	answer, err := cn.do(append(args, words(k.Read[1:]...)...)...)

@@ -11,16 +11,16 @@ import "time"
 // small sync costs as much as the large one. So the writer waits for a moment. It stops waiting as soon as
 // one of these holds:
 //
-//   - Half of the crowd has arrived. The crowd is the number of appends in a recent round. The other half
-//     arrives while the disk works, and forms the next round: disk and processors are busy at the same time.
+//   - Half as many appends have arrived as a recent round had. The other half arrives while the disk
+//     works, and forms the next round: disk and processors are busy at the same time.
 //   - No append has arrived for gatherQuiet.
 //   - The wait has lasted as long as a sync takes. So in the worst case a round takes twice as long.
 //
 // Example: with 100 callers in lockstep, the writer syncs when about 50 appends have arrived. A single
 // caller never waits: the writer expects only one append.
 type gather struct {
-	crowd int           // appends of a round, including those that arrived during its sync: a peak that decays
-	sync  time.Duration // moving average of the time a sync takes
+	expected int           // appends of a round, including those that arrived during its sync: a peak that decays
+	sync     time.Duration // moving average of the time a sync takes
 }
 
 const (
@@ -28,16 +28,16 @@ const (
 	gatherLimit = 500 * time.Microsecond
 	// gatherYields ends the wait whatever the clock shows: under a simulated clock no time passes here.
 	gatherYields = 5000
-	gatherFade   = 8 // each round, the crowd decays by this part of the excess
+	gatherFade   = 8 // each round, expected decays by this part of the excess
 )
 
 // synced records the result of a round: how many appends it released, how many arrived meanwhile, and how
 // long the sync took.
 func (g *gather) synced(released, arrived int, took time.Duration) {
-	if now := released + arrived; now >= g.crowd {
-		g.crowd = now
+	if now := released + arrived; now >= g.expected {
+		g.expected = now
 	} else {
-		g.crowd -= (g.crowd - now + gatherFade - 1) / gatherFade
+		g.expected -= (g.expected - now + gatherFade - 1) / gatherFade
 	}
 	if g.sync == 0 {
 		g.sync = took
@@ -48,7 +48,7 @@ func (g *gather) synced(released, arrived int, took time.Duration) {
 // more reports whether to continue waiting. Its arguments are the number of appends that have arrived, and
 // the time since the first and the last of them.
 func (g *gather) more(pending int, sinceFirst, sinceLast time.Duration) bool {
-	return pending*2 < g.crowd &&
+	return pending*2 < g.expected &&
 		sinceLast < gatherQuiet &&
 		sinceFirst < min(g.sync, gatherLimit)
 }

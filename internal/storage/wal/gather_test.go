@@ -54,7 +54,7 @@ func TestGather_CrowdThatLeftIsForgottenSoon(t *testing.T) {
 		t.Errorf("a single caller waited %d times after a crowd of 1000 had left", rounds)
 	}
 	g.synced(10, 30, 100*time.Microsecond)
-	if g.crowd != 40 {
-		t.Errorf("crowd %d, want those released and those that arrived meanwhile", g.crowd)
+	if g.expected != 40 {
+		t.Errorf("expects %d, want those released and those that arrived meanwhile", g.expected)
 	}
 }

@@ -99,7 +99,7 @@ func (l *Log) beginRound(ticked bool) round {
 
 // writeRound writes the records of the round.
 func (l *Log) writeRound(r round) error {
-	if r.everything || l.crowded() {
+	if r.everything || l.mustWrite() {
 		return l.writeUpTo(l.appended.Load())
 	}
 	return nil
@@ -139,8 +139,8 @@ func (l *Log) collect() {
 	}
 }
 
-// crowded reports whether the queue is so full that it must be written without a Kick.
-func (l *Log) crowded() bool {
+// mustWrite reports whether the queue is so full that it must be written without a Kick.
+func (l *Log) mustWrite() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.queued*2 > l.o.QueueBytes
