@@ -80,14 +80,21 @@ func (a *Applier) Apply(t *store.Table, index uint64, entry []byte, sink Sink) e
 	if err != nil {
 		return fmt.Errorf("command: entry %d: %w", index, err)
 	}
-	a.index, a.sink, a.table, a.now, a.refused = index, sink, t, a.h.stamp, false
+	a.index = index
+	a.sink = sink
+	a.table = t
+	a.now = a.h.stamp
+	a.refused = false
 	a.entry, a.counts = entry, false
 	if a.h.count != 1 {
 		err = a.several(t, ops)
 	} else {
 		err = a.single(t, ops)
 	}
-	a.sink, a.table, a.refuse, a.key = nil, nil, false, nil
+	a.sink = nil
+	a.table = nil
+	a.refuse = false
+	a.key = nil
 	a.entry = nil
 	if err != nil {
 		return fmt.Errorf("command: entry %d: %w", index, err)
@@ -226,7 +233,8 @@ func (a *Applier) several(t *store.Table, ops []byte) error {
 	return nil
 }
 
-// stripes checks the ops of an entry, and returns the stripes that they need. conditional reports whether there is a check among them.
+// stripes checks the ops of an entry, and returns the stripes that they need. conditional reports
+// whether there is a check among them.
 func (a *Applier) stripes(t *store.Table, ops []byte) (mask uint64, conditional bool, err error) {
 	err = a.op.check(a.h, ops, func(o *op) {
 		conditional = conditional || o.code == opCheck
@@ -262,7 +270,8 @@ func (a *Applier) stripesOf(t *store.Table, o *op) (mask uint64) {
 	return mask
 }
 
-// hashOf returns the hash of a key. It knows that of the last key of stripesOf, which is the only key of most commands.
+// hashOf returns the hash of a key. It knows that of the last key of stripesOf, which is the only
+// key of most commands.
 func (a *Applier) hashOf(key []byte) uint64 {
 	if len(key) > 0 && len(key) == len(a.key) && &key[0] == &a.key[0] {
 		return a.hash
@@ -292,8 +301,9 @@ func (a *Applier) holds(t *store.Table, ops []byte) bool {
 	return true
 }
 
-// Lock locks the stripes that an entry needs, and reports whether all its checks hold. It is for a write to several tables that no reader
-// may see in part: lock all of them, apply the entries with SetLocked, and unlock them with store.Table.UnlockMask.
+// Lock locks the stripes that an entry needs, and reports whether all its checks hold. It is for a
+// write to several tables that no reader may see in part: lock all of them, apply the entries with
+// SetLocked, and unlock them with store.Table.UnlockMask.
 func (a *Applier) Lock(t *store.Table, entry []byte) (mask uint64, holds bool, err error) {
 	h, ops, err := decodeHeader(entry)
 	if err != nil {
@@ -314,11 +324,12 @@ func (a *Applier) SetLocked(locked bool) { a.locked = locked }
 // Locked reports whether the caller of Apply holds these locks.
 func (a *Applier) Locked() bool { return a.locked }
 
-// SetRefused says whether the next entry must not be executed. The result of each of its ops is then VersionMismatch.
+// SetRefused says whether the next entry must not be executed. The result of each of its ops is
+// then VersionMismatch.
 func (a *Applier) SetRefused(refused bool) { a.refuse = refused }
 
-// Refused reports whether nothing of the last entry was executed, because a check did not hold or because of SetRefused. It is for entries with
-// several ops.
+// Refused reports whether nothing of the last entry was executed, because a check did not hold or
+// because of SetRefused. It is for entries with several ops.
 func (a *Applier) Refused() bool { return a.refused }
 
 // check decodes all ops of an entry into o, one after the other. It calls each (optional) after every op.

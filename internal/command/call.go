@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Call is one execution of a command by Spec.Do. It gives access to the command's keys, and takes the reply. Example:
+// Call is one execution of a command by Spec.Do. It gives access to the command's keys, and takes
+// the reply. Example:
 //
 //	func doHSet(c *command.Call) {
 //		h := c.Open(c.Args[1], store.KindHash)
@@ -75,8 +76,9 @@ type unlocker interface{ Unlock(n int) }
 // UnlockAt is the number of elements from which on Unlock has an effect. Fewer are read in less than 100 µs.
 const UnlockAt = 1000
 
-// Unlock lets writers continue while a command reads n elements, if these are many. The command must have opened all its keys.
-// The collections stay as they are now. The elements count as work. For a write, Unlock does nothing else.
+// Unlock lets writers continue while a command reads n elements, if these are many. The command
+// must have opened all its keys. The collections stay as they are now. The elements count as work.
+// For a write, Unlock does nothing else.
 func (c *Call) Unlock(n int) {
 	c.AddWork(n)
 	c.Detach(n)
@@ -160,7 +162,9 @@ func (c *Call) ReplyValue(value []byte) {
 }
 
 // Write executes a command that may write. Changed entries get this version.
-func (c *Call) Write(spec *Spec, args [][]byte, w *resp.Writer, data Data, now, maxValue int64, version uint64) (changed bool) {
+func (c *Call) Write(
+	spec *Spec, args [][]byte, w *resp.Writer, data Data, now, maxValue int64, version uint64,
+) (changed bool) {
 	c.begin(spec, args, w, data, now, version)
 	c.MaxValue = maxValue
 	c.PeerVersion = spec.peerVersionOf(args)
@@ -173,8 +177,18 @@ func (c *Call) Write(spec *Spec, args [][]byte, w *resp.Writer, data Data, now, 
 func (c *Call) Used() Usage { return c.used }
 
 func (c *Call) begin(spec *Spec, args [][]byte, w *resp.Writer, data Data, now int64, index uint64) {
-	c.spec, c.Args, c.W, c.data, c.Now, c.index, c.seed, c.wrote, c.observer = spec, args, w, data, now, index, 0, false, nil
-	c.scratch, c.borrowed, c.refusal = 0, 0, nil
+	c.spec = spec
+	c.Args = args
+	c.W = w
+	c.data = data
+	c.Now = now
+	c.index = index
+	c.seed = 0
+	c.wrote = false
+	c.observer = nil
+	c.scratch = 0
+	c.borrowed = 0
+	c.refusal = nil
 }
 
 // end stores the changed collections and reports whether the data has changed.
@@ -191,7 +205,11 @@ func (c *Call) end() (changed bool) {
 		k.Discard()
 		k.key = nil
 	}
-	c.opens, c.Args, c.W, c.data, c.observer = 0, nil, nil, nil, nil
+	c.opens = 0
+	c.Args = nil
+	c.W = nil
+	c.data = nil
+	c.observer = nil
 	if len(c.open) > manyKeys {
 		c.open, c.openAt = nil, nil
 	}
@@ -214,8 +232,9 @@ func (c *Call) findOpen(key []byte) *openKey {
 	return nil
 }
 
-// Open returns the collection at key, which is empty if the key is absent. If the key holds another type, Open replies with that error and
-// returns nil. For the same key, Open returns the same collection. Changes are stored when Do returns.
+// Open returns the collection at key, which is empty if the key is absent. If the key holds another
+// type, Open replies with that error and returns nil. For the same key, Open returns the same
+// collection. Changes are stored when Do returns.
 func (c *Call) Open(key []byte, kind uint8) *store.Collection {
 	if k := c.findOpen(key); k != nil {
 		return &k.Collection
@@ -240,8 +259,9 @@ func (c *Call) Open(key []byte, kind uint8) *store.Collection {
 	return &k.Collection
 }
 
-// Replace returns an empty collection that replaces the value of key, of any type, when Do returns. If it is still empty then, the key is removed.
-// Until then, the collection that Open has returned for the same key can be read. So a result can be stored at one of its sources.
+// Replace returns an empty collection that replaces the value of key, of any type, when Do returns.
+// If it is still empty then, the key is removed. Until then, the collection that Open has returned
+// for the same key can be read. So a result can be stored at one of its sources.
 func (c *Call) Replace(key []byte, kind uint8) *store.Collection {
 	for _, k := range c.open[:c.opens] {
 		k.deleted = k.deleted || bytes.Equal(k.key, key) // end discards it
@@ -264,15 +284,19 @@ func (c *Call) newKey(key []byte, kind uint8, existed bool) *openKey {
 		c.openAt[string(key)] = c.opens
 	}
 	k := c.open[c.opens]
-	k.key, k.kind, k.expireAt, k.deleted, k.replaces = key, kind, 0, false, false
+	k.key = key
+	k.kind = kind
+	k.expireAt = 0
+	k.deleted = false
+	k.replaces = false
 	k.existed = existed
 	k.events = collectionEvents{}
 	c.opens++
 	return k
 }
 
-// Entry returns the entry of key, of any type, or nil if it is absent. It is valid until the next call of a method, and does not see
-// changes of an open collection.
+// Entry returns the entry of key, of any type, or nil if it is absent. It is valid until the next
+// call of a method, and does not see changes of an open collection.
 func (c *Call) Entry(key []byte) *store.Entry {
 	if _, _, found := c.data.Find(key, &c.entry); !found {
 		return nil
@@ -280,8 +304,8 @@ func (c *Call) Entry(key []byte) *store.Entry {
 	return &c.entry
 }
 
-// String returns the string at key. exists is false if the key is absent. If the key holds another type, String replies with
-// that error, and ok is false.
+// String returns the string at key. exists is false if the key is absent. If the key holds another
+// type, String replies with that error, and ok is false.
 func (c *Call) String(key []byte) (value []byte, exists, ok bool) { return c.Blob(key, KindString) }
 
 // Blob is String for any kind of blob. The value is a view, which is valid until the key changes.
@@ -348,8 +372,9 @@ func (c *Call) PutWithEvent(key []byte, kind uint8, value []byte, expireAt int64
 	c.Notify(key, kind, event, false)
 }
 
-// WriteAt replaces the bytes of the string at key from place at on by b, and keeps its expiry. If the string is shorter, zeros fill the gap.
-// An absent key is created. The command must have checked the type and the limit of the length.
+// WriteAt replaces the bytes of the string at key from place at on by b, and keeps its expiry. If
+// the string is shorter, zeros fill the gap. An absent key is created. The command must have
+// checked the type and the limit of the length.
 func (c *Call) WriteAt(key []byte, at int, b []byte) {
 	s, h, found := c.data.Find(key, &c.entry)
 	if !found {
@@ -373,7 +398,8 @@ func (c *Call) EditBlob(key []byte, length int) []byte {
 	return blob
 }
 
-// Copy sets key to to the value of from, which has any type, with another expiry. It returns false if from is absent.
+// Copy sets key to to the value of from, which has any type, with another expiry. It returns false
+// if from is absent.
 func (c *Call) Copy(from, to []byte, expireAt int64) bool {
 	return c.transfer(from, to, expireAt, false)
 }
@@ -412,7 +438,8 @@ func (c *Call) remove(key []byte, event string) bool {
 	return found
 }
 
-// Expire sets the expiry of key, in unix ms; 0: never. If at has passed, it removes the key. It returns false if the key is absent.
+// Expire sets the expiry of key, in unix ms; 0: never. If at has passed, it removes the key. It
+// returns false if the key is absent.
 func (c *Call) Expire(key []byte, at int64) bool {
 	for _, k := range c.open[:c.opens] {
 		if bytes.Equal(k.key, key) {
@@ -461,7 +488,8 @@ func (c *Call) Random(n int) int {
 			}
 		}
 	}
-	// SplitMix64 (Steele, Lea and Flood, 2014). n is a part of the state, because a script may repeat a command within a millisecond.
+	// SplitMix64 (Steele, Lea and Flood, 2014). n is a part of the state, because a script may
+	// repeat a command within a millisecond.
 	c.seed += 0x9e3779b97f4a7c15 + uint64(n)
 	z := c.seed
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9

@@ -1,8 +1,9 @@
 package command
 
-// Commit builds the entry with which scripts or transactions take effect that the leader has executed on copies of their keys: see
-// docs/decisions/0033. Its operations are executed only if all keys are still as they were copied, and no write of a session was executed before.
-// Otherwise the result of each is VersionMismatch.
+// Commit builds the entry with which scripts or transactions take effect that the leader has
+// executed on copies of their keys: see docs/decisions/0033. Its operations are executed only if
+// all keys are still as they were copied, and no write of a session was executed before. Otherwise
+// the result of each is VersionMismatch.
 //
 //	c := command.NewCommit(limit)
 //	c.Check(key, version)      // for each key that was read or written
@@ -26,7 +27,8 @@ func (c *Commit) Check(key []byte, version uint64) {
 	c.count++
 }
 
-// Once requires that the group has not executed this write of a session. It remembers the reply, which is in RESP.
+// Once requires that the group has not executed this write of a session. It remembers the reply,
+// which is in RESP.
 func (c *Commit) Once(s Session, reply []byte) {
 	SetOnce(c.entry)
 	c.entry = AppendOnce(c.entry, s, reply)

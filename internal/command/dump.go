@@ -25,9 +25,12 @@ func (t *Table) typeOfValue(v *rdb.Value) (*Type, error) {
 	return nil, fmt.Errorf("this version has no type %s", v.TypeName())
 }
 
-// AppendRestore appends an op that creates a key from a payload of DUMP, as RESTORE does. at is when it expires, in unix ms; 0: never.
+// AppendRestore appends an op that creates a key from a payload of DUMP, as RESTORE does. at is
+// when it expires, in unix ms; 0: never.
 func (t *Table) AppendRestore(dst, key, payload []byte, at int64, replace bool) []byte {
-	args := [...][]byte{[]byte("RESTORE"), key, strconv.AppendInt(nil, at, 10), payload, []byte("ABSTTL"), []byte("REPLACE")}
+	args := [...][]byte{
+		[]byte("RESTORE"), key, strconv.AppendInt(nil, at, 10), payload, []byte("ABSTTL"), []byte("REPLACE"),
+	}
 	n := len(args)
 	if !replace {
 		n--

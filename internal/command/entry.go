@@ -99,8 +99,9 @@ func SetStamp(entry []byte, stamp int64) {
 	binary.LittleEndian.PutUint64(entry[offStamp:], uint64(stamp))
 }
 
-// StepBack is SetStamp for an entry that also sets the log time back to stamp, after a clock that was ahead has been corrected.
-// Versions without StepBack refuse such an entry and halt: see "Versions" in package transport.
+// StepBack is SetStamp for an entry that also sets the log time back to stamp, after a clock that
+// was ahead has been corrected. Versions without StepBack refuse such an entry and halt: see
+// "Versions" in package transport.
 func StepBack(entry []byte, stamp int64) {
 	SetStamp(entry, stamp)
 	entry[offFlags] |= entryStepsBack
@@ -111,8 +112,8 @@ func StepsBack(entry []byte) bool {
 	return len(entry) >= HeaderBytes && entry[offFlags]&entryStepsBack != 0
 }
 
-// MarkLeap marks a stamped entry whose stamp is minutes after the previous one, so the clock may be wrong. Versions without MarkLeap refuse such an
-// entry and halt.
+// MarkLeap marks a stamped entry whose stamp is minutes after the previous one, so the clock may be
+// wrong. Versions without MarkLeap refuse such an entry and halt.
 func MarkLeap(entry []byte) { entry[offFlags] |= entryLeaps }
 
 // Leaps reports whether the entry has the mark of MarkLeap.
@@ -270,7 +271,8 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 		return nil, fmt.Errorf("entry of %d bytes is shorter than its header", len(entry))
 	}
 	if entry[0] != EncodingVersion {
-		return nil, fmt.Errorf("entry has encoding version %d, this program knows %d: run the version that wrote it, or a newer one",
+		return nil, fmt.Errorf(
+			"entry has encoding version %d, this program knows %d: run the version that wrote it, or a newer one",
 			entry[0], EncodingVersion)
 	}
 	flags := entry[offFlags]
@@ -290,7 +292,8 @@ func (h *header) decode(entry []byte) (ops []byte, err error) {
 	h.count = binary.LittleEndian.Uint32(entry[offCount:])
 	h.stamp = Stamp(entry)
 	h.valueLimit = valueLimit(entry)
-	if h.proto = 2; flags&entryRESP3 != 0 {
+	h.proto = 2
+	if flags&entryRESP3 != 0 {
 		h.proto = 3
 	}
 	return ops, nil

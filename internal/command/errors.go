@@ -24,8 +24,8 @@ func (s *Spec) errArity() *resp.Error {
 // QuoteLimit is the maximum number of bytes of a client's request that an error repeats.
 const QuoteLimit = 128
 
-// unknownCommand returns Redis's error for an unknown command, with the beginning of its arguments. If Redis has the
-// command, the reason why it is missing here follows.
+// unknownCommand returns Redis's error for an unknown command, with the beginning of its arguments.
+// If Redis has the command, the reason why it is missing here follows.
 func unknownCommand(args [][]byte) *resp.Error {
 	var quoted strings.Builder
 	for _, arg := range args[1:] {
@@ -40,11 +40,13 @@ func unknownCommand(args [][]byte) *resp.Error {
 	if reason := reasonMissing(args[0]); reason != "" {
 		quoted.WriteString("(" + reason + ")")
 	}
-	return resp.Errorf("ERR", "unknown command '%s', with args beginning with: %s", CString(args[0], QuoteLimit), quoted.String())
+	return resp.Errorf("ERR", "unknown command '%s', with args beginning with: %s",
+		CString(args[0], QuoteLimit), quoted.String())
 }
 
 func unknownSubcommand(container *Spec, name []byte) *resp.Error {
-	return resp.Errorf("ERR", "unknown subcommand '%s'. Try %s HELP.", CString(name, QuoteLimit), strings.ToUpper(container.Name))
+	return resp.Errorf("ERR", "unknown subcommand '%s'. Try %s HELP.",
+		CString(name, QuoteLimit), strings.ToUpper(container.Name))
 }
 
 // CString returns b as C prints it: up to the first NUL and at most limit bytes.

@@ -37,7 +37,9 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 		r.Version, r.ExpireAt = old.Version, old.ExpireAt
 	} else {
 		// If the entry is not live, the code below uses old only to remove an expired entry.
-		old.Value, old.Version, old.ExpireAt = nil, 0, 0
+		old.Value = nil
+		old.Version = 0
+		old.ExpireAt = 0
 	}
 	switch a.op.code {
 	case opPut:
@@ -75,9 +77,9 @@ func (a *Applier) execute(s *store.Stripe, h uint64, i int) {
 	}
 }
 
-// find finds the entry of a key. live is false if it has expired at the time of the present op. That time is before the log's time after
-// an opTime. Then an entry that expired in between may have been swept on some replicas, so it counts as expired, unless this log entry has
-// written it.
+// find finds the entry of a key. live is false if it has expired at the time of the present op.
+// That time is before the log's time after an opTime. Then an entry that expired in between may
+// have been swept on some replicas, so it counts as expired, unless this log entry has written it.
 func (a *Applier) find(s *store.Stripe, h uint64, key []byte, e *store.Entry) (found, live bool) {
 	e.ExpireAt = 0
 	live = s.Find(h, key, e)
@@ -260,7 +262,10 @@ func (a *Applier) incr(s *store.Stripe, h uint64, i int, found, live bool) {
 	if !live {
 		expireAt = o.expireAt
 	}
-	r.Kind, r.Int, r.Version, r.ExpireAt = ResultInt, sum, a.index, expireAt
+	r.Kind = ResultInt
+	r.Int = sum
+	r.Version = a.index
+	r.ExpireAt = expireAt
 	a.emit(i)
 	if Expired(expireAt, a.now) {
 		if found {
@@ -285,7 +290,10 @@ func (a *Applier) append(s *store.Stripe, h uint64, i int, live bool) {
 		a.emit(i)
 		return
 	}
-	r.Kind, r.Int, r.Version = ResultInt, size, a.index // the expiry stays
+	// the expiry stays
+	r.Kind = ResultInt
+	r.Int = size
+	r.Version = a.index
 	a.emit(i)
 	if live {
 		s.Append(h, o.key, o.value, a.meta(a.old.ExpireAt))

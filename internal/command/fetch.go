@@ -59,7 +59,8 @@ func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
 	return nil
 }
 
-// Grows reports whether an entry may add data: whether it has a put, an append or an increment. The entry must be valid.
+// Grows reports whether an entry may add data: whether it has a put, an append or an increment. The
+// entry must be valid.
 func (t *Table) Grows(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
 	o := op{commands: t}

@@ -6,12 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Pattern is a pattern of KEYS and SCAN that is ready to be matched with many keys: * stands for any bytes, ? for one,
-// [a-c] and [^a] for one of a set, and \ makes the next byte stand for itself. Nil matches everything.
+// Pattern is a pattern of KEYS and SCAN that is ready to be matched with many keys: * stands for
+// any bytes, ? for one, [a-c] and [^a] for one of a set, and \ makes the next byte stand for
+// itself. Nil matches everything.
 //
-// The pattern is divided at its stars. The first and the last part have fixed places in a key. Those between are
-// searched for one after another, each at the first place behind the one before it: a later place could gain nothing.
-// So the time to match is proportional to the length of the key. Shared use is safe.
+// The pattern is divided at its stars. The first and the last part have fixed places in a key.
+// Those between are searched for one after another, each at the first place behind the one before
+// it: a later place could gain nothing. So the time to match is proportional to the length of the
+// key. Shared use is safe.
 type Pattern struct {
 	parts []globPart // at least one; a star between each two
 }
@@ -29,10 +31,12 @@ type (
 	globMask [maxSearched / 64]uint64
 )
 
-// maxSearched is how many elements the parts between two stars may have together, of those in which ? or sets occur.
+// maxSearched is how many elements the parts between two stars may have together, of those in which
+// ? or sets occur.
 const maxSearched = 256
 
-var errPattern = resp.Errorf("ERR", "the pattern is too complex: parts with ? or [...] between two * may have %d characters in all", maxSearched)
+var errPattern = resp.Errorf("ERR",
+	"the pattern is too complex: parts with ? or [...] between two * may have %d characters in all", maxSearched)
 
 func (s *byteSet) add(low, high byte) {
 	for c := int(low); c <= int(high); c++ {
@@ -57,7 +61,8 @@ func CompilePattern(pattern []byte) (*Pattern, *resp.Error) {
 	}
 	searched := 0
 	for i := 1; i < len(p.parts)-1; i++ {
-		if searched += len(p.parts[i].sets); searched > maxSearched {
+		searched += len(p.parts[i].sets)
+		if searched > maxSearched {
 			return nil, errPattern
 		}
 		p.parts[i].prepareSearch()
@@ -119,8 +124,8 @@ func (p *globPart) spell() {
 	p.text = nil
 }
 
-// parseSet parses the set at the front of a pattern and returns its length. As in Redis a set that is not closed ends
-// with the pattern, and a range may be given backwards.
+// parseSet parses the set at the front of a pattern and returns its length. As in Redis a set that
+// is not closed ends with the pattern, and a range may be given backwards.
 func parseSet(pattern []byte) (set byteSet, i int) {
 	i = 1
 	not := i < len(pattern) && pattern[i] == '^'
@@ -177,9 +182,9 @@ func (p *globPart) begins(s []byte) bool {
 	return bytes.HasPrefix(s, p.text)
 }
 
-// find returns where the first match of the part ends in s, or -1. With sets it is the Shift-And algorithm (Baeza-Yates
-// and Gonnet, A New Approach to Text Searching, 1992): bit i of state is set when the last i+1 bytes match the first
-// i+1 elements.
+// find returns where the first match of the part ends in s, or -1. With sets it is the Shift-And
+// algorithm (Baeza-Yates and Gonnet, A New Approach to Text Searching, 1992): bit i of state is set
+// when the last i+1 bytes match the first i+1 elements.
 func (p *globPart) find(s []byte) int {
 	if p.sets == nil {
 		if i := bytes.Index(s, p.text); i >= 0 {

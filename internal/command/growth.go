@@ -12,8 +12,8 @@ type Growth struct {
 	// Least is known in advance, for example the size of COPY's source, less that of the value which it
 	// replaces. It is 0 for an entry of AppendTime, whose script has measured its own growth.
 	Least int64
-	// Computed is an upper bound for the results of commands with Spec.Growth. The entry's length is a bound for
-	// the other commands.
+	// Computed is an upper bound for the results of commands with Spec.Growth. The entry's length
+	// is a bound for the other commands.
 	Computed int64
 	// Offered says that the entry takes a value which is already in memory: see AppendTake.
 	Offered bool

@@ -7,7 +7,8 @@ type KeyList struct {
 	places            []int // not nil: the positions, because they depend on the arguments
 }
 
-// KeysOf finds the keys of a request, which must have passed the arity check. Example: MSET a 1 b 2 has the keys a and b.
+// KeysOf finds the keys of a request, which must have passed the arity check. Example: MSET a 1 b 2
+// has the keys a and b.
 func (s *Spec) KeysOf(args [][]byte) KeyList {
 	if s.FindKeys != nil {
 		places := s.FindKeys(args)
@@ -26,7 +27,8 @@ func (s *Spec) KeysOf(args [][]byte) KeyList {
 // OneKey reports whether args[1] is the only key of every request. Hot paths then save the call of KeysOf.
 func (s *Spec) OneKey() bool { return s.LastKey == 1 && s.FindKeys == nil && s.FindPatterns == nil }
 
-// ElementOf returns the argument of a request that is probably a field or member in the collection at args[1], or nil. It is a hint for prefetching.
+// ElementOf returns the argument of a request that is probably a field or member in the collection
+// at args[1], or nil. It is a hint for prefetching.
 func (s *Spec) ElementOf(args [][]byte) []byte {
 	switch {
 	case s.Element > 0:

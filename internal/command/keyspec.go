@@ -36,7 +36,9 @@ func KeysCounted(place int, flags string) KeySpec {
 // deriveKeys sets the range of keys and KeySpecs in the usual cases.
 func (s *Spec) deriveKeys() {
 	if s.KeyFlags != "" && s.FirstKey == 0 && s.FindKeys == nil { // one key, the first argument
-		s.FirstKey, s.LastKey, s.KeyStep = 1, 1, 1
+		s.FirstKey = 1
+		s.LastKey = 1
+		s.KeyStep = 1
 	}
 	if s.Merge != MergeNone {
 		s.LastKey = -1

@@ -17,22 +17,29 @@ type packedName struct{ head, tail uint64 }
 
 const lowerCase = 0x2020202020202020
 
-// pack packs a name of 1 to maxName bytes. Setting bit 5 of each byte makes letters lower case; it also
-// changes other bytes, but no other byte becomes a letter. So DEL stands for an underscore, and byte 14 for a dot. No client sends them.
+// pack packs a name of 1 to maxName bytes. Setting bit 5 of each byte makes letters lower case; it
+// also changes other bytes, but no other byte becomes a letter. So DEL stands for an underscore,
+// and byte 14 for a dot. No client sends them.
 func pack(name []byte) packedName {
 	switch n := len(name); {
 	case n >= 8:
-		return packedName{binary.LittleEndian.Uint64(name) | lowerCase, binary.LittleEndian.Uint64(name[n-8:]) | lowerCase}
+		return packedName{
+			binary.LittleEndian.Uint64(name) | lowerCase, binary.LittleEndian.Uint64(name[n-8:]) | lowerCase,
+		}
 	case n >= 4:
-		return packedName{uint64(binary.LittleEndian.Uint32(name)) | lowerCase, uint64(binary.LittleEndian.Uint32(name[n-4:])) | lowerCase}
+		return packedName{
+			uint64(binary.LittleEndian.Uint32(name)) | lowerCase,
+			uint64(binary.LittleEndian.Uint32(name[n-4:])) | lowerCase,
+		}
 	default:
 		// The first, middle and last byte are all bytes of such a short name.
 		return packedName{uint64(name[0])<<16 | uint64(name[n>>1])<<8 | uint64(name[n-1]) | lowerCase, 0}
 	}
 }
 
-// nameIndex is a hash table of the commands' names. At most an eighth of it is used, so nearly every name is at its place, or is not there at all. A
-// perfect hash would need no comparison with the next place, but finding one takes seconds for some hundred names.
+// nameIndex is a hash table of the commands' names. At most an eighth of it is used, so nearly
+// every name is at its place, or is not there at all. A perfect hash would need no comparison with
+// the next place, but finding one takes seconds for some hundred names.
 type nameIndex struct {
 	shift  uint
 	places []namePlace

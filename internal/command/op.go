@@ -60,7 +60,8 @@ const (
 // onceCut is the option of once: the reply is left out.
 const onceCut OpFlags = 1
 
-// storeCompact is the option of store: the value may be a compact stream. Versions that would misread it refuse the flag.
+// storeCompact is the option of store: the value may be a compact stream. Versions that would
+// misread it refuse the flag.
 const storeCompact OpFlags = 1
 
 // watchPrefix is the option of watch: all keys that begin with the key.
@@ -97,7 +98,8 @@ var formats = [...]struct {
 	flags  OpFlags
 	fields fields
 }{
-	opPut:     {IfAbsent | IfPresent | IfVersion | KeepTTL | ReturnOld | hasExpiry, hasKey | mayExpire | mayCompare | hasValue},
+	opPut: {IfAbsent | IfPresent | IfVersion | KeepTTL | ReturnOld | hasExpiry,
+		hasKey | mayExpire | mayCompare | hasValue},
 	opDelete:  {IfVersion | ReturnOld | Evicted, hasKey | mayCompare},
 	opIncr:    {hasExpiry, hasKey | mayExpire | hasDelta},
 	opAppend:  {0, hasKey | hasValue},
@@ -191,7 +193,8 @@ func AppendPersist(dst, key []byte, flags OpFlags) []byte {
 // log, it sees exactly the writes before it.
 func AppendGet(dst, key []byte) []byte { return appendKey(dst, opGet, 0, key) }
 
-// AppendFlush appends an op that empties one database of the partition, or all of them (database.All). It must be the only op of its entry.
+// AppendFlush appends an op that empties one database of the partition, or all of them
+// (database.All). It must be the only op of its entry.
 func AppendFlush(dst []byte, db int) []byte {
 	if db == database.All {
 		return append(dst, opFlush, 0)
@@ -199,7 +202,8 @@ func AppendFlush(dst []byte, db int) []byte {
 	return append(dst, opFlush, byte(flushOne)|byte(db))
 }
 
-// AppendSwap appends an op that exchanges the keys of two databases of the partition. It must be the only op of its entry.
+// AppendSwap appends an op that exchanges the keys of two databases of the partition. It must be
+// the only op of its entry.
 func AppendSwap(dst []byte, a, b int) []byte { return append(dst, opSwap, byte(a)|byte(b)<<4) }
 
 func (o *op) swapped() (a, b int) { return int(o.flags & 0xf), int(o.flags >> 4) }
@@ -208,8 +212,8 @@ func (o *op) swapped() (a, b int) { return int(o.flags & 0xf), int(o.flags >> 4)
 // time, so that the sweeper can remove expired entries.
 func AppendClock(dst []byte) []byte { return append(dst, opClock, 0) }
 
-// AppendCheck appends an op that changes nothing. If key does not have this version (0: absent), no op of the entry is executed, and the
-// result of each is VersionMismatch.
+// AppendCheck appends an op that changes nothing. If key does not have this version (0: absent), no
+// op of the entry is executed, and the result of each is VersionMismatch.
 func AppendCheck(dst, key []byte, version uint64) []byte {
 	dst = appendKey(dst, opCheck, IfVersion, key)
 	return binary.LittleEndian.AppendUint64(dst, version)
@@ -225,13 +229,15 @@ func AppendCall(dst []byte, args [][]byte) []byte {
 	return dst
 }
 
-// AppendTime appends an op that changes nothing. The ops after it are executed as if the time was now, in unix ms, which must not be
-// after the entry's stamp. A script uses it, because its commands have had their results before their entry gets a stamp.
+// AppendTime appends an op that changes nothing. The ops after it are executed as if the time was
+// now, in unix ms, which must not be after the entry's stamp. A script uses it, because its
+// commands have had their results before their entry gets a stamp.
 func AppendTime(dst []byte, now int64) []byte {
 	return binary.LittleEndian.AppendUint64(append(dst, opTime, 0), uint64(now))
 }
 
-// AppendStore appends an op that replaces key by a value of any kind. value is what store.Collection.AppendTo returns, or a string.
+// AppendStore appends an op that replaces key by a value of any kind. value is what
+// store.Collection.AppendTo returns, or a string.
 func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []byte {
 	flags := OpFlags(0)
 	if expireAt != 0 {
@@ -245,8 +251,9 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 	return AppendBytes(dst, value)
 }
 
-// AppendOnce appends an op that changes nothing. Nothing of the entry is executed if the group has already executed this write of the
-// session; the result of each op is then VersionMismatch. Otherwise the group remembers reply, which is in RESP, as the write's result. The entry needs
+// AppendOnce appends an op that changes nothing. Nothing of the entry is executed if the group has
+// already executed this write of the session; the result of each op is then VersionMismatch.
+// Otherwise the group remembers reply, which is in RESP, as the write's result. The entry needs
 // SetOnce. If reply is nil, a retry gets UnknownOutcome.
 func AppendOnce(dst []byte, s Session, reply []byte) []byte {
 	flags := OpFlags(0)
@@ -324,7 +331,8 @@ func (o *op) decode(b []byte) (rest []byte, err error) {
 	}
 	format := &formats[o.code]
 	if unknown := o.flags &^ format.flags; unknown != 0 {
-		return nil, fmt.Errorf("operation %d has flags %#x unknown to this version: %s", o.code, uint8(unknown), runNewer)
+		return nil, fmt.Errorf("operation %d has flags %#x unknown to this version: %s",
+			o.code, uint8(unknown), runNewer)
 	}
 	ok, has := true, format.fields
 	if has&hasKey != 0 {

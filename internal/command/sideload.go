@@ -7,14 +7,14 @@ import (
 
 // Ops for values that are too large for the log. Package sideload describes them.
 
-// AppendLend appends an op that changes nothing. It tells recovery that the sideloaded value with this number is the present value of key. The entry
-// needs SetSideload.
+// AppendLend appends an op that changes nothing. It tells recovery that the sideloaded value with
+// this number is the present value of key. The entry needs SetSideload.
 func AppendLend(dst, key []byte, number uint64) []byte {
 	return appendNumber(appendKey(dst, opLend, 0, key), int64(number))
 }
 
-// AppendTake appends an op that replaces key by a sideloaded value, which the table must have been offered (store.Table.Offer). The entry needs
-// SetSideload.
+// AppendTake appends an op that replaces key by a sideloaded value, which the table must have been
+// offered (store.Table.Offer). The entry needs SetSideload.
 func AppendTake(dst, key []byte, kind uint8, number uint64, expireAt int64) []byte {
 	flags := OpFlags(0)
 	if expireAt != 0 {

@@ -39,7 +39,8 @@ const (
 	KindServer Kind = iota
 	KindRead
 	KindWrite
-	// KindScript commands run other commands on their keys, all at once: EVAL, and VEGA EXEC. Package server executes them.
+	// KindScript commands run other commands on their keys, all at once: EVAL, and VEGA EXEC.
+	// Package server executes them.
 	KindScript
 )
 
@@ -138,22 +139,23 @@ type Spec struct {
 	// May be nil.
 	TargetDatabase func(args [][]byte) (db int, ok bool)
 
-	// Unbounded overrides the flags in NeedsLimits. Example: LPOP has FlagFast, but can return a whole list. May be nil.
+	// Unbounded overrides the flags in NeedsLimits. Example: LPOP has FlagFast, but can return a
+	// whole list. May be nil.
 	Unbounded func(args [][]byte) bool
 
 	// Wait is for commands that can wait for their keys; nil: the command never waits.
 	Wait *Wait
 
-	// FindKeys returns the positions of the keys, if they depend on the arguments. Example: ZUNION 2 a b. It must accept invalid
-	// arguments, and return those keys that it recognizes.
+	// FindKeys returns the positions of the keys, if they depend on the arguments. Example: ZUNION
+	// 2 a b. It must accept invalid arguments, and return those keys that it recognizes.
 	FindKeys func(args [][]byte) []int
 
-	// FindPatterns returns the patterns of keys that a request reads without naming them. Example: SORT ids BY weight_* reads weight_1 if 1
-	// is an element of ids. May be nil.
+	// FindPatterns returns the patterns of keys that a request reads without naming them. Example:
+	// SORT ids BY weight_* reads weight_1 if 1 is an element of ids. May be nil.
 	FindPatterns func(args [][]byte) [][]byte
 
-	// Variant executes the requests for which UseVariant returns true. Example: SORT without STORE only reads. A variant has only what
-	// differs: flags, keys and functions.
+	// Variant executes the requests for which UseVariant returns true. Example: SORT without STORE
+	// only reads. A variant has only what differs: flags, keys and functions.
 	Variant    *Spec
 	UseVariant func(args [][]byte) bool
 

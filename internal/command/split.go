@@ -4,7 +4,8 @@ import (
 	"bytes"
 )
 
-// Split is the order to a partition to give the slots from At on to a new partition. Package replica describes it.
+// Split is the order to a partition to give the slots from At on to a new partition. Package
+// replica describes it.
 type Split struct {
 	At   uint16
 	Into int // number of the new partition
@@ -35,8 +36,9 @@ func decodeSplit(entry []byte) (s Split, ok bool) {
 	return Split{At: uint16(o.delta), Into: int(o.delta >> 16)}, true
 }
 
-// Uses reports whether an entry uses a key for which is returns true, or could find one by a pattern. Then it calls is with the part of the pattern
-// before the first star, which has the hash tag. SWAPDB uses all keys. The entry must be valid.
+// Uses reports whether an entry uses a key for which is returns true, or could find one by a
+// pattern. Then it calls is with the part of the pattern before the first star, which has the hash
+// tag. SWAPDB uses all keys. The entry must be valid.
 func (a *Applier) Uses(entry []byte, is func(key []byte) bool) bool {
 	h, ops, err := decodeHeader(entry)
 	o := &a.op

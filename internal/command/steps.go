@@ -2,10 +2,12 @@ package command
 
 import "strconv"
 
-// Step is what a command with several keys has done to one of them, as a command with only this key. If the keys are in different partitions, their logs
-// get the steps. Example: LMOVE a b RIGHT LEFT has the steps RPOP a 1 and LPUSH b x.
+// Step is what a command with several keys has done to one of them, as a command with only this
+// key. If the keys are in different partitions, their logs get the steps. Example: LMOVE a b RIGHT
+// LEFT has the steps RPOP a 1 and LPUSH b x.
 //
-// Each command with several keys that changes only a part of a collection has steps. For the others, the logs get whole values.
+// Each command with several keys that changes only a part of a collection has steps. For the
+// others, the logs get whole values.
 type Step struct {
 	Key   []byte
 	Entry []byte

@@ -16,7 +16,10 @@ import (
 var (
 	errKeyTooLarge   = &resp.Error{Code: "ERR", Text: "the key is longer than 512 KiB"}
 	errValueTooLarge = &resp.Error{Code: "ERR", Text: "a value or element is longer than max-value-bytes"}
-	errExpands       = &resp.Error{Code: "ERR", Text: "the payload expands by more than max-value-bytes; add the elements in pieces"}
+	errExpands       = &resp.Error{
+		Code: "ERR",
+		Text: "the payload expands by more than max-value-bytes; add the elements in pieces",
+	}
 )
 
 // Validate checks a request that has passed Resolve, with stored keys, before it is executed. maxValue is

@@ -6,17 +6,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Wait describes a command that can wait until one of its keys has something for it, such as BLPOP. Its function Do never waits: it replies with
-// null if there is nothing. So transactions, scripts and the log need no special case. Package server waits, and calls Do when Ready says that it
-// will find something.
+// Wait describes a command that can wait until one of its keys has something for it, such as BLPOP.
+// Its function Do never waits: it replies with null if there is nothing. So transactions, scripts
+// and the log need no special case. Package server waits, and calls Do when Ready says that it will
+// find something.
 type Wait struct {
 	Kind uint8 // of the keys that the command waits for
 	// Sources is the number of these keys, which come first; 0: all keys of the command.
 	Sources int
-	// Limit returns how long a request may wait; 0: as long as necessary. waits is false if the request must not wait: XREAD without BLOCK.
+	// Limit returns how long a request may wait; 0: as long as necessary. waits is false if the
+	// request must not wait: XREAD without BLOCK.
 	Limit func(args [][]byte) (limit time.Duration, waits bool, err *resp.Error)
-	// Ready looks for a key that has something for the request. It changes nothing. again says that the request has waited before; then keys
-	// with other types count as empty, as in Redis. Otherwise they end the search.
+	// Ready looks for a key that has something for the request. It changes nothing. again says that
+	// the request has waited before; then keys with other types count as empty, as in Redis.
+	// Otherwise they end the search.
 	Ready func(c *Call, again bool) Found
 }
 
@@ -25,19 +28,22 @@ type Found struct {
 	Args [][]byte // the request to execute now, with no more keys than necessary; nil: there is nothing yet
 	Key  []byte   // where it will find something
 	N    int      // how many elements there are
-	// Later replaces the request while it waits, if its meaning depends on the present data; nil: it stays. Example: XREAD with the ID $.
+	// Later replaces the request while it waits, if its meaning depends on the present data; nil:
+	// it stays. Example: XREAD with the ID $.
 	Later [][]byte
 }
 
-// Ready calls Wait.Ready of a command. The stripes of its keys are locked. If there is nothing yet, and the request has not waited before, refusal
-// is the error that it gets instead of waiting, if any.
+// Ready calls Wait.Ready of a command. The stripes of its keys are locked. If there is nothing yet,
+// and the request has not waited before, refusal is the error that it gets instead of waiting, if any.
 func (c *Call) Ready(spec *Spec, args [][]byte, data Data, now int64, again bool) (found Found, refusal []byte) {
 	var w resp.Writer
 	c.begin(spec, args, &w, data, now, 0)
 	found = spec.Wait.Ready(c, again)
-	if c.end(); found.Args == nil && !again {
+	c.end()
+	if found.Args == nil && !again {
 		w.Buf = w.Buf[:0]
-		if c.Read(spec, args, &w, data, now, 1); w.Buf[0] == '-' { // nothing is there, so it changes nothing
+		c.Read(spec, args, &w, data, now, 1)
+		if w.Buf[0] == '-' { // nothing is there, so it changes nothing
 			refusal = w.Buf
 		}
 	}

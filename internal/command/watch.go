@@ -13,8 +13,8 @@ type Watch struct {
 	Until  int64 // log time of its end, unix ms
 }
 
-// AppendWatch appends an op that changes no key. From this entry on, the group remembers the changes of the watched keys. It must be the
-// only op of its entry.
+// AppendWatch appends an op that changes no key. From this entry on, the group remembers the
+// changes of the watched keys. It must be the only op of its entry.
 func AppendWatch(dst []byte, w Watch) []byte {
 	flags := OpFlags(0)
 	if w.Prefix {

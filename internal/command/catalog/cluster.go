@@ -13,7 +13,8 @@ func clusterCommands() []*command.Spec {
 			Subs:    clusterSubcommands(),
 		},
 		{
-			Name: "asking", Arity: 1, Flags: command.FlagFast, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Name: "asking", Arity: 1, Flags: command.FlagFast,
+			Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Marks the next request as redirected by ASK. VegaDB never sends ASK, so this has no effect.",
 		},
 		{
@@ -42,15 +43,18 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Describes the state of the cluster.",
 		},
 		{
-			Name: "slots", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "slots", Arity: 2, Flags: flags, Since: "3.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
 			Summary: "Returns the slots and the nodes that have them.",
 		},
 		{
-			Name: "shards", Arity: 2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "shards", Arity: 2, Flags: flags, Since: "7.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
 			Summary: "Returns the slots and nodes of each shard.",
 		},
 		{
-			Name: "nodes", Arity: 2, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "nodes", Arity: 2, Flags: flags, Since: "3.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
 			Summary: "Describes the nodes, a line for each.",
 		},
 		{
@@ -63,27 +67,32 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
 		},
 		{
-			Name: "links", Arity: 2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "links", Arity: 2, Flags: flags, Since: "7.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
 			Summary: "Lists the nodes to which this node is connected.",
 		},
 		{
-			Name: "replicas", Arity: 3, Flags: command.FlagAdmin | flags, Since: "5.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "replicas", Arity: 3, Flags: command.FlagAdmin | flags, Since: "5.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
 			Syntax:  "node-id:string",
 			Summary: "Describes the nodes with replicas of the partitions that a node leads.",
 		},
 		{
-			Name: "slaves", Arity: 3, Flags: command.FlagAdmin | flags, Since: "3.0.0", Complexity: "O(N), N being the number of nodes", Tips: unsteady,
+			Name: "slaves", Arity: 3, Flags: command.FlagAdmin | flags, Since: "3.0.0",
+			Complexity: "O(N), N being the number of nodes", Tips: unsteady,
 			Syntax:  "node-id:string",
 			Summary: "The old name of CLUSTER REPLICAS.",
 		},
 		{
-			Name: "countkeysinslot", Arity: 3, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of keys in the partition",
-			Syntax:  "slot:integer",
-			Summary: "Returns the number of keys in a slot on this node.",
+			Name: "countkeysinslot", Arity: 3, Flags: flags, Since: "3.0.0",
+			Complexity: "O(N), N being the number of keys in the partition",
+			Syntax:     "slot:integer",
+			Summary:    "Returns the number of keys in a slot on this node.",
 		},
 		{
-			Name: "getkeysinslot", Arity: 4, Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the number of keys in the partition",
-			Syntax: "slot:integer count", Tips: unsteady,
+			Name: "getkeysinslot", Arity: 4, Flags: flags, Since: "3.0.0",
+			Complexity: "O(N), N being the number of keys in the partition",
+			Syntax:     "slot:integer count", Tips: unsteady,
 			Summary: "Returns keys in a slot on this node.",
 		},
 		command.HelpSubcommand("5.0.0"),

@@ -5,7 +5,8 @@ import (
 )
 
 // greeting are the flags of commands that are allowed before authentication and while loading.
-const greeting = command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
+const greeting = command.FlagNoScript | command.FlagLoading | command.FlagStale |
+	command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
 func connectionCommands() []*command.Spec {
 	specs := []*command.Spec{
@@ -83,7 +84,8 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "list", Arity: -2, Flags: flags | command.FlagAdmin,
 			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:  "[TYPE client-type:(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer...] [USER username] [ADDR ip-and-port] [LADDR ip-and-port] [SKIPME yes/no] [MAXAGE seconds:integer]",
+			Syntax: "[TYPE client-type:(NORMAL | MASTER | REPLICA | PUBSUB)] [ID client-id:integer...] [USER " +
+				"username] [ADDR ip-and-port] [LADDR ip-and-port] [SKIPME yes/no] [MAXAGE seconds:integer]",
 			Summary: "Describes all connections, or those that meet all conditions.",
 			Tips:    []string{"nondeterministic_output"},
 		},
@@ -104,7 +106,8 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "tracking", Arity: -3, Flags: flags, Since: "6.0.0", Complexity: "O(1)",
-			Syntax:  "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+			Syntax: "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... " +
+				"[BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 			Summary: "Tells the client which of the keys that it has read have changed, so that it can cache them.",
 		},
 		{
@@ -120,29 +123,36 @@ func clientSubcommands() []*command.Spec {
 			Summary: "Returns the number of the connection that gets the messages of CLIENT TRACKING.",
 		},
 		{
-			Name: "unblock", Arity: -3, Flags: flags | command.FlagAdmin, Since: "5.0.0", Complexity: "O(N), N being the number of connections",
+			Name: "unblock", Arity: -3, Flags: flags | command.FlagAdmin,
+			Since: "5.0.0", Complexity: "O(N), N being the number of connections",
 			Syntax:  "client-id:integer [unblock-type:(TIMEOUT | ERROR)]",
 			Summary: "Ends the waiting of a client in a command such as BLPOP.",
 		},
 		{
-			Name: "kill", Arity: -3, Flags: flags | command.FlagAdmin, Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:  "filter...",
-			Summary: "Closes the connection from an address, or those that match ID, TYPE, USER, ADDR, LADDR, SKIPME and MAXAGE, each with its value.",
+			Name: "kill", Arity: -3, Flags: flags | command.FlagAdmin,
+			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
+			Syntax: "filter...",
+			Summary: "Closes the connection from an address, or those that match ID, " +
+				"TYPE, USER, ADDR, LADDR, SKIPME and MAXAGE, each with its value.",
 		},
 		{
-			Name: "reply", Arity: 3, Flags: flags, Since: "3.2.0", Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
+			Name: "reply", Arity: 3, Flags: flags, Since: "3.2.0",
+			Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
 			Summary: "Says whether the client wants replies. Messages of its channels are always sent.",
 		},
 		{
-			Name: "pause", Arity: -3, Flags: flags | command.FlagAdmin, Since: "3.0.0", Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
+			Name: "pause", Arity: -3, Flags: flags | command.FlagAdmin, Since: "3.0.0",
+			Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
 			Summary: "Lets the commands of all RESP clients of this node wait, or only writes.",
 		},
 		{
-			Name: "unpause", Arity: 2, Flags: flags | command.FlagAdmin, Since: "6.2.0", Complexity: "O(N), N being the number of connections",
+			Name: "unpause", Arity: 2, Flags: flags | command.FlagAdmin,
+			Since: "6.2.0", Complexity: "O(N), N being the number of connections",
 			Summary: "Ends CLIENT PAUSE.",
 		},
 		{
-			Name: "no-evict", Arity: 3, Flags: flags | command.FlagAdmin, Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
+			Name: "no-evict", Arity: 3, Flags: flags | command.FlagAdmin,
+			Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Summary: "Has no effect: no client is disconnected to free memory.",
 		},
 		{
@@ -167,14 +177,16 @@ func commandSubcommands() []*command.Spec {
 			Tips:    []string{"nondeterministic_output_order"},
 		},
 		{
-			Name: "getkeys", Arity: -3, Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of arguments",
-			Syntax:  "command [arg...]",
-			Summary: "Returns the keys in a request.",
+			Name: "getkeys", Arity: -3, Flags: flags, Since: "2.8.13",
+			Complexity: "O(N), N being the number of arguments",
+			Syntax:     "command [arg...]",
+			Summary:    "Returns the keys in a request.",
 		},
 		{
-			Name: "getkeysandflags", Arity: -3, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of arguments",
-			Syntax:  "command [arg...]",
-			Summary: "Returns the keys in a request, and how the command uses them.",
+			Name: "getkeysandflags", Arity: -3, Flags: flags, Since: "7.0.0",
+			Complexity: "O(N), N being the number of arguments",
+			Syntax:     "command [arg...]",
+			Summary:    "Returns the keys in a request, and how the command uses them.",
 		},
 		{
 			Name: "info", Arity: -2, Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of commands",

@@ -122,7 +122,9 @@ func writeArgs(w *resp.Writer, args []syntax.Arg) {
 func writeArg(w *resp.Writer, a *syntax.Arg) {
 	leaf := a.Type != syntax.Token && a.Type != syntax.OneOf && a.Type != syntax.Block
 	fields := 2
-	for _, present := range []bool{leaf, a.Type == syntax.Key, a.Token != "", a.Optional || a.Multiple, len(a.Args) > 0} {
+	for _, present := range []bool{
+		leaf, a.Type == syntax.Key, a.Token != "", a.Optional || a.Multiple, len(a.Args) > 0,
+	} {
 		if present {
 			fields++
 		}

@@ -12,20 +12,26 @@ func memoryCommands() []*command.Spec {
 		Summary: "Commands about memory.",
 		Subs: []*command.Spec{
 			{
-				Name: "usage", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO", FirstKey: 2, LastKey: 2, KeyStep: 1, Since: "4.0.0",
+				Name: "usage", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO",
+				FirstKey: 2, LastKey: 2, KeyStep: 1, Since: "4.0.0",
 				Complexity: "O(N), N being the number of samples", Syntax: "key [SAMPLES count]", Do: doMemoryUsage,
 				Summary: "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
 			},
 			{
-				Name: "stats", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+				Name: "stats", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{
+					"nondeterministic_output", "request_policy:all_shards", "response_policy:special",
+				},
 				Summary: "Describes how the server uses memory.",
 			},
 			{
-				Name: "doctor", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+				Name: "doctor", Arity: 2, Since: "4.0.0", Complexity: "O(1)", Tips: []string{
+					"nondeterministic_output", "request_policy:all_shards", "response_policy:special",
+				},
 				Summary: "Tells whether the server needs more memory.",
 			},
 			{
-				Name: "purge", Arity: 2, Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap", Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+				Name: "purge", Arity: 2, Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap",
+				Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Summary: "Returns unused memory to the operating system. The server also does this by itself.",
 			},
 			command.HelpSubcommand("4.0.0"),
@@ -79,7 +85,8 @@ func sampledBytes(all *store.Collection, typ *command.Type, large bool, samples 
 	seen, bytes := int64(0), int64(0)
 	for _, e := range all.From(0) {
 		bytes += int64(typ.ElementBytes(&e, large))
-		if seen++; seen == samples {
+		seen++
+		if seen == samples {
 			break
 		}
 	}

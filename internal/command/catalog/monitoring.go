@@ -9,7 +9,8 @@ func monitoringCommands() []*command.Spec {
 	const admin = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
 	specs := []*command.Spec{
 		{
-			Name: "role", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagFast, Categories: "dangerous", Since: "2.8.12", Complexity: "O(1)",
+			Name: "role", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale |
+				command.FlagFast, Categories: "dangerous", Since: "2.8.12", Complexity: "O(1)",
 			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
 		},
 		{
@@ -21,16 +22,20 @@ func monitoringCommands() []*command.Spec {
 			Summary: "Commands about the last commands that took 100 ms or more.",
 			Subs: []*command.Spec{
 				{
-					Name: "get", Arity: -2, Flags: admin, Since: "2.2.12", Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
+					Name: "get", Arity: -2, Flags: admin, Since: "2.2.12",
+					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
 					Summary: "Returns the last slow commands, without their arguments.",
 					Tips:    []string{"request_policy:all_nodes", "nondeterministic_output"},
 				},
 				{
-					Name: "len", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)", Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
+					Name: "len", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)", Tips: []string{
+						"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output",
+					},
 					Summary: "Returns the number of slow commands that the server remembers.",
 				},
 				{
-					Name: "reset", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)", Tips: []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+					Name: "reset", Arity: 2, Flags: admin, Since: "2.2.12", Complexity: "O(1)",
+					Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 					Summary: "Forgets the slow commands.",
 				},
 				command.HelpSubcommand("6.2.0"),
@@ -62,7 +67,8 @@ func latencySubcommands(flags command.Flags) []*command.Spec {
 			Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum"},
 		},
 		{
-			Name: "histogram", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
+			Name: "histogram", Arity: -2, Flags: flags, Since: "7.0.0",
+			Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
 			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
 		},
 		{
@@ -77,14 +83,30 @@ func waitCommands() []*command.Spec {
 	tips := []string{"request_policy:all_shards", "response_policy:agg_min"}
 	return []*command.Spec{
 		{
-			Name: "wait", Arity: 3, Group: "generic", Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer", Tips: tips,
-			Flags: command.FlagBlocking, Categories: "-keyspace connection",
-			Summary: "Returns how many replicas certainly have this connection's writes. It never waits, because replies to writes do.",
+			Name:       "wait",
+			Arity:      3,
+			Group:      "generic",
+			Since:      "3.0.0",
+			Complexity: "O(1)",
+			Syntax:     "numreplicas:integer timeout:integer",
+			Tips:       tips,
+			Flags:      command.FlagBlocking,
+			Categories: "-keyspace connection",
+			Summary: "Returns how many replicas certainly have this connection's writes. " +
+				"It never waits, because replies to writes do.",
 		},
 		{
-			Name: "waitaof", Arity: 4, Group: "generic", Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer", Tips: tips,
-			Flags: command.FlagBlocking, Categories: "-keyspace connection",
-			Summary: "Waits until this connection's writes are on the disk, and returns on how many nodes they are: here, and on replicas.",
+			Name:       "waitaof",
+			Arity:      4,
+			Group:      "generic",
+			Since:      "7.2.0",
+			Complexity: "O(1)",
+			Syntax:     "numlocal:integer numreplicas:integer timeout:integer",
+			Tips:       tips,
+			Flags:      command.FlagBlocking,
+			Categories: "-keyspace connection",
+			Summary: "Waits until this connection's writes are on the disk, " +
+				"and returns on how many nodes they are: here, and on replicas.",
 		},
 	}
 }

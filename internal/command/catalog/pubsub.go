@@ -6,7 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// pubsubCommands are the commands of publish and subscribe. Channels are no keys: package server checks their names against a user's prefixes.
+// pubsubCommands are the commands of publish and subscribe. Channels are no keys: package server
+// checks their names against a user's prefixes.
 func pubsubCommands() []*command.Spec {
 	const flags = command.FlagPubSub | command.FlagNoScript | command.FlagLoading | command.FlagStale
 	const publishes = command.FlagPubSub | command.FlagLoading | command.FlagStale | command.FlagFast
@@ -17,19 +18,33 @@ func pubsubCommands() []*command.Spec {
 		if syntax[0] == '[' {
 			arity = -1
 		}
-		s := &command.Spec{Name: name, Arity: arity, Flags: flags, Since: since, Complexity: complexity, Syntax: syntax, Summary: summary}
+		s := &command.Spec{
+			Name:       name,
+			Arity:      arity,
+			Flags:      flags,
+			Since:      since,
+			Complexity: complexity,
+			Syntax:     syntax,
+			Summary:    summary,
+		}
 		if strings.Contains(syntax, "shardchannel") { // cluster clients route by it
 			s.KeySpecs = []command.KeySpec{command.KeysFrom(1, "not_key")}
 		}
 		return s
 	}
 	specs := []*command.Spec{
-		subscribe("subscribe", "2.0.0", "channel...", "O(N), N being the number of channels", "Listens for messages in channels."),
-		subscribe("unsubscribe", "2.0.0", "[channel...]", "O(N), N being the number of channels", "Stops listening in channels, or in all."),
-		subscribe("psubscribe", "2.0.0", "pattern:pattern...", "O(N), N being the number of patterns", "Listens for messages in all channels whose names match a pattern."),
-		subscribe("punsubscribe", "2.0.0", "[pattern:pattern...]", "O(N), N being the number of patterns", "Stops listening for patterns, or for all."),
-		subscribe("ssubscribe", "7.0.0", "shardchannel...", "O(N), N being the number of channels", "Listens for messages in sharded channels."),
-		subscribe("sunsubscribe", "7.0.0", "[shardchannel...]", "O(N), N being the number of channels", "Stops listening in sharded channels, or in all."),
+		subscribe("subscribe", "2.0.0", "channel...",
+			"O(N), N being the number of channels", "Listens for messages in channels."),
+		subscribe("unsubscribe", "2.0.0", "[channel...]", "O(N), N being the number of channels",
+			"Stops listening in channels, or in all."),
+		subscribe("psubscribe", "2.0.0", "pattern:pattern...", "O(N), N being the number of patterns",
+			"Listens for messages in all channels whose names match a pattern."),
+		subscribe("punsubscribe", "2.0.0", "[pattern:pattern...]",
+			"O(N), N being the number of patterns", "Stops listening for patterns, or for all."),
+		subscribe("ssubscribe", "7.0.0", "shardchannel...", "O(N), N being the number of channels",
+			"Listens for messages in sharded channels."),
+		subscribe("sunsubscribe", "7.0.0", "[shardchannel...]", "O(N), N being the number of channels",
+			"Stops listening in sharded channels, or in all."),
 		{
 			Name: "publish", Arity: 3, Flags: publishes, Since: "2.0.0", Syntax: "channel message",
 			Complexity: "O(N+M), N being the number of subscribers of the channel, M that of all patterns",
@@ -45,11 +60,20 @@ func pubsubCommands() []*command.Spec {
 			Name: "pubsub", Arity: -2, Since: "2.8.0", Complexity: "Depends on the subcommand",
 			Summary: "Commands about the subscriptions of this node's clients.",
 			Subs: []*command.Spec{
-				{Name: "channels", Arity: -2, Flags: flags, Since: "2.8.0", Complexity: "O(N), N being the number of channels", Syntax: "[pattern:pattern]", Summary: "Lists channels with subscribers."},
-				{Name: "numsub", Arity: -2, Flags: flags, Since: "2.8.0", Complexity: "O(N), N being the number of channels", Syntax: "[channel...]", Summary: "Returns how many subscribers channels have."},
-				{Name: "numpat", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)", Summary: "Returns the number of patterns that clients have subscribed to."},
-				{Name: "shardchannels", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of channels", Syntax: "[pattern:pattern]", Summary: "Lists sharded channels with subscribers."},
-				{Name: "shardnumsub", Arity: -2, Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of channels", Syntax: "[shardchannel...]", Summary: "Returns how many subscribers sharded channels have."},
+				{Name: "channels", Arity: -2, Flags: flags, Since: "2.8.0",
+					Complexity: "O(N), N being the number of channels",
+					Syntax:     "[pattern:pattern]", Summary: "Lists channels with subscribers."},
+				{Name: "numsub", Arity: -2, Flags: flags, Since: "2.8.0",
+					Complexity: "O(N), N being the number of channels", Syntax: "[channel...]",
+					Summary: "Returns how many subscribers channels have."},
+				{Name: "numpat", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)",
+					Summary: "Returns the number of patterns that clients have subscribed to."},
+				{Name: "shardchannels", Arity: -2, Flags: flags, Since: "7.0.0",
+					Complexity: "O(N), N being the number of channels", Syntax: "[pattern:pattern]",
+					Summary: "Lists sharded channels with subscribers."},
+				{Name: "shardnumsub", Arity: -2, Flags: flags, Since: "7.0.0",
+					Complexity: "O(N), N being the number of channels", Syntax: "[shardchannel...]",
+					Summary: "Returns how many subscribers sharded channels have."},
 				help,
 			},
 		},

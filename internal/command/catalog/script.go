@@ -24,13 +24,15 @@ func scriptCommands() []*command.Spec {
 			Summary: "Executes a Lua script that the server has, by its SHA-1 digest.",
 		},
 		{
-			Name: "eval_ro", Arity: -3, Kind: command.KindScript, Flags: flags | command.FlagReadOnly, Categories: "-read",
+			Name: "eval_ro", Arity: -3, Kind: command.KindScript,
+			Flags: flags | command.FlagReadOnly, Categories: "-read",
 			FindKeys: scriptKeys(2), KeySpecs: reads,
 			Since: "7.0.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script that may only read.",
 		},
 		{
-			Name: "evalsha_ro", Arity: -3, Kind: command.KindScript, Flags: flags | command.FlagReadOnly, Categories: "-read",
+			Name: "evalsha_ro", Arity: -3, Kind: command.KindScript,
+			Flags: flags | command.FlagReadOnly, Categories: "-read",
 			FindKeys: scriptKeys(2), KeySpecs: reads,
 			Since: "7.0.0", Complexity: "Depends on the script", Syntax: "sha1 numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script that may only read, by its SHA-1 digest.",
@@ -42,7 +44,8 @@ func scriptCommands() []*command.Spec {
 			Summary: "Calls a function of a library.",
 		},
 		{
-			Name: "fcall_ro", Arity: -3, Kind: command.KindScript, Flags: flags | command.FlagReadOnly, Categories: "-read",
+			Name: "fcall_ro", Arity: -3, Kind: command.KindScript,
+			Flags: flags | command.FlagReadOnly, Categories: "-read",
 			FindKeys: scriptKeys(2), KeySpecs: reads,
 			Since: "7.0.0", Complexity: "Depends on the function", Syntax: "function numkeys:integer [key...] [arg...]",
 			Summary: "Calls a function of a library that may only read.",
@@ -64,36 +67,42 @@ func scriptCommands() []*command.Spec {
 func scriptSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "debug", Arity: 3, Flags: command.FlagNoScript, Since: "3.2.0", Complexity: "O(1)", Syntax: "mode:(YES | SYNC | NO)",
+			Name: "debug", Arity: 3, Flags: command.FlagNoScript, Since: "3.2.0",
+			Complexity: "O(1)", Syntax: "mode:(YES | SYNC | NO)",
 			Summary: "Refuses to debug scripts.",
 		},
 		{
-			Name: "exists", Arity: -3, Flags: command.FlagNoScript, Since: "2.6.0", Complexity: "O(N), N being the number of digests",
+			Name: "exists", Arity: -3, Flags: command.FlagNoScript,
+			Since: "2.6.0", Complexity: "O(N), N being the number of digests",
 			Tips:    []string{"request_policy:all_shards", "response_policy:agg_logical_and"},
 			Syntax:  "sha1...",
 			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
-			Name: "flush", Arity: -2, Flags: command.FlagNoScript, Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
+			Name: "flush", Arity: -2, Flags: command.FlagNoScript,
+			Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
 			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Removes all scripts from the server.",
 		},
 		{
-			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
+			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
 			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 			Summary: "Ends the script that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
-			Name: "load", Arity: 3, Flags: command.FlagNoScript | command.FlagStale, Since: "2.6.0", Complexity: "O(N), N being the length of the script",
+			Name: "load", Arity: 3, Flags: command.FlagNoScript | command.FlagStale,
+			Since: "2.6.0", Complexity: "O(N), N being the length of the script",
 			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 			Syntax:  "script",
 			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{
-			Name: "show", Arity: 3, Flags: command.FlagNoScript, Since: "8.0.0", Complexity: "O(N), N being the length of the script",
-			Syntax:  "sha1",
-			Summary: "Returns the source of a script that the server has.",
+			Name: "show", Arity: 3, Flags: command.FlagNoScript, Since: "8.0.0",
+			Complexity: "O(N), N being the length of the script",
+			Syntax:     "sha1",
+			Summary:    "Returns the source of a script that the server has.",
 		},
 		command.HelpSubcommand("5.0.0"),
 	}
@@ -102,55 +111,66 @@ func scriptSubcommands() []*command.Spec {
 func functionSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "delete", Arity: 3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
+			Name: "delete", Arity: 3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript,
+			Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
 			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "library-name",
 			Summary: "Deletes a library with its functions.",
 		},
 		{
-			Name: "dump", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Name: "dump", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript,
+			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
 			Summary: "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
 		},
 		{
-			Name: "flush", Arity: -2, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+			Name: "flush", Arity: -2, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagNoScript,
+			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
 			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "[flush-type:(ASYNC | SYNC)]",
 			Summary: "Deletes all libraries.",
 		},
 		{
-			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
+			Name: "kill", Arity: 2, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
 			Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 			Summary: "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
-			Name: "list", Arity: -2, Kind: command.KindScript, Flags: command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+			Name: "list", Arity: -2, Kind: command.KindScript, Flags: command.FlagNoScript,
+			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
 			Tips:    []string{"nondeterministic_output_order"},
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Summary: "Returns the libraries with their functions.",
 		},
 		{
-			Name: "load", Arity: -3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Name: "load", Arity: -3, Kind: command.KindScript,
+			Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript,
+			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
 			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "[REPLACE] function-code",
 			Summary: "Adds a library and returns its name.",
 		},
 		{
-			Name: "restore", Arity: -3, Kind: command.KindScript, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript, Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
+			Name: "restore", Arity: -3, Kind: command.KindScript,
+			Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagNoScript,
+			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
 			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 			Syntax:  "serialized-value [policy:(FLUSH | APPEND | REPLACE)]",
 			Summary: "Adds the libraries that FUNCTION DUMP has returned.",
 		},
 		{
-			Name: "stats", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript | command.FlagAllowBusy, Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
-			Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
-			Summary: "Returns the function that has run for the longest time, and the number of libraries and functions.",
+			Name: "stats", Arity: 2, Kind: command.KindScript, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
+			Tips: []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+			Summary: "Returns the function that has run for the longest time, " +
+				"and the number of libraries and functions.",
 		},
 		command.HelpSubcommand("7.0.0"),
 	}
 }
 
-// scriptKeys returns a FindKeys for keys that follow their number, which may be 0 and is the argument at this position. Example: EVAL script 2
-// a b x has the keys a and b.
+// scriptKeys returns a FindKeys for keys that follow their number, which may be 0 and is the
+// argument at this position. Example: EVAL script 2 a b x has the keys a and b.
 func scriptKeys(at int) func(args [][]byte) []int {
 	return func(args [][]byte) []int {
 		n, ok := resp.ParseInt(args[at])

@@ -9,7 +9,15 @@ func sentinelCommands() []*command.Spec {
 	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale
 	const perNode = "O(N), N being the number of nodes"
 	ofMaster := func(name, since, complexity, summary string) *command.Spec {
-		return &command.Spec{Name: name, Arity: 3, Flags: flags, Since: since, Complexity: complexity, Syntax: "master-name", Summary: summary}
+		return &command.Spec{
+			Name:       name,
+			Arity:      3,
+			Flags:      flags,
+			Since:      since,
+			Complexity: complexity,
+			Syntax:     "master-name",
+			Summary:    summary,
+		}
 	}
 	return []*command.Spec{{
 		Name: "sentinel", Arity: -2, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on the subcommand",
@@ -21,7 +29,8 @@ func sentinelCommands() []*command.Spec {
 				Summary: "Describes the server under each of its names, see the setting sentinel-names.",
 			},
 			ofMaster("master", "2.8.4", perNode, "Describes the server under one name."),
-			ofMaster("replicas", "5.0.0", "O(1)", "Returns an empty list: clients use the master's address for reads, too."),
+			ofMaster("replicas", "5.0.0", "O(1)",
+				"Returns an empty list: clients use the master's address for reads, too."),
 			ofMaster("slaves", "2.8.0", "O(1)", "Returns an empty list, like SENTINEL REPLICAS."),
 			ofMaster("sentinels", "2.8.4", perNode, "Lists the other nodes, which answer the same commands."),
 			ofMaster("ckquorum", "2.8.4", perNode, "Returns whether a majority of the nodes is up."),

@@ -8,30 +8,35 @@ func serverCommands() []*command.Spec {
 	everyKey := "O(N), N being the number of keys in the database"
 	specs := []*command.Spec{
 		{
-			Name: "dbsize", Arity: 1, Flags: command.FlagReadOnly | command.FlagFast, Categories: "keyspace", Since: "1.0.0", Complexity: "O(1)",
+			Name: "dbsize", Arity: 1, Flags: command.FlagReadOnly | command.FlagFast,
+			Categories: "keyspace", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the number of keys in the selected database.",
 			Tips:    []string{"request_policy:all_shards", "response_policy:agg_sum"},
 		},
 		{
-			Name: "flushall", Arity: -1, Flags: command.FlagWrite, Categories: "keyspace dangerous", Since: "1.0.0", Complexity: everyKey,
+			Name: "flushall", Arity: -1, Flags: command.FlagWrite,
+			Categories: "keyspace dangerous", Since: "1.0.0", Complexity: everyKey,
 			Syntax:  "flush-type:[ASYNC | SYNC]",
 			Summary: "Removes the keys of all databases, in a cluster those of all nodes.",
 			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		},
 		{
-			Name: "flushdb", Arity: -1, Flags: command.FlagWrite, Categories: "keyspace dangerous", Since: "1.0.0", Complexity: everyKey,
+			Name: "flushdb", Arity: -1, Flags: command.FlagWrite,
+			Categories: "keyspace dangerous", Since: "1.0.0", Complexity: everyKey,
 			Syntax:  "flush-type:[ASYNC | SYNC]",
 			Summary: "Removes all keys of the selected database.",
 			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		},
 		{
-			Name: "swapdb", Arity: 3, Flags: command.FlagWrite | command.FlagFast, Categories: "keyspace dangerous", Since: "4.0.0", Complexity: "O(1)",
+			Name: "swapdb", Arity: 3, Flags: command.FlagWrite | command.FlagFast,
+			Categories: "keyspace dangerous", Since: "4.0.0", Complexity: "O(1)",
 			Syntax:  "index1:integer index2:integer",
 			Summary: "Exchanges the keys of two databases. A cluster needs to have a single partition.",
 			Reply:   command.ReplyOK,
 		},
 		{
-			Name: "save", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
+			Name: "save", Arity: 1,
+			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
 			Since: "1.0.0", Complexity: everyKey,
 			Summary: "Writes a snapshot and replies when it is complete.",
 		},
@@ -41,11 +46,13 @@ func serverCommands() []*command.Spec {
 			Summary: "Starts writing a snapshot in the background.",
 		},
 		{
-			Name: "bgrewriteaof", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
+			Name: "bgrewriteaof", Arity: 1, Flags: command.FlagAdmin | command.FlagNoScript |
+				command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Starts writing a snapshot in the background, after which the log is shorter.",
 		},
 		{
-			Name: "lolwut", Arity: -1, Flags: command.FlagReadOnly | command.FlagFast, Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
+			Name: "lolwut", Arity: -1, Flags: command.FlagReadOnly | command.FlagFast,
+			Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
 			Summary: "Returns the version of VegaDB.",
 		},
 		{
@@ -53,19 +60,26 @@ func serverCommands() []*command.Spec {
 			Summary: "Commands about modules, which VegaDB does not have.",
 			Subs: []*command.Spec{
 				{
-					Name: "list", Arity: 2, Flags: command.FlagAdmin | command.FlagNoScript, Since: "4.0.0", Complexity: "O(1)", Summary: "Returns an empty list.",
-					Tips: []string{"nondeterministic_output_order"},
+					Name:       "list",
+					Arity:      2,
+					Flags:      command.FlagAdmin | command.FlagNoScript,
+					Since:      "4.0.0",
+					Complexity: "O(1)",
+					Summary:    "Returns an empty list.",
+					Tips:       []string{"nondeterministic_output_order"},
 				},
 				command.HelpSubcommand("5.0.0"),
 			},
 		},
 		{
-			Name: "lastsave", Arity: 1, Flags: command.FlagLoading | command.FlagStale | command.FlagFast, Categories: "admin dangerous", Since: "1.0.0", Complexity: "O(1)",
+			Name: "lastsave", Arity: 1, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Categories: "admin dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the time of the newest snapshot, in unix seconds.",
 			Tips:    []string{"nondeterministic_output"},
 		},
 		{
-			Name: "info", Arity: -1, Flags: command.FlagLoading | command.FlagStale, Categories: "dangerous", Since: "1.0.0", Complexity: "O(1)",
+			Name: "info", Arity: -1, Flags: command.FlagLoading | command.FlagStale,
+			Categories: "dangerous", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[section...]",
 			Summary: "Describes the server and its state.",
 			Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
@@ -76,12 +90,14 @@ func serverCommands() []*command.Spec {
 			Subs:    configSubcommands(),
 		},
 		{
-			Name: "time", Arity: 1, Flags: command.FlagLoading | command.FlagStale | command.FlagFast, Since: "2.6.0", Complexity: "O(1)",
+			Name: "time", Arity: 1, Flags: command.FlagLoading | command.FlagStale | command.FlagFast,
+			Since: "2.6.0", Complexity: "O(1)",
 			Summary: "Returns the server's time.",
 			Tips:    []string{"nondeterministic_output"},
 		},
 		{
-			Name: "shutdown", Arity: -1, Flags: command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagNoMulti | command.FlagAllowBusy,
+			Name: "shutdown", Arity: -1, Flags: command.FlagAdmin | command.FlagNoScript |
+				command.FlagLoading | command.FlagStale | command.FlagNoMulti | command.FlagAllowBusy,
 			Since: "1.0.0", Complexity: "O(1); with SAVE as a snapshot takes",
 			Syntax:  "save-selector:[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
 			Summary: "Stops the server after finishing running commands and flushing the log.",
@@ -99,10 +115,11 @@ func configSubcommands() []*command.Spec {
 			Summary: "Returns the settings that match patterns.",
 		},
 		{
-			Name: "set", Arity: -4, Flags: flags, Since: "2.0.0", Complexity: "O(N), N being the number of settings given",
-			Syntax:  "data:(parameter value)...",
-			Summary: "Changes settings that can be changed while the server runs.",
-			Tips:    []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
+			Name: "set", Arity: -4, Flags: flags, Since: "2.0.0",
+			Complexity: "O(N), N being the number of settings given",
+			Syntax:     "data:(parameter value)...",
+			Summary:    "Changes settings that can be changed while the server runs.",
+			Tips:       []string{"request_policy:all_nodes", "response_policy:all_succeeded"},
 		},
 		{
 			Name: "rewrite", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)",

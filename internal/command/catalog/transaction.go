@@ -13,15 +13,18 @@ func transactionCommands() []*command.Spec {
 			Summary: "Begins a transaction: the commands up to EXEC are executed together.",
 		},
 		{
-			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale | command.FlagSkipSlowlog, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
+			Name: "exec", Arity: 1, Flags: command.FlagNoScript | command.FlagLoading | command.FlagStale |
+				command.FlagSkipSlowlog, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
 			Summary: "Executes all commands of the transaction, or none if a watched key has changed.",
 		},
 		{
-			Name: "discard", Arity: 1, Flags: flags | command.FlagAllowBusy, Since: "2.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "discard", Arity: 1, Flags: flags | command.FlagAllowBusy,
+			Since: "2.0.0", Complexity: "O(N), N being the number of commands",
 			Summary: "Ends the transaction without executing it.",
 		},
 		{
-			Name: "watch", Arity: -2, Flags: flags | command.FlagAllowBusy, FirstKey: 1, LastKey: -1, KeyStep: 1, KeyFlags: "RO",
+			Name: "watch", Arity: -2, Flags: flags | command.FlagAllowBusy,
+			FirstKey: 1, LastKey: -1, KeyStep: 1, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Lets the next EXEC execute nothing if one of the keys has changed by then.",
 		},

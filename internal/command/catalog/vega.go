@@ -15,44 +15,63 @@ func vegaCommands() []*command.Spec {
 		Summary: "Commands for features that only VegaDB has.",
 		Subs: []*command.Spec{
 			{
-				Name: "consistency", Arity: -2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(1)",
+				Name: "consistency", Arity: -2, Flags: flags,
+				Categories: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "[level:(LINEARIZABLE | LEASE | SESSION | BOUNDED milliseconds:integer | LOCAL | DEFAULT)]",
 				Summary: "Returns or sets the consistency level of this connection's reads in a cluster.",
 			},
 			{
-				Name: "info", Arity: 2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(N), N being the number of partitions",
+				Name: "info", Arity: 2, Flags: flags, Categories: "connection",
+				Since: "7.2.0", Complexity: "O(N), N being the number of partitions",
 				Tips:    []string{"nondeterministic_output"},
 				Summary: "Describes the node's partitions in the cluster, and this connection.",
 			},
 			{
-				Name: "exec", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction", Since: "7.2.0", Complexity: "Depends on the commands",
-				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]", Kind: command.KindScript, FindKeys: transactionKeys, KeyFlags: "RW access update",
-				Summary: "Executes a transaction in one request: the commands, each after the number of its arguments, if the keys still have the versions that VEGA VERSION has returned. The version * fits always.",
+				Name: "exec", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction",
+				Since: "7.2.0", Complexity: "Depends on the commands",
+				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]",
+				Kind:   command.KindScript, FindKeys: transactionKeys, KeyFlags: "RW access update",
+				Summary: "Executes a transaction in one request: the commands, " +
+					"each after the number of its arguments, if the keys still have the " +
+					"versions that VEGA VERSION has returned. The version * fits always.",
 			},
 			{
-				Name: "commit", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction", Since: "7.2.0", Complexity: "Depends on the commands",
-				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]", Kind: command.KindScript, FindKeys: transactionKeys, KeyFlags: "RW access update",
-				Summary: "Is VEGA EXEC, but all or nothing: if a command fails, nothing is changed, and the reply is the error of that command.",
+				Name: "commit", Arity: -3, Flags: command.FlagNoScript, Categories: "transaction",
+				Since: "7.2.0", Complexity: "Depends on the commands",
+				Syntax: "numkeys:integer [keys:(key version)...] [command:(count argument...)...]",
+				Kind:   command.KindScript, FindKeys: transactionKeys, KeyFlags: "RW access update",
+				Summary: "Is VEGA EXEC, but all or nothing: if a command fails, " +
+					"nothing is changed, and the reply is the error of that command.",
 			},
 			{
-				Name: "version", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast, FirstKey: 2, LastKey: -1, KeyStep: 1, KeyFlags: "RO", Since: "7.2.0",
+				Name: "version", Arity: -3, Flags: command.FlagReadOnly | command.FlagFast,
+				FirstKey: 2, LastKey: -1, KeyStep: 1, KeyFlags: "RO", Since: "7.2.0",
 				Complexity: "O(N), N being the number of keys", Syntax: "key...", Do: doVersion,
-				Summary: "Returns the version of each key, 0 if it is absent. A version changes with each write of the key.",
+				Summary: "Returns the version of each key, 0 if it is absent. " +
+					"A version changes with each write of the key.",
 			},
 			{
-				Name: "move", Arity: 4, Flags: command.FlagWrite, FirstKey: 2, LastKey: 3, KeyStep: 1, KeyFlags: "RW access delete", Since: "7.2.0",
+				Name: "move", Arity: 4, Flags: command.FlagWrite, FirstKey: 2,
+				LastKey: 3, KeyStep: 1, KeyFlags: "RW access delete", Since: "7.2.0",
 				Complexity: "O(1)", Syntax: "key newkey:key", Do: doMove,
-				Summary: "Executes MOVE: gives a key another name if it exists and the other does not. Returns whether it did.",
-				Events:  [2]string{"move_from", "move_to"}, GenericEvents: true,
+				Summary: "Executes MOVE: gives a key another name if it " +
+					"exists and the other does not. Returns whether it did.",
+				Events: [2]string{"move_from", "move_to"}, GenericEvents: true,
 			},
 			{
-				Name: "as", Arity: -5, Flags: command.FlagNoScript, Categories: "scripting", Since: "7.2.0", Complexity: "That of the command",
-				Syntax: "role:(READ | WRITE | ADMIN) numprefixes:integer [prefix...] command [arg...]", Kind: command.KindScript, FindKeys: restrictedKeys, KeyFlags: "RW access update",
-				Summary: "Executes a script or VEGA EXEC with at most this role, and only on keys with these prefixes. Proxy ports and routers send it for their users. For ADMIN, the two prefixes are the name and the address for the audit log.",
+				Name: "as", Arity: -5, Flags: command.FlagNoScript, Categories: "scripting",
+				Since: "7.2.0", Complexity: "That of the command",
+				Syntax: "role:(READ | WRITE | ADMIN) numprefixes:integer [prefix...] command [arg...]",
+				Kind:   command.KindScript, FindKeys: restrictedKeys, KeyFlags: "RW access update",
+				Summary: "Executes a script or VEGA EXEC with at most this role, " +
+					"and only on keys with these prefixes. Proxy ports and routers send it for their users. " +
+					"For ADMIN, the two prefixes are the name and the address for the audit log.",
 			},
 			{
-				Name: "trace", Arity: -2, Flags: flags, Categories: "connection", Since: "7.2.0", Complexity: "O(1)", Syntax: "[traceparent]",
-				Summary: "Sets the trace (W3C Trace Context) that this connection's next commands belong to, or none. It has an effect if the server has the setting otlp-endpoint.",
+				Name: "trace", Arity: -2, Flags: flags, Categories: "connection",
+				Since: "7.2.0", Complexity: "O(1)", Syntax: "[traceparent]",
+				Summary: "Sets the trace (W3C Trace Context) that this connection's next commands belong to, " +
+					"or none. It has an effect if the server has the setting otlp-endpoint.",
 			},
 			command.HelpSubcommand("7.2.0"),
 		},

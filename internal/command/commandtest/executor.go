@@ -91,7 +91,8 @@ func (x *Executor) write(spec *command.Spec, args [][]byte) (err error) {
 	x.Entry = command.Begin(x.Entry[:0])
 	command.SetProto(x.Entry, x.W.Proto)
 	if spec.Merge == command.MergeNone {
-		if x.Entry, err = spec.Encode(x.Entry, args, x.Now); err != nil {
+		x.Entry, err = spec.Encode(x.Entry, args, x.Now)
+		if err != nil {
 			return err
 		}
 		var mode uint8
@@ -102,9 +103,12 @@ func (x *Executor) write(spec *command.Spec, args [][]byte) (err error) {
 		return nil
 	}
 	keys := spec.KeysOf(args)
-	first, step, count := keys.Place(0), spec.KeyStep, keys.Len()
+	first := keys.Place(0)
+	step := spec.KeyStep
+	count := keys.Len()
 	for i := first; i < first+count*step; i += step {
-		if x.Entry, err = spec.Encode(x.Entry, args[i:i+step], x.Now); err != nil {
+		x.Entry, err = spec.Encode(x.Entry, args[i:i+step], x.Now)
+		if err != nil {
 			return err
 		}
 	}

@@ -118,7 +118,8 @@ func hashReads() []*command.Spec {
 		},
 		{
 			Name: "hrandfield", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "6.2.0", Complexity: "O(N), N being the number of fields returned", Syntax: "key options:[count [WITHVALUES]]",
+			Since: "6.2.0", Complexity: "O(N), N being the number of fields returned",
+			Syntax:  "key options:[count [WITHVALUES]]",
 			Summary: "Returns random fields of a hash; with a negative count, a field may be returned several times.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doHRandField,

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// openHash is Open for a hash that the command changes. It removes expired fields: all those that the command names, and some others.
+// openHash is Open for a hash that the command changes. It removes expired fields: all those that
+// the command names, and some others.
 func openHash(c *command.Call) *store.Collection {
 	h := c.Open(c.Args[1], store.KindHash)
 	if h == nil {
@@ -79,7 +80,9 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 		var conditions command.OpFlags
 		var fields [][]byte
 		if err == nil {
-			fields, err = parseFields(c.Args[3:], 1, expireFaults, func(args [][]byte) (int, *resp.Error) { return conditionOption(&conditions, args[0]) })
+			fields, err = parseFields(c.Args[3:], 1, expireFaults, func(args [][]byte) (int, *resp.Error) {
+				return conditionOption(&conditions, args[0])
+			})
 		}
 		if err != nil {
 			c.W.Error(err)
@@ -170,7 +173,8 @@ func doHGetEX(c *command.Call) {
 		return
 	}
 	x := fieldExpiry{other: "persist"}
-	fields, err := parseFields(c.Args[2:], 1, otherFaults, func(args [][]byte) (int, *resp.Error) { return x.option(c, args) })
+	fields, err := parseFields(c.Args[2:], 1, otherFaults,
+		func(args [][]byte) (int, *resp.Error) { return x.option(c, args) })
 	if err != nil {
 		c.W.Error(err)
 		return

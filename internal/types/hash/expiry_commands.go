@@ -56,15 +56,18 @@ func hashExpiryCommands() []*command.Spec {
 		{
 			Name: "hgetex", Arity: -5, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW access update",
 			Unbounded: command.AlwaysUnbounded,
-			Since:     "8.0.0", Complexity: perField, Syntax: "key expiration:[" + parse.ExpirySyntax + " | PERSIST]" + fields,
+			Since:     "8.0.0", Complexity: perField,
+			Syntax:      "key expiration:[" + parse.ExpirySyntax + " | PERSIST]" + fields,
 			Summary:     "Returns the values of fields in a hash and sets or removes their expiry.",
 			Do:          doHGetEX,
 			ReturnsData: true,
 		},
 		{
-			Name: "hsetex", Arity: -6, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW update",
+			Name: "hsetex", Arity: -6,
+			Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW update",
 			Since: "8.0.0", Complexity: perField,
-			Syntax:  "key condition:[FNX | FXX] expiration:[" + parse.ExpirySyntax + " | KEEPTTL] FIELDS numfields:integer data:(field value)...",
+			Syntax: "key condition:[FNX | FXX] expiration:[" + parse.ExpirySyntax +
+				" | KEEPTTL] FIELDS numfields:integer data:(field value)...",
 			Summary: "Sets fields of a hash, optionally with a condition and an expiry.",
 			Do:      doHSetEX,
 			Events:  [2]string{"hset"},

@@ -27,8 +27,8 @@ func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
 	return args[2:], nil
 }
 
-// eachField executes a command of the form KEY FIELDS count field...: its reply is an array of what reply writes for each field. h is
-// nil if the key holds another type.
+// eachField executes a command of the form KEY FIELDS count field...: its reply is an array of what
+// reply writes for each field. h is nil if the key holds another type.
 func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e store.Element, found bool)) {
 	if h == nil {
 		return
@@ -52,13 +52,21 @@ type fieldFaults struct {
 }
 
 var (
-	expireFaults = fieldFaults{"Parameter `numFields` should be greater than 0", "FIELDS requires at least numfields and one field argument"}
-	otherFaults  = fieldFaults{"invalid number of fields", "wrong number of arguments"}
+	expireFaults = fieldFaults{
+		"Parameter `numFields` should be greater than 0", "FIELDS requires at least numfields and one field argument",
+	}
+	otherFaults = fieldFaults{"invalid number of fields", "wrong number of arguments"}
 )
 
-// parseFields reads FIELDS count field..., with options before and after it. Each field has width arguments. option reads an option at the
-// beginning of args and returns the number of its arguments, or 0 if it is none.
-func parseFields(args [][]byte, width int64, faults fieldFaults, option func(args [][]byte) (used int, err *resp.Error)) (fields [][]byte, err *resp.Error) {
+// parseFields reads FIELDS count field..., with options before and after it. Each field has width
+// arguments. option reads an option at the beginning of args and returns the number of its
+// arguments, or 0 if it is none.
+func parseFields(
+	args [][]byte,
+	width int64,
+	faults fieldFaults,
+	option func(args [][]byte) (used int, err *resp.Error),
+) (fields [][]byte, err *resp.Error) {
 	for len(args) > 0 {
 		if !resp.EqualFold(args[0], "fields") {
 			used, err := option(args)
@@ -134,7 +142,8 @@ func (x *fieldExpiry) option(c *command.Call, args [][]byte) (used int, err *res
 	case unit == parse.NoExpiry && !other:
 		return 0, nil
 	case x.given:
-		return 0, resp.Errorf("ERR", "Only one of EX, PX, EXAT, PXAT or %s arguments can be specified", strings.ToUpper(x.other))
+		return 0, resp.Errorf("ERR", "Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
+			strings.ToUpper(x.other))
 	case other:
 		x.given, x.chosen = true, true
 		return 1, nil

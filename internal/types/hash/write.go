@@ -23,7 +23,8 @@ func doHMSet(c *command.Call) {
 	}
 }
 
-// setFields sets the fields of HSET and HMSET, and returns how many were new. If it has replied with an error, ok is false.
+// setFields sets the fields of HSET and HMSET, and returns how many were new. If it has replied
+// with an error, ok is false.
 func setFields(c *command.Call) (created int64, ok bool) {
 	fields := c.Args[2:]
 	if len(fields)%2 != 0 {
@@ -35,7 +36,9 @@ func setFields(c *command.Call) (created int64, ok bool) {
 		return 0, false
 	}
 	if len(fields) > 2 && h.Len() == 0 && !h.Changed() { // a new hash is written once, and not once per field
-		h.Fill(len(fields)/2, func(i int) store.Element { return store.Element{Key: fields[2*i], Value: fields[2*i+1]} })
+		h.Fill(len(fields)/2, func(i int) store.Element {
+			return store.Element{Key: fields[2*i], Value: fields[2*i+1]}
+		})
 		return int64(h.Len()), true
 	}
 	for i := 0; i < len(fields); i += 2 {

@@ -64,13 +64,15 @@ func keyCommands() []*command.Spec {
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
 		{
-			Name: "migrate", Arity: -6, Kind: command.KindScript, Flags: command.FlagWrite, FindKeys: migrateKeys, Categories: "dangerous",
+			Name: "migrate", Arity: -6, Kind: command.KindScript,
+			Flags: command.FlagWrite, FindKeys: migrateKeys, Categories: "dangerous",
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(3, "RW access delete"),
 				{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
 			},
 			Since: "2.6.0", Complexity: "O(N), N being the size of the values",
-			Syntax:  "host port key destination-db:integer timeout:integer [COPY] [REPLACE] [authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
+			Syntax: "host port key destination-db:integer timeout:integer [COPY] [REPLACE] " +
+				"[authentication:(AUTH password | AUTH2 username password)] [KEYS key...]",
 			Summary: "Moves keys to another server: a Redis, a Valkey or a VegaDB. With KEYS, key is empty.",
 			Tips:    []string{"nondeterministic_output"},
 		},

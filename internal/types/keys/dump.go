@@ -21,7 +21,8 @@ func dumpCommands() []*command.Spec {
 			Name: "restore", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "OW update",
 			Categories: "dangerous",
 			Since:      "2.6.0", Complexity: "O(N*log(N)), N being the number of elements",
-			Syntax:        "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency:integer]",
+			Syntax: "key ttl:integer serialized-value [REPLACE] " +
+				"[ABSTTL] [IDLETIME seconds] [FREQ frequency:integer]",
 			Summary:       "Creates a key from a value that DUMP has returned, also of Redis or Valkey.",
 			Do:            doRestore,
 			GenericEvents: true,
@@ -64,7 +65,8 @@ func doRestore(c *command.Call) {
 			replace = true
 		case resp.EqualFold(args[0], "absttl"):
 			absolute = true
-		case (resp.EqualFold(args[0], "idletime") || resp.EqualFold(args[0], "freq")) && len(args) > 1: // for eviction, which does not need them
+		case (resp.EqualFold(args[0], "idletime") || resp.EqualFold(args[0], "freq")) && len(args) > 1:
+			// for eviction, which does not need them
 			if n, ok := resp.ParseInt(args[1]); !ok || n < 0 {
 				c.W.Errorf("ERR", "Invalid %s value, must be >= 0", args[0])
 				return

@@ -26,12 +26,19 @@ func renameCommands() []*command.Spec {
 			MayBeLong:     sourceKey,
 		},
 		{
-			Name: "renamenx", Arity: 3, Flags: command.FlagWrite | command.FlagFast, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name:     "renamenx",
+			Arity:    3,
+			Flags:    command.FlagWrite | command.FlagFast,
+			FirstKey: 1,
+			LastKey:  2,
+			KeyStep:  1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RW access delete"),
 				command.KeyAt(2, "OW insert"),
 			},
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
+			Since:         "1.0.0",
+			Complexity:    "O(1)",
+			Syntax:        "key newkey:key",
 			Summary:       "Gives a key another name that no other key has.",
 			Do:            doRenameNX,
 			Events:        [2]string{"rename_from", "rename_to"},
@@ -39,17 +46,25 @@ func renameCommands() []*command.Spec {
 			MayBeLong:     sourceKey,
 		},
 		{
-			Name: "copy", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name:     "copy",
+			Arity:    -3,
+			Flags:    command.FlagWrite | command.FlagDenyOOM,
+			FirstKey: 1,
+			LastKey:  2,
+			KeyStep:  1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RO access"),
 				command.KeyAt(2, "OW update"),
 			},
-			Since: "6.2.0", Complexity: "O(1) for collections, O(N) for a string of N bytes", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
-			Summary:       "Copies the value of a key to another key.",
-			Do:            doCopy,
-			Events:        [2]string{"", "copy_to"},
-			GenericEvents: true,
-			Growth:        copyGrowth, TargetDatabase: copyDatabase,
+			Since:          "6.2.0",
+			Complexity:     "O(1) for collections, O(N) for a string of N bytes",
+			Syntax:         "source:key destination:key [DB destination-db:integer] [REPLACE]",
+			Summary:        "Copies the value of a key to another key.",
+			Do:             doCopy,
+			Events:         [2]string{"", "copy_to"},
+			GenericEvents:  true,
+			Growth:         copyGrowth,
+			TargetDatabase: copyDatabase,
 		},
 	}
 }
@@ -87,8 +102,8 @@ func renameKey(c *command.Call) bool {
 	return true
 }
 
-// copyDatabase returns the database in the option DB of a COPY. ok is false if there is none. The destination in the arguments is then the stored key
-// of that database.
+// copyDatabase returns the database in the option DB of a COPY. ok is false if there is none. The
+// destination in the arguments is then the stored key of that database.
 func copyDatabase(args [][]byte) (db int, ok bool) {
 	o, err := parseCopy(args)
 	return int(o.db), err == nil && o.db >= 0
@@ -108,7 +123,8 @@ func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
 		case resp.EqualFold(word, "db") && i+1 < len(args):
 			i++
 			var ok bool
-			if o.db, ok = resp.ParseInt(args[i]); !ok {
+			o.db, ok = resp.ParseInt(args[i])
+			if !ok {
 				return o, command.ErrNotInteger
 			}
 			if o.db < 0 || o.db >= database.Count {

@@ -16,23 +16,36 @@ import (
 func sortCommands() []*command.Spec {
 	const (
 		complexity = "O(N+M*log(M)), N being the number of elements, M that of the returned ones"
-		syntax     = "key [BY by-pattern:pattern] [LIMIT limit:(offset:integer count)] [GET get-pattern:pattern]... order:[ASC | DESC] sorting:[ALPHA]"
+		syntax     = "key [BY by-pattern:pattern] [LIMIT limit:(offset:integer " +
+			"count)] [GET get-pattern:pattern]... order:[ASC | DESC] sorting:[ALPHA]"
 	)
 	return []*command.Spec{
 		{
-			Name: "sort", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, FindKeys: sortKeys, FindPatterns: sortPatterns,
-			Categories: "-keyspace set sortedset list dangerous",
+			Name:         "sort",
+			Arity:        -2,
+			Flags:        command.FlagWrite | command.FlagDenyOOM,
+			FindKeys:     sortKeys,
+			FindPatterns: sortPatterns,
+			Categories:   "-keyspace set sortedset list dangerous",
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RO access"),
 				{Flags: "RO access"},
 				{Flags: "OW update"},
 			},
-			Since: "1.0.0", Complexity: complexity, Syntax: syntax + " [STORE destination:key]",
-			Summary: "Sorts the elements of a list, set or sorted set, and returns or stores them.",
-			Do:      doSort,
-			Variant: &command.Spec{Flags: command.FlagReadOnly, KeyFlags: "RO access", FindPatterns: sortPatterns, Do: doSortRO}, UseVariant: sortOnlyReads,
-			Events: [2]string{"", "sortstore"},
-			Growth: command.GrowthOfResult,
+			Since:      "1.0.0",
+			Complexity: complexity,
+			Syntax:     syntax + " [STORE destination:key]",
+			Summary:    "Sorts the elements of a list, set or sorted set, and returns or stores them.",
+			Do:         doSort,
+			Variant: &command.Spec{
+				Flags:        command.FlagReadOnly,
+				KeyFlags:     "RO access",
+				FindPatterns: sortPatterns,
+				Do:           doSortRO,
+			},
+			UseVariant: sortOnlyReads,
+			Events:     [2]string{"", "sortstore"},
+			Growth:     command.GrowthOfResult,
 		},
 		{
 			Name: "sort_ro", Arity: -2, Flags: command.FlagReadOnly, FindPatterns: sortPatterns,
@@ -141,7 +154,10 @@ func sortElements(c *command.Call, mayStore bool) {
 			return
 		}
 		if r.unsorted && kind == store.KindSet && (r.store != 0 || c.InScript) {
-			r.unsorted, r.alpha, r.by = false, true, nil // the order of a set is no result to keep
+			// the order of a set is no result to keep
+			r.unsorted = false
+			r.alpha = true
+			r.by = nil
 		}
 		if items, err = r.items(c, c.Open(c.Args[1], kind), kind); err != nil {
 			c.W.Error(err)
@@ -215,7 +231,8 @@ func (r *sortRequest) items(c *command.Call, col *store.Collection, kind uint8) 
 	return items[start:end], nil
 }
 
-// copyItems copies the elements at the places from … to-1. They must be copies, because looking up other keys may move them.
+// copyItems copies the elements at the places from … to-1. They must be copies, because looking up
+// other keys may move them.
 func copyItems(c *command.Call, col *store.Collection, from, to int, backwards bool, kind uint8) []sortItem {
 	if !c.MayBorrow((to - from) * sortItemBytes) {
 		return nil
@@ -252,7 +269,8 @@ func (r *sortRequest) weigh(c *command.Call, item *sortItem) *resp.Error {
 		return nil
 	}
 	var ok bool
-	if item.weight, ok = parse.Double(command.CString(by, len(by))); !ok {
+	item.weight, ok = parse.Double(command.CString(by, len(by)))
+	if !ok {
 		return errSortNumber
 	}
 	return nil
@@ -305,8 +323,8 @@ func (r *sortRequest) keep(c *command.Call, items []sortItem) {
 	c.W.Int(int64(len(values)))
 }
 
-// lookUpPattern returns the value at the key that results from a pattern with the element in place of the first *. In "user_*->name", name is a
-// field of a hash. The pattern # is the element itself.
+// lookUpPattern returns the value at the key that results from a pattern with the element in place
+// of the first *. In "user_*->name", name is a field of a hash. The pattern # is the element itself.
 func lookUpPattern(c *command.Call, pattern, element []byte) (value []byte, found bool) {
 	if string(pattern) == "#" {
 		return element, true

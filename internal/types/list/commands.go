@@ -21,10 +21,11 @@ func listCommands() []*command.Spec {
 		},
 		{
 			Name: "lrange", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "1.0.0", Complexity: "O(log N + M), N being the length of the list and M the number of elements returned",
-			Syntax:  "key start:integer stop:integer",
-			Summary: "Returns a range of elements of a list. Negative places count from the end.",
-			Do:      doLRange,
+			Since:      "1.0.0",
+			Complexity: "O(log N + M), N being the length of the list and M the number of elements returned",
+			Syntax:     "key start:integer stop:integer",
+			Summary:    "Returns a range of elements of a list. Negative places count from the end.",
+			Do:         doLRange,
 		},
 		{
 			Name: "lpos", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
@@ -48,14 +49,17 @@ func listCommands() []*command.Spec {
 		},
 		{
 			Name: "lrem", Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
-			Since: "1.0.0", Complexity: "O(N + M log N), N being the length of the list and M the number of elements removed",
-			Syntax:  "key count element",
-			Summary: "Removes elements with this value from a list: all (0), the first ones, or the last ones (negative).",
-			Do:      doLRem,
+			Since:      "1.0.0",
+			Complexity: "O(N + M log N), N being the length of the list and M the number of elements removed",
+			Syntax:     "key count element",
+			Summary: "Removes elements with this value from a list: " +
+				"all (0), the first ones, or the last ones (negative).",
+			Do: doLRem,
 		},
 		{
 			Name: "ltrim", Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
-			Since: "1.0.0", Complexity: "O(N), N being the number of elements removed", Syntax: "key start:integer stop:integer",
+			Since: "1.0.0", Complexity: "O(N), N being the number of elements removed",
+			Syntax:  "key start:integer stop:integer",
 			Summary: "Removes all elements of a list but a range.",
 			Do:      doLTrim,
 		},
@@ -121,7 +125,8 @@ func popCommands() []*command.Spec {
 		{
 			Name: "lmpop", Arity: -4, Flags: command.FlagWrite,
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
-			FindKeys: parse.FindNumberedKeys(1), Since: "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
+			FindKeys: parse.FindNumberedKeys(1), Since: "7.0.0",
+			Complexity:  "O(N + M), N being the number of keys and M the number of elements returned",
 			Syntax:      "numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
 			Summary:     "Removes elements from the first list that has any, and returns its key and them.",
 			Do:          doLMPop,
@@ -129,20 +134,23 @@ func popCommands() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "lmove", Arity: 5, Flags: command.FlagWrite | command.FlagDenyOOM,
+			FirstKey: 1, LastKey: 2, KeyStep: 1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RW access delete"),
 				command.KeyAt(2, "RW insert"),
 			},
 			Since: "6.2.0", Complexity: "O(1)",
-			Syntax:      "source:key destination:key wherefrom:(LEFT | RIGHT) whereto:(LEFT | RIGHT)",
-			Summary:     "Moves an element from one end of a list to an end of another list, or of the same, and returns it.",
+			Syntax: "source:key destination:key wherefrom:(LEFT | RIGHT) whereto:(LEFT | RIGHT)",
+			Summary: "Moves an element from one end of a list to an end of another list, " +
+				"or of the same, and returns it.",
 			Do:          doLMove,
 			EventOf:     moveEvent,
 			ReturnsData: true,
 		},
 		{
-			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "rpoplpush", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM,
+			FirstKey: 1, LastKey: 2, KeyStep: 1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RW access delete"),
 				command.KeyAt(2, "RW insert"),

@@ -37,7 +37,8 @@ func (end listEnd) push(list *store.Collection, value []byte) {
 	list.Insert(list.Len(), value)
 }
 
-// pop writes n elements from this end of list, the outermost first, and removes them. The list must have so many.
+// pop writes n elements from this end of list, the outermost first, and removes them. The list must
+// have so many.
 func (end listEnd) pop(c *command.Call, list *store.Collection, n int) {
 	from, to := 0, n
 	if end == right {
@@ -73,7 +74,9 @@ func pushElements(c *command.Call, end listEnd, onlyExisting bool) {
 
 // popElements executes LPOP and RPOP.
 func popElements(c *command.Call, end listEnd) {
-	counted, count, ok := len(c.Args) > 2, int64(1), true
+	counted := len(c.Args) > 2
+	count := int64(1)
+	ok := true
 	switch {
 	case len(c.Args) > 3:
 		parse.RefuseArity(c)
@@ -119,8 +122,8 @@ func doLMPop(c *command.Call) {
 	}
 }
 
-// popFirstList removes up to count elements from the first list that has any, and replies with its key and them, as LMPOP does. If all are empty, it
-// returns false without a reply.
+// popFirstList removes up to count elements from the first list that has any, and replies with its
+// key and them, as LMPOP does. If all are empty, it returns false without a reply.
 func popFirstList(c *command.Call, keys [][]byte, end listEnd, count int64) (replied bool) {
 	key, list, ok := collection.FirstNonEmpty(c, keys, store.KindList)
 	if !ok || list == nil {
@@ -147,7 +150,8 @@ func doLMove(c *command.Call) {
 	}
 }
 
-// moveElement moves an element between two lists, or within one, and replies with it. If the source is empty, it returns false without a reply.
+// moveElement moves an element between two lists, or within one, and replies with it. If the source
+// is empty, it returns false without a reply.
 func moveElement(c *command.Call, source, destination []byte, from, to listEnd) (replied bool) {
 	s := c.Open(source, store.KindList)
 	if s == nil {

@@ -10,7 +10,11 @@ import (
 )
 
 var (
-	errRankZero = &resp.Error{Code: "ERR", Text: "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"}
+	errRankZero = &resp.Error{
+		Code: "ERR",
+		Text: "RANK can't be zero: use 1 to start from the first match, " +
+			"2 from the second ... or use negative to start from the end of the list",
+	}
 	errPosCount = &resp.Error{Code: "ERR", Text: "COUNT can't be negative"}
 	errPosLen   = &resp.Error{Code: "ERR", Text: "MAXLEN can't be negative"}
 )
@@ -29,7 +33,8 @@ func readPosition(c *command.Call) (p position, ok bool) {
 	for ; len(options) >= 2; options = options[2:] {
 		switch word, number := options[0], options[1]; {
 		case resp.EqualFold(word, "rank"):
-			if p.rank, ok = parse.NegatableInt(c, number); ok && p.rank == 0 {
+			p.rank, ok = parse.NegatableInt(c, number)
+			if ok && p.rank == 0 {
 				c.W.Error(errRankZero)
 				return p, false
 			}
@@ -83,7 +88,8 @@ func (p position) find(list *store.Collection, element []byte) (found []int, com
 	for i, e := range search {
 		compared++
 		if bytes.Equal(e.Value, element) {
-			if skip--; skip < 0 {
+			skip--
+			if skip < 0 {
 				found = append(found, i)
 			}
 			if p.count > 0 && int64(len(found)) == p.count {

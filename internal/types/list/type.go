@@ -45,7 +45,8 @@ func encoding(entry *store.Entry) string {
 	const header = 7
 	size := header
 	for _, e := range collection.View(entry).From(0) {
-		if size += listpackBytes(e.Value); size > maxListpackBytes {
+		size += listpackBytes(e.Value)
+		if size > maxListpackBytes {
 			return "quicklist"
 		}
 	}

@@ -12,32 +12,43 @@ import (
 func waitingListCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
 	move := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(-1), Ready: readyToMove}
-	pop := &command.Wait{Kind: store.KindList, Limit: parse.TimeoutAt(1), Ready: collection.ReadyNumbered(store.KindList)}
+	pop := &command.Wait{
+		Kind:  store.KindList,
+		Limit: parse.TimeoutAt(1),
+		Ready: collection.ReadyNumbered(store.KindList),
+	}
 	specs := []*command.Spec{
 		{
 			Name: "blpop", Arity: -3, Flags: flags, KeyFlags: "RW access delete", FirstKey: 1, LastKey: -2, KeyStep: 1,
 			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
-			Summary: "Removes the first element of the first list that has any, and returns the list's key and it. Waits until there is one.",
-			Wait:    waitForLists, Do: collection.CheckTimeout(waitForLists, func(c *command.Call) { popWaited(c, left) }),
+			Summary: "Removes the first element of the first list that has any, " +
+				"and returns the list's key and it. Waits until there is one.",
+			Wait:        waitForLists,
+			Do:          collection.CheckTimeout(waitForLists, func(c *command.Call) { popWaited(c, left) }),
 			Events:      [2]string{"lpop", "lpop"},
 			ReturnsData: true,
 		},
 		{
 			Name: "brpop", Arity: -3, Flags: flags, KeyFlags: "RW access delete", FirstKey: 1, LastKey: -2, KeyStep: 1,
 			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
-			Summary: "Removes the last element of the first list that has any, and returns the list's key and it. Waits until there is one.",
-			Wait:    waitForLists, Do: collection.CheckTimeout(waitForLists, func(c *command.Call) { popWaited(c, right) }),
+			Summary: "Removes the last element of the first list that has any, " +
+				"and returns the list's key and it. Waits until there is one.",
+			Wait:        waitForLists,
+			Do:          collection.CheckTimeout(waitForLists, func(c *command.Call) { popWaited(c, right) }),
 			Events:      [2]string{"rpop", "rpop"},
 			ReturnsData: true,
 		},
 		{
 			Name: "blmpop", Arity: -5, Flags: flags, FindKeys: parse.FindNumberedKeys(2),
-			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
-			Unbounded: command.AlwaysUnbounded,
-			Since:     "7.0.0", Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
-			Syntax:  "timeout numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
-			Summary: "LMPOP that waits until one of the lists has an element.",
-			Wait:    pop, Do: collection.CheckTimeout(pop, func(c *command.Call) { collection.WithArgs(c, c.Args[1:], doLMPop) }),
+			KeySpecs:   []command.KeySpec{command.KeysCounted(2, "RW access delete")},
+			Unbounded:  command.AlwaysUnbounded,
+			Since:      "7.0.0",
+			Complexity: "O(N + M), N being the number of keys and M the number of elements returned",
+			Syntax:     "timeout numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
+			Summary:    "LMPOP that waits until one of the lists has an element.",
+			Wait:       pop, Do: collection.CheckTimeout(pop, func(c *command.Call) {
+				collection.WithArgs(c, c.Args[1:], doLMPop)
+			}),
 			EventOf:     multiPopEvent,
 			ReturnsData: true,
 		},
@@ -98,4 +109,8 @@ func readyToMove(c *command.Call, again bool) command.Found {
 }
 
 // waitForLists is for commands whose last argument is the time-out: BLPOP key... timeout.
-var waitForLists = &command.Wait{Kind: store.KindList, Limit: parse.TimeoutAt(-1), Ready: collection.ReadyBeforeTimeout(store.KindList)}
+var waitForLists = &command.Wait{
+	Kind:  store.KindList,
+	Limit: parse.TimeoutAt(-1),
+	Ready: collection.ReadyBeforeTimeout(store.KindList),
+}

@@ -16,10 +16,19 @@ func setCombinations() []*command.Spec {
 	const smallest = "O(N*M), N being the size of the smallest set and M the number of sets"
 	read := func(name, complexity, summary string, combine combination) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access", FirstKey: 1, LastKey: -1, KeyStep: 1,
-			Since: "1.0.0", Complexity: complexity, Syntax: "key...", Summary: "Returns " + summary,
-			Tips: []string{"nondeterministic_output_order"},
-			Do:   func(c *command.Call) { returnCombination(c, combine) },
+			Name:       name,
+			Arity:      -2,
+			Flags:      command.FlagReadOnly,
+			KeyFlags:   "RO access",
+			FirstKey:   1,
+			LastKey:    -1,
+			KeyStep:    1,
+			Since:      "1.0.0",
+			Complexity: complexity,
+			Syntax:     "key...",
+			Summary:    "Returns " + summary,
+			Tips:       []string{"nondeterministic_output_order"},
+			Do:         func(c *command.Call) { returnCombination(c, combine) },
 		}
 	}
 	write := func(name, complexity, summary string, combine combination) *command.Spec {
@@ -35,9 +44,11 @@ func setCombinations() []*command.Spec {
 		read("sinter", smallest, "the members that several sets have in common.", intersection),
 		read("sunion", all, "the members of several sets.", union),
 		read("sdiff", all, "the members of the first set that no other set has.", difference),
-		write("sinterstore", smallest, "the members that several sets have in common, and returns their number.", intersection),
+		write("sinterstore", smallest,
+			"the members that several sets have in common, and returns their number.", intersection),
 		write("sunionstore", all, "the members of several sets, and returns their number.", union),
-		write("sdiffstore", all, "the members of the first set that no other set has, and returns their number.", difference),
+		write("sdiffstore", all,
+			"the members of the first set that no other set has, and returns their number.", difference),
 		{
 			Name: "sintercard", Arity: -3, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},

@@ -16,8 +16,9 @@ func setCommands() []*command.Spec {
 func setWrites() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "sadd", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW insert",
-			Since: "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key member...",
+			Name: "sadd", Arity: -3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			KeyFlags: "RW insert",
+			Since:    "1.0.0", Complexity: "O(N), N being the number of members", Syntax: "key member...",
 			Summary: "Adds members to a set and returns how many were new.",
 			Do:      doSAdd,
 			Element: 2,

@@ -42,7 +42,8 @@ type trimming struct {
 	noCreation bool // XADD only
 }
 
-// Redis packs this many entries into a node. With ~, it removes whole nodes, and at most a hundred of them without LIMIT.
+// Redis packs this many entries into a node. With ~, it removes whole nodes, and at most a hundred
+// of them without LIMIT.
 const (
 	entriesPerNode = 100
 	roughLimit     = 100 * entriesPerNode
@@ -62,10 +63,12 @@ func parseTrimming(args [][]byte, add bool) (t trimming, i int, err *resp.Error)
 		case resp.EqualFold(word, "limit") && more > 0:
 			i++
 			var ok bool
-			if t.limit, ok = resp.ParseInt(args[i]); !ok {
+			t.limit, ok = resp.ParseInt(args[i])
+			if !ok {
 				return t, 0, command.ErrNotInteger
 			}
-			if t.limited = true; t.limit < 0 {
+			t.limited = true
+			if t.limit < 0 {
 				return t, 0, resp.Errorf("ERR", "The LIMIT argument must be >= 0.")
 			}
 		case isRefs && !refsGiven:
@@ -100,7 +103,8 @@ func (t *trimming) parseBound(args [][]byte, i int) (last int, err *resp.Error) 
 		return i, err
 	}
 	var ok bool
-	if t.length, ok = resp.ParseInt(args[i]); !ok {
+	t.length, ok = resp.ParseInt(args[i])
+	if !ok {
 		return 0, command.ErrNotInteger
 	}
 	if t.length < 0 {
@@ -255,7 +259,10 @@ func (s *stream) forget(groups []*group, id streamID, r references) {
 	}
 }
 
-var errStreamTop = &resp.Error{Code: "ERR", Text: "The ID specified in XADD is equal or smaller than the target stream top item"}
+var errStreamTop = &resp.Error{
+	Code: "ERR",
+	Text: "The ID specified in XADD is equal or smaller than the target stream top item",
+}
 
 func doXAdd(c *command.Call) {
 	t, at, err := parseTrimming(c.Args, true)
@@ -400,7 +407,8 @@ func doXSetID(c *command.Call) {
 		c.W.Error(err)
 		return
 	}
-	if s.last = id; added >= 0 {
+	s.last = id
+	if added >= 0 {
 		s.added = added
 	}
 	if !deleted.isZero() {

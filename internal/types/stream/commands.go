@@ -16,7 +16,8 @@ func streamCommands() []*command.Spec {
 		{
 			Name: "xadd", Arity: -5, Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
 			Since: "5.0.0", Complexity: "O(log(N)), N being the number of entries",
-			Syntax:  "key [NOMKSTREAM] " + refs + " trim:[" + bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
+			Syntax: "key [NOMKSTREAM] " + refs + " trim:[" + bounds +
+				"] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
 			Summary: "Appends an entry to a stream, and may remove old ones.",
 			Tips:    []string{"nondeterministic_output"},
 			Do:      doXAdd, Unbounded: trimsReferences,
@@ -51,7 +52,8 @@ func streamCommands() []*command.Spec {
 		},
 		{
 			Name: "xsetid", Arity: -3, Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
-			Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
+			Since: "5.0.0", Complexity: "O(1)",
+			Syntax:  "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 			Summary: "Sets the last ID of a stream. It is for tools that copy streams.",
 			Do:      doXSetID,
 		},
@@ -63,13 +65,15 @@ func streamCommands() []*command.Spec {
 		},
 		{
 			Name: "xrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries", Syntax: "key start end [COUNT count]",
+			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries",
+			Syntax:  "key start end [COUNT count]",
 			Summary: "Returns the entries of a stream between two IDs.",
 			Do:      doXRange,
 		},
 		{
 			Name: "xrevrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries", Syntax: "key end start [COUNT count]",
+			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries",
+			Syntax:  "key end start [COUNT count]",
 			Summary: "Returns the entries of a stream between two IDs, the last one first.",
 			Do:      doXRevRange,
 		},
@@ -115,7 +119,8 @@ func streamCommands() []*command.Spec {
 			Name: "xclaim", Arity: -6, Flags: write, KeyFlags: "RW update",
 			Unbounded: command.AlwaysUnbounded,
 			Since:     "5.0.0", Complexity: "O(log(N)) for each entry",
-			Syntax: "key group consumer min-idle-time id... [IDLE ms:integer] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] " +
+			Syntax: "key group consumer min-idle-time id... " +
+				"[IDLE ms:integer] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] " +
 				"[LASTID lastid]",
 			Summary:     "Gives pending entries to a consumer.",
 			Tips:        []string{"nondeterministic_output"},
@@ -126,7 +131,8 @@ func streamCommands() []*command.Spec {
 		{
 			Name: "xautoclaim", Arity: -6, Flags: write, KeyFlags: "RW delete",
 			Unbounded: command.AlwaysUnbounded,
-			Since:     "6.2.0", Complexity: "O(log(N)) for each entry", Syntax: "key group consumer min-idle-time start [COUNT count] [JUSTID]",
+			Since:     "6.2.0", Complexity: "O(log(N)) for each entry",
+			Syntax:      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
 			Summary:     "Gives pending entries to a consumer that were not acknowledged for some time.",
 			Tips:        []string{"nondeterministic_output"},
 			Do:          doXAutoClaim,
@@ -141,7 +147,9 @@ func streamCommands() []*command.Spec {
 
 func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec {
 	for _, s := range subs {
-		s.FirstKey, s.LastKey, s.KeyStep = 2, 2, 1
+		s.FirstKey = 2
+		s.LastKey = 2
+		s.KeyStep = 1
 		if s.Since == "" {
 			s.Since = "5.0.0"
 		}
@@ -156,21 +164,39 @@ func groupCommand() *command.Spec {
 	const flags, logarithmic = command.FlagWrite, "O(log(N))"
 	return streamContainer("xgroup", "Commands about the consumer groups of a stream.",
 		&command.Spec{
-			Name: "create", Arity: -5, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic,
-			Syntax:  "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
-			Summary: "Creates a group, which begins after an ID, or with $ after the last entry.", Do: doXGroupCreate,
+			Name:          "create",
+			Arity:         -5,
+			Flags:         flags | command.FlagDenyOOM,
+			KeyFlags:      "RW insert",
+			Complexity:    logarithmic,
+			Syntax:        "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+			Summary:       "Creates a group, which begins after an ID, or with $ after the last entry.",
+			Do:            doXGroupCreate,
 			Events:        [2]string{"xgroup-create"},
 			PeerVersionOf: entriesReadVersion,
 		},
 		&command.Spec{
-			Name: "createconsumer", Arity: 5, Flags: flags | command.FlagDenyOOM, KeyFlags: "RW insert", Complexity: logarithmic, Since: "6.2.0",
-			Syntax: "key group consumer", Summary: "Creates a consumer of a group.", Do: doXGroupCreateConsumer,
-			Events: [2]string{"xgroup-createconsumer"},
+			Name:       "createconsumer",
+			Arity:      5,
+			Flags:      flags | command.FlagDenyOOM,
+			KeyFlags:   "RW insert",
+			Complexity: logarithmic,
+			Since:      "6.2.0",
+			Syntax:     "key group consumer",
+			Summary:    "Creates a consumer of a group.",
+			Do:         doXGroupCreateConsumer,
+			Events:     [2]string{"xgroup-createconsumer"},
 		},
 		&command.Spec{
-			Name: "delconsumer", Arity: 5, Flags: flags, KeyFlags: "RW delete", Complexity: "O(M*log(N)), M being the number of the consumer's pending entries",
-			Syntax: "key group consumer", Summary: "Removes a consumer with its pending entries, and returns their number.", Do: doXGroupDelConsumer,
-			Events: [2]string{"xgroup-delconsumer"},
+			Name:       "delconsumer",
+			Arity:      5,
+			Flags:      flags,
+			KeyFlags:   "RW delete",
+			Complexity: "O(M*log(N)), M being the number of the consumer's pending entries",
+			Syntax:     "key group consumer",
+			Summary:    "Removes a consumer with its pending entries, and returns their number.",
+			Do:         doXGroupDelConsumer,
+			Events:     [2]string{"xgroup-delconsumer"},
 		},
 		&command.Spec{
 			Name: "destroy", Arity: 4, Flags: flags, KeyFlags: "RW delete", Complexity: logarithmic,
@@ -191,16 +217,35 @@ func infoCommand() *command.Spec {
 	const flags = command.FlagReadOnly
 	return streamContainer("xinfo", "Commands that describe a stream.",
 		&command.Spec{
-			Name: "consumers", Arity: 4, Flags: flags, KeyFlags: "RO access", Complexity: "O(M*log(N)), M being the number of consumers",
-			Syntax: "key group", Summary: "Lists the consumers of a group.", Tips: []string{"nondeterministic_output"}, Do: doXInfoConsumers,
+			Name:       "consumers",
+			Arity:      4,
+			Flags:      flags,
+			KeyFlags:   "RO access",
+			Complexity: "O(M*log(N)), M being the number of consumers",
+			Syntax:     "key group",
+			Summary:    "Lists the consumers of a group.",
+			Tips:       []string{"nondeterministic_output"},
+			Do:         doXInfoConsumers,
 		},
 		&command.Spec{
-			Name: "groups", Arity: 3, Flags: flags, KeyFlags: "RO access", Complexity: "O(M*log(N)), M being the number of groups",
-			Syntax: "key", Summary: "Lists the groups of a stream.", Do: doXInfoGroups,
+			Name:       "groups",
+			Arity:      3,
+			Flags:      flags,
+			KeyFlags:   "RO access",
+			Complexity: "O(M*log(N)), M being the number of groups",
+			Syntax:     "key",
+			Summary:    "Lists the groups of a stream.",
+			Do:         doXInfoGroups,
 		},
 		&command.Spec{
-			Name: "stream", Arity: -3, Flags: flags, KeyFlags: "RO access", Complexity: "O(log(N)), with FULL also the number of returned entries",
-			Syntax: "key full-block:[FULL [COUNT count]]", Summary: "Describes a stream, with FULL also its first entries, groups and consumers.", Do: doXInfoStream,
+			Name:       "stream",
+			Arity:      -3,
+			Flags:      flags,
+			KeyFlags:   "RO access",
+			Complexity: "O(log(N)), with FULL also the number of returned entries",
+			Syntax:     "key full-block:[FULL [COUNT count]]",
+			Summary:    "Describes a stream, with FULL also its first entries, groups and consumers.",
+			Do:         doXInfoStream,
 		},
 	)
 }

@@ -37,7 +37,8 @@ const (
 	entryReferenced = 2 // with ACKED: a group has not read or not acknowledged it
 )
 
-// parseDeletions parses the arguments of XDELEX and XACKDEL: KEEPREF, DELREF or ACKED, and IDS with their number.
+// parseDeletions parses the arguments of XDELEX and XACKDEL: KEEPREF, DELREF or ACKED, and IDS with
+// their number.
 func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error) {
 	given := false
 	for i := 0; i < len(args); i++ {
@@ -74,7 +75,8 @@ func doXAckDel(c *command.Call) {
 	deleteEntries(c, c.Args[3:], c.Args[2])
 }
 
-// deleteEntries executes XDELEX, and with the name of a group XACKDEL, which only deletes entries that it has acknowledged.
+// deleteEntries executes XDELEX, and with the name of a group XACKDEL, which only deletes entries
+// that it has acknowledged.
 func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	refs, args, err := parseDeletions(args)
 	if err != nil {
@@ -120,7 +122,8 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	s.save()
 }
 
-// removeReferenced deletes an entry, and returns what the reply has for it. acknowledged: a missing entry counts as deleted.
+// removeReferenced deletes an entry, and returns what the reply has for it. acknowledged: a missing
+// entry counts as deleted.
 func (s *stream) removeReferenced(groups []*group, id streamID, r references, acknowledged bool) int64 {
 	if r == onlyAcknowledged && referenced(groups, id) {
 		return entryReferenced

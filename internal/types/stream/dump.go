@@ -12,7 +12,12 @@ func idOfDump(id rdb.StreamID) streamID { return streamID{id.Ms, id.Seq} }
 
 // dump returns the stream with its groups.
 func (s *stream) dump() *rdb.Stream {
-	out := &rdb.Stream{First: rdbID(s.first()), Last: rdbID(s.last), MaxDeleted: rdbID(s.deleted), Added: uint64(s.added)}
+	out := &rdb.Stream{
+		First:      rdbID(s.first()),
+		Last:       rdbID(s.last),
+		MaxDeleted: rdbID(s.deleted),
+		Added:      uint64(s.added),
+	}
 	for _, e := range s.From(0) {
 		entry := rdb.StreamEntry{ID: rdbID(s.idOf(e.Key))}
 		for r := s.readEntry(e.Value); r.left > 0; {
@@ -30,7 +35,12 @@ func (s *stream) dump() *rdb.Stream {
 		from, to := g.places(nil, streamID{}, maxStreamID)
 		for i := from; i < to; i++ {
 			p := g.pendingAt(i)
-			group.Pending = append(group.Pending, rdb.Pending{ID: rdbID(p.id), Consumer: places[p.consumer], Delivered: p.at, Count: uint64(p.times)})
+			group.Pending = append(group.Pending, rdb.Pending{
+				ID:        rdbID(p.id),
+				Consumer:  places[p.consumer],
+				Delivered: p.at,
+				Count:     uint64(p.times),
+			})
 		}
 		out.Groups = append(out.Groups, group)
 	}
@@ -43,7 +53,9 @@ func (s *stream) restore(from *rdb.Stream, room *store.StreamElements) {
 	for _, e := range from.Entries {
 		s.add(idOfDump(e.ID), e.Fields)
 	}
-	s.last, s.deleted, s.added = idOfDump(from.Last), idOfDump(from.MaxDeleted), int64(from.Added)
+	s.last = idOfDump(from.Last)
+	s.deleted = idOfDump(from.MaxDeleted)
+	s.added = int64(from.Added)
 	s.save()
 	for _, group := range from.Groups {
 		g := s.create(group.Name, idOfDump(group.Last), group.Read)
@@ -55,7 +67,12 @@ func (s *stream) restore(from *rdb.Stream, room *store.StreamElements) {
 			numbers[i] = c.number
 		}
 		for _, p := range group.Pending {
-			g.assign(pending{id: idOfDump(p.ID), consumer: numbers[p.Consumer], at: p.Delivered, times: int64(p.Count)}, 0)
+			g.assign(pending{
+				id:       idOfDump(p.ID),
+				consumer: numbers[p.Consumer],
+				at:       p.Delivered,
+				times:    int64(p.Count),
+			}, 0)
 		}
 	}
 	s.FillStream(room)

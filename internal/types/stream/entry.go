@@ -13,9 +13,10 @@ import (
 
 // entryFormat is how a stream stores its entries. It is part of the format of snapshots.
 //
-// Most entries of a stream have the same field names, and IDs that are close together. So a compact stream stores its first lists of names (shapes)
-// only once, and the milliseconds of IDs as the distance from a base. A stream becomes compact when it gets an entry while it is empty; only those
-// of older versions are not. Numbers are uvarints, unless they are ordered (appendOrdered):
+// Most entries of a stream have the same field names, and IDs that are close together. So a compact
+// stream stores its first lists of names (shapes) only once, and the milliseconds of IDs as the
+// distance from a base. A stream becomes compact when it gets an entry while it is empty; only
+// those of older versions are not. Numbers are uvarints, unless they are ordered (appendOrdered):
 //
 //	key     ordered ms - base | ordered sequence number
 //	        0 | ID 16                                             if ms ≤ base
@@ -53,7 +54,8 @@ func (f *entryFormat) idOf(key []byte) streamID {
 	return streamID{f.base + ms, seq}
 }
 
-// appendOrdered appends a number in 1 to 9 bytes that have the order of the numbers. It is big-endian, and begins with a one bit for each byte after the first.
+// appendOrdered appends a number in 1 to 9 bytes that have the order of the numbers. It is
+// big-endian, and begins with a one bit for each byte after the first.
 func appendOrdered(dst []byte, n uint64) []byte {
 	more := min((bits.Len64(n|1)-1)/7, 8)
 	dst = append(dst, ^(byte(0xff)>>more)|byte(n>>(8*more)))
@@ -93,7 +95,8 @@ func (f *entryFormat) appendEntry(dst []byte, fields [][]byte) []byte {
 	return dst
 }
 
-// shapeOf returns the offset of an entry's shape. It adds a new shape if there is room. scratch is an empty buffer.
+// shapeOf returns the offset of an entry's shape. It adds a new shape if there is room. scratch is
+// an empty buffer.
 func (f *entryFormat) shapeOf(scratch []byte, fields [][]byte) (at int, ok bool) {
 	if !f.compact {
 		return 0, false
@@ -138,14 +141,16 @@ func (f *entryFormat) readEntry(value []byte) entryReader {
 
 // next returns a view of the next string, or appends it to digits if it is an integer.
 func (r *entryReader) next(digits []byte) (b []byte) {
-	switch r.left--; {
+	r.left--
+	switch {
 	case !r.shaped:
 		b, r.values, _ = command.CutBytes(r.values)
 	case r.left%2 == 1:
 		b, r.names, _ = command.CutBytes(r.names)
 	default:
 		n, size := binary.Uvarint(r.values)
-		if r.values = r.values[size:]; n%2 == 1 {
+		r.values = r.values[size:]
+		if n%2 == 1 {
 			return strconv.AppendUint(digits, n/2, 10)
 		}
 		b, r.values = r.values[:n/2], r.values[n/2:]

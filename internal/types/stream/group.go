@@ -19,7 +19,8 @@ type group struct {
 	newest uint32   // number of the newest consumer
 }
 
-// unknownRead is group.read when entries before the last delivered one were deleted, so that they cannot be counted.
+// unknownRead is group.read when entries before the last delivered one were deleted, so that they
+// cannot be counted.
 const unknownRead = -1
 
 // consumer is a consumer of a group.
@@ -179,10 +180,13 @@ func (g *group) nameOf(number uint32) []byte {
 }
 
 func pendingOf(id streamID, v []byte) pending {
-	return pending{id, binary.BigEndian.Uint32(v), int64(binary.BigEndian.Uint64(v[4:])), int64(binary.BigEndian.Uint64(v[12:]))}
+	return pending{
+		id, binary.BigEndian.Uint32(v), int64(binary.BigEndian.Uint64(v[4:])), int64(binary.BigEndian.Uint64(v[12:])),
+	}
 }
 
-// places returns the places from … to-1 in the Side of the pending entries with IDs from first to last: of a consumer, or of all if owner is nil.
+// places returns the places from … to-1 in the Side of the pending entries with IDs from first to
+// last: of a consumer, or of all if owner is nil.
 func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
 	if last.less(first) {
 		return 0, 0
@@ -261,7 +265,8 @@ func (s *stream) hasGapAfter(id streamID) bool {
 	return s.Len() > 0 && !s.deleted.isZero() && !s.deleted.less(id)
 }
 
-// distance returns how many entries were added up to id, or unknownRead if deletions make that uncertain. first is s.first().
+// distance returns how many entries were added up to id, or unknownRead if deletions make that
+// uncertain. first is s.first().
 func (s *stream) distance(id, first streamID) int64 {
 	length := int64(s.Len())
 	switch {
@@ -285,7 +290,8 @@ func (s *stream) distance(id, first streamID) int64 {
 func (g *group) writeLag(w *resp.Writer) {
 	first, length := g.first(), int64(g.Len())
 	switch {
-	case length == 0 || g.last.less(first) && g.deleted.less(first): // nothing is left to read, or everything without a gap
+	case length == 0 || g.last.less(first) && g.deleted.less(first):
+		// nothing is left to read, or everything without a gap
 		w.Int(length)
 	case g.read != unknownRead && !g.hasGapAfter(g.last):
 		w.Int(g.added - g.read)

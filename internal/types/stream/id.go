@@ -34,7 +34,8 @@ func (a streamID) isZero() bool { return a == streamID{} }
 
 // next returns the ID after a. ok is false if there is none.
 func (a streamID) next() (b streamID, ok bool) {
-	if a.seq++; a.seq == 0 {
+	a.seq++
+	if a.seq == 0 {
 		a.ms++
 	}
 	return a, !a.isZero()
@@ -45,7 +46,8 @@ func (a streamID) previous() (b streamID, ok bool) {
 	if a.isZero() {
 		return a, false
 	}
-	if a.seq--; a.seq == math.MaxUint64 {
+	a.seq--
+	if a.seq == math.MaxUint64 {
 		a.ms--
 	}
 	return a, true
@@ -74,19 +76,22 @@ func (a streamID) text(dst []byte) []byte {
 func parseStreamID(arg []byte, missing uint64) (a streamID, err *resp.Error) {
 	ms, seq, full := bytes.Cut(arg, []byte("-"))
 	ok := true
-	if a.seq = missing; full {
+	a.seq = missing
+	if full {
 		a.seq, ok = parseUint(seq)
 	}
 	if !ok {
 		return a, errStreamID
 	}
-	if a.ms, ok = parseUint(ms); !ok {
+	a.ms, ok = parseUint(ms)
+	if !ok {
 		return a, errStreamID
 	}
 	return a, nil
 }
 
-// parseUint accepts what Redis accepts for unsigned numbers: a number as resp.ParseInt wants it, or one above its range.
+// parseUint accepts what Redis accepts for unsigned numbers: a number as resp.ParseInt wants it, or
+// one above its range.
 func parseUint(b []byte) (uint64, bool) {
 	if v, ok := resp.ParseInt(b); ok {
 		return uint64(v), v >= 0
@@ -95,8 +100,8 @@ func parseUint(b []byte) (uint64, bool) {
 	return v, err == nil && v > math.MaxInt64
 }
 
-// parseStreamRange parses the two ends of a range: an ID, "-" for the lowest, "+" for the highest one, and "(" before an ID that does not belong to
-// the range.
+// parseStreamRange parses the two ends of a range: an ID, "-" for the lowest, "+" for the highest
+// one, and "(" before an ID that does not belong to the range.
 func parseStreamRange(first, last []byte) (from, to streamID, err *resp.Error) {
 	if from, err = parseRangeStart(first); err != nil {
 		return from, to, err
@@ -139,7 +144,8 @@ func parseStreamIDs(args [][]byte) ([]streamID, *resp.Error) {
 	ids := make([]streamID, len(args))
 	for i, arg := range args {
 		var err *resp.Error
-		if ids[i], err = parseStreamID(arg, 0); err != nil {
+		ids[i], err = parseStreamID(arg, 0)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -11,14 +11,17 @@ import (
 
 // wrongSubcommand replies with the error for arguments that a subcommand does not have.
 func wrongSubcommand(c *command.Call) {
-	c.W.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", command.CString(c.Args[1], command.QuoteLimit), bytes.ToUpper(c.Args[0]))
+	c.W.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
+		command.CString(c.Args[1], command.QuoteLimit), bytes.ToUpper(c.Args[0]))
 }
 
-// groupOrFail finds a group of a stream for XINFO and XGROUP. If there is none, it replies with an error and returns nil.
+// groupOrFail finds a group of a stream for XINFO and XGROUP. If there is none, it replies with an
+// error and returns nil.
 func (s *stream) groupOrFail(c *command.Call, name []byte) *group {
 	g := s.group(name)
 	if g == nil {
-		c.W.Errorf("NOGROUP", "No such consumer group '%s' for key name '%s'", command.CString(name, command.QuoteLimit), command.QuotedKey(c.Args[2]))
+		c.W.Errorf("NOGROUP", "No such consumer group '%s' for key name '%s'",
+			command.CString(name, command.QuoteLimit), command.QuotedKey(c.Args[2]))
 	}
 	return g
 }
@@ -57,7 +60,8 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 			o.create = true
 		case resp.EqualFold(word, "entriesread") && i+1 < len(c.Args):
 			i++
-			if o.read, ok = parse.Int(c, c.Args[i]); !ok {
+			o.read, ok = parse.Int(c, c.Args[i])
+			if !ok {
 				return o, false
 			}
 			if o.read < 0 && o.read != unknownRead {
@@ -72,11 +76,14 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 	return o, true
 }
 
-// openGroups opens the stream of an XGROUP. If it does not exist, or has another type, openGroups replies with an error and returns nil.
+// openGroups opens the stream of an XGROUP. If it does not exist, or has another type, openGroups
+// replies with an error and returns nil.
 func openGroups(c *command.Call, create bool) *stream {
 	s := openStream(c, c.Args[2])
 	if s != nil && !s.exists && !create {
-		c.W.Errorf("ERR", "The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.")
+		c.W.Errorf("ERR",
+			"The XGROUP subcommand requires the key to exist. Note that for CREATE you may "+
+				"want to use the MKSTREAM option to create an empty stream automatically.")
 		return nil
 	}
 	return s
@@ -131,7 +138,8 @@ func doXGroupSetID(c *command.Call) {
 	g.last, g.read = s.last, o.entriesRead(c, s)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
-		if g.last, err = parseRangeEnd(c.Args[4], false, 0); err != nil {
+		g.last, err = parseRangeEnd(c.Args[4], false, 0)
+		if err != nil {
 			c.W.Error(err)
 			return
 		}
@@ -177,7 +185,8 @@ func doXGroupDelConsumer(c *command.Call) {
 	}
 }
 
-// openInfo opens the stream of an XINFO. If it does not exist, or has another type, openInfo replies with an error and returns nil.
+// openInfo opens the stream of an XINFO. If it does not exist, or has another type, openInfo
+// replies with an error and returns nil.
 func openInfo(c *command.Call) *stream {
 	s := openStream(c, c.Args[2])
 	if s != nil && !s.exists {
@@ -256,7 +265,8 @@ func doXInfoStream(c *command.Call) {
 	full, count := len(c.Args) > 3, int64(10)
 	switch options := c.Args[3:]; {
 	case !full:
-	case len(options) != 1 && len(options) != 3, !resp.EqualFold(options[0], "full"), len(options) == 3 && !resp.EqualFold(options[1], "count"):
+	case len(options) != 1 && len(options) != 3, !resp.EqualFold(options[0], "full"),
+		len(options) == 3 && !resp.EqualFold(options[1], "count"):
 		wrongSubcommand(c)
 		return
 	case len(options) == 3:
@@ -296,7 +306,8 @@ func doXInfoStream(c *command.Call) {
 	}
 }
 
-// writeInfo writes what all forms of XINFO STREAM begin with. The numbers about the radix tree are those of a Redis that has just added the entries.
+// writeInfo writes what all forms of XINFO STREAM begin with. The numbers about the radix tree are
+// those of a Redis that has just added the entries.
 func (s *stream) writeInfo(w *resp.Writer) {
 	nodes := int64(s.Len()+entriesPerNode-1) / entriesPerNode
 	w.BulkString("length")
@@ -345,7 +356,8 @@ func (s *stream) writeFull(c *command.Call, count int64) {
 	}
 }
 
-// writePending writes the number of pending entries of a consumer, or of all if owner is nil, and the first ones.
+// writePending writes the number of pending entries of a consumer, or of all if owner is nil, and
+// the first ones.
 func (g *group) writePending(w *resp.Writer, owner *consumer, count int64) {
 	from, to := g.places(owner, streamID{}, maxStreamID)
 	w.BulkString("pel-count")

@@ -39,7 +39,8 @@ func groupAt(c *command.Call, key, name []byte) *group {
 	}
 	g := s.group(name)
 	if g == nil {
-		c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s'", command.QuotedKey(key), command.CString(name, command.QuoteLimit))
+		c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s'",
+			command.QuotedKey(key), command.CString(name, command.QuoteLimit))
 	}
 	return g
 }
@@ -201,7 +202,8 @@ func doXClaim(c *command.Call) {
 	}
 	t := claim{group: g, at: c.Now, times: -1}
 	var ok bool
-	if t.idle, ok = resp.ParseInt(c.Args[4]); !ok {
+	t.idle, ok = resp.ParseInt(c.Args[4])
+	if !ok {
 		c.W.Errorf("ERR", "Invalid min-idle-time argument for XCLAIM")
 		return
 	}
@@ -293,7 +295,8 @@ const claimAttempts = 10
 func doXAutoClaim(c *command.Call) {
 	t := claim{at: c.Now, times: -1}
 	var ok bool
-	if t.idle, ok = resp.ParseInt(c.Args[4]); !ok {
+	t.idle, ok = resp.ParseInt(c.Args[4])
+	if !ok {
 		c.W.Errorf("ERR", "Invalid min-idle-time argument for XAUTOCLAIM")
 		return
 	}
@@ -331,7 +334,8 @@ func doXAutoClaim(c *command.Call) {
 	t.consumer.save()
 }
 
-// claimFrom writes the reply of XAUTOCLAIM: the ID from which the next call goes on, what was claimed, and the IDs of entries that do not exist any more.
+// claimFrom writes the reply of XAUTOCLAIM: the ID from which the next call goes on, what was
+// claimed, and the IDs of entries that do not exist any more.
 func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	g := t.group
 	i, _ := g.places(nil, first, maxStreamID)
@@ -345,10 +349,13 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 				p := g.pendingAt(i)
 				if !g.has(p.id) {
 					g.acknowledge(p.id)
-					gone, end, count = append(gone, p.id), end-1, count-1
+					gone = append(gone, p.id)
+					end = end - 1
+					count = count - 1
 					continue
 				}
-				if i++; t.fits(p, c.Now) {
+				i++
+				if t.fits(p, c.Now) {
 					t.take(c.W, p, c.Now)
 					n, count = n+1, count-1
 				}

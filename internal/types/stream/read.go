@@ -80,7 +80,8 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 		case resp.EqualFold(word, "count") && more > 0:
 			i++
 			var ok bool
-			if r.count, ok = resp.ParseInt(args[i]); !ok {
+			r.count, ok = resp.ParseInt(args[i])
+			if !ok {
 				return command.ErrNotInteger
 			}
 			if r.count <= 0 {
@@ -92,7 +93,9 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 				if isGroup {
 					symbol = '>'
 				}
-				return resp.Errorf("ERR", "Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified.", name, symbol)
+				return resp.Errorf("ERR",
+					"Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified.",
+					name, symbol)
 			}
 			r.keys, r.ids = args[i+1:][:more/2], args[i+1+more/2:]
 		case resp.EqualFold(word, "group") && more >= 2 && isGroup:
@@ -117,7 +120,8 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 	return nil
 }
 
-// streamReadKeys finds the keys of XREAD and XREADGROUP. If it finds none, the last argument counts as one: the request is an error.
+// streamReadKeys finds the keys of XREAD and XREADGROUP. If it finds none, the last argument counts
+// as one: the request is an error.
 func streamReadKeys(args [][]byte) []int {
 	for i := 1; i < len(args); i++ {
 		switch word := args[i]; {
@@ -147,17 +151,21 @@ type streamSource struct {
 	new    bool     // XREADGROUP with the ID >
 }
 
-// open finds the streams and groups of a request, and checks the IDs. If something is wrong, it replies with an error and returns false.
+// open finds the streams and groups of a request, and checks the IDs. If something is wrong, it
+// replies with an error and returns false.
 func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 	sources = make([]streamSource, len(r.keys))
 	for i, key := range r.keys {
 		x := &sources[i]
-		if x.key, x.stream = key, openStream(c, key); x.stream == nil {
+		x.key, x.stream = key, openStream(c, key)
+		if x.stream == nil {
 			return nil, false
 		}
 		if r.group != nil {
-			if x.group = x.stream.group(r.group); x.group == nil {
-				c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", command.QuotedKey(key), command.CString(r.group, command.QuoteLimit))
+			x.group = x.stream.group(r.group)
+			if x.group == nil {
+				c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option",
+					command.QuotedKey(key), command.CString(r.group, command.QuoteLimit))
 				return nil, false
 			}
 		}
@@ -173,15 +181,19 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 	switch string(id) {
 	case "$", "+": // after the last entry; the last entry, since Redis 7.4
 		if x.group != nil {
-			return resp.Errorf("ERR", "The %s ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, "+
-				"or use the > ID to get new messages. The %[1]s ID would just return an empty result set.", id)
+			return resp.Errorf("ERR",
+				"The %s ID is meaningless in the context of XREADGROUP: "+
+					"you want to read the history of this consumer by specifying a proper ID, "+
+					"or use the > ID to get new messages. The %[1]s ID would just return an empty result set.", id)
 		}
-		if x.after = x.stream.last; id[0] == '+' && x.stream.Len() > 0 {
+		x.after = x.stream.last
+		if id[0] == '+' && x.stream.Len() > 0 {
 			x.after, _ = x.stream.top().previous()
 		}
 	case ">":
 		if x.group == nil {
-			return resp.Errorf("ERR", "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
+			return resp.Errorf("ERR",
+				"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 		}
 		x.after, x.new = x.group.last, true
 	default:
@@ -190,7 +202,8 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 	return err
 }
 
-// ready reports whether the stream has something for the request. A consumer always gets its history, even if it is empty.
+// ready reports whether the stream has something for the request. A consumer always gets its
+// history, even if it is empty.
 func (x *streamSource) ready() bool { return x.group != nil && !x.new || x.after.less(x.stream.top()) }
 
 func doXRead(c *command.Call) {
@@ -312,7 +325,8 @@ func mayReplyID(c *command.Call, s *stream, id streamID) bool {
 func (r *streamRead) write(c *command.Call, x *streamSource) bool {
 	var reader *consumer
 	if x.group != nil {
-		if x.group = x.stream.group(r.group); x.new { // the same stream may have been read before
+		x.group = x.stream.group(r.group)
+		if x.new { // the same stream may have been read before
 			x.after = x.group.last
 		}
 		reader = joinConsumer(c, x.key, x.group, r.consumer)

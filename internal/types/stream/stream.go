@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// A stream is a store.Collection with the entries by ID, and a Side with everything else. The first byte of a key in the Side is its kind. Numbers
-// are big-endian:
+// A stream is a store.Collection with the entries by ID, and a Side with everything else. The first
+// byte of a key in the Side is its kind. Numbers are big-endian:
 //
 //	key                                          value
 //	0                                            the stream: last ID 16, greatest deleted ID 16, entries ever added 8, newest group 4;
@@ -22,8 +22,8 @@ import (
 //	4 | group 4 | ID 16                          a pending entry: consumer 4, delivered at 8, deliveries 8
 //	5 | group 4 | consumer 4 | ID 16             nothing: the same entry, found by its consumer
 //
-// Because the Side can count keys below another, there are no counters for groups, consumers and pending entries. So each operation on an entry
-// takes logarithmic time. Times are in unix ms.
+// Because the Side can count keys below another, there are no counters for groups, consumers and
+// pending entries. So each operation on an entry takes logarithmic time. Times are in unix ms.
 //
 // stream_entry.go describes the entries.
 const (
@@ -57,7 +57,8 @@ type stream struct {
 	counterLimit resp.Limit
 }
 
-// openStream opens the stream at key. If the key holds another type, it replies with that error and returns nil.
+// openStream opens the stream at key. If the key holds another type, it replies with that error and
+// returns nil.
 func openStream(c *command.Call, key []byte) *stream {
 	col := c.Open(key, store.KindStream)
 	if col == nil {
@@ -78,14 +79,20 @@ func streamOf(col *store.Collection) *stream { return new(stream).open(col) }
 func (s *stream) open(col *store.Collection) *stream {
 	shapes := s.shapes[:0]
 	*s = stream{counter: s.counter}
-	s.Collection, s.side, s.shapes = col, col.Side(), shapes
+	s.Collection = col
+	s.side = col.Side()
+	s.shapes = shapes
 	s.room = s.keyRoom[:0]
 	if e, ok := s.side.Get([]byte{sideStream}); ok {
 		v := e.Value
-		s.exists, s.last, s.deleted = true, streamIDOf(v), streamIDOf(v[16:])
+		s.exists = true
+		s.last = streamIDOf(v)
+		s.deleted = streamIDOf(v[16:])
 		s.added, s.newest = int64(binary.BigEndian.Uint64(v[32:])), binary.BigEndian.Uint32(v[40:])
 		if v = v[streamBytes:]; len(v) > 0 {
-			s.compact, s.base, s.shapes = true, binary.BigEndian.Uint64(v), append(shapes, v[8:]...)
+			s.compact = true
+			s.base = binary.BigEndian.Uint64(v)
+			s.shapes = append(shapes, v[8:]...)
 		}
 	}
 	return s
@@ -135,7 +142,8 @@ func (s *stream) span(prefix []byte) (from, to int) {
 	from = s.side.BelowKey(prefix, false)
 	after := append([]byte(nil), prefix...)
 	for i := len(after) - 1; i >= 0; i-- {
-		if after[i]++; after[i] != 0 {
+		after[i]++
+		if after[i] != 0 {
 			break
 		}
 	}

@@ -23,7 +23,8 @@ func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Erro
 	return parse.Milliseconds(float64(ms)), true, nil
 }
 
-// readyStreams is Wait.Ready. The first XREADGROUP is always executed, because it also records that the consumer exists.
+// readyStreams is Wait.Ready. The first XREADGROUP is always executed, because it also records that
+// the consumer exists.
 func readyStreams(c *command.Call, again bool) command.Found {
 	var r streamRead
 	if r.parse(c.Args) != nil {

@@ -122,12 +122,16 @@ type bitFieldOp struct {
 }
 
 var (
-	errFieldType    = &resp.Error{Code: "ERR", Text: "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."}
+	errFieldType = &resp.Error{
+		Code: "ERR",
+		Text: "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
+	}
 	errOverflowType = &resp.Error{Code: "ERR", Text: "Invalid OVERFLOW type specified"}
 	errFieldRO      = &resp.Error{Code: "ERR", Text: "BITFIELD_RO only supports the GET subcommand"}
 )
 
-// parseBitField parses the operations of BITFIELD. end is the number of bytes that the string must have for the writes.
+// parseBitField parses the operations of BITFIELD. end is the number of bytes that the string must
+// have for the writes.
 func parseBitField(args [][]byte, limit int64) (ops []bitFieldOp, end int64, err *resp.Error) {
 	overflow := byte('w')
 	for len(args) > 0 {
@@ -157,7 +161,8 @@ func parseBitField(args [][]byte, limit int64) (ops []bitFieldOp, end int64, err
 		}
 		if op.kind != 'g' {
 			var ok bool
-			if op.number, ok = resp.ParseInt(args[3]); !ok {
+			op.number, ok = resp.ParseInt(args[3])
+			if !ok {
 				return nil, 0, command.ErrNotInteger
 			}
 			end = max(end, (op.offset+int64(op.bits)+7)/8)
@@ -168,7 +173,8 @@ func parseBitField(args [][]byte, limit int64) (ops []bitFieldOp, end int64, err
 	return ops, end, nil
 }
 
-// parsePlace parses a type, such as u8, and an offset. Offset #2 means two integers of this type from the start.
+// parsePlace parses a type, such as u8, and an offset. Offset #2 means two integers of this type
+// from the start.
 func (op *bitFieldOp) parsePlace(kind, offset []byte, limit int64) *resp.Error {
 	if len(kind) < 2 {
 		return errFieldType
@@ -287,7 +293,8 @@ func (op *bitFieldOp) wrap(v int64) int64 {
 	return int64(uint64(v) << unused >> unused)
 }
 
-// result returns what is to be written in place of old. fits is false if it had to be changed to have enough room.
+// result returns what is to be written in place of old. fits is false if it had to be changed to
+// have enough room.
 func (op *bitFieldOp) result(old int64) (v int64, fits bool) {
 	least, most := int64(0), int64(1)<<(op.bits-1)-1
 	if op.signed {

@@ -25,7 +25,8 @@ func bitCommands() []*command.Spec {
 		},
 		{
 			Name: "bitcount", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "2.6.0", Complexity: "O(N)", Syntax: "key range:[start:integer end-unit-block:[end:integer unit:[BYTE | BIT]]]",
+			Since: "2.6.0", Complexity: "O(N)",
+			Syntax:  "key range:[start:integer end-unit-block:[end:integer unit:[BYTE | BIT]]]",
 			Summary: "Counts the bits that are set in a string.",
 			Do:      doBitCount,
 		},
@@ -37,33 +38,42 @@ func bitCommands() []*command.Spec {
 			Do:      doBitPos,
 		},
 		{
-			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 2, LastKey: -1, KeyStep: 1,
+			Name: "bitop", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM,
+			FirstKey: 2, LastKey: -1, KeyStep: 1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(2, "OW update"),
 				command.KeysFrom(3, "RO access"),
 			},
-			Since: "2.6.0", Complexity: "O(N)", Syntax: "operation:(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key...",
+			Since: "2.6.0", Complexity: "O(N)",
+			Syntax:  "operation:(AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE) destkey:key key...",
 			Summary: "Combines strings bit by bit and stores the result.",
 			Do:      doBitOp,
 			Events:  [2]string{"set"},
 			Growth:  command.GrowthOfResult,
 		},
 		{
-			Name: "bitfield", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update variable_flags",
+			Name: "bitfield", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM,
+			KeyFlags:   "RW access update variable_flags",
 			KeyFlagsOf: bitFieldKeyFlags,
 			Since:      "3.2.0", Complexity: "O(1) for each operation",
 			Syntax: "key operation:[GET get-block:(encoding offset:integer) | " +
-				"write:([OVERFLOW overflow-block:(WRAP | SAT | FAIL)] write-operation:(SET set-block:(encoding offset:integer value:integer) | " +
+				"write:([OVERFLOW overflow-block:(WRAP | SAT | FAIL)] write-operation:(SET " +
+				"set-block:(encoding offset:integer value:integer) | " +
 				"INCRBY incrby-block:(encoding offset:integer increment)))]...",
 			Summary: "Reads and changes integers of any width in a string.",
 			Do:      doBitField,
-			Variant: &command.Spec{Flags: command.FlagReadOnly, KeyFlags: "RO access", Do: doBitField}, UseVariant: onlyGets,
+			Variant: &command.Spec{
+				Flags:    command.FlagReadOnly,
+				KeyFlags: "RO access",
+				Do:       doBitField,
+			}, UseVariant: onlyGets,
 			Events: [2]string{"setbit"},
 			Growth: bitFieldGrowth,
 		},
 		{
 			Name: "bitfield_ro", Arity: -2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
-			Since: "6.0.0", Complexity: "O(1) for each operation", Syntax: "key [GET get-block:(encoding offset:integer)...]",
+			Since: "6.0.0", Complexity: "O(1) for each operation",
+			Syntax:  "key [GET get-block:(encoding offset:integer)...]",
 			Summary: "Reads integers of any width in a string.",
 			Do:      doBitFieldRO,
 		},
@@ -136,7 +146,8 @@ func parseBitRange(args [][]byte) (r bitArguments, err *resp.Error) {
 	r = bitArguments{0, -1, 8}
 	var ok bool
 	if len(args) > 0 {
-		if r.from, ok = resp.ParseInt(args[0]); !ok {
+		r.from, ok = resp.ParseInt(args[0])
+		if !ok {
 			return r, command.ErrNotInteger
 		}
 	}
@@ -149,7 +160,8 @@ func parseBitRange(args [][]byte) (r bitArguments, err *resp.Error) {
 		}
 	}
 	if len(args) > 1 {
-		if r.to, ok = resp.ParseInt(args[1]); !ok {
+		r.to, ok = resp.ParseInt(args[1])
+		if !ok {
 			return r, command.ErrNotInteger
 		}
 	}
@@ -165,7 +177,8 @@ func (r bitArguments) of(length int64) bitRange {
 	if r.to < 0 {
 		r.to = max(r.to+size, 0)
 	}
-	if r.to = min(r.to, size-1); r.from > r.to {
+	r.to = min(r.to, size-1)
+	if r.from > r.to {
 		return bitRange{}
 	}
 	return bitRange{r.from * r.unit, (r.to + 1) * r.unit}

@@ -11,35 +11,57 @@ import (
 func hyperloglogCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "pfadd", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW insert",
-			Since: "2.8.9", Complexity: "O(N), N being the number of elements", Syntax: "key [element...]",
-			Summary: "Adds elements to a HyperLogLog, which estimates how many different ones there were. Returns whether the estimate may have changed.",
-			Do:      doPFAdd,
+			Name:       "pfadd",
+			Arity:      -2,
+			Flags:      command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			KeyFlags:   "RW insert",
+			Since:      "2.8.9",
+			Complexity: "O(N), N being the number of elements",
+			Syntax:     "key [element...]",
+			Summary: "Adds elements to a HyperLogLog, which estimates how many " +
+				"different ones there were. Returns whether the estimate may have changed.",
+			Do: doPFAdd,
 		},
 		{
-			Name: "pfcount", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RW access", FirstKey: 1, LastKey: -1, KeyStep: 1,
-			Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "key...",
-			Summary: "Estimates how many different elements were added to HyperLogLogs. The standard error is 0.81 %.",
-			Do:      doPFCount,
+			Name:       "pfcount",
+			Arity:      -2,
+			Flags:      command.FlagReadOnly,
+			KeyFlags:   "RW access",
+			FirstKey:   1,
+			LastKey:    -1,
+			KeyStep:    1,
+			Since:      "2.8.9",
+			Complexity: "O(N), N being the number of keys",
+			Syntax:     "key...",
+			Summary: "Estimates how many different elements were added to HyperLogLogs. " +
+				"The standard error is 0.81 %.",
+			Do: doPFCount,
 		},
 		{
-			Name: "pfmerge", Arity: -2, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: -1, KeyStep: 1,
+			Name:     "pfmerge",
+			Arity:    -2,
+			Flags:    command.FlagWrite | command.FlagDenyOOM,
+			FirstKey: 1,
+			LastKey:  -1,
+			KeyStep:  1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "RW access insert"),
 				command.KeysFrom(2, "RO access"),
 			},
-			Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "destination:key [key...]",
-			Summary: "Adds the elements of several HyperLogLogs to another one.",
-			Do:      doPFMerge,
-			Events:  [2]string{"pfadd"},
-			Growth:  command.GrowthOfResult,
+			Since:      "2.8.9",
+			Complexity: "O(N), N being the number of keys",
+			Syntax:     "destination:key [key...]",
+			Summary:    "Adds the elements of several HyperLogLogs to another one.",
+			Do:         doPFMerge,
+			Events:     [2]string{"pfadd"},
+			Growth:     command.GrowthOfResult,
 		},
 	}
 	return command.InGroup("hyperloglog", specs)
 }
 
-// sketch returns the HyperLogLog at key, or nil if the key is absent. If the key holds something else, it replies with that error,
-// and ok is false.
+// sketch returns the HyperLogLog at key, or nil if the key is absent. If the key holds something
+// else, it replies with that error, and ok is false.
 func sketch(c *command.Call, key []byte) (v []byte, ok bool) {
 	v, exists, ok := c.String(key)
 	if exists && ok {

@@ -23,7 +23,8 @@ func (o *lcsOptions) parse(args [][]byte) *resp.Error {
 		case resp.EqualFold(word, "minmatchlen") && i+1 < len(args):
 			i++
 			var ok bool
-			if o.shortest, ok = resp.ParseInt(args[i]); !ok {
+			o.shortest, ok = resp.ParseInt(args[i])
+			if !ok {
 				return command.ErrNotInteger
 			}
 		default:
@@ -107,8 +108,8 @@ func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
 	w.Int(int64(length))
 }
 
-// lcsTable is the result of the usual dynamic programming (Wagner and Fischer, 1974). To find the way back through the table, one bit for each
-// pair of prefixes is enough: shorten a, or shorten b.
+// lcsTable is the result of the usual dynamic programming (Wagner and Fischer, 1974). To find the
+// way back through the table, one bit for each pair of prefixes is enough: shorten a, or shorten b.
 type lcsTable struct {
 	a, b     []byte
 	length   int
@@ -152,7 +153,10 @@ func (t *lcsTable) ranges() (all []lcsRange) {
 				all = append(all, lcsRange{})
 			}
 			last := &all[len(all)-1]
-			last.a, last.b, last.n, open = i, j, last.n+1, true
+			last.a = i
+			last.b = j
+			last.n = last.n + 1
+			open = true
 			continue
 		}
 		open = false

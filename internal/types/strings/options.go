@@ -23,7 +23,8 @@ func expiryFault(number []byte, name string) *resp.Error {
 	return parse.ErrExpireTime(name)
 }
 
-// stringOptions are the options after key and value in SET, after the key in GETEX, and after the last value in MSETEX.
+// stringOptions are the options after key and value in SET, after the key in GETEX, and after the
+// last value in MSETEX.
 type stringOptions struct {
 	flags   command.OpFlags
 	persist bool
@@ -57,13 +58,15 @@ func parseStringOptions(args [][]byte, allowed int) (o stringOptions, err error)
 	for i := 0; i < len(args); i++ {
 		word := args[i]
 		switch {
-		case allowed != allowedGetEX && resp.EqualFold(word, "nx") && o.flags&command.IfPresent == 0 && o.ifEqual == nil:
+		case allowed != allowedGetEX && resp.EqualFold(word, "nx") &&
+			o.flags&command.IfPresent == 0 && o.ifEqual == nil:
 			o.flags |= command.IfAbsent
 		case allowed != allowedGetEX && resp.EqualFold(word, "xx") && o.flags&command.IfAbsent == 0 && o.ifEqual == nil:
 			o.flags |= command.IfPresent
 		case allowed == allowedSet && resp.EqualFold(word, "get"):
 			o.flags |= command.ReturnOld
-		case allowed == allowedSet && resp.EqualFold(word, "ifeq") && o.flags&(command.IfAbsent|command.IfPresent) == 0 && o.ifEqual == nil && i+1 < len(args):
+		case allowed == allowedSet && resp.EqualFold(word, "ifeq") &&
+			o.flags&(command.IfAbsent|command.IfPresent) == 0 && o.ifEqual == nil && i+1 < len(args):
 			i++
 			o.ifEqual = args[i]
 		case allowed != allowedGetEX && resp.EqualFold(word, "keepttl") && o.unit == parse.NoExpiry:

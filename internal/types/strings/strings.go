@@ -20,14 +20,16 @@ func moreStringCommands() []*command.Spec {
 		},
 		{
 			Name: "substr", Arity: 4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "1.0.0", Complexity: "O(N), N being the number of bytes returned", Syntax: "key start:integer end:integer",
+			Since: "1.0.0", Complexity: "O(N), N being the number of bytes returned",
+			Syntax:  "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
 			Kind:    command.KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
-			Name: "incrbyfloat", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW access update",
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
+			Name: "incrbyfloat", Arity: 3, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			KeyFlags: "RW access update",
+			Since:    "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
 			Summary: "Adds a floating-point number to the number at a key.",
 			Do:      doIncrByFloat,
 		},
@@ -44,7 +46,8 @@ func moreStringCommands() []*command.Spec {
 			Tips:     []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
 			Since:    "8.4.0", Complexity: every,
-			Syntax:  "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" + parse.ExpirySyntax + " | KEEPTTL]",
+			Syntax: "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" +
+				parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the values of several keys, optionally with a condition and an expiry for all.",
 			Do:      doMSetEX,
 			Events:  [2]string{"set", "set"},
@@ -56,7 +59,8 @@ func moreStringCommands() []*command.Spec {
 			Do:      doDelIfEqual,
 		},
 		{
-			Name: "lcs", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "lcs", Arity: -3, Flags: command.FlagReadOnly,
+			KeyFlags: "RO access", FirstKey: 1, LastKey: 2, KeyStep: 1,
 			Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
 			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
 			Summary: "Finds the longest common subsequence of two strings.",
@@ -128,7 +132,8 @@ func doMSetNX(c *command.Call) {
 	c.W.Int(1)
 }
 
-// msetexKeys finds the keys of MSETEX: every second argument after their number. If the number is wrong, it returns those that it can mean.
+// msetexKeys finds the keys of MSETEX: every second argument after their number. If the number is
+// wrong, it returns those that it can mean.
 func msetexKeys(args [][]byte) (places []int) {
 	n, _ := resp.ParseInt(args[1])
 	for i := range max(1, min(n, int64(len(args)-2)/2)) {
@@ -159,7 +164,8 @@ func doMSetEX(c *command.Call) {
 		return
 	}
 	for _, i := range places {
-		if present := c.Entry(c.Args[i]) != nil; present && o.flags&command.IfAbsent != 0 || !present && o.flags&command.IfPresent != 0 {
+		present := c.Entry(c.Args[i]) != nil
+		if present && o.flags&command.IfAbsent != 0 || !present && o.flags&command.IfPresent != 0 {
 			c.W.Int(0)
 			return
 		}
@@ -192,7 +198,11 @@ func doDelIfEqual(c *command.Call) {
 }
 
 // setIfEqual is SET with the option IFEQ. The op of the other forms of SET cannot compare values.
-var setIfEqual = &command.Spec{Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW access update", Do: doSetIfEqual}
+var setIfEqual = &command.Spec{
+	Flags:    command.FlagWrite | command.FlagDenyOOM,
+	KeyFlags: "RW access update",
+	Do:       doSetIfEqual,
+}
 
 func hasIfEqual(args [][]byte) bool {
 	for _, word := range args[3:] {

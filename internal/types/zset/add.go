@@ -13,21 +13,31 @@ import (
 func sortedAdditions() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "zadd", Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW update",
-			Since: "1.2.0", Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
-			Syntax:  "key condition:[NX | XX] comparison:[GT | LT] change:[CH] increment:[INCR] data:(score:double member)...",
+			Name:       "zadd",
+			Arity:      -4,
+			Flags:      command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			KeyFlags:   "RW update",
+			Since:      "1.2.0",
+			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
+			Syntax: "key condition:[NX | XX] comparison:[GT | LT] " +
+				"change:[CH] increment:[INCR] data:(score:double member)...",
 			Summary: "Adds members to a sorted set, or changes their scores, and returns how many were new.",
 			Do:      func(c *command.Call) { doZAdd(c, addition{}) },
 			EventOf: addEvent,
 			Element: -1,
 		},
 		{
-			Name: "zincrby", Arity: 4, Flags: command.FlagWrite | command.FlagDenyOOM | command.FlagFast, KeyFlags: "RW access update",
-			Since: "1.2.0", Complexity: "O(log N), N being the size of the sorted set", Syntax: "key increment member",
-			Summary: "Adds a number to the score of a member, which is 0 if the member is new, and returns the sum.",
-			Do:      func(c *command.Call) { doZAdd(c, addition{increment: true}) },
-			Events:  [2]string{"zincr"},
-			Element: -1,
+			Name:       "zincrby",
+			Arity:      4,
+			Flags:      command.FlagWrite | command.FlagDenyOOM | command.FlagFast,
+			KeyFlags:   "RW access update",
+			Since:      "1.2.0",
+			Complexity: "O(log N), N being the size of the sorted set",
+			Syntax:     "key increment member",
+			Summary:    "Adds a number to the score of a member, which is 0 if the member is new, and returns the sum.",
+			Do:         func(c *command.Call) { doZAdd(c, addition{increment: true}) },
+			Events:     [2]string{"zincr"},
+			Element:    -1,
 		},
 	}
 }
@@ -56,7 +66,14 @@ func (a *addition) option(word []byte) (known bool) {
 	for _, o := range []struct {
 		name string
 		set  *bool
-	}{{"nx", &a.absent}, {"xx", &a.present}, {"gt", &a.greater}, {"lt", &a.less}, {"ch", &a.changed}, {"incr", &a.increment}} {
+	}{
+		{"nx", &a.absent},
+		{"xx", &a.present},
+		{"gt", &a.greater},
+		{"lt", &a.less},
+		{"ch", &a.changed},
+		{"incr", &a.increment},
+	} {
 		if resp.EqualFold(word, o.name) {
 			*o.set = true
 			return true
@@ -101,13 +118,16 @@ func doZAdd(c *command.Call, a addition) {
 	a.add(c, scores, pairs)
 }
 
-// add adds members with these scores. args has a group of arguments for each of them, of which the last is the member.
+// add adds members with these scores. args has a group of arguments for each of them, of which the
+// last is the member.
 func (a *addition) add(c *command.Call, scores []float64, args [][]byte) {
 	z := c.Open(c.Args[1], store.KindSorted)
 	if z == nil {
 		return
 	}
-	added, updated, width := int64(0), int64(0), len(args)/len(scores)
+	added := int64(0)
+	updated := int64(0)
+	width := len(args) / len(scores)
 	for i, score := range scores {
 		member := args[(i+1)*width-1]
 		if *a == (addition{}) { // the old score does not matter, so one search is enough
@@ -122,7 +142,8 @@ func (a *addition) add(c *command.Call, scores []float64, args [][]byte) {
 		case math.IsNaN(score): // infinity minus infinity
 			c.W.Error(errNaN)
 			return
-		case exists && (a.absent || a.less && score >= old.Score || a.greater && score <= old.Score), !exists && a.present:
+		case exists && (a.absent || a.less && score >= old.Score || a.greater && score <= old.Score),
+			!exists && a.present:
 			if a.increment {
 				c.W.Null()
 				return

@@ -17,12 +17,14 @@ func sortedRanges() []*command.Spec {
 		{
 			Name: "zrange", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
 			Since: "1.2.0", Complexity: rangeReads,
-			Syntax:  "key start stop sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count] [WITHSCORES]",
-			Summary: "Returns the members in a range of ranks, scores (BYSCORE) or, if all scores are equal, members (BYLEX).",
-			Do:      func(c *command.Call) { returnRange(c, sortedRange{}, true) },
+			Syntax: "key start stop sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count] [WITHSCORES]",
+			Summary: "Returns the members in a range of ranks, " +
+				"scores (BYSCORE) or, if all scores are equal, members (BYLEX).",
+			Do: func(c *command.Call) { returnRange(c, sortedRange{}, true) },
 		},
 		{
-			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM, FirstKey: 1, LastKey: 2, KeyStep: 1,
+			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM,
+			FirstKey: 1, LastKey: 2, KeyStep: 1,
 			KeySpecs: []command.KeySpec{
 				command.KeyAt(1, "OW update"),
 				command.KeyAt(2, "RO access"),
@@ -54,32 +56,51 @@ func sortedRangeForms() []*command.Spec {
 	const limit = " limit:[LIMIT offset:integer count]"
 	form := func(name, since, syntax, summary string, r sortedRange) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: since, Complexity: rangeReads, Syntax: syntax, Summary: "Returns the members in a range of " + summary,
-			Do: func(c *command.Call) { returnRange(c, r, false) },
+			Name:       name,
+			Arity:      -4,
+			Flags:      command.FlagReadOnly,
+			KeyFlags:   "RO access",
+			Since:      since,
+			Complexity: rangeReads,
+			Syntax:     syntax,
+			Summary:    "Returns the members in a range of " + summary,
+			Do:         func(c *command.Call) { returnRange(c, r, false) },
 		}
 	}
 	return []*command.Spec{
-		form("zrevrange", "1.2.0", "key start:integer stop:integer [WITHSCORES]", "ranks, in the reverse order.", sortedRange{reverse: true}),
-		form("zrangebyscore", "1.0.5", "key min:double max:double [WITHSCORES]"+limit, "scores.", sortedRange{unit: byScore}),
-		form("zrevrangebyscore", "2.2.0", "key max:double min:double [WITHSCORES]"+limit, "scores, in the reverse order.", sortedRange{unit: byScore, reverse: true}),
-		form("zrangebylex", "2.8.9", "key min max"+limit, "members, if all scores are equal.", sortedRange{unit: byMember}),
-		form("zrevrangebylex", "2.8.9", "key max min"+limit, "members, in the reverse order, if all scores are equal.", sortedRange{unit: byMember, reverse: true}),
+		form("zrevrange", "1.2.0", "key start:integer stop:integer [WITHSCORES]",
+			"ranks, in the reverse order.", sortedRange{reverse: true}),
+		form("zrangebyscore", "1.0.5",
+			"key min:double max:double [WITHSCORES]"+limit, "scores.", sortedRange{unit: byScore}),
+		form("zrevrangebyscore", "2.2.0", "key max:double min:double [WITHSCORES]"+limit,
+			"scores, in the reverse order.", sortedRange{unit: byScore, reverse: true}),
+		form("zrangebylex", "2.8.9", "key min max"+limit,
+			"members, if all scores are equal.", sortedRange{unit: byMember}),
+		form("zrevrangebylex", "2.8.9", "key max min"+limit,
+			"members, in the reverse order, if all scores are equal.", sortedRange{unit: byMember, reverse: true}),
 	}
 }
 
 func sortedRangeRemovals() []*command.Spec {
 	removal := func(name, since, syntax, summary string, unit rangeUnit) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: 4, Flags: command.FlagWrite, KeyFlags: "RW delete",
-			Since: since, Complexity: rangeRemoves, Syntax: syntax, Summary: "Removes the members in a range of " + summary,
-			Do: func(c *command.Call) { removeRange(c, unit) },
+			Name:       name,
+			Arity:      4,
+			Flags:      command.FlagWrite,
+			KeyFlags:   "RW delete",
+			Since:      since,
+			Complexity: rangeRemoves,
+			Syntax:     syntax,
+			Summary:    "Removes the members in a range of " + summary,
+			Do:         func(c *command.Call) { removeRange(c, unit) },
 		}
 	}
 	return []*command.Spec{
-		removal("zremrangebyrank", "2.0.0", "key start:integer stop:integer", "ranks and returns their number.", byRank),
+		removal("zremrangebyrank", "2.0.0", "key start:integer stop:integer",
+			"ranks and returns their number.", byRank),
 		removal("zremrangebyscore", "1.2.0", "key min:double max:double", "scores and returns their number.", byScore),
-		removal("zremrangebylex", "2.8.9", "key min max", "members, if all scores are equal, and returns their number.", byMember),
+		removal("zremrangebylex", "2.8.9", "key min max",
+			"members, if all scores are equal, and returns their number.", byMember),
 	}
 }
 
@@ -124,7 +145,8 @@ func doZRangeStore(c *command.Call) {
 	c.W.Int(int64(to - from))
 }
 
-// openRange reads a range without options and opens the sorted set. It returns nil after an error, to which it has replied.
+// openRange reads a range without options and opens the sorted set. It returns nil after an error,
+// to which it has replied.
 func openRange(c *command.Call, unit rangeUnit) (z *store.Collection, from, to int) {
 	r := sortedRange{unit: unit, limit: -1}
 	if err := r.borders(c.Args[2], c.Args[3]); err != nil {

@@ -14,9 +14,12 @@ import (
 
 func sortedCombinations() []*command.Spec {
 	const (
-		union     = "O(N + M log M), N being the number of members in all sources and M the number of members in the result"
-		inter     = "O(N*K + M log M), N being the size of the smallest source, K the number of sources and M the number of members in the result"
-		diff      = "O(N*K + M log M), N being the size of the first source, K the number of sources and M the number of members in the result"
+		union = "O(N + M log M), N being the number of members " +
+			"in all sources and M the number of members in the result"
+		inter = "O(N*K + M log M), N being the size of the smallest source, " +
+			"K the number of sources and M the number of members in the result"
+		diff = "O(N*K + M log M), N being the size of the first source, " +
+			"K the number of sources and M the number of members in the result"
 		sources   = "numkeys:integer key..."
 		weights   = " [WEIGHTS weight:double...] [AGGREGATE aggregate:(SUM | MIN | MAX)]"
 		inUnion   = "the members of several sorted sets"
@@ -33,18 +36,28 @@ func sortedCombinations() []*command.Spec {
 	}
 	write := func(name, since, complexity, syntax, summary string, op setOperation) *command.Spec {
 		return &command.Spec{
-			Name: name, Arity: -4, Flags: command.FlagWrite | command.FlagDenyOOM, FindKeys: parse.FindNumberedKeys(2, 1),
-			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
-			Since:    since, Complexity: complexity, Syntax: "destination:key " + syntax, Summary: summary,
-			Do:     func(c *command.Call) { storeSorted(c, op) },
-			Growth: command.GrowthOfResult,
+			Name:       name,
+			Arity:      -4,
+			Flags:      command.FlagWrite | command.FlagDenyOOM,
+			FindKeys:   parse.FindNumberedKeys(2, 1),
+			KeySpecs:   []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
+			Since:      since,
+			Complexity: complexity,
+			Syntax:     "destination:key " + syntax,
+			Summary:    summary,
+			Do:         func(c *command.Call) { storeSorted(c, op) },
+			Growth:     command.GrowthOfResult,
 		}
 	}
 	return []*command.Spec{
-		read("zunion", "6.2.0", union, sources+weights+" [WITHSCORES]", "Returns "+inUnion+".", func(c *command.Call) { returnSorted(c, inAny) }),
-		read("zinter", "6.2.0", inter, sources+weights+" [WITHSCORES]", "Returns "+inAll+".", func(c *command.Call) { returnSorted(c, inEach) }),
-		read("zdiff", "6.2.0", diff, sources+" [WITHSCORES]", "Returns "+inFirst+".", func(c *command.Call) { returnSorted(c, onlyFirst) }),
-		read("zintercard", "7.0.0", inter, sources+" [LIMIT limit:integer]", "Returns how many members several sorted sets have in common.", doZInterCard),
+		read("zunion", "6.2.0", union, sources+weights+" [WITHSCORES]",
+			"Returns "+inUnion+".", func(c *command.Call) { returnSorted(c, inAny) }),
+		read("zinter", "6.2.0", inter, sources+weights+" [WITHSCORES]",
+			"Returns "+inAll+".", func(c *command.Call) { returnSorted(c, inEach) }),
+		read("zdiff", "6.2.0", diff, sources+" [WITHSCORES]", "Returns "+inFirst+".",
+			func(c *command.Call) { returnSorted(c, onlyFirst) }),
+		read("zintercard", "7.0.0", inter, sources+" [LIMIT limit:integer]",
+			"Returns how many members several sorted sets have in common.", doZInterCard),
 		write("zunionstore", "2.0.0", union, sources+weights, "Stores "+inUnion+andNumber, inAny),
 		write("zinterstore", "2.0.0", inter, sources+weights, "Stores "+inAll+andNumber, inEach),
 		write("zdiffstore", "6.2.0", diff, sources, "Stores "+inFirst+andNumber, onlyFirst),
@@ -112,7 +125,8 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 		if e := c.Entry(key); e != nil && e.Kind == store.KindSet {
 			kind, s.plain = store.KindSet, true
 		}
-		if s.Collection = c.Open(key, kind); s.Collection == nil {
+		s.Collection = c.Open(key, kind)
+		if s.Collection == nil {
 			return false
 		}
 		m.sources = append(m.sources, s)
@@ -137,13 +151,15 @@ func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
 		case weighted && len(args) > len(m.sources) && resp.EqualFold(word, "weights"):
 			for i := range m.sources {
 				var ok bool
-				if m.sources[i].weight, ok = resp.ParseDouble(args[i+1]); !ok {
+				m.sources[i].weight, ok = resp.ParseDouble(args[i+1])
+				if !ok {
 					return errWeight
 				}
 			}
 			args = args[len(m.sources)+1:]
 		case weighted && len(args) > 1 && resp.EqualFold(word, "aggregate"):
-			if m.aggregate = aggregateOf(args[1]); m.aggregate == nil {
+			m.aggregate = aggregateOf(args[1])
+			if m.aggregate == nil {
 				return command.ErrSyntax
 			}
 			args = args[2:]
@@ -151,7 +167,8 @@ func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
 			m.withScores, args = true, args[1:]
 		case options == mergeCounts && len(args) > 1 && resp.EqualFold(word, "limit"):
 			var ok bool
-			if m.limit, ok = resp.ParseInt(args[1]); !ok || m.limit < 0 {
+			m.limit, ok = resp.ParseInt(args[1])
+			if !ok || m.limit < 0 {
 				return parse.ErrLimit
 			}
 			args = args[2:]

@@ -23,10 +23,12 @@ func sortedMembers() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "zrem", Arity: -3, Flags: command.FlagWrite | command.FlagFast, KeyFlags: "RW delete",
-			Since: "1.2.0", Complexity: "O(M log N), M being the number of members given and N the size of the sorted set", Syntax: "key member...",
-			Summary: "Removes members from a sorted set and returns how many it had.",
-			Do:      func(c *command.Call) { collection.RemoveNamed(c, c.Open(c.Args[1], store.KindSorted)) },
-			Element: 2,
+			Since:      "1.2.0",
+			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
+			Syntax:     "key member...",
+			Summary:    "Removes members from a sorted set and returns how many it had.",
+			Do:         func(c *command.Call) { collection.RemoveNamed(c, c.Open(c.Args[1], store.KindSorted)) },
+			Element:    2,
 		},
 		{
 			Name: "zcard", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
@@ -63,10 +65,12 @@ func sortedMembers() []*command.Spec {
 		},
 		{
 			Name: "zrandmember", Arity: -2, Flags: command.FlagReadOnly, KeyFlags: "RO access",
-			Since: "6.2.0", Complexity: "O(N), N being the number of members returned", Syntax: "key options:[count [WITHSCORES]]",
-			Summary: "Returns random members of a sorted set; with a negative count, a member may be returned several times.",
-			Tips:    []string{"nondeterministic_output"},
-			Do:      doZRandMember,
+			Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
+			Syntax: "key options:[count [WITHSCORES]]",
+			Summary: "Returns random members of a sorted set; " +
+				"with a negative count, a member may be returned several times.",
+			Tips: []string{"nondeterministic_output"},
+			Do:   doZRandMember,
 		},
 		{
 			Name: "zscan", Arity: -3, Flags: command.FlagReadOnly, KeyFlags: "RO access",
@@ -116,7 +120,8 @@ func (f scoreForm) write(w *resp.Writer, e store.Element) {
 	}
 }
 
-// writeRange writes an array with the members at the places from … to-1, the last one first if backwards is set.
+// writeRange writes an array with the members at the places from … to-1, the last one first if
+// backwards is set.
 func (f scoreForm) writeRange(w *resp.Writer, z *store.Collection, from, to int, backwards bool) {
 	w.Array((to - from) * f.width())
 	for e := range collection.Range(z, from, to, backwards) {
@@ -191,7 +196,9 @@ func rankMember(c *command.Call, reverse bool) {
 }
 
 func doZRandMember(c *command.Call) {
-	count, ok, one := int64(1), true, len(c.Args) == 2
+	count := int64(1)
+	ok := true
+	one := len(c.Args) == 2
 	if !one {
 		if count, ok = parse.NegatableInt(c, c.Args[2]); !ok {
 			return

@@ -17,11 +17,12 @@ func geoCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "geoadd", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM, KeyFlags: "RW update",
-			Since: "3.2.0", Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
-			Syntax:  "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
-			Summary: "Adds members with places on the earth to a sorted set, or changes their places.",
-			Do:      doGeoAdd,
-			Events:  [2]string{"zadd"},
+			Since:      "3.2.0",
+			Complexity: "O(M log N), M being the number of members given and N the size of the sorted set",
+			Syntax:     "key condition:[NX | XX] change:[CH] data:(longitude:double latitude:double member)...",
+			Summary:    "Adds members with places on the earth to a sorted set, or changes their places.",
+			Do:         doGeoAdd,
+			Events:     [2]string{"zadd"},
 		},
 		{
 			Name: "geodist", Arity: -4, Flags: command.FlagReadOnly, KeyFlags: "RO access",
@@ -78,7 +79,8 @@ func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
 func doGeoAdd(c *command.Call) {
 	var a addition
 	places := c.Args[2:]
-	for len(places) > 0 && !resp.EqualFold(places[0], "gt") && !resp.EqualFold(places[0], "lt") && !resp.EqualFold(places[0], "incr") && a.option(places[0]) {
+	for len(places) > 0 && !resp.EqualFold(places[0], "gt") && !resp.EqualFold(places[0], "lt") &&
+		!resp.EqualFold(places[0], "incr") && a.option(places[0]) {
 		places = places[1:]
 	}
 	if len(places) == 0 || len(places)%3 != 0 || a.absent && a.present {

@@ -78,7 +78,10 @@ func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
 		return errGeoSize
 	}
 	g.unit, err = parseUnit(args[2])
-	g.shaped, g.area.Box, g.area.Width, g.area.Height = true, true, width*g.unit, height*g.unit
+	g.shaped = true
+	g.area.Box = true
+	g.area.Width = width * g.unit
+	g.area.Height = height * g.unit
 	return err
 }
 
@@ -99,7 +102,8 @@ func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error 
 	return nil
 }
 
-// option reads an option that all commands have, or one for storing. It returns how many arguments it has, 0 if it is another one.
+// option reads an option that all commands have, or one for storing. It returns how many arguments
+// it has, 0 if it is another one.
 func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 	switch word := args[0]; {
 	case resp.EqualFold(word, "withdist"):
@@ -116,7 +120,8 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 		g.order = -1
 	case resp.EqualFold(word, "count") && len(args) > 1:
 		var ok bool
-		if g.count, ok = resp.ParseInt(args[1]); !ok {
+		g.count, ok = resp.ParseInt(args[1])
+		if !ok {
 			return 0, command.ErrNotInteger
 		}
 		if g.count <= 0 {
@@ -159,9 +164,11 @@ func (g *geoSearch) check(name []byte) *resp.Error {
 		}
 		return resp.Errorf("ERR", "%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options", what)
 	case g.modern && g.centre == 0:
-		return resp.Errorf("ERR", "exactly one of FROMMEMBER or FROMLONLAT can be specified for %s", command.CString(name, command.QuoteLimit))
+		return resp.Errorf("ERR", "exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
+			command.CString(name, command.QuoteLimit))
 	case g.modern && !g.shaped:
-		return resp.Errorf("ERR", "exactly one of BYRADIUS and BYBOX can be specified for %s", command.CString(name, command.QuoteLimit))
+		return resp.Errorf("ERR", "exactly one of BYRADIUS and BYBOX can be specified for %s",
+			command.CString(name, command.QuoteLimit))
 	case g.any && g.count == 0:
 		return errGeoAny
 	}

@@ -22,16 +22,17 @@ type geoForm struct {
 
 func geoSearches() []*command.Spec {
 	const (
-		complexity = "O(N + M log M), N being the number of members in the squares around the area and M the number of members in it"
-		centre     = " from:(FROMMEMBER member | FROMLONLAT longitude:double latitude:double)"
-		unit       = " unit:(M | KM | FT | MI)"
-		shape      = " by:(BYRADIUS radius:double" + unit + " | BYBOX width:double height:double" + unit + ")"
-		order      = " order:[ASC | DESC]"
-		count      = " count-block:[COUNT count [ANY]]"
-		with       = " [WITHCOORD] [WITHDIST] [WITHHASH]"
-		stored     = " store:[STORE storekey:key | STOREDIST storedistkey:key]"
-		point      = "key longitude:double latitude:double radius:double" + unit + with + count + order
-		member     = "key member radius:double" + unit + with + count + order
+		complexity = "O(N + M log M), N being the number of members in " +
+			"the squares around the area and M the number of members in it"
+		centre = " from:(FROMMEMBER member | FROMLONLAT longitude:double latitude:double)"
+		unit   = " unit:(M | KM | FT | MI)"
+		shape  = " by:(BYRADIUS radius:double" + unit + " | BYBOX width:double height:double" + unit + ")"
+		order  = " order:[ASC | DESC]"
+		count  = " count-block:[COUNT count [ANY]]"
+		with   = " [WITHCOORD] [WITHDIST] [WITHHASH]"
+		stored = " store:[STORE storekey:key | STOREDIST storedistkey:key]"
+		point  = "key longitude:double latitude:double radius:double" + unit + with + count + order
+		member = "key member radius:double" + unit + with + count + order
 	)
 	write := func(name, since, syntax, summary string, arity int, form geoForm) *command.Spec {
 		return &command.Spec{
@@ -47,15 +48,23 @@ func geoSearches() []*command.Spec {
 		return s
 	}
 	specs := []*command.Spec{
-		read("geosearch", "6.2.0", "key"+centre+shape+order+count+with, "Returns the members in a circle or box.", -7, geoForm{source: 1, options: 2, modern: true}),
-		write("geosearchstore", "6.2.0", "destination:key source:key"+centre+shape+order+count+" [STOREDIST]", "Stores the members in a circle or box and returns their number.", -8,
+		read("geosearch", "6.2.0", "key"+centre+shape+order+count+with,
+			"Returns the members in a circle or box.", -7, geoForm{source: 1, options: 2, modern: true}),
+		write("geosearchstore", "6.2.0", "destination:key source:key"+centre+shape+order+count+" [STOREDIST]",
+			"Stores the members in a circle or box and returns their number.", -8,
 			geoForm{source: 2, options: 3, modern: true, stores: true}),
-		write("georadius", "3.2.0", point+stored, "Returns or stores the members in a circle around a place.", -6, geoForm{source: 1, options: 6, stores: true}),
-		read("georadius_ro", "3.2.10", point, "Returns the members in a circle around a place.", -6, geoForm{source: 1, options: 6}),
-		write("georadiusbymember", "3.2.0", member+stored, "Returns or stores the members in a circle around a member.", -5, geoForm{source: 1, options: 5, member: true, stores: true}),
-		read("georadiusbymember_ro", "3.2.10", member, "Returns the members in a circle around a member.", -5, geoForm{source: 1, options: 5, member: true}),
+		write("georadius", "3.2.0", point+stored, "Returns or stores the members in a circle around a place.",
+			-6, geoForm{source: 1, options: 6, stores: true}),
+		read("georadius_ro", "3.2.10", point,
+			"Returns the members in a circle around a place.", -6, geoForm{source: 1, options: 6}),
+		write("georadiusbymember", "3.2.0", member+stored, "Returns or stores the members in a circle around a member.",
+			-5, geoForm{source: 1, options: 5, member: true, stores: true}),
+		read("georadiusbymember_ro", "3.2.10", member, "Returns the members in a circle around a member.",
+			-5, geoForm{source: 1, options: 5, member: true}),
 	}
-	specs[1].FirstKey, specs[1].LastKey, specs[1].KeyStep = 1, 2, 1
+	specs[1].FirstKey = 1
+	specs[1].LastKey = 2
+	specs[1].KeyStep = 1
 	specs[1].KeySpecs = []command.KeySpec{command.KeyAt(1, "OW update"), command.KeyAt(2, "RO access")}
 	for _, i := range []int{2, 4} { // GEORADIUS and GEORADIUSBYMEMBER only read if they have no STORE
 		s, reader := specs[i], specs[i+1]
@@ -72,7 +81,8 @@ func geoSearches() []*command.Spec {
 	return specs
 }
 
-// findStoreKey is Spec.FindKeys for a command that has a key, and another one after the option STORE or STOREDIST. Options begin at args[from].
+// findStoreKey is Spec.FindKeys for a command that has a key, and another one after the option
+// STORE or STOREDIST. Options begin at args[from].
 func findStoreKey(from int) func(args [][]byte) []int {
 	return func(args [][]byte) []int {
 		found := []int{1}

@@ -28,9 +28,14 @@ func sortedPops() []*command.Spec {
 			ReturnsData: true,
 		},
 		{
-			Name: "zmpop", Arity: -4, Flags: command.FlagWrite, FindKeys: parse.FindNumberedKeys(1),
+			Name:     "zmpop",
+			Arity:    -4,
+			Flags:    command.FlagWrite,
+			FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
-			Since:    "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
+			Since:    "7.0.0",
+			Complexity: "O(K + M log N), K being the number of keys, " +
+				"M the number of members returned and N the size of the sorted set",
 			Syntax:      "numkeys:integer key... where:(MIN | MAX) [COUNT count]",
 			Summary:     "Removes members from the first sorted set that has any, and returns its key and them.",
 			Do:          doZMPop,
@@ -111,8 +116,8 @@ func doZMPop(c *command.Call) {
 	}
 }
 
-// popFirstSorted removes up to count members from the first sorted set that has any, and replies with its key and them, as ZMPOP does. If all are empty, it
-// returns false without a reply.
+// popFirstSorted removes up to count members from the first sorted set that has any, and replies
+// with its key and them, as ZMPOP does. If all are empty, it returns false without a reply.
 func popFirstSorted(c *command.Call, keys [][]byte, end sortedEnd, count int64) (replied bool) {
 	key, z, ok := collection.FirstNonEmpty(c, keys, store.KindSorted)
 	if !ok || z == nil {

@@ -42,11 +42,15 @@ type border struct {
 var (
 	errScoreRange  = &resp.Error{Code: "ERR", Text: "min or max is not a float"}
 	errMemberRange = &resp.Error{Code: "ERR", Text: "min or max not valid string range item"}
-	errRankLimit   = &resp.Error{Code: "ERR", Text: "syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"}
-	errLexScores   = &resp.Error{Code: "ERR", Text: "syntax error, WITHSCORES not supported in combination with BYLEX"}
+	errRankLimit   = &resp.Error{
+		Code: "ERR",
+		Text: "syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
+	}
+	errLexScores = &resp.Error{Code: "ERR", Text: "syntax error, WITHSCORES not supported in combination with BYLEX"}
 )
 
-// options reads what follows the range. Only ZRANGE and ZRANGESTORE can choose the unit and the direction, and ZRANGESTORE has no WITHSCORES.
+// options reads what follows the range. Only ZRANGE and ZRANGESTORE can choose the unit and the
+// direction, and ZRANGESTORE has no WITHSCORES.
 func (r *sortedRange) options(args [][]byte, choose, scores bool) *resp.Error {
 	r.limit = -1
 	for ; len(args) > 0; args = args[1:] {
@@ -80,7 +84,8 @@ func (r *sortedRange) options(args [][]byte, choose, scores bool) *resp.Error {
 	return nil
 }
 
-// borders reads the first and the last argument of the range. In the reverse direction, ranges by score and by member begin with the higher one.
+// borders reads the first and the last argument of the range. In the reverse direction, ranges by
+// score and by member begin with the higher one.
 func (r *sortedRange) borders(first, last []byte) *resp.Error {
 	if r.unit == byRank {
 		var ok1, ok2 bool
@@ -107,7 +112,8 @@ func (r *sortedRange) borders(first, last []byte) *resp.Error {
 	return nil
 }
 
-// parseScoreBorder is more tolerant than resp.ParseDouble, as in Redis: white space may come first, and nothing is 0.
+// parseScoreBorder is more tolerant than resp.ParseDouble, as in Redis: white space may come first,
+// and nothing is 0.
 func parseScoreBorder(arg []byte) (b border, ok bool) {
 	text := string(command.CString(arg, len(arg)))
 	text, b.open = strings.CutPrefix(text, "(")
@@ -132,7 +138,8 @@ func parseMemberBorder(arg []byte) (b border, ok bool) {
 	return border{member: arg[1:], open: arg[0] == '('}, arg[0] == '(' || arg[0] == '['
 }
 
-// below returns the number of members before the border: those of the range are before its upper border, but not before its lower one.
+// below returns the number of members before the border: those of the range are before its upper
+// border, but not before its lower one.
 func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	switch {
 	case b.infinite < 0:
@@ -144,7 +151,8 @@ func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	case z.Len() == 0 || z.At(0).Score == z.At(z.Len()-1).Score:
 		return z.BelowKey(b.member, b.open != upper)
 	}
-	// Redis defines no result for different scores. But it finds the members if both orders agree, and programs rely on that.
+	// Redis defines no result for different scores. But it finds the members if both orders agree,
+	// and programs rely on that.
 	return sort.Search(z.Len(), func(i int) bool {
 		order := bytes.Compare(z.At(i).Key, b.member)
 		return order > 0 || order == 0 && b.open == upper

@@ -11,32 +11,64 @@ import (
 
 func waitingSortedCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
-	pop := &command.Wait{Kind: store.KindSorted, Limit: parse.TimeoutAt(1), Ready: collection.ReadyNumbered(store.KindSorted)}
+	pop := &command.Wait{
+		Kind:  store.KindSorted,
+		Limit: parse.TimeoutAt(1),
+		Ready: collection.ReadyNumbered(store.KindSorted),
+	}
 	specs := []*command.Spec{
 		{
-			Name: "bzpopmin", Arity: -3, Flags: flags | command.FlagFast, KeyFlags: "RW access delete", FirstKey: 1, LastKey: -2, KeyStep: 1,
-			Since: "5.0.0", Complexity: "O(log N), N being the size of the sorted set", Syntax: "key... timeout",
-			Summary: "Removes the member with the lowest score from the first sorted set that has any. Waits until there is one.",
-			Wait:    waitForSorted, Do: collection.CheckTimeout(waitForSorted, func(c *command.Call) { popSortedWaited(c, lowest) }),
+			Name:       "bzpopmin",
+			Arity:      -3,
+			Flags:      flags | command.FlagFast,
+			KeyFlags:   "RW access delete",
+			FirstKey:   1,
+			LastKey:    -2,
+			KeyStep:    1,
+			Since:      "5.0.0",
+			Complexity: "O(log N), N being the size of the sorted set",
+			Syntax:     "key... timeout",
+			Summary: "Removes the member with the lowest score from " +
+				"the first sorted set that has any. Waits until there is one.",
+			Wait:        waitForSorted,
+			Do:          collection.CheckTimeout(waitForSorted, func(c *command.Call) { popSortedWaited(c, lowest) }),
 			Events:      [2]string{"zpopmin", "zpopmin"},
 			ReturnsData: true,
 		},
 		{
-			Name: "bzpopmax", Arity: -3, Flags: flags | command.FlagFast, KeyFlags: "RW access delete", FirstKey: 1, LastKey: -2, KeyStep: 1,
-			Since: "5.0.0", Complexity: "O(log N), N being the size of the sorted set", Syntax: "key... timeout",
-			Summary: "Removes the member with the highest score from the first sorted set that has any. Waits until there is one.",
-			Wait:    waitForSorted, Do: collection.CheckTimeout(waitForSorted, func(c *command.Call) { popSortedWaited(c, highest) }),
+			Name:       "bzpopmax",
+			Arity:      -3,
+			Flags:      flags | command.FlagFast,
+			KeyFlags:   "RW access delete",
+			FirstKey:   1,
+			LastKey:    -2,
+			KeyStep:    1,
+			Since:      "5.0.0",
+			Complexity: "O(log N), N being the size of the sorted set",
+			Syntax:     "key... timeout",
+			Summary: "Removes the member with the highest score from " +
+				"the first sorted set that has any. Waits until there is one.",
+			Wait:        waitForSorted,
+			Do:          collection.CheckTimeout(waitForSorted, func(c *command.Call) { popSortedWaited(c, highest) }),
 			Events:      [2]string{"zpopmax", "zpopmax"},
 			ReturnsData: true,
 		},
 		{
-			Name: "bzmpop", Arity: -5, Flags: flags, FindKeys: parse.FindNumberedKeys(2),
+			Name:      "bzmpop",
+			Arity:     -5,
+			Flags:     flags,
+			FindKeys:  parse.FindNumberedKeys(2),
 			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
-			Since:     "7.0.0", Complexity: "O(K + M log N), K being the number of keys, M the number of members returned and N the size of the sorted set",
+			Since:     "7.0.0",
+			Complexity: "O(K + M log N), K being the number of keys, " +
+				"M the number of members returned and N the size of the sorted set",
 			Syntax:  "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
 			Summary: "ZMPOP that waits until one of the sorted sets has a member.",
-			Wait:    pop, Do: collection.CheckTimeout(pop, func(c *command.Call) { collection.WithArgs(c, c.Args[1:], doZMPop) }),
+			Wait:    pop,
+			Do: collection.CheckTimeout(pop, func(c *command.Call) {
+				collection.WithArgs(c, c.Args[1:], doZMPop)
+			}),
 			EventOf:     multiPopEvent,
 			ReturnsData: true,
 		},
@@ -70,4 +102,8 @@ func popSortedWaited(c *command.Call, end sortedEnd) {
 }
 
 // waitForSorted is for commands whose last argument is the time-out: BZPOPMIN key... timeout.
-var waitForSorted = &command.Wait{Kind: store.KindSorted, Limit: parse.TimeoutAt(-1), Ready: collection.ReadyBeforeTimeout(store.KindSorted)}
+var waitForSorted = &command.Wait{
+	Kind:  store.KindSorted,
+	Limit: parse.TimeoutAt(-1),
+	Ready: collection.ReadyBeforeTimeout(store.KindSorted),
+}

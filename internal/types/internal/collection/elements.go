@@ -16,8 +16,8 @@ func OneIf(v bool) int64 {
 	return 0
 }
 
-// ReplyCounted writes an array, set or map whose size is known only after its elements: body writes them and returns their number,
-// and header writes the beginning.
+// ReplyCounted writes an array, set or map whose size is known only after its elements: body writes
+// them and returns their number, and header writes the beginning.
 func ReplyCounted(w *resp.Writer, header func(n int), body func() (n int)) {
 	start := len(w.Buf)
 	n := body()
@@ -58,14 +58,16 @@ func Unexpired(c *command.Call, s *store.Collection) (size int, at func(i int) s
 	return len(places), func(i int) store.Element { return s.At(places[i]) }
 }
 
-// maxRepeated limits the reply to a negative count, in bytes: it may return the same elements any number of times.
+// maxRepeated limits the reply to a negative count, in bytes: it may return the same elements any
+// number of times.
 const maxRepeated = 64 << 20
 
-// ReplyRandom writes an array with count random elements, or with all if there are no more. If count is negative, it writes -count of
-// them, and an element may be written several times. write writes an element: one value, or two if pairs is set. Pairs are arrays in
-// RESP3.
+// ReplyRandom writes an array with count random elements, or with all if there are no more. If
+// count is negative, it writes -count of them, and an element may be written several times. write
+// writes an element: one value, or two if pairs is set. Pairs are arrays in RESP3.
 func ReplyRandom(c *command.Call, s *store.Collection, count int64, pairs bool, write func(store.Element)) {
-	if count <= -command.UnlockAt || count >= command.UnlockAt { // a reply may have millions of elements, even those of a small collection
+	if count <= -command.UnlockAt || count >= command.UnlockAt {
+		// a reply may have millions of elements, even those of a small collection
 		c.Detach(command.UnlockAt)
 	}
 	size, at := Unexpired(c, s)
@@ -108,8 +110,8 @@ func ReplyRandom(c *command.Call, s *store.Collection, count int64, pairs bool, 
 	}
 }
 
-// sample calls each for count different numbers below n, which are all equally likely. This is Floyd's algorithm (Bentley and Floyd, A
-// Sample of Brilliance, 1987): it needs no memory for the others.
+// sample calls each for count different numbers below n, which are all equally likely. This is
+// Floyd's algorithm (Bentley and Floyd, A Sample of Brilliance, 1987): it needs no memory for the others.
 func sample(c *command.Call, n, count int, each func(i int)) {
 	chosen := make(map[int]struct{}, count)
 	for last := n - count; last < n; last++ {

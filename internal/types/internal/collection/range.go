@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Places converts the first and the last place of a range, which count from the end if they are negative, to the places from … to-1 of n
-// elements. Example: 0 and -1 are all elements.
+// Places converts the first and the last place of a range, which count from the end if they are
+// negative, to the places from … to-1 of n elements. Example: 0 and -1 are all elements.
 func Places(first, last int64, n int) (from, to int) {
 	size := int64(n)
 	if first < 0 {
@@ -45,8 +45,9 @@ func Range(l *store.Collection, from, to int, backwards bool) iter.Seq[store.Ele
 	}
 }
 
-// FirstNonEmpty opens the collections at keys in their order, and returns the first one that has elements. If there is none, found is nil. If another type
-// comes before it, firstFilled replies with that error, and ok is false.
+// FirstNonEmpty opens the collections at keys in their order, and returns the first one that has
+// elements. If there is none, found is nil. If another type comes before it, firstFilled replies
+// with that error, and ok is false.
 func FirstNonEmpty(c *command.Call, keys [][]byte, kind uint8) (key []byte, found *store.Collection, ok bool) {
 	for _, key := range keys {
 		found := c.Open(key, kind)

@@ -76,7 +76,8 @@ func (o *scanOptions) parse(args [][]byte, kind uint8) (err *resp.Error) {
 			}
 			o.count = int(min(n, maxScanCount))
 		case resp.EqualFold(args[0], "match"):
-			if o.pattern, err = command.CompilePattern(args[1]); err != nil {
+			o.pattern, err = command.CompilePattern(args[1])
+			if err != nil {
 				return err
 			}
 		default:

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Redis calculates INCRBYFLOAT and HINCRBYFLOAT with the x86 type of 80 bits: a mantissa of 64 bits and an exponent of 15. A
-// big.Float with that precision gives the same digits on every processor.
+// Redis calculates INCRBYFLOAT and HINCRBYFLOAT with the x86 type of 80 bits: a mantissa of 64 bits
+// and an exponent of 15. A big.Float with that precision gives the same digits on every processor.
 const (
 	longMantissa    = 64
 	longMaxExponent = 16384
@@ -24,8 +24,8 @@ var (
 	floatLetters = []byte("0123456789+-.eE")
 )
 
-// AddFloats returns the sum of two numbers in Redis's form: without exponent, and with as few digits as possible. Example: "3.0" and "1e-1"
-// give "3.1".
+// AddFloats returns the sum of two numbers in Redis's form: without exponent, and with as few
+// digits as possible. Example: "3.0" and "1e-1" give "3.1".
 func AddFloats(a, b []byte) ([]byte, *resp.Error) {
 	x, ok1 := LongFloat(a)
 	y, ok2 := LongFloat(b)
@@ -35,7 +35,8 @@ func AddFloats(a, b []byte) ([]byte, *resp.Error) {
 	if x.IsInf() || y.IsInf() {
 		return nil, errNaNOrInf
 	}
-	if x.Add(x, y); x.MantExp(nil) > longMaxExponent {
+	x.Add(x, y)
+	if x.MantExp(nil) > longMaxExponent {
 		return nil, errNaNOrInf
 	}
 	text := x.Append(nil, 'f', floatDecimals)

@@ -5,8 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// NumberedKeys returns the keys that follow their number, which is args[at], and the arguments after them. Example: LMPOP 2 a b LEFT. At least one
-// argument must follow.
+// NumberedKeys returns the keys that follow their number, which is args[at], and the arguments
+// after them. Example: LMPOP 2 a b LEFT. At least one argument must follow.
 func NumberedKeys(args [][]byte, at int) (keys, rest [][]byte, err *resp.Error) {
 	n, ok := resp.ParseInt(args[at])
 	if args = args[at+1:]; !ok || n < 1 {
@@ -18,8 +18,9 @@ func NumberedKeys(args [][]byte, at int) (keys, rest [][]byte, err *resp.Error) 
 	return args[:n], args[n:], nil
 }
 
-// FindNumberedKeys is Spec.FindKeys for keys that follow their number, which is args[at]. before are the places of other keys. An argument must follow
-// the number. If the number is wrong, that argument counts as a key: each command with keys has at least one.
+// FindNumberedKeys is Spec.FindKeys for keys that follow their number, which is args[at]. before
+// are the places of other keys. An argument must follow the number. If the number is wrong, that
+// argument counts as a key: each command with keys has at least one.
 func FindNumberedKeys(at int, before ...int) func(args [][]byte) []int {
 	return func(args [][]byte) []int {
 		n, _ := resp.ParseInt(args[at])

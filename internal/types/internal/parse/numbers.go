@@ -8,14 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file has what many commands on collections share: numbers, ranges of places and numbers of keys in the arguments.
+// This file has what many commands on collections share: numbers, ranges of places and numbers of
+// keys in the arguments.
 
 var (
 	ErrNotPositive = &resp.Error{Code: "ERR", Text: "value is out of range, must be positive"}
 	ErrOutOfRange  = &resp.Error{Code: "ERR", Text: "value is out of range"}
 	ErrNumKeys     = &resp.Error{Code: "ERR", Text: "numkeys should be greater than 0"}
 	errCount       = &resp.Error{Code: "ERR", Text: "count should be greater than 0"}
-	errNotNegated  = &resp.Error{Code: "ERR", Text: "value is out of range, value must between -9223372036854775807 and 9223372036854775807"}
+	errNotNegated  = &resp.Error{
+		Code: "ERR",
+		Text: "value is out of range, value must between -9223372036854775807 and 9223372036854775807",
+	}
 )
 
 // RefuseArity replies that the number of arguments is wrong, for what Spec.Arity cannot express.
@@ -31,7 +35,8 @@ func Int(c *command.Call, arg []byte) (v int64, ok bool) {
 	return v, ok
 }
 
-// IntAtLeast reads an integer argument that must not be below least. Otherwise it replies with err, and ok is false.
+// IntAtLeast reads an integer argument that must not be below least. Otherwise it replies with err,
+// and ok is false.
 func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v int64, ok bool) {
 	if v, ok = resp.ParseInt(arg); !ok || v < least {
 		c.W.Error(err)
@@ -40,7 +45,8 @@ func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v in
 	return v, true
 }
 
-// NegatableInt reads an integer argument that can be negated. Otherwise it replies with an error, and ok is false.
+// NegatableInt reads an integer argument that can be negated. Otherwise it replies with an error,
+// and ok is false.
 func NegatableInt(c *command.Call, arg []byte) (v int64, ok bool) {
 	if v, ok = Int(c, arg); ok && v == math.MinInt64 {
 		c.W.Error(errNotNegated)
