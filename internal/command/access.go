@@ -1,10 +1,8 @@
 package command
 
-import "slices"
-
 // Access is what a command can do, and so determines who may run it. It is derived from the flags
-// and from the allow lists below. A command that fits none of them has the zero value, AccessAdmin:
-// a new command is closed to other users until somebody opens it here.
+// and from Family.Access. A command that fits none of them has the zero value, AccessAdmin:
+// a new command is closed to other users until it is listed there.
 type Access uint8
 
 const (
@@ -22,50 +20,10 @@ const (
 	AccessRead
 )
 
-// allowLists open the commands whose flags do not determine their access. Read only.
-var allowLists = map[Access][]string{
-	AccessAdmin: {"migrate"}, // it names its keys, but connects to any address
-	AccessInspect: {
-		"acl|dryrun", "acl|getuser", "acl|list", "acl|users", "client|list", "client|no-evict",
-		"cluster|replicas", "cluster|slaves", "config|get", "lastsave", "latency|doctor",
-		"latency|histogram", "latency|history", "latency|latest", "module|list", "slowlog|get",
-		"slowlog|len",
-	},
-	AccessLibrary: {"function|delete", "function|load"},
-	AccessWrite:   {"publish", "spublish"},
-	AccessRun: {
-		"eval", "evalsha", "exec", "fcall", "script|load", "vega|as", "vega|commit", "vega|exec",
-	},
-	AccessRead: {
-		"asking", "auth", "echo", "hello", "ping", "quit", "readonly", "readwrite", "reset", "select",
-		"info", "role", "time", "wait", "waitaof", "memory|doctor", "memory|stats",
-		"discard", "multi", "unwatch", "watch",
-		"psubscribe", "punsubscribe", "ssubscribe", "subscribe", "sunsubscribe", "unsubscribe",
-		"acl|cat", "acl|genpass", "acl|whoami",
-		"client|caching", "client|getname", "client|getredir", "client|id", "client|info",
-		"client|no-touch", "client|reply", "client|setinfo", "client|setname", "client|tracking",
-		"client|trackinginfo",
-		"cluster|countkeysinslot", "cluster|getkeysinslot", "cluster|info", "cluster|keyslot",
-		"cluster|links", "cluster|myid", "cluster|myshardid", "cluster|nodes", "cluster|shards",
-		"cluster|slots",
-		"command|count", "command|docs", "command|getkeys", "command|getkeysandflags", "command|info",
-		"command|list",
-		"function|dump", "function|list", "function|stats",
-		"pubsub|channels", "pubsub|numpat", "pubsub|numsub", "pubsub|shardchannels",
-		"pubsub|shardnumsub",
-		"script|debug", "script|exists", "script|show",
-		"sentinel|ckquorum", "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters",
-		"sentinel|myid", "sentinel|replicas", "sentinel|sentinels", "sentinel|slaves",
-		"vega|consistency", "vega|info", "vega|trace",
-	},
-}
-
 // deriveAccess returns the access of a command whose other fields are complete.
-func (s *Spec) deriveAccess() Access {
-	for access, names := range allowLists {
-		if slices.Contains(names, s.FullName()) {
-			return access
-		}
+func (t *Table) deriveAccess(s *Spec) Access {
+	if access, listed := t.access[s.FullName()]; listed {
+		return access
 	}
 	switch {
 	case s.Flags&FlagAdmin != 0:

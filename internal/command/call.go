@@ -37,7 +37,7 @@ type Call struct {
 	// InScript is set for the reads of a script.
 	InScript bool
 	// Limits are for each call of Read or Write. Account pays for the reply and the scratch memory
-	// of a read while it runs; nil: nobody.
+	// of a read while it runs; may be nil.
 	Limits  Limits
 	Account resp.Account
 
@@ -49,7 +49,7 @@ type Call struct {
 	unlimited  bool // W has no limit yet: see readShort
 
 	spec     *Spec
-	observer store.Observer // of the changes; nil: nobody
+	observer store.Observer // of the changes; may be nil
 	data     Data
 	index    uint64 // log index of the write; 0: a read
 	seed     uint64

@@ -38,8 +38,8 @@
 //	1       1    flags: bit 0, a session follows the header;
 //	             bit 1, the log time goes back to the stamp (StepBack);
 //	             bit 2, calls write their replies in RESP3;
-//	             bit 3, there are ops with the code 14;
-//	             bit 4, there may be ops with the codes 18 and 19;
+//	             bit 3, the entry has idempotency records (op once);
+//	             bit 4, the entry may refer to sideloaded values (ops lend and take);
 //	             bit 5, the log time leaps ahead (MarkLeap);
 //	             bit 6, limits follow the ops (AppendLimits);
 //	             bit 7, sessions store replies of any size (KeepReplies)
@@ -80,7 +80,8 @@
 //	13 store        [expire at i64: flag 32] kind u8 | length uvarint, value
 //	14 once         no key; session id, sequence, acked as in the header; length uvarint, reply
 //	15 watch        [flag 1: all keys that begin with key] expire at i64
-//	16 swap         no key; must be the only op of its entry. The flags are the numbers of two databases, four bits each
+//	16 swap         no key; must be the only op of its entry. The flags are the numbers of two
+//	                databases, four bits each
 //	17 split        no key; new partition << 16 | its first slot, i64
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -24,8 +25,11 @@ func (s *Spec) errArity() *resp.Error {
 // QuoteLimit is the maximum number of bytes of a client's request that an error repeats.
 const QuoteLimit = 128
 
+// missing are the commands of Redis that VegaDB does not have.
+const missing = "debug failover pfdebug pfselftest psync replconf replicaof slaveof restore-asking sync"
+
 // unknownCommand returns Redis's error for an unknown command, with the beginning of its arguments.
-// If Redis has the command, the reason why it is missing here follows.
+// If Redis has the command, the error says so.
 func unknownCommand(args [][]byte) *resp.Error {
 	var quoted strings.Builder
 	for _, arg := range args[1:] {
@@ -37,8 +41,8 @@ func unknownCommand(args [][]byte) *resp.Error {
 		quoted.Write(CString(arg, room))
 		quoted.WriteString("' ")
 	}
-	if reason := reasonMissing(args[0]); reason != "" {
-		quoted.WriteString("(" + reason + ")")
+	if slices.Contains(strings.Fields(missing), strings.ToLower(string(args[0]))) {
+		quoted.WriteString("(VegaDB does not have this command)")
 	}
 	return resp.Errorf("ERR", "unknown command '%s', with args beginning with: %s",
 		CString(args[0], QuoteLimit), quoted.String())
@@ -82,4 +86,5 @@ func WriteFailure(w *resp.Writer, s wire.Status) {
 	}
 }
 
+// ErrNoKey is for a command that needs an existing key.
 var ErrNoKey = &resp.Error{Code: "ERR", Text: "no such key"}

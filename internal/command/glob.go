@@ -94,7 +94,7 @@ func parsePart(pattern []byte) (part globPart, i int) {
 			if c == '[' {
 				set, n = parseSet(pattern[i:])
 			}
-			part.spell()
+			part.textToSets()
 			part.sets = append(part.sets, set)
 			i += n
 			continue
@@ -114,8 +114,8 @@ func parsePart(pattern []byte) (part globPart, i int) {
 	return part, i
 }
 
-// spell turns text into sets.
-func (p *globPart) spell() {
+// textToSets turns text into sets.
+func (p *globPart) textToSets() {
 	for _, c := range p.text {
 		var set byteSet
 		set.add(c, c)

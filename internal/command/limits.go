@@ -67,9 +67,9 @@ func ElementBytes(e store.Element) int { return len(e.Key) + len(e.Value) + Elem
 // bounded by the size of the data. They count against the commands that follow.
 func (c *Call) AddWork(steps int) { c.used.Work += int64(steps) }
 
-// MayWork counts steps that the command wants to take. If mayWork returns false, the command is
+// MayWork counts steps that the command wants to take. If MayWork returns false, the command is
 // refused, and must return without a change. Only the collections of Replace may have changed. The
-// same is true for mayGrow, mayBorrow and mayReply.
+// same is true for MayGrow, MayBorrow and MayReply.
 func (c *Call) MayWork(steps int) bool {
 	c.AddWork(steps)
 	return c.within(c.used.Work, c.Limits.Work, ErrWorkLimit)
@@ -81,7 +81,7 @@ func (c *Call) MayGrow(bytes int) bool {
 	return c.within(c.used.Growth, c.Limits.Growth, ErrGrowthLimit) && c.MayWork(StepsOf(bytes))
 }
 
-// MayExtend is mayGrow for a string that gets at least this length.
+// MayExtend is MayGrow for a string that gets at least this length.
 func (c *Call) MayExtend(value []byte, length int64) bool {
 	return c.MayGrow(max(int(length)-len(value), 0))
 }
@@ -114,7 +114,7 @@ func (c *Call) MayReply(bytes int) bool {
 	return c.within(c.used.Reply, c.Limits.Reply, ErrReplyLimit) && c.MayWork(StepsOf(bytes))
 }
 
-// MayCopy is mayGrow for a copy of an entry.
+// MayCopy is MayGrow for a copy of an entry.
 func (c *Call) MayCopy(e *store.Entry) bool {
 	if c.Limits.Growth == 0 {
 		return true
@@ -222,8 +222,10 @@ func (s *Spec) NeedsLimits(args [][]byte) bool {
 	return s.Flags&FlagFast == 0 && s.Wait == nil
 }
 
-// Values of Spec.Unbounded.
+// AlwaysUnbounded is Spec.Unbounded for a fast command that always needs limits.
 func AlwaysUnbounded([][]byte) bool { return true }
+
+// UnboundedWithCount is Spec.Unbounded for a command such as LPOP, which needs limits with a count.
 
 func UnboundedWithCount(args [][]byte) bool { return len(args) > 2 }
 

@@ -22,11 +22,9 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 }
 
 func TestMissing_NoCommandOfTheTableIsListedAsMissing(t *testing.T) {
-	for _, m := range missing {
-		for name := range strings.FieldsSeq(m.names) {
-			if theTable.Lookup([]byte(name)) != nil {
-				t.Errorf("%s exists: remove it from missing.go", name)
-			}
+	for name := range strings.FieldsSeq(missing) {
+		if theTable.Find(name) != nil {
+			t.Errorf("%s is in the table", name)
 		}
 	}
 }

@@ -280,6 +280,7 @@ func appendNumber(dst []byte, n int64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(n))
 }
 
+// AppendBytes appends b after its length, which is a uvarint. CutBytes reads it.
 func AppendBytes(dst, b []byte) []byte {
 	if len(b) < 0x80 {
 		dst = append(dst, byte(len(b)))

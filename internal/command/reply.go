@@ -5,6 +5,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// ReplyOK is Spec.Reply for a write that replies OK.
 func ReplyOK(w *resp.Writer, r *Result, _ uint8) {
 	if r.Status != wire.OK {
 		WriteFailure(w, r.Status)

@@ -81,7 +81,7 @@ type Spec struct {
 	Since      string // the Redis version that introduced the command
 	Summary    string
 	Complexity string
-	Syntax     string       // the arguments, see syntax.go
+	Syntax     string       // the arguments, see package syntax
 	Args       []syntax.Arg // Syntax, parsed
 	Categories string       // ACL categories beside those of flags and group; -name removes one
 	Tips       []string

@@ -23,7 +23,7 @@ func (c *Call) RecordStep(name string, key, arg []byte) {
 	}
 }
 
-// RecordRemoval is step for a command that removes n elements.
+// RecordRemoval is RecordStep for a command that removes n elements.
 func (c *Call) RecordRemoval(name string, key []byte, n int64) {
 	if c.steps != nil {
 		c.RecordStep(name, key, strconv.AppendInt(nil, n, 10))

@@ -21,13 +21,15 @@ type Table struct {
 	byKind     [store.Kinds]*Type
 	groups     []Group
 	categories []string
-	newest     int // the highest peer version that an op may name
+	access     map[string]Access // of all Family.Access
+	newest     int               // the highest peer version that an op may name
 }
 
 // NewTable checks the types and the other commands, and computes their derived fields. The table
 // owns them from then on.
 func NewTable(types []*Type, others ...Family) (*Table, error) {
 	t := &Table{types: types, categories: redisCategories(), newest: VersionOfCalls}
+	t.access = map[string]Access{}
 	var families []Family
 	for _, typ := range types {
 		if err := t.addType(typ); err != nil {
@@ -36,13 +38,7 @@ func NewTable(types []*Type, others ...Family) (*Table, error) {
 		families = append(families, typ.Family)
 	}
 	for _, family := range append(families, others...) {
-		t.commands = append(t.commands, family.Commands...)
-		for _, g := range family.Groups {
-			t.groups = append(t.groups, g)
-			if g.Category != "" && !slices.Contains(t.categories, g.Category) {
-				t.categories = append(t.categories, g.Category)
-			}
-		}
+		t.addFamily(family)
 	}
 	t.index = newNameIndex(len(t.commands))
 	for _, s := range t.commands {
@@ -70,6 +66,21 @@ func (t *Table) addType(typ *Type) error {
 		s.PeerVersion = max(s.PeerVersion, typ.PeerVersion)
 	}
 	return nil
+}
+
+func (t *Table) addFamily(family Family) {
+	t.commands = append(t.commands, family.Commands...)
+	for _, g := range family.Groups {
+		t.groups = append(t.groups, g)
+		if g.Category != "" && !slices.Contains(t.categories, g.Category) {
+			t.categories = append(t.categories, g.Category)
+		}
+	}
+	for access, names := range family.Access {
+		for _, name := range names {
+			t.access[name] = access
+		}
+	}
 }
 
 func (t *Table) addCommand(s *Spec) error {
@@ -129,7 +140,7 @@ func (t *Table) derive(s *Spec, group Group) {
 	}
 	s.deriveKeys()
 	s.categories = t.categoriesOf(s, group)
-	s.Access = s.deriveAccess()
+	s.Access = t.deriveAccess(s)
 }
 
 func (s *Spec) check() error {

@@ -11,6 +11,9 @@ import (
 
 var theTable *Table
 
+// Fingerprint is that of package commandtest.
+var Fingerprint func(t *store.Table, now int64) uint64
+
 // SetTestTable is for TestMain.
 func SetTestTable(t *Table) { theTable = t }
 

@@ -58,6 +58,8 @@ type Family struct {
 	// Groups declares the values of Spec.Group that are new in this family.
 	Groups   []Group
 	Commands []*Spec
+	// Access has the full names of the commands whose Access does not follow from their flags.
+	Access map[Access][]string
 }
 
 // Group is a group of commands, as in COMMAND DOCS.

@@ -56,7 +56,7 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 		}
 		_, err := types.Table().Resolve([][]byte{[]byte(name)})
 		if !isSub && !c.has && !strings.Contains(err.Error(), "VegaDB does not have") {
-			t.Errorf("%s is missing, and an error does not explain it: add it to missing.go", c.name)
+			t.Errorf("%s is missing, and an error does not explain it: add it to missing in command/errors.go", c.name)
 		}
 	}
 }

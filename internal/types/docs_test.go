@@ -115,3 +115,15 @@ func TestSyntax_ArgumentsHaveTypesThatRedisKnows(t *testing.T) {
 		check(spec.FullName(), spec.Args)
 	}
 }
+
+func TestAllowLists_NameEachCommandOnce(t *testing.T) {
+	seen := map[string]bool{}
+	for _, names := range catalog.Commands().Access {
+		for _, name := range names {
+			if types.Table().Find(name) == nil || seen[name] {
+				t.Errorf("%s is unknown, or listed twice", name)
+			}
+			seen[name] = true
+		}
+	}
+}

@@ -88,7 +88,7 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 		}},
 	} {
 		leader, follower := newFilledExecutor(t), newFilledExecutor(t)
-		before := command.Fingerprint(leader.Data, leader.Now)
+		before := commandtest.Fingerprint(leader.Data, leader.Now)
 		for _, line := range c.lines {
 			name := line[:min(len(line), 50)]
 			if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) {
@@ -100,7 +100,7 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 			if replies[0] != replyOf(c.want) {
 				t.Errorf("%s: %.80q", name, replies[0])
 			}
-			if command.Fingerprint(leader.Data, leader.Now) != before || command.Fingerprint(follower.Data, leader.Now) != before {
+			if commandtest.Fingerprint(leader.Data, leader.Now) != before || commandtest.Fingerprint(follower.Data, leader.Now) != before {
 				t.Fatalf("%s has changed the data", name)
 			}
 		}
@@ -120,7 +120,7 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 		x.Line(fmt.Sprint("XGROUP CREATE stream g", i, " $"))
 	}
 	x.Line("XGROUP SETID stream new $")
-	before := command.Fingerprint(x.Data, x.Now)
+	before := commandtest.Fingerprint(x.Data, x.Now)
 	for _, line := range []string{
 		"XTRIM stream MAXLEN 0 DELREF", "XTRIM stream MAXLEN 499 ACKED", "XADD stream DELREF MAXLEN 0 * f v",
 		"XDELEX stream DELREF IDS 500" + strings.Repeat(" 1", 500),
@@ -131,7 +131,7 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(command.ErrWorkLimit) {
 			t.Errorf("%.50s gets no limits, or the reply %.50q", line, replies[0])
 		}
-		if command.Fingerprint(x.Data, x.Now) != before {
+		if commandtest.Fingerprint(x.Data, x.Now) != before {
 			t.Fatalf("%.50s has changed the data", line)
 		}
 	}
@@ -171,7 +171,7 @@ func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 	lines := []string{line + strings.Repeat(" GET #", 20), "SADD after a"}
 	leader.ApplyLimited(command.Limits{Work: 20_000}, new([]string), lines...)
 	follower.ApplyLimited(command.Limits{Work: 20_000}, nil, lines...)
-	if command.Fingerprint(leader.Data, leader.Now) != command.Fingerprint(follower.Data, leader.Now) {
+	if commandtest.Fingerprint(leader.Data, leader.Now) != commandtest.Fingerprint(follower.Data, leader.Now) {
 		t.Error("the replicas differ")
 	}
 }
@@ -222,7 +222,7 @@ func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
 	if want := "10010010"; refused != want {
 		t.Errorf("refused: %s, want %s", refused, want)
 	}
-	if command.Fingerprint(leader.Data, leader.Now) != command.Fingerprint(follower.Data, leader.Now) {
+	if commandtest.Fingerprint(leader.Data, leader.Now) != commandtest.Fingerprint(follower.Data, leader.Now) {
 		t.Error("the replicas differ")
 	}
 }

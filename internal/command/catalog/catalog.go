@@ -19,6 +19,7 @@ func Commands() command.Family {
 			{Name: "sentinel", Title: "Sentinel"},
 			{Name: "vegadb", Title: "VegaDB's own"},
 		},
+		Access: allowLists(),
 		Commands: slices.Concat(
 			connectionCommands(), serverCommands(), monitoringCommands(), memoryCommands(), aclCommands(),
 			scriptCommands(), clusterCommands(), pubsubCommands(), transactionCommands(),

@@ -4,8 +4,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// greeting are the flags of commands that are allowed before authentication and while loading.
-const greeting = command.FlagNoScript | command.FlagLoading | command.FlagStale |
+// beforeLogin are the flags of commands that are allowed before authentication and while loading.
+const beforeLogin = command.FlagNoScript | command.FlagLoading | command.FlagStale |
 	command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
 func connectionCommands() []*command.Spec {
@@ -22,12 +22,12 @@ func connectionCommands() []*command.Spec {
 			Summary: "Returns the given message.",
 		},
 		{
-			Name: "auth", Arity: -2, Flags: greeting,
+			Name: "auth", Arity: -2, Flags: beforeLogin,
 			Since: "1.0.0", Complexity: "O(1); checking a password is slow on purpose", Syntax: "[username] password",
 			Summary: "Authenticates the connection.",
 		},
 		{
-			Name: "hello", Arity: -1, Flags: greeting,
+			Name: "hello", Arity: -1, Flags: beforeLogin,
 			Since: "6.0.0", Complexity: "O(1)",
 			Syntax:  "arguments:[protover:integer [AUTH username password] [SETNAME clientname]]",
 			Summary: "Chooses the protocol version, authenticates, and describes the server.",
@@ -38,12 +38,12 @@ func connectionCommands() []*command.Spec {
 			Summary: "Selects the database of the next commands, 0 to 15; in cluster mode there is only 0.",
 		},
 		{
-			Name: "quit", Arity: -1, Flags: greeting,
+			Name: "quit", Arity: -1, Flags: beforeLogin,
 			Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Closes the connection.",
 		},
 		{
-			Name: "reset", Arity: 1, Flags: greeting,
+			Name: "reset", Arity: 1, Flags: beforeLogin,
 			Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Resets the connection to the state of a new one.",
 		},

@@ -21,9 +21,9 @@ command. A *read* or *write* concerns the keys it names and nothing else; a writ
 is acknowledged. The keys of a command change together; on a node that has peers they must be in one
 slot, which keys with the same hash tag (` + "`{…}`" + `) are.
 
-A transaction (MULTI … EXEC) can contain all commands with keys, scripts too, and PING, ECHO, TIME, SELECT and PUBLISH. On a
-single node its keys can be any; in a cluster they must be in one partition. A cluster with a single partition
-(` + "`--partitions 1`" + `) has no such limit.
+A transaction (MULTI … EXEC) can contain all commands with keys, scripts too, and PING, ECHO, TIME, SELECT
+and PUBLISH. On a single node its keys can be any; in a cluster they must be in one partition. A cluster with a
+single partition (` + "`--partitions 1`" + `) has no such limit.
 
 | | commands |
 | --- | --- |
@@ -63,7 +63,7 @@ func writeMarkdown(s *command.Spec, b *strings.Builder) {
 		}
 		return
 	}
-	fmt.Fprintf(b, "%s. %s. Since %s.\n", nature(s), s.Complexity, s.Since)
+	fmt.Fprintf(b, "%s. %s. Since %s.\n", kindOfCommand(s), s.Complexity, s.Since)
 }
 
 // usage returns the command line as a user types it.
@@ -75,7 +75,7 @@ func usage(s *command.Spec) string {
 	return words
 }
 
-func nature(s *command.Spec) string {
+func kindOfCommand(s *command.Spec) string {
 	switch {
 	case s.Flags&command.FlagWrite != 0:
 		return "Write"

@@ -4,7 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// monitoringCommands tell administrators and their tools what the server does.
+// monitoringCommands show administrators and their tools what the server does.
 func monitoringCommands() []*command.Spec {
 	const admin = command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale
 	specs := []*command.Spec{

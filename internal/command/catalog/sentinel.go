@@ -4,7 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// sentinelCommands let clients find the server that expect Redis Sentinel.
+// sentinelCommands let clients for Redis Sentinel find the server.
 func sentinelCommands() []*command.Spec {
 	const flags = command.FlagNoScript | command.FlagLoading | command.FlagStale
 	const perNode = "O(N), N being the number of nodes"

@@ -208,9 +208,9 @@ func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
 		var replies []string
 		for x, into := range map[executor]*[]string{leader: &replies, follower: nil} {
 			x.Line("BF.INSERT k CAPACITY 2 EXPANSION 30000 ITEMS a")
-			before := command.Fingerprint(x.Data, x.Now)
+			before := commandtest.Fingerprint(x.Data, x.Now)
 			x.ApplyLimited(c.limits, into, c.line)
-			if command.Fingerprint(x.Data, x.Now) != before {
+			if commandtest.Fingerprint(x.Data, x.Now) != before {
 				t.Errorf("%.40s has changed the data", c.line)
 			}
 		}

@@ -139,7 +139,7 @@ func doHPersist(c *command.Call) {
 	})
 }
 
-// mayReplyFields is mayReply for the values of these fields.
+// mayReplyFields is MayReply for the values of these fields.
 func mayReplyFields(c *command.Call, h *store.Collection, fields [][]byte) bool {
 	if c.Limits.Reply == 0 {
 		return true

@@ -13,6 +13,8 @@ func Commands() command.Family {
 	return command.Family{
 		Groups:   []command.Group{{Name: "generic", Title: "Keys", Category: "keyspace"}},
 		Commands: slices.Concat(keyCommands(), dumpCommands(), expiryCommands()),
+		// MIGRATE names its keys, but connects to any address.
+		Access: map[command.Access][]string{command.AccessAdmin: {"migrate"}},
 	}
 }
 

@@ -129,8 +129,8 @@ func sortPatterns(args [][]byte) (patterns [][]byte) {
 	return patterns
 }
 
-// sortOnlyReads parses the request, because a pattern can be the word "store", too. A write must
-// never take the way of a reply: it would stop earlier on a replica that builds none.
+// sortOnlyReads parses the request, because a pattern can be the word "store", too. A request
+// without STORE must not run as a write: a replica that builds no reply would stop it earlier.
 func sortOnlyReads(args [][]byte) bool {
 	r, _ := parseSort(args, true)
 	return r.store == 0
@@ -168,7 +168,7 @@ func sortElements(c *command.Call, mayStore bool) {
 		return
 	}
 	if r.store != 0 {
-		r.keep(c, items)
+		r.storeResult(c, items)
 		return
 	}
 	c.W.Array(len(items) * max(len(r.get), 1))
@@ -301,8 +301,8 @@ func (r *sortRequest) each(c *command.Call, items []sortItem, fn func(value []by
 	}
 }
 
-// keep stores the result as a list.
-func (r *sortRequest) keep(c *command.Call, items []sortItem) {
+// storeResult stores the result as a list.
+func (r *sortRequest) storeResult(c *command.Call, items []sortItem) {
 	var values [][]byte
 	r.each(c, items, func(value []byte, _ bool) bool {
 		size := len(value) + command.ElementOverhead

@@ -160,12 +160,12 @@ func doLRem(c *command.Call) {
 		}
 	}
 	slices.Sort(found)
-	cutPlaces(list, found)
+	removeAt(list, found)
 	c.W.Int(int64(len(found)))
 }
 
-// cutPlaces removes the elements at these places, which ascend. Neighbours are removed together.
-func cutPlaces(list *store.Collection, found []int) {
+// removeAt removes the elements at these places, which ascend. Neighbours are removed together.
+func removeAt(list *store.Collection, found []int) {
 	for last := len(found) - 1; last >= 0; {
 		first := last
 		for first > 0 && found[first-1] == found[first]-1 {

@@ -24,7 +24,7 @@ func waitingListCommands() []*command.Spec {
 			Summary: "Removes the first element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
 			Wait:        waitForLists,
-			Do:          collection.CheckTimeout(waitForLists, func(c *command.Call) { popWaited(c, left) }),
+			Do:          collection.CheckTimeout(waitForLists, func(c *command.Call) { popBlocking(c, left) }),
 			Events:      [2]string{"lpop", "lpop"},
 			ReturnsData: true,
 		},
@@ -34,7 +34,7 @@ func waitingListCommands() []*command.Spec {
 			Summary: "Removes the last element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
 			Wait:        waitForLists,
-			Do:          collection.CheckTimeout(waitForLists, func(c *command.Call) { popWaited(c, right) }),
+			Do:          collection.CheckTimeout(waitForLists, func(c *command.Call) { popBlocking(c, right) }),
 			Events:      [2]string{"rpop", "rpop"},
 			ReturnsData: true,
 		},
@@ -85,8 +85,8 @@ func waitingListCommands() []*command.Spec {
 	return command.InGroup("list", specs)
 }
 
-// popWaited executes BLPOP and BRPOP, but does not wait.
-func popWaited(c *command.Call, end listEnd) {
+// popBlocking executes BLPOP and BRPOP, but does not wait.
+func popBlocking(c *command.Call, end listEnd) {
 	key, list, ok := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindList)
 	switch {
 	case !ok:

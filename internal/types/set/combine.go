@@ -28,7 +28,7 @@ func setCombinations() []*command.Spec {
 			Syntax:     "key...",
 			Summary:    "Returns " + summary,
 			Tips:       []string{"nondeterministic_output_order"},
-			Do:         func(c *command.Call) { returnCombination(c, combine) },
+			Do:         func(c *command.Call) { replyCombination(c, combine) },
 		}
 	}
 	write := func(name, complexity, summary string, combine combination) *command.Spec {
@@ -142,7 +142,7 @@ func openSets(c *command.Call, keys [][]byte) (sets []*store.Collection) {
 	return sets
 }
 
-func returnCombination(c *command.Call, combine combination) {
+func replyCombination(c *command.Call, combine combination) {
 	sets := openSets(c, c.Args[1:])
 	if sets == nil {
 		return

@@ -179,7 +179,7 @@ func doSPop(c *command.Call) {
 	}
 }
 
-// mayPop is mayReply for count random members. SPOP chooses each member after it has removed the
+// mayPop is MayReply for count random members. SPOP chooses each member after it has removed the
 // last one, so mayPop can only estimate their size, from as many members at equal distances.
 func mayPop(c *command.Call, s *store.Collection, count int) bool {
 	if c.Limits.Reply == 0 || count == 0 {

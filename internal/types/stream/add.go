@@ -170,7 +170,7 @@ func (s *stream) trim(c *command.Call, t *trimming) int64 {
 	remove, steps := t.removable(s, groups, n, math.MaxInt)
 	c.AddWork(steps)
 	for _, id := range remove {
-		s.forget(groups, id, t.references)
+		s.dropPending(groups, id, t.references)
 		s.Delete(s.entryKey(id))
 	}
 	return int64(len(remove))
@@ -184,8 +184,8 @@ func (s *stream) groupsFor(r references) []*group {
 	return s.groups()
 }
 
-// mayTrim is mayWork for trim, which looks for each entry in each group. It reckons with so many
-// entries beyond the present surplus, because XADD must ask before it adds its entry.
+// mayTrim is MayWork for trim, which looks for each entry in each group. It adds more to the
+// present surplus, because XADD must check the limit before it adds its entry.
 func (s *stream) mayTrim(c *command.Call, t *trimming, more int) bool {
 	if c.Limits.Work == 0 || t.by == 0 {
 		return true
@@ -249,8 +249,8 @@ func referenced(groups []*group, id streamID) bool {
 	return false
 }
 
-// forget removes an entry from the pending ones of all groups, if that was requested.
-func (s *stream) forget(groups []*group, id streamID, r references) {
+// dropPending removes an entry from the pending ones of all groups, if that was requested.
+func (s *stream) dropPending(groups []*group, id streamID, r references) {
 	if r != deleteReferences {
 		return
 	}
@@ -398,7 +398,7 @@ func doXSetID(c *command.Call) {
 		err = command.ErrNoKey
 	case id.less(s.deleted):
 		err = resp.Errorf("ERR", "The ID specified in XSETID is smaller than current max_deleted_entry_id")
-	case id.less(s.top()):
+	case id.less(s.lastPresent()):
 		err = resp.Errorf("ERR", "The ID specified in XSETID is smaller than the target stream top item")
 	case added >= 0 && int64(s.Len()) > added:
 		err = resp.Errorf("ERR", "The entries_added specified in XSETID is smaller than the target stream length")

@@ -128,7 +128,7 @@ func (s *stream) removeReferenced(groups []*group, id streamID, r references, ac
 	if r == onlyAcknowledged && referenced(groups, id) {
 		return entryReferenced
 	}
-	s.forget(groups, id, r)
+	s.dropPending(groups, id, r)
 	if !s.remove(id) && !acknowledged {
 		return entryMissing
 	}

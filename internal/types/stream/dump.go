@@ -61,7 +61,7 @@ func (s *stream) restore(from *rdb.Stream, room *store.StreamElements) {
 		g := s.create(group.Name, idOfDump(group.Last), group.Read)
 		numbers := make([]uint32, len(group.Consumers))
 		for i, consumer := range group.Consumers {
-			c := g.join(consumer.Name)
+			c := g.addConsumer(consumer.Name)
 			c.seen, c.active = consumer.Seen, consumer.Active
 			c.save()
 			numbers[i] = c.number

@@ -115,29 +115,31 @@ func (g *group) consumers() (all []*consumer) {
 	return all
 }
 
-// seen returns the consumer with this name, which it creates if there is none, and notes that it was there.
-func (g *group) seen(name []byte, now int64) *consumer {
+// touchConsumer returns the consumer with this name, which it creates if there is none, and records
+// when it was seen.
+func (g *group) touchConsumer(name []byte, now int64) *consumer {
 	c := g.consumer(name)
 	if c == nil {
-		c = g.join(name)
+		c = g.addConsumer(name)
 	}
 	c.seen = now
 	c.save()
 	return c
 }
 
-// reader is group.seen for the commands that create a consumer in passing. key is that of the stream.
-func joinConsumer(c *command.Call, key []byte, g *group, name []byte) *consumer {
+// readingConsumer is touchConsumer for the commands that create a consumer in passing. key is that
+// of the stream.
+func readingConsumer(c *command.Call, key []byte, g *group, name []byte) *consumer {
 	before := g.newest
-	r := g.seen(name, c.Now)
+	r := g.touchConsumer(name, c.Now)
 	if g.newest != before {
 		c.AddEvent(key, "xgroup-createconsumer")
 	}
 	return r
 }
 
-// join creates a consumer.
-func (g *group) join(name []byte) *consumer {
+// addConsumer creates a consumer.
+func (g *group) addConsumer(name []byte) *consumer {
 	g.newest = g.newNumber(g.newest, g.number)
 	g.save()
 	g.put(g.key(sideName, g.number, g.newest), name)
@@ -157,8 +159,8 @@ func (r *consumer) pending() int64 {
 	return r.group.count(r.group.key(sideOwned, r.group.number, r.number))
 }
 
-// leave removes a consumer with its pending entries.
-func (r *consumer) leave() {
+// remove removes a consumer with its pending entries.
+func (r *consumer) remove() {
 	g := r.group
 	from, to := g.span(g.key(sideOwned, g.number, r.number))
 	ids := make([]streamID, 0, to-from)
@@ -246,7 +248,7 @@ func (g *group) acknowledge(id streamID) bool {
 	return ok
 }
 
-// advance notes that the group has read the entry after its last one.
+// advance records that the group has read the entry after its last one.
 func (g *group) advance(id, first streamID) {
 	switch {
 	case g.read != unknownRead && !g.last.less(first) && !g.hasGapAfter(g.last):

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// wrongSubcommand replies with the error for arguments that a subcommand does not have.
-func wrongSubcommand(c *command.Call) {
+// refuseArguments replies with the error for arguments that a subcommand does not have.
+func refuseArguments(c *command.Call) {
 	c.W.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
 		command.CString(c.Args[1], command.QuoteLimit), bytes.ToUpper(c.Args[0]))
 }
@@ -69,16 +69,16 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 				return o, false
 			}
 		default:
-			wrongSubcommand(c)
+			refuseArguments(c)
 			return o, false
 		}
 	}
 	return o, true
 }
 
-// openGroups opens the stream of an XGROUP. If it does not exist, or has another type, openGroups
+// openForXGroup opens the stream of an XGROUP. If it does not exist, or has another type, openForXGroup
 // replies with an error and returns nil.
-func openGroups(c *command.Call, create bool) *stream {
+func openForXGroup(c *command.Call, create bool) *stream {
 	s := openStream(c, c.Args[2])
 	if s != nil && !s.exists && !create {
 		c.W.Errorf("ERR",
@@ -94,12 +94,12 @@ func doXGroupCreate(c *command.Call) {
 	if !ok {
 		return
 	}
-	s := openGroups(c, o.create)
+	s := openForXGroup(c, o.create)
 	if s == nil {
 		return
 	}
 	if len(c.Args) > 8 { // an option is repeated
-		wrongSubcommand(c)
+		refuseArguments(c)
 		return
 	}
 	last := s.last
@@ -123,7 +123,7 @@ func doXGroupSetID(c *command.Call) {
 	if !ok {
 		return
 	}
-	s := openGroups(c, false)
+	s := openForXGroup(c, false)
 	if s == nil {
 		return
 	}
@@ -132,7 +132,7 @@ func doXGroupSetID(c *command.Call) {
 		return
 	}
 	if len(c.Args) > 7 { // an option is repeated
-		wrongSubcommand(c)
+		refuseArguments(c)
 		return
 	}
 	g.last, g.read = s.last, o.entriesRead(c, s)
@@ -149,7 +149,7 @@ func doXGroupSetID(c *command.Call) {
 }
 
 func doXGroupDestroy(c *command.Call) {
-	s := openGroups(c, false)
+	s := openForXGroup(c, false)
 	if s == nil {
 		return
 	}
@@ -161,11 +161,11 @@ func doXGroupDestroy(c *command.Call) {
 }
 
 func doXGroupCreateConsumer(c *command.Call) {
-	if s := openGroups(c, false); s != nil {
+	if s := openForXGroup(c, false); s != nil {
 		if g := s.groupOrFail(c, c.Args[3]); g != nil {
 			created := g.consumer(c.Args[4]) == nil
 			if created {
-				g.seen(c.Args[4], c.Now)
+				g.touchConsumer(c.Args[4], c.Now)
 			}
 			c.W.Int(collection.OneIf(created))
 		}
@@ -173,21 +173,21 @@ func doXGroupCreateConsumer(c *command.Call) {
 }
 
 func doXGroupDelConsumer(c *command.Call) {
-	if s := openGroups(c, false); s != nil {
+	if s := openForXGroup(c, false); s != nil {
 		if g := s.groupOrFail(c, c.Args[3]); g != nil {
 			pending := int64(0)
 			if leaving := g.consumer(c.Args[4]); leaving != nil {
 				pending = leaving.pending()
-				leaving.leave()
+				leaving.remove()
 			}
 			c.W.Int(pending)
 		}
 	}
 }
 
-// openInfo opens the stream of an XINFO. If it does not exist, or has another type, openInfo
+// openForXInfo opens the stream of an XINFO. If it does not exist, or has another type, openForXInfo
 // replies with an error and returns nil.
-func openInfo(c *command.Call) *stream {
+func openForXInfo(c *command.Call) *stream {
 	s := openStream(c, c.Args[2])
 	if s != nil && !s.exists {
 		c.W.Error(command.ErrNoKey)
@@ -197,7 +197,7 @@ func openInfo(c *command.Call) *stream {
 }
 
 func doXInfoConsumers(c *command.Call) {
-	s := openInfo(c)
+	s := openForXInfo(c)
 	if s == nil {
 		return
 	}
@@ -225,7 +225,7 @@ func doXInfoConsumers(c *command.Call) {
 }
 
 func doXInfoGroups(c *command.Call) {
-	s := openInfo(c)
+	s := openForXInfo(c)
 	if s == nil {
 		return
 	}
@@ -258,7 +258,7 @@ func (g *group) writeProgress(w *resp.Writer) {
 }
 
 func doXInfoStream(c *command.Call) {
-	s := openInfo(c)
+	s := openForXInfo(c)
 	if s == nil {
 		return
 	}
@@ -267,7 +267,7 @@ func doXInfoStream(c *command.Call) {
 	case !full:
 	case len(options) != 1 && len(options) != 3, !resp.EqualFold(options[0], "full"),
 		len(options) == 3 && !resp.EqualFold(options[1], "count"):
-		wrongSubcommand(c)
+		refuseArguments(c)
 		return
 	case len(options) == 3:
 		var ok bool

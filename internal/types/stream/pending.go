@@ -31,8 +31,8 @@ func doXAck(c *command.Call) {
 	c.W.Int(n)
 }
 
-// groupAt finds a group. If there is none, it replies with an error and returns nil.
-func groupAt(c *command.Call, key, name []byte) *group {
+// openGroup finds a group. If there is none, it replies with an error and returns nil.
+func openGroup(c *command.Call, key, name []byte) *group {
 	s := openStream(c, key)
 	if s == nil {
 		return nil
@@ -47,7 +47,7 @@ func groupAt(c *command.Call, key, name []byte) *group {
 
 func doXPending(c *command.Call) {
 	if len(c.Args) == 3 {
-		if g := groupAt(c, c.Args[1], c.Args[2]); g != nil {
+		if g := openGroup(c, c.Args[1], c.Args[2]); g != nil {
 			g.summary(c.W)
 		}
 		return
@@ -77,7 +77,7 @@ func doXPending(c *command.Call) {
 		c.W.Error(err)
 		return
 	}
-	g := groupAt(c, c.Args[1], c.Args[2])
+	g := openGroup(c, c.Args[1], c.Args[2])
 	if g == nil {
 		return
 	}
@@ -142,19 +142,19 @@ type claim struct {
 	justID   bool
 }
 
-// fits reports whether a pending entry was delivered long enough ago.
-func (t *claim) fits(p pending, now int64) bool { return t.idle <= 0 || now-p.at >= t.idle }
+// idleEnough reports whether a pending entry was delivered long enough ago.
+func (t *claim) idleEnough(p pending, now int64) bool { return t.idle <= 0 || now-p.at >= t.idle }
 
-// mayTake is mayReply for an entry that may be claimed.
-func (t *claim) mayTake(c *command.Call, id streamID) bool {
+// mayClaim is MayReply for an entry that may be claimed.
+func (t *claim) mayClaim(c *command.Call, id streamID) bool {
 	if t.justID || c.Limits.Reply == 0 {
 		return c.MayReply(2 * command.ElementOverhead)
 	}
 	return mayReplyID(c, t.group.stream, id)
 }
 
-// mayTakeFrom is mayTake for all entries that claimFrom will find.
-func (t *claim) mayTakeFrom(c *command.Call, first streamID, count int64) bool {
+// mayClaimFrom is mayClaim for all entries that claimFrom will find.
+func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool {
 	if c.Limits.Reply == 0 {
 		return true
 	}
@@ -164,10 +164,10 @@ func (t *claim) mayTakeFrom(c *command.Call, first streamID, count int64) bool {
 		p := g.pendingAt(i)
 		i++
 		c.AddWork(1)
-		if g.has(p.id) && !t.fits(p, c.Now) {
+		if g.has(p.id) && !t.idleEnough(p, c.Now) {
 			continue
 		}
-		if !t.mayTake(c, p.id) {
+		if !t.mayClaim(c, p.id) {
 			return false
 		}
 		count--
@@ -175,8 +175,8 @@ func (t *claim) mayTakeFrom(c *command.Call, first streamID, count int64) bool {
 	return true
 }
 
-// take gives a pending entry to the consumer, and writes its part of the reply.
-func (t *claim) take(w *resp.Writer, p pending, now int64) {
+// claimEntry gives a pending entry to the consumer, and writes its part of the reply.
+func (t *claim) claimEntry(w *resp.Writer, p pending, now int64) {
 	before := p.consumer
 	p.consumer, p.at = t.consumer.number, t.at
 	switch {
@@ -196,7 +196,7 @@ func (t *claim) take(w *resp.Writer, p pending, now int64) {
 }
 
 func doXClaim(c *command.Call) {
-	g := groupAt(c, c.Args[1], c.Args[2])
+	g := openGroup(c, c.Args[1], c.Args[2])
 	if g == nil {
 		return
 	}
@@ -222,7 +222,7 @@ func doXClaim(c *command.Call) {
 		return
 	}
 	for _, id := range ids {
-		if !t.mayTake(c, id) {
+		if !t.mayClaim(c, id) {
 			return
 		}
 	}
@@ -230,19 +230,19 @@ func doXClaim(c *command.Call) {
 		g.last = last
 		g.save()
 	}
-	t.consumer = joinConsumer(c, c.Args[1], g, c.Args[3])
+	t.consumer = readingConsumer(c, c.Args[1], g, c.Args[3])
 	collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
 		for _, id := range ids {
 			p, found := g.pending(id)
 			switch {
 			case !g.has(id):
 				g.acknowledge(id)
-			case !found && !force, found && !t.fits(p, c.Now):
+			case !found && !force, found && !t.idleEnough(p, c.Now):
 			default:
 				if !found {
 					p = pending{id: id, times: 1}
 				}
-				t.take(c.W, p, c.Now)
+				t.claimEntry(c.W, p, c.Now)
 				n++
 			}
 		}
@@ -321,15 +321,15 @@ func doXAutoClaim(c *command.Call) {
 			return
 		}
 	}
-	g := groupAt(c, c.Args[1], c.Args[2])
+	g := openGroup(c, c.Args[1], c.Args[2])
 	if g == nil {
 		return
 	}
 	t.group = g
-	if !t.mayTakeFrom(c, first, count) {
+	if !t.mayClaimFrom(c, first, count) {
 		return
 	}
-	t.consumer = joinConsumer(c, c.Args[1], g, c.Args[3])
+	t.consumer = readingConsumer(c, c.Args[1], g, c.Args[3])
 	t.claimFrom(c, first, count)
 	t.consumer.save()
 }
@@ -355,8 +355,8 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 					continue
 				}
 				i++
-				if t.fits(p, c.Now) {
-					t.take(c.W, p, c.Now)
+				if t.idleEnough(p, c.Now) {
+					t.claimEntry(c.W, p, c.Now)
 					n, count = n+1, count-1
 				}
 			}

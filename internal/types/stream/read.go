@@ -188,7 +188,7 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 		}
 		x.after = x.stream.last
 		if id[0] == '+' && x.stream.Len() > 0 {
-			x.after, _ = x.stream.top().previous()
+			x.after, _ = x.stream.lastPresent().previous()
 		}
 	case ">":
 		if x.group == nil {
@@ -204,7 +204,9 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 
 // ready reports whether the stream has something for the request. A consumer always gets its
 // history, even if it is empty.
-func (x *streamSource) ready() bool { return x.group != nil && !x.new || x.after.less(x.stream.top()) }
+func (x *streamSource) ready() bool {
+	return x.group != nil && !x.new || x.after.less(x.stream.lastPresent())
+}
 
 func doXRead(c *command.Call) {
 	var r streamRead
@@ -247,7 +249,7 @@ func doXRead(c *command.Call) {
 	})
 }
 
-// mayDeliver is mayReply for the entries that XREADGROUP will deliver.
+// mayDeliver is MayReply for the entries that XREADGROUP will deliver.
 func (r *streamRead) mayDeliver(c *command.Call, sources []streamSource) bool {
 	if c.Limits.Reply == 0 {
 		return true
@@ -280,7 +282,7 @@ func (r *streamRead) mayDeliver(c *command.Call, sources []streamSource) bool {
 	return true
 }
 
-// mayRedeliver is mayReply for the consumer's pending entries from first on.
+// mayRedeliver is MayReply for the consumer's pending entries from first on.
 func (r *streamRead) mayRedeliver(c *command.Call, g *group, first streamID) bool {
 	owner := g.consumer(r.consumer)
 	if owner == nil {
@@ -303,7 +305,7 @@ func (r *streamRead) endOf(from, to int) int {
 	return to
 }
 
-// mayReplyEntry is mayReply for an entry of a stream. Its reply can be much larger than its element.
+// mayReplyEntry is MayReply for an entry of a stream. Its reply can be much larger than its element.
 func mayReplyEntry(c *command.Call, s *stream, e store.Element) bool {
 	s.counter.Buf = s.counter.Buf[:0]
 	s.counter.BeginLimit(&s.counterLimit)
@@ -329,7 +331,7 @@ func (r *streamRead) write(c *command.Call, x *streamSource) bool {
 		if x.new { // the same stream may have been read before
 			x.after = x.group.last
 		}
-		reader = joinConsumer(c, x.key, x.group, r.consumer)
+		reader = readingConsumer(c, x.key, x.group, r.consumer)
 	}
 	if !x.ready() {
 		return false
@@ -345,7 +347,7 @@ func (r *streamRead) write(c *command.Call, x *streamSource) bool {
 	case x.new:
 		reader.read(c, first, r.count, r.noAck)
 	default:
-		reader.reread(c, first, r.count)
+		reader.redeliver(c, first, r.count)
 	}
 	return true
 }
@@ -372,8 +374,8 @@ func (r *consumer) read(c *command.Call, first streamID, count int64, noAck bool
 	}
 }
 
-// reread delivers pending entries of the consumer again.
-func (r *consumer) reread(c *command.Call, first streamID, count int64) {
+// redeliver delivers pending entries of the consumer again.
+func (r *consumer) redeliver(c *command.Call, first streamID, count int64) {
 	g := r.group
 	from, to := g.places(r, first, maxStreamID)
 	if count >= 0 && int64(to-from) > count {

@@ -12,20 +12,21 @@ import (
 // A stream is a store.Collection with the entries by ID, and a Side with everything else. The first
 // byte of a key in the Side is its kind. Numbers are big-endian:
 //
-//	key                                          value
-//	0                                            the stream: last ID 16, greatest deleted ID 16, entries ever added 8, newest group 4;
-//	                                             if it is compact: base 8, shapes
-//	1 | name                                     a group: number 4, last delivered ID 16, entries read 8 (-1: unknown), newest consumer 4
-//	2 | group 4 | name                           a consumer: number 4, last seen at 8, last active at 8 (-1: never)
-//	3 | group 4                                  the group's name
-//	3 | group 4 | consumer 4                     the consumer's name
-//	4 | group 4 | ID 16                          a pending entry: consumer 4, delivered at 8, deliveries 8
-//	5 | group 4 | consumer 4 | ID 16             nothing: the same entry, found by its consumer
+//	key                               value
+//	0                                 the stream: last ID 16, greatest deleted ID 16, entries ever
+//	                                  added 8, newest group 4; if it is compact: base 8, shapes
+//	1 | name                          a group: number 4, last delivered ID 16, entries read 8
+//	                                  (-1: unknown), newest consumer 4
+//	2 | group 4 | name                a consumer: number 4, last seen at 8, last active at 8 (-1: never)
+//	3 | group 4                       the group's name
+//	3 | group 4 | consumer 4          the consumer's name
+//	4 | group 4 | ID 16               a pending entry: consumer 4, delivered at 8, deliveries 8
+//	5 | group 4 | consumer 4 | ID 16  nothing: the same entry, found by its consumer
 //
 // Because the Side can count keys below another, there are no counters for groups, consumers and
 // pending entries. So each operation on an entry takes logarithmic time. Times are in unix ms.
 //
-// stream_entry.go describes the entries.
+// entry.go describes the entries.
 const (
 	sideStream = iota
 	sideGroup
@@ -164,8 +165,8 @@ func (s *stream) first() streamID {
 	return s.idOf(s.At(0).Key)
 }
 
-// top returns the highest ID of the present entries, or 0-0.
-func (s *stream) top() streamID {
+// lastPresent returns the highest ID of the present entries, or 0-0.
+func (s *stream) lastPresent() streamID {
 	if s.Len() == 0 {
 		return streamID{}
 	}

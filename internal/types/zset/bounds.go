@@ -20,7 +20,7 @@ func sortedRanges() []*command.Spec {
 			Syntax: "key start stop sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count] [WITHSCORES]",
 			Summary: "Returns the members in a range of ranks, " +
 				"scores (BYSCORE) or, if all scores are equal, members (BYLEX).",
-			Do: func(c *command.Call) { returnRange(c, sortedRange{}, true) },
+			Do: func(c *command.Call) { replyRange(c, sortedRange{}, true) },
 		},
 		{
 			Name: "zrangestore", Arity: -5, Flags: command.FlagWrite | command.FlagDenyOOM,
@@ -64,7 +64,7 @@ func sortedRangeForms() []*command.Spec {
 			Complexity: rangeReads,
 			Syntax:     syntax,
 			Summary:    "Returns the members in a range of " + summary,
-			Do:         func(c *command.Call) { returnRange(c, r, false) },
+			Do:         func(c *command.Call) { replyRange(c, r, false) },
 		}
 	}
 	return []*command.Spec{
@@ -104,8 +104,8 @@ func sortedRangeRemovals() []*command.Spec {
 	}
 }
 
-// returnRange executes ZRANGE and its relatives.
-func returnRange(c *command.Call, r sortedRange, choose bool) {
+// replyRange executes ZRANGE and its relatives.
+func replyRange(c *command.Call, r sortedRange, choose bool) {
 	err := r.options(c.Args[4:], choose, true)
 	if err == nil {
 		err = r.borders(c.Args[2], c.Args[3])

@@ -45,17 +45,17 @@ func sortedCombinations() []*command.Spec {
 			Complexity: complexity,
 			Syntax:     "destination:key " + syntax,
 			Summary:    summary,
-			Do:         func(c *command.Call) { storeSorted(c, op) },
+			Do:         func(c *command.Call) { storeCombined(c, op) },
 			Growth:     command.GrowthOfResult,
 		}
 	}
 	return []*command.Spec{
 		read("zunion", "6.2.0", union, sources+weights+" [WITHSCORES]",
-			"Returns "+inUnion+".", func(c *command.Call) { returnSorted(c, inAny) }),
+			"Returns "+inUnion+".", func(c *command.Call) { replyCombined(c, inAny) }),
 		read("zinter", "6.2.0", inter, sources+weights+" [WITHSCORES]",
-			"Returns "+inAll+".", func(c *command.Call) { returnSorted(c, inEach) }),
+			"Returns "+inAll+".", func(c *command.Call) { replyCombined(c, inEach) }),
 		read("zdiff", "6.2.0", diff, sources+" [WITHSCORES]", "Returns "+inFirst+".",
-			func(c *command.Call) { returnSorted(c, onlyFirst) }),
+			func(c *command.Call) { replyCombined(c, onlyFirst) }),
 		read("zintercard", "7.0.0", inter, sources+" [LIMIT limit:integer]",
 			"Returns how many members several sorted sets have in common.", doZInterCard),
 		write("zunionstore", "2.0.0", union, sources+weights, "Stores "+inUnion+andNumber, inAny),
@@ -314,7 +314,7 @@ next:
 	}
 }
 
-func returnSorted(c *command.Call, op setOperation) {
+func replyCombined(c *command.Call, op setOperation) {
 	m := sortedMerge{op: op}
 	if !m.read(c, 1, mergeReturns) {
 		return
@@ -328,7 +328,7 @@ func returnSorted(c *command.Call, op setOperation) {
 	}
 }
 
-func storeSorted(c *command.Call, op setOperation) {
+func storeCombined(c *command.Call, op setOperation) {
 	m := sortedMerge{op: op}
 	if !m.read(c, 2, mergeStores) {
 		return

@@ -31,7 +31,7 @@ func waitingSortedCommands() []*command.Spec {
 			Summary: "Removes the member with the lowest score from " +
 				"the first sorted set that has any. Waits until there is one.",
 			Wait:        waitForSorted,
-			Do:          collection.CheckTimeout(waitForSorted, func(c *command.Call) { popSortedWaited(c, lowest) }),
+			Do:          collection.CheckTimeout(waitForSorted, func(c *command.Call) { popBlocking(c, lowest) }),
 			Events:      [2]string{"zpopmin", "zpopmin"},
 			ReturnsData: true,
 		},
@@ -49,7 +49,7 @@ func waitingSortedCommands() []*command.Spec {
 			Summary: "Removes the member with the highest score from " +
 				"the first sorted set that has any. Waits until there is one.",
 			Wait:        waitForSorted,
-			Do:          collection.CheckTimeout(waitForSorted, func(c *command.Call) { popSortedWaited(c, highest) }),
+			Do:          collection.CheckTimeout(waitForSorted, func(c *command.Call) { popBlocking(c, highest) }),
 			Events:      [2]string{"zpopmax", "zpopmax"},
 			ReturnsData: true,
 		},
@@ -76,8 +76,8 @@ func waitingSortedCommands() []*command.Spec {
 	return command.InGroup("sorted-set", specs)
 }
 
-// popSortedWaited executes BZPOPMIN and BZPOPMAX, but does not wait.
-func popSortedWaited(c *command.Call, end sortedEnd) {
+// popBlocking executes BZPOPMIN and BZPOPMAX, but does not wait.
+func popBlocking(c *command.Call, end sortedEnd) {
 	key, z, ok := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindSorted)
 	switch {
 	case !ok:

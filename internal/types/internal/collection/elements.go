@@ -9,6 +9,7 @@ import (
 
 // What the commands on hashes, sets and sorted sets have in common.
 
+// OneIf returns the integer reply for a truth value: 1 or 0.
 func OneIf(v bool) int64 {
 	if v {
 		return 1

@@ -46,7 +46,7 @@ func Range(l *store.Collection, from, to int, backwards bool) iter.Seq[store.Ele
 }
 
 // FirstNonEmpty opens the collections at keys in their order, and returns the first one that has
-// elements. If there is none, found is nil. If another type comes before it, firstFilled replies
+// elements. If there is none, found is nil. If another type comes before it, FirstNonEmpty replies
 // with that error, and ok is false.
 func FirstNonEmpty(c *command.Call, keys [][]byte, kind uint8) (key []byte, found *store.Collection, ok bool) {
 	for _, key := range keys {
@@ -61,7 +61,7 @@ func FirstNonEmpty(c *command.Call, keys [][]byte, kind uint8) (key []byte, foun
 	return nil, nil, true
 }
 
-// MayReplyRange is mayReply for the elements at the places from … to-1.
+// MayReplyRange is MayReply for the elements at the places from … to-1.
 func MayReplyRange(c *command.Call, all *store.Collection, from, to int) bool {
 	if c.Limits.Reply == 0 {
 		return true

@@ -53,6 +53,7 @@ func CheckTimeout(w *command.Wait, do func(c *command.Call)) func(c *command.Cal
 	}
 }
 
+// ReadyBeforeTimeout is Wait.Ready for commands whose keys are followed by a time-out, such as BLPOP.
 func ReadyBeforeTimeout(kind uint8) func(c *command.Call, again bool) command.Found {
 	return func(c *command.Call, again bool) command.Found {
 		last := len(c.Args) - 1

@@ -11,8 +11,9 @@ var errExpireNX = &resp.Error{Code: "ERR", Text: "NX and XX, GT or LT options at
 
 var errExpireGTLT = &resp.Error{Code: "ERR", Text: "GT and LT options at the same time are not compatible"}
 
-func ErrExpireTime(command string) *resp.Error {
-	return resp.Errorf("ERR", "invalid expire time in '%s' command", command)
+// ErrExpireTime returns the error for a time that is out of range for the named command.
+func ErrExpireTime(name string) *resp.Error {
+	return resp.Errorf("ERR", "invalid expire time in '%s' command", name)
 }
 
 // ExpiryUnit is the meaning of a number in an expiry option.
@@ -44,6 +45,7 @@ func (u ExpiryUnit) Absolute(v, now int64) (at int64, ok bool) {
 	return v, true
 }
 
+// ExpiryOption returns the unit of EX, PX, EXAT or PXAT, and NoExpiry for any other word.
 func ExpiryOption(word []byte) ExpiryUnit {
 	switch {
 	case resp.EqualFold(word, "ex"):
@@ -58,6 +60,7 @@ func ExpiryOption(word []byte) ExpiryUnit {
 	return NoExpiry
 }
 
+// ExpireConditions reads the options NX, XX, GT and LT. The error is an *resp.Error.
 func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 	for _, word := range args {
 		switch {
@@ -82,6 +85,7 @@ func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 	return flags, nil
 }
 
+// ConditionSyntax is the part of Spec.Syntax for ExpireConditions.
 const ConditionSyntax = " condition:[NX | XX | GT | LT]"
 
 // ExpirySyntax is shared by the commands that accept an expiry in four forms.

@@ -55,4 +55,5 @@ func NegatableInt(c *command.Call, arg []byte) (v int64, ok bool) {
 	return v, ok
 }
 
+// ErrLimit is for a negative number after LIMIT.
 var ErrLimit = &resp.Error{Code: "ERR", Text: "LIMIT can't be negative"}

@@ -1,15 +1,16 @@
-package command
+package commandtest
 
 import (
 	"encoding/binary"
 	"hash/fnv"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Fingerprint returns a checksum of a table's live contents at time now: keys, values, versions, expiry
 // times and kinds, independent of their order in memory. Replicas that have applied the same entries have
-// the same fingerprint, and others almost certainly not. It is for tests, and does not protect against an
+// the same fingerprint, and others almost certainly not. It does not protect against an
 // attacker. The table must not change during the call.
 func Fingerprint(t *store.Table, now int64) (sum uint64) {
 	img := t.Image()
@@ -20,7 +21,7 @@ func Fingerprint(t *store.Table, now int64) (sum uint64) {
 	for room = img.Next(room[:0]); len(room) > 0; room = img.Next(room[:0]) {
 		for i := range room {
 			e := &room[i]
-			if Expired(e.ExpireAt, now) {
+			if command.Expired(e.ExpireAt, now) {
 				continue
 			}
 			binary.LittleEndian.PutUint64(fixed[0:], uint64(len(e.Key)))
