@@ -170,7 +170,13 @@ func (c *Collection) overwrite(value []byte, m *Meta) bool {
 
 // View makes c the collection in the value of an entry that Find or Scan has returned, for reading
 // while the entry is valid.
-func (c *Collection) View(e *Entry) { c.view(e) }
+// A blob has no elements.
+func (c *Collection) View(e *Entry) {
+	if IsBlob(e.Kind) {
+		e = &Entry{Kind: KindList}
+	}
+	c.view(e)
+}
 
 // view makes c the collection in the value of an entry.
 func (c *Collection) view(e *Entry) {

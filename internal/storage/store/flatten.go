@@ -97,6 +97,9 @@ func (s *Stripe) load(h uint64, e *Entry) error {
 		s.Put(h, e.Key, e.Value, m)
 		return nil
 	}
+	if IsBlob(e.Kind) {
+		return errPart
+	}
 	var c Collection
 	c.Open(s, h, e.Key, e.Kind, e.Part == NextPart)
 	if c.large != (e.Part == NextPart) {

@@ -29,8 +29,12 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 		return
 	}
 	b := s.shard.block(f.ref)
+	kind := b.u8(1) & kindMask
+	if IsBlob(kind) {
+		return
+	}
 	r := b.roots()
-	s.shard.nodesOf(&r).prefetchElements(r, orderOf(b.u8(1)&kindMask), elements, 1)
+	s.shard.nodesOf(&r).prefetchElements(r, orderOf(kind), elements, 1)
 }
 
 // Prefetch is PrefetchElements for the arguments of one command. It looks at every step-th

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -324,4 +325,24 @@ func FuzzRestore(f *testing.F) {
 			x.use()
 		}
 	})
+}
+
+func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
+	x := start(t)
+	x.Line("BF.ADD k a")
+	filter := x.dump("k")
+	for _, spec := range x.Commands.All() {
+		if spec.Do == nil || spec.Group == "bf" || spec.Group == "generic" {
+			continue
+		}
+		for _, filler := range []string{"k", "1"} {
+			args := slices.Repeat([]string{filler}, max(spec.Arity, -spec.Arity))
+			args[0], args[1] = spec.Name, "k"
+			x.do(args...)
+			if !bytes.Equal(x.dump("k"), filter) && x.Line("TYPE k") == "+MBbloom--\r\n" {
+				t.Errorf("%q has changed the filter", args)
+			}
+			x.do("RESTORE", "k", "0", string(filter), "REPLACE") // some commands replace any value
+		}
+	}
 }

@@ -1,0 +1,32 @@
+package store
+
+import "testing"
+
+func TestBlob_IsNeverReadAsACollection(t *testing.T) {
+	key, value := []byte("k"), []byte("any bytes that are no packed collection")
+	for kind := range uint8(Kinds) {
+		if !IsBlob(kind) {
+			continue
+		}
+		table := New(Options{})
+		defer table.Close()
+		if err := table.Load(&Entry{Key: key, Value: value, Kind: kind}); err != nil {
+			t.Fatalf("kind %d: %v", kind, err)
+		}
+		if table.Load(&Entry{Key: key, Kind: kind, Part: FirstPart}) == nil {
+			t.Errorf("kind %d: a part was accepted", kind)
+		}
+		h := table.Hash(key)
+		table.PrefetchElements(h, key, [][]byte{key, value})
+		s := table.Stripe(h)
+		s.Lock()
+		var e Entry
+		var c Collection
+		s.Find(h, key, &e)
+		c.View(&e)
+		if c.Len() != 0 || e.Exceeds(0, 0) || string(s.AppendValue(nil, h, &e)) != string(value) {
+			t.Errorf("kind %d: %d elements", kind, c.Len())
+		}
+		s.Unlock()
+	}
+}

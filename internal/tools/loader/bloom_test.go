@@ -1,0 +1,27 @@
+package loader
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestEntries_HaveBloomFiltersAsPayloads(t *testing.T) {
+	db := openNode(t)
+	if _, err := db.Do(t.Context(), bytes.Fields([]byte("BF.MADD k a b")), false, 2); err != nil {
+		t.Fatal(err)
+	}
+	found := 0
+	for e, err := range Entries(t.Context(), db) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		found++
+		name, readable, err := typedJSON(e.Value)
+		if name != "MBbloom--" || readable != nil || err != nil {
+			t.Errorf("type %q, elements %s: %v", name, readable, err)
+		}
+	}
+	if found != 1 {
+		t.Errorf("%d entries", found)
+	}
+}
