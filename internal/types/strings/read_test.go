@@ -1,0 +1,65 @@
+package strings_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// account has room for so many bytes.
+type account struct{ room int }
+
+func (a *account) Take(n int) bool {
+	if n > a.room {
+		return false
+	}
+	a.room -= n
+	return true
+}
+
+func (a *account) Give(n int) { a.room += n }
+
+func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
+	const large = 1 << 20
+	for _, c := range []struct {
+		value, limit, room int
+		want               string
+	}{
+		{value: 10, limit: 100, want: "$10\r\n"},
+		{value: 200, limit: 100, want: "-ERR " + command.ErrReplyLimit.Text},
+		{value: large, room: 4 * large, want: "$1048576\r\n"},
+		{value: large, limit: large / 2, room: 4 * large, want: "-ERR " + command.ErrReplyLimit.Text},
+		{value: large, room: large / 2, want: "-OOM " + command.ErrBufferLimit.Text},
+	} {
+		x := commandtest.New(t, types.Table(), 2)
+		x.Run([][]byte{[]byte("SET"), []byte("k"), make([]byte, c.value)})
+		x.W.Buf = nil
+		payer := &account{c.room}
+		call := command.Call{Limits: command.Limits{Reply: int64(c.limit)}, Account: payer}
+		x.Data.LockMask(x.Data.AllStripes())
+		call.Read(x.Commands.Find("get"), bytes.Fields([]byte("GET k")), &x.W, x, x.Now, 1)
+		x.Data.UnlockMask(x.Data.AllStripes())
+		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || payer.room != c.room {
+			t.Errorf("%+v: %.80q, and the account has %d bytes", c, x.W.Buf, payer.room)
+		}
+	}
+}
+
+func TestGet_DoesNotAllocate(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	x.Line("SET k value")
+	spec, args := x.Commands.Find("get"), bytes.Fields([]byte("GET k"))
+	var call command.Call
+	x.Data.LockMask(x.Data.AllStripes())
+	defer x.Data.UnlockMask(x.Data.AllStripes())
+	allocations := testing.AllocsPerRun(100, func() {
+		x.W.Buf = x.W.Buf[:0]
+		call.Read(spec, args, &x.W, x, x.Now, 1)
+	})
+	if allocations != 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
