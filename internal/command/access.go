@@ -1,5 +1,7 @@
 package command
 
+import "github.com/prakashpandey/vegadb/internal/protocol/resp"
+
 // Access is what a command can do, and so determines who may run it. It is derived from the flags
 // and from Family.Access. A command that fits none of them has the zero value, AccessAdmin:
 // a new command is closed to other users until it is listed there.
@@ -49,4 +51,14 @@ func (s *Spec) ChannelsOf(args [][]byte) [][]byte {
 		return args[2:]
 	}
 	return nil
+}
+
+// Restricted returns the place of the command within the arguments of VEGA AS, or 0 if they are not valid.
+func Restricted(args [][]byte) int {
+	const before, least = 4, 3 // arguments before the prefixes, and of a command
+	n, ok := resp.ParseInt(args[before-1])
+	if !ok || n < 0 || n > int64(len(args)-before-least) {
+		return 0
+	}
+	return before + int(n)
 }
