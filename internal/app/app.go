@@ -16,13 +16,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -45,7 +47,7 @@ type Node struct {
 	live      *config.Live
 	node      *node.Node
 	server    *server.Server
-	proxy     *remote.Cluster  // requests of the proxy port that other nodes execute
+	proxy     *proxy.Cluster   // requests of the proxy port that other nodes execute
 	admin     *admin.HTTP      // nil: none
 	console   *console.Console // nil: no admin port
 	traces    *otlp.Exporter   // nil: none
@@ -182,7 +184,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 		Commands:        types.Table(),
 		Local:           local.New(n.node),
 		Network:         n.network,
-		Node:            n.node,
+		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Cluster:         n.proxy,
 		Live:            n.live,
 		Users:           n.users,

@@ -6,7 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 )
 
@@ -67,7 +67,7 @@ func clusterFacts(s *node.ClusterStats, self string, partitions int) *admin.Clus
 		},
 	}
 	for level := wire.Linearizable; level <= wire.Local; level++ {
-		c.Reads.ByLevel[server.LevelName(level)] = s.Reads.ByLevel[level]
+		c.Reads.ByLevel[request.LevelName(level)] = s.Reads.ByLevel[level]
 	}
 	heard := map[ring.NodeID]time.Time{}
 	for i, m := range s.Members {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 const (
@@ -23,11 +23,11 @@ const (
 
 // newProxy returns the connection to the other nodes for clients of the proxy port. It connects when a
 // client first needs it.
-func (n *Node) newProxy() *remote.Cluster {
-	return remote.New(remote.Options{
+func (n *Node) newProxy() *proxy.Cluster {
+	return proxy.New(proxy.Options{
 		RequestTimeout: proxyTimeout, MaxRequests: proxyRequests, Logger: n.cfg.Logger,
-		Open: func(ctx context.Context) (remote.Client, error) {
-			return remote.Dial(ctx, client.Options{
+		Open: func(ctx context.Context) (proxy.Client, error) {
+			return proxy.Dial(ctx, client.Options{
 				Addresses: []string{n.advertised()}, Name: "proxy-port", Connections: 1, Timeout: proxyTimeout,
 				MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20, Dial: n.dialNode,
 			})

@@ -42,8 +42,29 @@ var (
 
 // Admit implements request.Backend.
 func (c *Conn) Admit(r *request.Request) error {
+	c.plan = plan{slot: request.NoSlot, slots: c.engine.slots.Load()}
+	if r.Form != request.Single || r.Frame != nil || r.Clustered || c.pending > 0 {
+		return c.admit(r)
+	}
+	// The rest is admit for the most frequent case: a command with one key, on a single node.
+	cmd, e := &r.Commands[0], c.engine
+	spec := cmd.Spec
+	switch {
+	case !spec.OneKey():
+		return c.admit(r)
+	case spec.Kind == command.KindRead:
+		c.plan.strategy = strategyRead
+	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.node.OverMemoryLimit():
+		return c.admit(r)
+	default:
+		c.plan.strategy = strategyDirect
+	}
+	c.plan.oneKey = true
+	return r.Check(spec, cmd.Args, e.live.Current().MaxValueBytes)
+}
+
+func (c *Conn) admit(r *request.Request) error {
 	e := c.engine
-	c.plan = plan{slot: request.NoSlot, slots: e.slots.Load()}
 	if r.Frame != nil {
 		if err := c.admitFrame(r); err != nil {
 			return err
@@ -69,6 +90,9 @@ func (c *Conn) Admit(r *request.Request) error {
 			return err
 		}
 	}
+	if r.Form == request.Queued {
+		return nil
+	}
 	c.plan.strategy = c.choose(r)
 	if c.pending > 0 && r.Ordered() && !c.mayFollow(r) {
 		return request.ErrNotYet
@@ -79,10 +103,11 @@ func (c *Conn) Admit(r *request.Request) error {
 // checkMemory refuses a request that adds data while the memory is full.
 func (c *Conn) checkMemory(r *request.Request) error {
 	n := c.engine.node
+	whole := r.Clustered && (r.Form == request.Transaction || r.Form == request.AllOrNothing)
 	switch {
-	case r.Form == request.Single && !n.OverMemoryLimit():
+	case !whole && !n.OverMemoryLimit():
 		return nil // the node also asks the followers when it gets the entry
-	case r.Form != request.Single && !n.OverMemoryLimitIn(c.plan.home):
+	case whole && !n.OverMemoryLimitIn(c.plan.home):
 		return nil
 	case r.Frame == nil || r.Form == request.AllOrNothing:
 		return request.ErrOutOfMemory

@@ -76,7 +76,7 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	rd.keepsLocks = true
 	defer rd.release()
 
-	found, refusal := rd.call.Ready(spec, w.cmd.Args, rd, now, w.observes || w.tried)
+	found, refusal := rd.commandCall().Ready(spec, w.cmd.Args, rd, now, w.observes || w.tried)
 	if found.Args != nil && e.queues.Take(&w.ticket, spec.Wait.Kind, found.Key, found.N) {
 		return found.Args, nil
 	}
@@ -97,6 +97,9 @@ func sourcesOf(cmd *request.Command) (sources [][]byte) {
 	}
 	return sources
 }
+
+// Waits implements request.Waiter.
+func (w *waiter) Waits() bool { return w.observes }
 
 // Leave implements request.Waiter.
 func (w *waiter) Leave(served bool) {

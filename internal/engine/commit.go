@@ -25,7 +25,7 @@ type submission struct {
 // After an error nothing was written. With wal.ErrBusy the caller may try again: the log's queue is
 // full, or a partition is reserved. An atomic write can also get node.ErrCheckFailed, or
 // node.ErrClustered if the node has just joined a cluster.
-func (e *Engine) commit(s submission) (position uint64, err error) {
+func (e *Engine) commit(s *submission) (position uint64, err error) {
 	const tries = 8 // other connections fill the queue, too
 	for try := 0; ; try++ {
 		switch part := &s.parts[0]; {
@@ -41,6 +41,6 @@ func (e *Engine) commit(s submission) (position uint64, err error) {
 		}
 		// Unless every write is synced, the log's queue is only emptied on request. After an error of
 		// the log, the process ends.
-		_ = e.node.Settle(e.LatestPosition())
+		_ = e.node.Settle(e.latestPosition())
 	}
 }

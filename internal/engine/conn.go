@@ -44,6 +44,7 @@ type Conn struct {
 
 	// immediate is the write of one key on a single node, which ends before Execute returns.
 	immediate write
+	shortcut  shortcut
 
 	lastJob *job           // the newest script that is pending; nil: none
 	scripts request.Window // of pending scripts
@@ -56,6 +57,8 @@ type Conn struct {
 // plan says where and how a request is executed.
 type plan struct {
 	strategy strategy
+	// oneKey allows the shortcuts: it is a RESP command with one key, on a single node.
+	oneKey bool
 	// In a cluster, home is the partition of all keys; nil: there are no keys, or it is a Batch.
 	home *node.Partition
 	slot uint16 // of the first key, in a cluster; otherwise request.NoSlot
@@ -64,10 +67,10 @@ type plan struct {
 }
 
 // Connect returns the Backend of a new connection.
-func (e *Engine) Connect(client request.Client) *Conn {
+func (e *Engine) Connect(client request.Client) request.Backend {
 	c := &Conn{engine: e, client: client}
 	c.reader.engine = e
-	c.reader.call.Account = client
+	c.reader.account = client
 	return c
 }
 
@@ -76,12 +79,16 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	if r.Tracker != nil {
 		r.TrackReads() // scripts report their own
 	}
-	switch c.plan.strategy {
-	case strategyRead:
+	switch strategy := c.plan.strategy; {
+	case c.plan.oneKey && strategy == strategyRead:
+		c.readOneKey(r, out)
+	case c.plan.oneKey && r.Tracker == nil:
+		c.writeOneKey(r, out)
+	case strategy == strategyRead:
 		pending = c.read(r, out)
-	case strategyDirect:
+	case strategy == strategyDirect:
 		pending = c.write(r, out)
-	case strategyOptimistic, strategyScript:
+	case strategy == strategyOptimistic, strategy == strategyScript:
 		pending = c.startJob(r, out)
 	default:
 		pending = c.executeOther(r, out)
@@ -138,7 +145,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
 		switch kind := cmd.Spec.Kind; {
-		case isPublish(cmd.Spec):
+		case kind == command.KindServer && isPublish(cmd.Spec):
 			publishes = true
 		case kind != command.KindRead && kind != command.KindWrite:
 			return strategyOptimistic
@@ -150,7 +157,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 			writes = true
 		}
 	}
-	_, repeatable := r.IdempotencyKey()
+	repeatable := r.Frame != nil && r.Frame.Flags&wire.FlagSession != 0
 	n := c.engine.node
 	switch {
 	case publishes && (r.Clustered || repeatable || !writes):
@@ -241,6 +248,12 @@ func (c *Conn) Full() bool { return c.readBytes >= maxReadBytes }
 
 // Slots implements request.Backend.
 func (c *Conn) Slots() *ring.Table { return c.engine.slots.Load() }
+
+// Trim implements request.Backend.
+func (c *Conn) Trim() {
+	c.reader.call = nil
+	c.immediate = write{}
+}
 
 // Interrupt implements request.Backend.
 func (c *Conn) Interrupt() { c.awaits.interrupt() }

@@ -159,7 +159,7 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 	// A failed check needs no log entry. But only the partition can tell it from a repeated request.
 	checksFirst := len(r.Checks) > 0 && w.frame.Flags&wire.FlagSession == 0
 	atomic := !r.Clustered && (len(parts) > 1 || checksFirst)
-	position, err := e.commit(submission{now: r.Now, parts: parts, atomic: atomic})
+	position, err := e.commit(&submission{now: r.Now, parts: parts, atomic: atomic})
 	switch {
 	case errors.Is(err, node.ErrClustered):
 		return false, request.ErrBusy // the next attempt is planned for a cluster

@@ -13,6 +13,11 @@ import (
 // sink takes the results of one entry of a write. It implements node.Waiter. The node may hold locks
 // when it calls the methods, so they must not block and must not call the node.
 type sink struct {
+	// only is the command of writeOneKey, whose reply goes to out. Then the other fields are not used.
+	only *command.Spec
+	mode uint8
+	out  *resp.Writer
+
 	write     *write
 	partition *node.Partition
 	index     uint64  // of the entry, if it has changed a key
@@ -24,6 +29,14 @@ type sink struct {
 
 // Result implements node.Waiter.
 func (s *sink) Result(i int, r *command.Result) {
+	if s.only != nil {
+		s.only.Reply(s.out, r, s.mode)
+		return
+	}
+	s.take(i, r)
+}
+
+func (s *sink) take(i int, r *command.Result) {
 	w := s.write
 	if w.concurrent {
 		w.mu.Lock()
@@ -48,7 +61,7 @@ func (s *sink) Result(i int, r *command.Result) {
 }
 
 // Later implements node.Waiter.
-func (s *sink) Later() bool { return s.write.proposed }
+func (s *sink) Later() bool { return s.only == nil && s.write.proposed }
 
 // Done implements node.Waiter.
 func (s *sink) Done() { s.write.partDone() }
@@ -70,7 +83,7 @@ func (s *sink) Failed(err error) {
 // LeaderAcks reports whether only the leader must acknowledge the write.
 func (s *sink) LeaderAcks() bool {
 	w := s.write
-	return w.frame.Flags&wire.FlagDurability != 0 && w.frame.Acks == wire.AcksLeader && w.form != request.Batch
+	return w != nil && w.frame.Flags&wire.FlagDurability != 0 && w.frame.Acks == wire.AcksLeader && w.form != request.Batch
 }
 
 // AckedByLeader records that only the leader has acknowledged the write.
@@ -222,7 +235,7 @@ func (w *write) finish() {
 		out.Head.Status = w.refusal
 		out.W.Buf = append(out.W.Buf, w.refusal.Description()...)
 	case w.checkFailed:
-		out.Position = w.conn.engine.LatestPosition() // the reply shows that a key has changed
+		out.Position = w.conn.engine.latestPosition() // the reply shows that a key has changed
 		out.W.NullArray()
 	case w.form == request.Transaction:
 		w.writeTransaction()
@@ -258,7 +271,7 @@ func (w *write) writeTransaction() {
 		default:
 			it.writeMerged(out.W)
 		}
-		c.client.CountCalls(it.spec, 1, countError(out.W.Buf[start:]), false)
+		c.client.CountCalls(it.spec, 1, request.CountError(out.W.Buf[start:]), false)
 	}
 }
 

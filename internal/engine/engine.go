@@ -17,62 +17,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
-
-// Options configure an Engine. All fields are required, except Users.
-type Options struct {
-	Node     Node
-	Host     Host
-	Commands *command.Table
-	Live     *config.Live
-	Users    *auth.Users // nil: the server has no users
-	// Scripts compiles, caches and runs Lua code.
-	Scripts *script.Engine
-	// Buffers counts the memory of connections and scripts against buffer-limit.
-	Buffers *budget.Budget
-	// Limits are those of the native protocol.
-	Limits wire.Limits
-	Logger *slog.Logger
-	Clock  func() time.Time
-	// Network reaches the targets of MIGRATE.
-	Network network.Network
-}
-
-// Host is the server around an Engine. Its methods are safe for concurrent use.
-type Host interface {
-	// Answer executes a command that needs neither data nor a connection, such as PING or INFO, for a
-	// script or transaction. now is the time for TIME. Answer returns false for any other command.
-	Answer(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool
-	// Receivers returns the number of subscribers that a message would reach now.
-	Receivers(ctx context.Context, sharded bool, channel []byte) int64
-	// Publish sends a message, which may tell of the writes up to a position of the log.
-	Publish(ctx context.Context, sharded bool, channel, payload []byte, position uint64)
-	// ReportsMisses reports whether KeyMissed has an effect: it publishes the event keymiss.
-	ReportsMisses() bool
-	KeyMissed(key []byte)
-	// ReadEvents waits for the keyspace events of a partition after an index, and returns the body of the
-	// reply to a native WATCH with the flag wire.WatchEvents.
-	ReadEvents(ctx context.Context, partition int, after uint64) []byte
-	// ScriptCalled shows a command of a script to the clients of MONITOR.
-	ScriptCalled(db int, c request.Command)
-	// TakeBuffers charges n bytes of buffer-limit to an account, and may end others to make room.
-	TakeBuffers(account *budget.Account, n int) error
-}
 
 // Engine executes requests on the partitions of one node. It is safe for concurrent use.
 type Engine struct {
 	node    Node
-	host    Host
+	host    request.Host
 	table   *command.Table
 	live    *config.Live
 	users   *auth.Users
 	buffers *budget.Budget
-	limits  wire.Limits
+	limits  *wire.Limits
 	logger  *slog.Logger
 	clock   func() time.Time
 	network network.Network
@@ -108,14 +66,14 @@ type knownSpecs struct {
 }
 
 // New returns an Engine. Close ends it.
-func New(o Options) *Engine {
+func New(n Node, o request.Environment) *Engine {
 	e := &Engine{
-		node: o.Node, host: o.Host, table: o.Commands, live: o.Live, users: o.Users,
+		node: n, host: o.Host, table: o.Commands, live: o.Live, users: o.Users,
 		buffers: o.Buffers, limits: o.Limits, logger: o.Logger, clock: o.Clock, network: o.Network,
-		partitions: o.Node.Partitions(),
-		slots:      o.Node.Slots(),
-		memory:     o.Node.Memory(),
-		durability: durabilityOf(o.Node.DurabilityName()),
+		partitions: n.Partitions(),
+		slots:      n.Slots(),
+		memory:     n.Memory(),
+		durability: durabilityOf(n.DurabilityName()),
 		longReads:  make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
 	}
 	find := o.Commands.Find
@@ -129,7 +87,7 @@ func New(o Options) *Engine {
 	e.lanes = newLanes(e)
 	e.scripts = newScripts(e, o.Scripts)
 	e.functions = functions.New(functions.Options{
-		Store: o.Node, Scripts: o.Scripts, Buffers: o.Buffers, Logger: o.Logger,
+		Store: n, Scripts: o.Scripts, Buffers: o.Buffers, Logger: o.Logger,
 		Running: e.scripts.runningFunction,
 	})
 	return e
@@ -154,16 +112,18 @@ func (e *Engine) RestoreFunctions(ctx context.Context, sources [][]byte) error {
 }
 
 // present returns the partitions that exist now.
-func (e *Engine) present() []*node.Partition { return e.partitions[:e.slots.Load().Len()] }
+func (e *Engine) present() []*node.Partition {
+	return e.partitions[:min(e.slots.Load().Len(), len(e.partitions))]
+}
 
 // partition returns the partition of a key.
 func (e *Engine) partition(key []byte) *node.Partition {
 	return e.partitions[e.slots.Load().Of(key)]
 }
 
-// LatestPosition returns the log position of the newest write to any partition. A reply that shows
+// latestPosition returns the log position of the newest write to any partition. A reply that shows
 // something about all keys depends on it.
-func (e *Engine) LatestPosition() (position uint64) {
+func (e *Engine) latestPosition() (position uint64) {
 	for _, p := range e.partitions {
 		position = max(position, p.Latest())
 	}

@@ -63,7 +63,7 @@ type feedReader struct {
 // readFeed executes a native WATCH.
 func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, err error) {
 	e := c.engine
-	body, err := r.DecodeWatch(&e.limits)
+	body, err := r.DecodeWatch(e.limits)
 	if err != nil {
 		return false, err
 	}
@@ -183,7 +183,7 @@ func (f *feedReader) renew(until int64) {
 		return
 	}
 	part := node.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
-	if position, err := e.commit(submission{now: now, parts: []node.Part{part}}); err == nil {
+	if position, err := e.commit(&submission{now: now, parts: []node.Part{part}}); err == nil {
 		_ = e.node.Settle(position) // after an error of the log, the process ends
 	}
 }

@@ -90,11 +90,11 @@ func (s *statistics) countCall(spec *command.Spec, inScript bool, reply []byte) 
 	for i := range s.calls {
 		if c := &s.calls[i]; c.spec == spec && c.inScript == inScript {
 			c.calls++
-			c.errors += countError(reply)
+			c.errors += request.CountError(reply)
 			return
 		}
 	}
-	s.calls = append(s.calls, callCount{spec: spec, inScript: inScript, calls: 1, errors: countError(reply)})
+	s.calls = append(s.calls, callCount{spec: spec, inScript: inScript, calls: 1, errors: request.CountError(reply)})
 }
 
 // newJob returns the job for the request that Admit has planned. The caller sets w and done.

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
 )
 
 // laneCount is the number of lanes. On a single node the slot of a job's first key chooses one, and in
@@ -36,18 +36,18 @@ type lanes struct {
 	// workspaces bounds how many batches run at once. An element is nil until it is needed.
 	workspaces chan *workspace
 	starved    atomic.Int32 // lanes that wait for a workspace
+	// idle passes a lane to a goroutine that waits for one. It has no buffer.
+	idle      chan *lane
+	idleCount atomic.Int32
 }
 
 func newLanes(e *Engine) *lanes {
-	ls := &lanes{engine: e, workspaces: make(chan *workspace, Workspaces())}
+	ls := &lanes{engine: e, idle: make(chan *lane), workspaces: make(chan *workspace, script.Concurrency())}
 	for range cap(ls.workspaces) {
 		ls.workspaces <- nil
 	}
 	return ls
 }
-
-// Workspaces returns how many scripts an engine runs at the same time.
-func Workspaces() int { return max(4, 2*runtime.GOMAXPROCS(0)) }
 
 // anyLane returns the lane for a job without keys.
 func (ls *lanes) anyLane() int { return int(ls.next.Add(1) % laneCount) }
@@ -69,8 +69,29 @@ func (ls *lanes) wake(l *lane) {
 		return
 	}
 	l.busy = true
-	ls.engine.background.Add(1)
-	go ls.serve(l)
+	select {
+	case ls.idle <- l:
+	default:
+		ls.engine.background.Go(func() { ls.work(l) })
+	}
+}
+
+// work serves a lane, and then the next ones that need a goroutine. Growing the stack of a new goroutine
+// would cost a tenth of a short script.
+func (ls *lanes) work(l *lane) {
+	for {
+		ls.serve(l)
+		if int(ls.idleCount.Add(1)) > cap(ls.workspaces) {
+			ls.idleCount.Add(-1)
+			return
+		}
+		select {
+		case l = <-ls.idle:
+			ls.idleCount.Add(-1)
+		case <-ls.engine.ctx.Done():
+			return
+		}
+	}
 }
 
 // wakeAll lets all lanes look at their waiting jobs again.
@@ -86,7 +107,6 @@ func (ls *lanes) wakeAll() {
 // serve executes the jobs of a lane until none can run. Jobs stay in the lane while there is no
 // workspace, so that dropJobs finds them.
 func (ls *lanes) serve(l *lane) {
-	defer ls.engine.background.Done()
 	for l.hasRunnable() {
 		ws := ls.takeWorkspace()
 		jobs := l.takeRunnable()

@@ -44,7 +44,7 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 		return true, nil
 	}
 	out.W.Buf = wire.AppendInt(out.W.Buf, e.CountKeys(db, e.newListing(r.Clustered, false, false).includes))
-	out.Position = e.LatestPosition()
+	out.Position = e.latestPosition()
 	return false, nil
 }
 
@@ -92,7 +92,7 @@ func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending b
 		// These look through whole partitions, which must not block other connections.
 		args, all := request.CloneArgs(cmd.Args), cmd.Spec.Name == "keys"
 		c.inBackground(func(later *request.Reply) error {
-			defer func() { later.Position = e.LatestPosition() }()
+			defer func() { later.Position = e.latestPosition() }()
 			if all {
 				return e.listKeys(later.W, args, filter, listing, c.client)
 			}
@@ -100,7 +100,7 @@ func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending b
 		})
 		return true, nil
 	}
-	out.Position = e.LatestPosition()
+	out.Position = e.latestPosition()
 	return false, err
 }
 

@@ -128,7 +128,7 @@ func (rd *pendingRead) findPartitions(r *request.Request) error {
 		}
 	case request.FrameOnly:
 		var scan wire.ScanBody
-		if err := scan.Decode(r.Frame.Body, &e.limits); err != nil {
+		if err := scan.Decode(r.Frame.Body, e.limits); err != nil {
 			return err
 		}
 		n := request.CursorPartition(scan.Cursor)

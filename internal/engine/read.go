@@ -3,7 +3,6 @@ package engine
 import (
 	"math/rand/v2"
 
-	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -17,10 +16,11 @@ import (
 
 // reader runs the reads of one connection. It implements command.Data.
 type reader struct {
-	engine *Engine
-	call   command.Call
-	entry  store.Entry
-	unused request.Reply // for lookups without a request
+	engine  *Engine
+	account request.Client
+	call    *command.Call // it is large, so it is nil until a command needs it
+	entry   store.Entry
+	unused  request.Reply // for lookups without a request
 
 	// Of the present request.
 	out   *request.Reply
@@ -84,9 +84,6 @@ func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Par
 	if spec.OneKey() {
 		rd.only = e.placeOf(rd.slots, home, cmd.Args[1], cmd.Hint)
 		home = rd.only.partition
-		if spec == e.specs.get && rd.getSmallString(cmd.Args[1]) {
-			return home
-		}
 		rd.only.stripe().Lock()
 	} else {
 		rd.only = place{}
@@ -99,12 +96,13 @@ func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Par
 	}
 	rd.locked = true
 	rd.version = 0
-	rd.call.Limits = e.readLimits()
+	call := rd.commandCall()
+	call.Limits = e.readLimits()
 	var seed uint64
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1
 	}
-	rd.call.Read(spec, cmd.Args, w, rd, rd.now, seed)
+	call.Read(spec, cmd.Args, w, rd, rd.now, seed)
 	rd.release()
 	if r.Frame != nil {
 		if keys := spec.KeysOf(cmd.Args); keys.Len() == 1 {
@@ -112,26 +110,6 @@ func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Par
 		}
 	}
 	return home
-}
-
-// getSmallString is a shortcut for the most frequent request: GET of a small string. It returns false
-// if the key holds anything else.
-func (rd *reader) getSmallString(key []byte) bool {
-	at, e := rd.only, &rd.entry
-	stripe := at.stripe()
-	stripe.Lock()
-	if !stripe.Find(at.hash, key, e) || e.Kind != command.KindString || len(e.Value) > budget.Small ||
-		command.Expired(e.ExpireAt, rd.now) {
-		stripe.Unlock()
-		return false
-	}
-	out := rd.out
-	out.W.Bulk(e.Value)
-	out.Position = at.partition.Found(e.Version)
-	stripe.Unlock()
-	out.Hits++
-	out.Head.Version = e.Version
-	return true
 }
 
 // runTransaction executes the commands of a transaction at one moment.
@@ -159,28 +137,21 @@ func (rd *reader) runTransaction(r *request.Request, client request.Client) {
 	}
 	rd.counts = true
 	w.Array(len(r.Commands))
+	call := rd.commandCall()
 	limits := e.readLimits() // for all commands together
 	for _, cmd := range r.Commands {
 		start := len(w.Buf)
-		rd.call.Limits = limits
-		rd.call.Read(cmd.Spec, cmd.Args, w, rd, rd.now, rand.Uint64()|1)
-		used := rd.call.Used()
+		call.Limits = limits
+		call.Read(cmd.Spec, cmd.Args, w, rd, rd.now, rand.Uint64()|1)
+		used := call.Used()
 		limits.Reply = max(limits.Reply-used.Reply, minReplyRoom)
 		limits.Work = max(limits.Work-used.Work, 1)
-		client.CountCalls(cmd.Spec, 1, countError(w.Buf[start:]), false)
+		client.CountCalls(cmd.Spec, 1, request.CountError(w.Buf[start:]), false)
 	}
 }
 
 // minReplyRoom is the size up to which a reply in a transaction is never refused, in bytes.
 const minReplyRoom = 128
-
-// countError returns 1 for an error reply, otherwise 0.
-func countError(reply []byte) uint64 {
-	if len(reply) > 0 && reply[0] == '-' {
-		return 1
-	}
-	return 0
-}
 
 // addLocks adds the stripes that a command needs.
 func (rd *reader) addLocks(cmd *request.Command) {
@@ -264,4 +235,12 @@ func (rd *reader) release() {
 		<-rd.engine.longReads
 		rd.long = false
 	}
+}
+
+// commandCall returns the reader's Call, and allocates it if necessary.
+func (rd *reader) commandCall() *command.Call {
+	if rd.call == nil {
+		rd.call = &command.Call{Account: rd.account}
+	}
+	return rd.call
 }

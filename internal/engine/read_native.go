@@ -63,7 +63,7 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 func (rd *reader) getBatch(r *request.Request, permits []permit, client request.Client) *node.Partition {
 	e, out := rd.engine, rd.out
 	start := len(out.W.Buf)
-	end := start + int(e.limits.MaxFrame) - wire.FrameOverhead
+	end := start + int(e.limits.MaxFrame) - wire.MaxReplyHeader
 	body := wire.BeginBatch(out.W.Buf)
 	refused := refusals(permits)
 

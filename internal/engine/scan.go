@@ -116,11 +116,8 @@ func (e *Engine) CountKeys(db int, includes func(*node.Partition) bool) (n int64
 	return n
 }
 
-// Databases returns the number of entries in each database, of the partitions that this node leads.
-// With fromReplicas, it counts all partitions that the node has.
-func (e *Engine) Databases(fromReplicas bool) [database.Count]store.Count {
-	return e.countDatabases(e.newListing(e.node.Clustered(), fromReplicas, false).includes)
-}
+// Databases returns the number of entries in each database, of all partitions that this node has.
+func (e *Engine) Databases() [database.Count]store.Count { return e.countDatabases(allPartitions) }
 
 // countDatabases counts again if SWAPDB has exchanged two databases meanwhile.
 func (e *Engine) countDatabases(includes func(*node.Partition) bool) (all [database.Count]store.Count) {
@@ -176,7 +173,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 	const maxVisits = 4096 // if few entries match, the page ends early, so that it blocks no event loop
 	e := c.engine
 	var scan wire.ScanBody
-	if err := scan.Decode(r.Frame.Body, &e.limits); err != nil {
+	if err := scan.Decode(r.Frame.Body, e.limits); err != nil {
 		out.Err = err
 		return nil
 	}
@@ -184,7 +181,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 	if r.Frame.OpFlags&wire.ScanOneDatabase != 0 {
 		only.Database, _ = database.Split(scan.Prefix)
 	}
-	start, frameRoom := len(out.W.Buf), int(e.limits.MaxFrame)-wire.FrameOverhead
+	start, frameRoom := len(out.W.Buf), int(e.limits.MaxFrame)-wire.MaxReplyHeader
 	p := page{table: e.table, request: r, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
 	p.end = start + min(request.ScanPageBytes, frameRoom)
 
@@ -228,7 +225,7 @@ func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply
 	}
 	wire.FinishScanPage(p.buf, start, cursor, p.entries)
 	out.W.Buf = p.buf
-	out.Position = e.LatestPosition()
+	out.Position = e.latestPosition()
 	return nil
 }
 

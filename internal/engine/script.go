@@ -59,7 +59,9 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 		return err
 	}
 
-	in := script.Input{Keys: make([][]byte, keys), Args: args[3+keys:]}
+	in := ws.scriptInput
+	in.Keys = make([][]byte, keys)
+	in.Args = args[3+keys:]
 	for i := range in.Keys {
 		db, in.Keys[i] = database.Split(args[3+i])
 	}
@@ -160,15 +162,9 @@ func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input, r
 		m.noteValue(len(arg))
 	}
 
+	ws.scriptBegan = run.since
 	in.Seed = ws.job.seed()
-	in.Call = ws.callFromScript
-	in.Allowed = ws.allowed
 	in.Control = control
-	in.Budget = m
-	in.Elsewhere = m.outsideLua
-	in.Elapsed = scripts.elapsed
-	in.Log = scripts.log
-	in.Stopped = func() error { return scripts.whyStop(ws, run.since) }
 	err := scripts.lua.Run(w, s, in)
 
 	stop, stopped := err.(*script.StopError)
@@ -192,4 +188,14 @@ func (j *job) seed() int32 {
 		return rand.Int32()
 	}
 	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(j.session.ID[8:]), j.session.Seq)).Int32()
+}
+
+// newScriptInput returns the part of a script's input that is the same for all scripts of a workspace.
+func (ws *workspace) newScriptInput() script.Input {
+	scripts := ws.engine.scripts
+	return script.Input{
+		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elsewhere: ws.memory.outsideLua,
+		Elapsed: scripts.elapsed, Log: scripts.log,
+		Stopped: func() error { return scripts.whyStop(ws, ws.scriptBegan) },
+	}
 }

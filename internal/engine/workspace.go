@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -65,6 +66,9 @@ type workspace struct {
 	copied int64
 	claim  node.MemoryClaim
 
+	scriptInput script.Input
+	scriptBegan time.Time
+
 	// Buffers.
 	entry   store.Entry
 	encoded []byte
@@ -114,6 +118,7 @@ func newMessage(spec *command.Spec, args [][]byte) message {
 func newWorkspace(e *Engine) *workspace {
 	ws := &workspace{engine: e, usedAt: map[string]int{}, applier: command.NewApplier(e.table)}
 	ws.copies = ws.newCopies()
+	ws.scriptInput = ws.newScriptInput()
 	ws.memory.engine = e
 	ws.memory.account.Open(e.buffers)
 	return ws

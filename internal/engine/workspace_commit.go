@@ -112,7 +112,7 @@ func (ws *workspace) writeEntries() error {
 		if !s.atomic { // there is only one part
 			outcome.done = make(chan error, 1)
 		}
-		position, err := e.commit(s)
+		position, err := e.commit(&s)
 		ws.position = max(ws.position, position)
 		switch {
 		case err == nil && !s.atomic:

@@ -35,7 +35,7 @@ func (ws *workspace) executeOnAllKeys(w *resp.Writer, cmd request.Command) error
 		}
 		ws.listed = true
 	}
-	defer func() { ws.position = max(ws.position, e.LatestPosition()) }()
+	defer func() { ws.position = max(ws.position, e.latestPosition()) }()
 
 	switch cmd.Spec.Name {
 	case "keys":

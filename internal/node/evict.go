@@ -346,3 +346,6 @@ func (o *evictOutcome) Later() bool {
 
 func (o *evictOutcome) Done()        { close(o.done) }
 func (o *evictOutcome) Failed(error) { close(o.done) }
+
+// SetMemoryLimit changes the memory limit, in bytes; 0: none.
+func (n *Node) SetMemoryLimit(bytes int64) { n.Memory().SetLimit(bytes) }

@@ -38,6 +38,9 @@ type Backend interface {
 	// Slots returns the partitions of the data. It is never nil.
 	Slots() *ring.Table
 
+	// Trim frees the buffers of an idle connection. No request is pending.
+	Trim()
+
 	// Interrupt ends the native requests that wait for keys, because the client has hung up or the
 	// server stops. It is safe for concurrent use.
 	Interrupt()
@@ -59,6 +62,8 @@ type Waiter interface {
 	// Next returns the command to execute now, or nil. A refusal, such as WRONGTYPE, is the reply. now
 	// is in unix ms.
 	Next(now int64) (args [][]byte, refusal []byte)
+	// Waits reports whether the command has found nothing, so that its timeout counts.
+	Waits() bool
 	// Leave ends the waiting. served says that the client has got an element; otherwise the next
 	// waiter is woken in its place.
 	Leave(served bool)
@@ -84,7 +89,7 @@ type Client interface {
 
 	// CountCalls adds commands inside a transaction or script to the statistics.
 	CountCalls(spec *command.Spec, calls, errors uint64, inScript bool)
-	// Audit logs an administrator's command inside a transaction or script.
+	// Audit logs a command inside a transaction or script, if it is for administrators.
 	Audit(caller *Caller, spec *command.Spec, args [][]byte)
 	// PresentUser returns the connection's user with its present rights; nil if it was removed.
 	PresentUser() *auth.User
@@ -98,6 +103,8 @@ type ClientState struct {
 	HungUp atomic.Bool // the client sends nothing more, but may still read
 	// Unread is the number of bytes that have arrived and were not executed yet.
 	Unread atomic.Int64
+	// Pipelines counts how often the connection has executed all its input.
+	Pipelines atomic.Uint64
 	// Stalled is set while the server reads no more input, so that it would not notice a hang-up.
 	Stalled atomic.Bool
 	// Waiting counts the requests that wait for keys or for other nodes. The client is not idle then.

@@ -1,8 +1,6 @@
 package request
 
 import (
-	"bytes"
-
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -56,22 +54,14 @@ type Arena struct {
 	size  int
 }
 
-// arenaBytes is the size above which an argument gets an allocation of its own.
+// arenaBytes is the size above which a copy gets an allocation of its own.
 const arenaBytes = 1 << 10
 
 // CopyBytes returns a copy of b that is valid until Reset.
 func (a *Arena) CopyBytes(b []byte) []byte {
-	a.size += len(b)
-	if len(b) > arenaBytes {
-		return bytes.Clone(b)
-	}
-	if len(b) > cap(a.bytes)-len(a.bytes) || a.bytes == nil {
-		// Earlier copies keep the old array.
-		a.bytes = make([]byte, 0, min(2*cap(a.bytes)+len(b)+64, 8*arenaBytes))
-	}
-	start := len(a.bytes)
-	a.bytes = append(a.bytes, b...)
-	return a.bytes[start:len(a.bytes):len(a.bytes)]
+	room := a.allocate(len(b))
+	copy(room, b)
+	return room
 }
 
 // CopyArgs returns a copy of a command's arguments that is valid until Reset.
@@ -80,10 +70,34 @@ func (a *Arena) CopyArgs(args [][]byte) [][]byte {
 		a.args = make([][]byte, 0, min(2*cap(a.args), 256)+len(args))
 	}
 	start := len(a.args)
+	a.args = a.args[:start+len(args)]
+	copies := a.args[start:len(a.args):len(a.args)]
+	size := 0
 	for _, arg := range args {
-		a.args = append(a.args, a.CopyBytes(arg))
+		size += len(arg)
 	}
-	return a.args[start:len(a.args):len(a.args)]
+	rest := a.allocate(size)
+	for i, arg := range args {
+		n := copy(rest, arg)
+		copies[i] = rest[:n:n]
+		rest = rest[n:]
+	}
+	return copies
+}
+
+// allocate returns room for n bytes.
+func (a *Arena) allocate(n int) []byte {
+	a.size += n
+	if n > arenaBytes {
+		return make([]byte, n)
+	}
+	if n > cap(a.bytes)-len(a.bytes) || a.bytes == nil {
+		// Earlier copies keep the old array.
+		a.bytes = make([]byte, 0, min(2*cap(a.bytes)+n, 8*arenaBytes))
+	}
+	start := len(a.bytes)
+	a.bytes = a.bytes[:start+n]
+	return a.bytes[start : start+n : start+n]
 }
 
 // Size returns the number of bytes that were copied since Reset.

@@ -21,6 +21,9 @@ const (
 	// AllOrNothing is a Transaction that changes nothing if a command fails, as in VEGA COMMIT. The
 	// reply is then the error of that command.
 	AllOrNothing
+	// Queued is one command of a future Transaction, with one of its keys as a Check. It can only be
+	// admitted. So the client learns of an error at once.
+	Queued
 	// SingleOp is one native operation on a key, such as PUT.
 	SingleOp
 	// Batch is a native GETBATCH or WRITEBATCH. Its writes are atomic within each partition.

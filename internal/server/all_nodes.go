@@ -7,7 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // Each node has its own subscribers, running scripts and script cache. The proxy port and the router look like one server, so they send a command
@@ -26,16 +27,16 @@ type broadcastCommand struct {
 }
 
 var broadcastCommands = map[string]*broadcastCommand{
-	"script|kill":          {here: killScript, join: remote.AnyOK, kills: true},
-	"function|kill":        {here: killScript, join: remote.AnyOK, kills: true},
-	"script|flush":         {here: flushScripts, join: remote.AnyOK},
-	"config|set":           {here: setEventsHere, join: remote.AllOK, ownHandler: true},
-	"config|get":           {here: getEventsHere, join: remote.First, ownHandler: true},
-	"pubsub|channels":      {here: listChannels, join: remote.Union, lists: true},
-	"pubsub|shardchannels": {here: listChannels, join: remote.Union, lists: true},
-	"pubsub|numsub":        {here: countSubscribers, join: remote.Sum},
-	"pubsub|shardnumsub":   {here: countSubscribers, join: remote.Sum},
-	"pubsub|numpat":        {here: countPatterns, join: remote.Sum},
+	"script|kill":          {here: killScript, join: proxy.AnyOK, kills: true},
+	"function|kill":        {here: killScript, join: proxy.AnyOK, kills: true},
+	"script|flush":         {here: flushScripts, join: proxy.AnyOK},
+	"config|set":           {here: setEventsHere, join: proxy.AllOK, ownHandler: true},
+	"config|get":           {here: getEventsHere, join: proxy.First, ownHandler: true},
+	"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true},
+	"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true},
+	"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum},
+	"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum},
+	"pubsub|numpat":        {here: countPatterns, join: proxy.Sum},
 }
 
 // broadcastOf returns nil for other commands.
@@ -57,22 +58,12 @@ func broadcastHandlers() map[string]handler {
 }
 
 func handleBroadcast(s *respSession, spec *command.Spec, args [][]byte) {
-	if c := broadcastOf(spec); s.forwards == nil && !(c.kills && s.clustered) {
+	if c := broadcastOf(spec); !s.usesProxy() && !(c.kills && s.clustered) {
 		s.srv.broadcast(s.srv.ctx, &s.w, s.login.user, spec, args, false)
 		return
 	}
-	own, user := cloneArgs(args), s.login.user
+	own, user := request.CloneArgs(args), s.login.user
 	s.async(spec, func(ctx context.Context, w *resp.Writer) { s.srv.broadcast(ctx, w, user, spec, own, true) }, nil)
-}
-
-// broadcast executes the command for a native client. At a data port it is about this node, because that is where the others send it.
-func (s *nativeSession) broadcast(c *redisCommand) {
-	spec, args, reply, toAll := c.spec, cloneArgs(c.args), &resp.Writer{Proto: c.proto}, s.forwards != nil
-	user := s.login.user
-	s.async(func(ctx context.Context, w *wait) {
-		s.srv.broadcast(ctx, reply, user, spec, args, toAll)
-		w.answer(reply.Buf, nil)
-	}, nil)
 }
 
 // broadcast executes a broadcastCommand on this node, or on all that answer.
@@ -83,7 +74,7 @@ func (s *Server) broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
 	if c.lists && !user.AllKeys() {
 		all := resp.Writer{Proto: w.Proto}
 		s.broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
-		w.Buf = append(w.Buf, remote.Filter(all.Buf, user.AllowsName)...)
+		w.Buf = append(w.Buf, proxy.Filter(all.Buf, user.AllowsName)...)
 		return
 	}
 	if !toAll || s.opts.Cluster == nil {
@@ -98,9 +89,9 @@ func (s *Server) broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
 
 // forwardToAll sends a broadcastCommand to all nodes, and writes their joined reply.
 func (s *Server) forwardToAll(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte) {
-	replies, err := s.opts.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpCommand, Body: appendCommandBody(nil, w.Proto, args)})
+	replies, err := s.opts.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(w.Proto, args)})
 	if err != nil {
-		writeForwardError(w, err)
+		proxy.WriteError(w, err)
 		return
 	}
 	w.Buf = append(w.Buf, broadcastOf(spec).join(replies)...)

@@ -1,12 +1,12 @@
 package server
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // The audit log: each command of command.AccessAdmin leaves a line with its user and address. The
@@ -18,22 +18,6 @@ const auditMessage = "administrative command"
 // auditBytes limits each text from a client in a line.
 const auditBytes = 256
 
-// origin is the client that has sent a job.
-type origin struct {
-	session *Session
-	user    string
-	// claimed is the user and the address of a client of a proxy port or router, from VEGA AS.
-	claimed []string
-	logged  []*command.Spec // a job that is repeated after a conflict logs nothing twice
-}
-
-func (s *Session) origin() origin {
-	if s.login.user == nil {
-		return origin{session: s}
-	}
-	return origin{session: s, user: s.login.user.Name}
-}
-
 // audit logs a command that the session may run, if it is for administrators.
 func (s *Session) audit(spec *command.Spec, args [][]byte) {
 	if spec.Access == command.AccessAdmin {
@@ -43,9 +27,8 @@ func (s *Session) audit(spec *command.Spec, args [][]byte) {
 
 // auditAs logs an operation, unless the node that forwards it has done so.
 func (s *Session) auditAs(name, subject string) {
-	if !s.fromNode {
-		from := s.origin()
-		from.log(name, subject)
+	if !s.state.FromNode {
+		s.logAudit(name, subject, nil)
 	}
 }
 
@@ -62,30 +45,27 @@ func (s *nativeSession) auditOp(req *wire.Request) {
 	}
 }
 
-// audit logs a command of a script or transaction, if it is for administrators.
-func (o *origin) audit(spec *command.Spec, args [][]byte) {
-	if spec.Access == command.AccessAdmin && o.session != nil && !slices.Contains(o.logged, spec) {
-		o.logged = append(o.logged, spec)
-		o.log(spec.FullName(), subjectOf(spec, args))
-	}
-}
-
-func (o *origin) log(name, subject string) {
+// logAudit writes a line. claimed is the client of a proxy port or router, from VEGA AS; nil: none. It is
+// safe for concurrent use.
+func (s *Session) logAudit(name, subject string, claimed *request.Origin) {
 	attrs := []any{"command", name}
 	if subject != "" {
 		attrs = append(attrs, "subject", shortened(subject))
 	}
-	user, remote := o.user, shownAddr(o.session.remote)
-	if o.session.fromNode {
+	user, remote := "", shownAddr(s.remote)
+	if u := s.meta.user.Load(); u != nil {
+		user = u.Name
+	}
+	if s.state.FromNode {
 		remote = "proxy port"
 	}
-	if o.claimed == nil {
+	if claimed == nil {
 		attrs = append(attrs, "user", user, "remote", remote)
 	} else { // any administrator can send VEGA AS, so the line names the sender, too
-		attrs = append(attrs, "user", shortened(o.claimed[0]), "remote", shortened(o.claimed[1]),
+		attrs = append(attrs, "user", shortened(claimed.User), "remote", shortened(claimed.Address),
 			"via_user", user, "via", remote)
 	}
-	o.session.srv.logger.Info(auditMessage, attrs...)
+	s.srv.logger.Info(auditMessage, attrs...)
 }
 
 func shortened(text string) string { return resp.OneLine([]byte(text[:min(len(text), auditBytes)])) }

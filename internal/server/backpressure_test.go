@@ -38,7 +38,7 @@ func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 					if protocol == "resp" {
 						input = append(input, "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n"...)
 					} else {
-						input = append(input, request(uint32(i), wire.OpGet, 0, []byte("k"))...)
+						input = append(input, frameOf(uint32(i), wire.OpGet, 0, []byte("k"))...)
 					}
 				}
 				conn.ses.Input(input)

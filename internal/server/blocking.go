@@ -1,295 +1,264 @@
 package server
 
 import (
-	"bytes"
-	"context"
-	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// blocked is a request such as BLPOP that waits until one of its keys has something for it:
-//
-//	look     with the keys locked: is there something? If not, the request gets a place in the queues of its keys
-//	execute  the command as any other write or read. Another client may have been faster: then look again
-//	wake     a change of a key wakes the first request in its queue, whose session looks again
-//
-// So the log has only commands that do not wait, and an element is acknowledged in the same way as that of an LPOP. At the proxy port, the
-// leader executes the command, and tells when there is something: see nativeSession.await.
+// blocked is a command such as BLPOP that waits until one of its keys has something for it. The steps
+// are the same with both backends: see request.Waiter. Only the session's goroutine uses the fields,
+// except events.
 type blocked struct {
-	waiting
-	w     *wait // takes the reply
-	since time.Time
-	limit time.Duration // 0: none
+	s       *respSession
+	spec    *command.Spec
+	args    [][]byte
+	w       *wait // takes the reply
+	backend request.Backend
+	waiter  request.Waiter
 
-	deferred  bool               // the result of the present attempt arrives later; the node reads it during Submit
-	executing bool               // an attempt is in progress
-	until     uint64             // log position that the result of an attempt on another goroutine depends on
-	pending   uint32             // events that have to wait for the result of the present attempt
-	cancel    context.CancelFunc // of the latest request to the leader, at the proxy port
+	deadline time.Time   // zero: none
+	timer    *time.Timer // nil: it has not waited yet, or has no deadline
+	waits    bool        // it counts as a blocked client
+	over     bool
 
-	// granted is the permission for a read (XREAD) in a cluster. request has its arguments.
-	granted readPart
-	request [][]byte
+	attempting bool   // the reply of an attempt is pending
+	postponed  uint32 // events that have to wait for it
 
-	// Written by the node, or by another goroutine, during an attempt.
-	reply []byte
-	err   error
+	events atomic.Uint32 // events that the session has not handled yet
+	event  wait          // passes them to the session's goroutine
 }
 
-// block executes a command that can wait. It returns false if this request must not wait.
+// Events of a blocked command.
+const (
+	eventWoken     = 1 << iota // one of its keys may have something for it
+	eventLate                  // it has waited as long as it may
+	eventUnblocked             // CLIENT UNBLOCK with ERROR
+	eventHungUp                // the client sends nothing more, so it has probably disconnected
+	eventStopped               // the server stops
+)
+
+var (
+	errUnblocked    = &resp.Error{Code: "UNBLOCKED", Text: "client unblocked via CLIENT UNBLOCK"}
+	errNoLongerHere = &resp.Error{
+		Code: "UNBLOCKED",
+		Text: "force unblock from blocking operation, instance state changed (master -> replica?)",
+	}
+	errStopsBlocking = &resp.Error{
+		Code: "UNBLOCKED",
+		Text: "force unblock from blocking operation, the server is shutting down",
+	}
+)
+
+// block executes an admitted command that can wait. It returns false if this request must not wait.
 func (s *respSession) block(spec *command.Spec, args [][]byte) bool {
 	limit, waits, err := spec.Wait.Limit(args)
 	if err != nil || !waits {
 		return false // an error is also the command's reply
 	}
-	if s.forwards != nil && !s.forwards.onePartition(spec, args) {
-		return false // it is refused
+	b := &blocked{s: s, spec: spec, args: request.CloneArgs(args), w: s.newWait()}
+	if limit > 0 {
+		b.deadline = time.Now().Add(limit)
 	}
-	b := &blocked{limit: limit, since: time.Now()}
-	b.prepare(s, spec, args, b.happened)
-	b.w = s.newWait()
+	b.event = wait{s: s.Session, push: b.handleEvents}
 	b.w.keep(s.memory.request) // once more, for its place in the queue of each key
-	b.w.resp.spec, b.w.resp.slot = spec, s.routed.slot
-	b.w.asyncFn = func() { s.barrier = false }
-	s.queue.push(b.w)
-	s.barrier = true
+	if s.tracked != nil {
+		s.tracked.Blocks()
+	}
+	s.enqueue(b.w, spec)
+	s.stopUntil(b.w, nil)
+	s.meta.blocked.Store(b)
+	b.join()
 	b.try()
+	s.drain()
 	return true
 }
 
-// happened handles events.
-func (b *blocked) happened() {
-	events := b.events.Swap(0) | b.pending
-	if b.over {
-		return
+// join asks the session's backend for a place among the waiters. The command was just admitted.
+func (b *blocked) join() {
+	b.backend = b.s.backend
+	b.waiter = b.backend.Await(&b.s.request, func() { b.signal(eventWoken) })
+}
+
+// signal passes an event to the session's goroutine. It is safe for concurrent use.
+func (b *blocked) signal(event uint32) {
+	if b.events.Or(event) == 0 {
+		b.event.Deliver()
 	}
-	if events&eventExecuted != 0 {
-		b.executing = false
-		if b.granted.p != nil {
-			b.readGranted()
-		}
-		if b.s.depend(b.until); b.executed() {
-			return
-		}
-		if b.s.forwards != nil && events == eventExecuted {
-			b.awaitFar()
-			return
-		}
+}
+
+// signalBlocked passes an event to the session's blocked command. It returns false if there is none. It
+// is safe for concurrent use.
+func (s *Session) signalBlocked(event uint32) bool {
+	b := s.meta.blocked.Load()
+	if b != nil {
+		b.signal(event)
 	}
-	if b.pending = 0; b.executing {
-		b.pending = events
-		return
+	return b != nil
+}
+
+// interrupt ends all requests that wait for keys. It is safe for concurrent use.
+func (s *Session) interrupt(event uint32) {
+	s.signalBlocked(event)
+	if s.engine != nil {
+		s.engine.Interrupt()
 	}
+}
+
+// hangUp ends the waiting of a client that has closed its side of the connection. Otherwise an element
+// could be removed for nobody. A script may go on for a while, because the client may still read its reply.
+func (s *Session) hangUp() {
+	s.state.HungUp.Store(true)
+	s.interrupt(eventHungUp)
+}
+
+func (b *blocked) handleEvents() {
+	events := b.events.Swap(0) | b.postponed
+	b.postponed = 0
 	s := b.s
-	s.look()
 	b.w.began = time.Now() // the time of waiting is not the command's
 	switch {
+	case b.over:
+	case b.attempting:
+		b.postponed = events
 	case events&eventUnblocked != 0:
 		b.fail(errUnblocked)
-	case events&eventHungUp != 0:
-		b.fail(errHungUp)
+	case events&eventHungUp != 0: // as in Redis, there is no reply, and later input is not executed
+		s.closing = true
+		b.end(false)
 	case events&eventStopped != 0:
 		b.fail(errStopsBlocking)
 	case events&eventLate != 0:
-		w := resp.Writer{Proto: s.w.Proto}
-		w.NullArray()
-		b.end(w.Buf)
+		b.w.buf.NullArray()
+		b.end(false)
+	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
-		if err := s.refuse(b.spec, b.args); err != nil { // the user's rights or the partition's leader may have changed
-			if errors.Is(err, errClusterDown) || errors.Is(err, errTryAgain) {
-				err = errNoLongerHere
-			}
-			b.fail(err)
-			return
+		if b.backend != s.backend { // the node has joined a cluster
+			b.waiter.Leave(false)
+			b.join()
 		}
 		b.try()
 	}
 }
 
-// try executes the request if there is something for it. Otherwise it waits.
-func (b *blocked) try() {
-	if b.s.forwards != nil {
-		b.tryFar()
-		return
+// admit makes the Request of an attempt. If that is refused, it ends the command and returns false.
+func (b *blocked) admit(args [][]byte) bool {
+	s := b.s
+	s.hint = request.Hint{}
+	err := s.refuse(b.spec)
+	if err == nil {
+		err = s.admitCommand(b.spec, args)
 	}
-	for {
-		found, refusal := b.look()
-		if found == nil && refusal == nil && b.timer == nil {
-			b.begin(b.limit, b.since)
-			found, refusal = b.look()
-		}
+	if err == nil {
+		return true
+	}
+	if refusal := request.RESPError(err); refusal == request.ErrClusterDown || refusal == request.ErrTryAgain {
+		err = errNoLongerHere
+	}
+	b.fail(err)
+	return false
+}
+
+// try makes attempts while the waiter finds something. Then the command waits.
+func (b *blocked) try() {
+	for !b.over && !b.attempting {
+		args, refusal := b.waiter.Next(b.s.now)
 		switch {
 		case refusal != nil:
-			b.end(refusal)
+			b.w.buf.Buf = append(b.w.buf.Buf, refusal...)
+			b.end(false)
+		case args == nil:
+			b.beginWaiting()
 			return
-		case found == nil:
+		case !b.admit(args) || !b.attempt():
 			return
 		}
-		if b.execute(found); b.executing || b.executed() {
-			return
+	}
+}
+
+// attempt executes the admitted request. It returns true if it has found nothing, and may be repeated
+// at once.
+func (b *blocked) attempt() (again bool) {
+	s := b.s
+	if tracked := b.w.resp.tracked; tracked != nil {
+		s.request.Tracker = tracked
+		s.samePipeline = false
+	}
+	s.scratch = resp.Writer{Proto: s.w.Proto}
+	pending := s.Session.execute(&s.request, &s.scratch)
+	if pending == nil {
+		return b.takeReply(&s.reply)
+	}
+	b.attempting = true
+	pending.detached = true
+	pending.then = func() {
+		b.attempting = false
+		s.noteReply(&pending.reply)
+		if b.takeReply(&pending.reply) || b.postponed != 0 {
+			b.signal(eventWoken)
 		}
 	}
+	return false
 }
 
-// execute executes a command that will probably find something. If its result arrives later, it sets executing.
-func (b *blocked) execute(args [][]byte) {
-	s := b.s
-	b.reply, b.err = b.reply[:0], nil
-	if b.spec.Kind == command.KindRead {
-		b.read(args)
-		return
-	}
-	if !s.clustered && !s.together(b.spec, args) {
-		b.executeApart(args)
-		return
-	}
-	entry := command.Begin(s.enc[:0])
-	command.SetValueLimit(entry, s.srv.live.Current().MaxValueBytes)
-	command.SetProto(entry, s.w.Proto)
-	entry, err := b.spec.Encode(entry, args, s.now)
-	entry = s.srv.limitCommand(entry, b.spec, args)
-	s.keepEncoded(entry)
-	if err == nil {
-		keys := b.spec.KeysOf(args)
-		err = b.submit(s.srv.partition(keys.At(0)), entry)
-	}
-	if errors.Is(err, wal.ErrBusy) {
-		b.executing = true
-		time.AfterFunc(busyRetry, func() { b.tell(eventExecuted) }) // without a result, so it looks again
-		return
-	}
-	b.err = err
-}
-
-// read executes a command that only reads. In a cluster it first needs permission.
-func (b *blocked) read(args [][]byte) {
-	s := b.s
-	b.request, b.granted = args, readPart{}
-	if !s.clustered {
-		b.reply = s.readInto(b.spec, args)
-		return
-	}
-	keys := b.spec.KeysOf(args)
-	p := s.srv.partition(keys.At(0))
-	level, arg := s.readLevel(p)
-	grant, err := s.srv.node.BeginRead(p, level, arg, b)
-	if b.err = err; err != nil {
-		return
-	}
-	b.granted = readPart{p: p, slots: s.routing, grant: grant}
-	if b.executing = grant.Wait; !grant.Wait {
-		b.readGranted()
-	}
-}
-
-// readGranted reads when the permission was given or refused.
-func (b *blocked) readGranted() {
-	part := b.granted
-	b.granted = readPart{}
-	if b.err == nil && part.grant.Wait {
-		part.held, b.err = b.s.srv.node.BeginRead(part.p, wire.Local, 0, nil)
-	}
-	if b.err != nil {
-		return
-	}
-	b.reply = b.s.readInto(b.spec, b.request)
-	b.err = b.s.reads.endRead(&part)
-}
-
-// readInto executes a read and returns its reply.
-func (s *respSession) readInto(spec *command.Spec, args [][]byte) []byte {
-	output := s.w
-	s.w = resp.Writer{Proto: output.Proto}
-	s.readCall(spec, args)
-	reply := s.w.Buf
-	s.w = output
-	return reply
-}
-
-// executeApart executes a command whose keys are in several partitions of this node.
-func (b *blocked) executeApart(args [][]byte) {
-	j, err := b.s.newJob(b.spec, args, b.s.scriptUser())
-	if b.err = err; err != nil {
-		return
-	}
-	b.executing = true
-	j.w = &resp.Writer{Proto: b.s.w.Proto}
-	j.done = func() {
-		b.reply, b.until = j.w.Buf, j.until
-		b.tell(eventExecuted)
-	}
-	b.s.srv.scripts.start(j)
-}
-
-func (b *blocked) submit(p *node.Partition, entry []byte) error {
-	s := b.s
-	if !s.clustered {
-		b.deferred = false
-		if err := s.submitInline(p, entry, b); !s.joinedCluster(err) {
-			return err
-		}
-	}
-	b.deferred, b.executing = true, true
-	b.w.resp.p = p
-	_, err := s.srv.node.Submit(p, s.now, entry, b)
-	if err != nil {
-		b.executing = false
-	}
-	return err
-}
-
-// Result implements node.Waiter.
-func (b *blocked) Result(_ int, r *command.Result) { b.reply = append(b.reply, r.Bytes...) }
-
-// Later implements node.Waiter.
-func (b *blocked) Later() bool { return b.deferred }
-
-// Done implements node.Waiter.
-func (b *blocked) Done() { b.tell(eventExecuted) }
-
-// Failed implements node.Waiter.
-func (b *blocked) Failed(err error) {
-	b.err = err
-	b.tell(eventExecuted)
-}
-
-// executed handles the result of an attempt. It returns false if there was nothing.
-func (b *blocked) executed() bool {
+// takeReply ends the command with the reply of an attempt. It returns true if that has found nothing.
+func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	switch {
-	case b.err != nil:
-		b.fail(b.err)
-	case len(b.reply) == 0 || isNull(b.reply):
-		b.tried = true
-		return false
+	case b.over:
+	case reply.Err == request.ErrBusy:
+		b.beginWaiting()
+		time.AfterFunc(retryDelay, func() { b.signal(eventWoken) })
+	case reply.Err != nil:
+		b.fail(reply.Err)
+	case request.IsNull(reply.W.Buf):
+		return true
 	default:
-		b.end(b.reply)
+		b.w.buf.Buf = append(b.w.buf.Buf, reply.W.Buf...)
+		b.end(request.CountError(reply.W.Buf) == 0)
 	}
-	return true
+	return false
 }
 
-// isNull reports whether a reply is null, in any form.
-func isNull(reply []byte) bool {
-	return bytes.Equal(reply, []byte("*-1\r\n")) || bytes.Equal(reply, []byte("$-1\r\n")) || bytes.Equal(reply, []byte("_\r\n"))
+// beginWaiting starts the timeout, when the command has found nothing for the first time.
+func (b *blocked) beginWaiting() {
+	s := b.s
+	if b.waits || !b.waiter.Waits() {
+		return
+	}
+	b.waits = true
+	s.state.Waiting.Add(1)
+	s.srv.blockedClients.Add(1)
+	if !b.deadline.IsZero() {
+		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventLate) })
+	}
+	switch {
+	case s.state.HungUp.Load():
+		b.signal(eventHungUp)
+	case s.srv.Draining():
+		b.signal(eventStopped)
+	}
 }
 
 func (b *blocked) fail(err error) {
-	w := resp.Writer{Proto: b.s.w.Proto}
-	w.Error(respError(err, b.w.resp.slot))
-	b.end(w.Buf)
+	b.w.reply.Err = err
+	b.end(false)
 }
 
-// end sends the reply.
-func (b *blocked) end(reply []byte) {
-	b.leave(reply[0] == '-')
-	if b.cancel != nil {
-		b.cancel()
+// end completes the reply. served says that the client has got an element.
+func (b *blocked) end(served bool) {
+	s := b.s
+	b.over = true
+	b.waiter.Leave(served)
+	s.meta.blocked.Store(nil)
+	if b.timer != nil {
+		b.timer.Stop()
 	}
-	b.w.reply.Buf = append(b.w.reply.Buf, reply...)
-	b.s.Complete(b.w)
+	if b.waits {
+		s.state.Waiting.Add(-1)
+		s.srv.blockedClients.Add(-1)
+	}
+	s.complete(b.w)
 }

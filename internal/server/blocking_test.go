@@ -165,7 +165,7 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 			// A client counts as blocked a moment before it has its place in the queues. Its own key shows when it has.
 			clients[i].say(fmt.Sprintf("BLPOP a b own-%d 0\r\n", i))
 			h.await(fmt.Sprint("the place of client ", i), func() bool {
-				keys, _ := h.srv.keyQueues.Keys(0)
+				keys, _ := h.engine().AwaitedKeys(0)
 				return keys == i+3
 			})
 		}
@@ -273,22 +273,22 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	}
 	push()
 	c.ready()
-	p.fail(node.ErrUnknownOutcome, h.srv.partition([]byte("a")).Number)
+	p.fail(node.ErrUnknownOutcome, h.engine().partition([]byte("a")).Number)
 	if got := c.ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("%q", got)
 	}
-	p.Node.Submit(h.srv.partition([]byte("a")), h.srv.nowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
+	p.Node.Submit(h.engine().partition([]byte("a")), h.srv.nowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
 	wait()
-	p.elsewhere("10.0.0.2:8342", h.srv.partition([]byte("a")).Number)
+	p.elsewhere("10.0.0.2:8342", h.engine().partition([]byte("a")).Number)
 	h.srv.checkLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-MOVED ") {
 		t.Errorf("%q", got)
 	}
-	p.elsewhere("", h.srv.partition([]byte("a")).Number)
-	delete(p.leaders, h.srv.partition([]byte("a")).Number)
+	p.elsewhere("", h.engine().partition([]byte("a")).Number)
+	delete(p.leaders, h.engine().partition([]byte("a")).Number)
 	wait()
-	p.leaderless(h.srv.partition([]byte("a")).Number)
+	p.leaderless(h.engine().partition([]byte("a")).Number)
 	h.srv.checkLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-UNBLOCKED ") {
 		t.Errorf("%q", got)

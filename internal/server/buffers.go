@@ -5,29 +5,13 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
 // This file decides who gets memory when buffer-limit is used up. session_memory.go counts the
 // memory of a connection, and script_memory.go that of scripts. See docs/decisions/0046.
-
-// Errors of requests for which buffer-limit has no room. They are shared, so never change them.
-var (
-	errBuffersFull = &wire.Error{
-		Status: wire.Busy,
-		Text:   "buffer-limit is used up, and the request was not executed; try again in a moment",
-	}
-	errBuffersTooSmall = &wire.Error{
-		Status: wire.TooLarge,
-		Text:   "the request needs more memory than buffer-limit has room for, and was not executed",
-	}
-	errEvicted = &wire.Error{
-		Status: wire.TooLarge,
-		Text:   "buffer-limit is used up, and this client holds the most memory",
-	}
-)
 
 // scarce reports whether more than half of buffer-limit is in use. Then pipelines are slowed down
 // (backpressure), which keeps the other half for requests that cannot be divided.
@@ -48,37 +32,10 @@ func (s *Server) takeBuffers(account *budget.Account, n int) error {
 	case account.Take(n): // an earlier eviction has ended during the search
 		return nil
 	case !freed && wanted > s.buffers.Limit()/2 && !soon:
-		return errBuffersTooSmall // another attempt would hardly help
+		return request.ErrBuffersTooSmall // another attempt would hardly help
 	}
-	return errBuffersFull
+	return request.ErrBuffersFull
 }
-
-// payer is the resp.Account of a connection's replies.
-type payer struct{ s *Session }
-
-func (p payer) Take(n int) bool { return p.s.srv.takeBuffers(&p.s.account, n) == nil }
-func (p payer) Give(n int)      { p.s.account.Give(n) }
-
-// listCharge pays for a list of keys while another goroutine collects it for a connection.
-type listCharge struct {
-	s     *Session
-	taken int
-}
-
-// cover charges a list that has grown to n bytes, and its copy in the reply.
-func (c *listCharge) cover(n int) error {
-	missing := 2*n/chargeStep*chargeStep - c.taken
-	if missing <= 0 {
-		return nil
-	}
-	if err := c.s.srv.takeBuffers(&c.s.account, missing); err != nil {
-		return err
-	}
-	c.taken += missing
-	return nil
-}
-
-func (c *listCharge) end() { c.s.account.Give(c.taken) }
 
 // evictAbove reports whether lack bytes will be free in a moment. Unless earlier evictions free that
 // much, it ends the connection or script that holds the most memory, if that is more than least
@@ -94,19 +51,23 @@ func (s *Server) evictAbove(least, lack int64) bool {
 			most, largest = held, ses
 		}
 	}
-	run, held, ending := s.scripts.largest()
+	var evictScript func()
+	var held, ending int64
+	if s.engine != nil {
+		evictScript, held, ending = s.engine.LargestScript()
+	}
 	lack -= ending
 	switch {
 	case lack <= 0:
 		return true
 	case held > most:
-		run.Stop(errEvicted)
+		evictScript()
 		return held >= lack
 	case largest == nil:
 		return false
 	}
 	if !largest.cut.Swap(true) {
-		s.noteClose(largest, metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", errEvicted.Text, most))
+		s.noteClose(largest, metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", request.ErrEvicted.Text, most))
 		go largest.evict() // it may lock the session, and the caller may have locked another one
 	}
 	return most >= lack
@@ -123,9 +84,9 @@ func (s *Session) evict() {
 	}
 	time.AfterFunc(evictTime, s.link.close)
 	s.link.deliver(&wait{s: s, push: func() {
-		if !s.closing && !s.closed.Load() {
+		if !s.closing && !s.closed() {
 			s.closing = true
-			s.dropInput(errEvicted)
+			s.dropInput(request.ErrEvicted)
 		}
 	}})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 const testBufferLimit = 8 << 20
@@ -50,7 +51,7 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 					t.Fatalf("%d bytes are used", used)
 				}
 			}
-			if !strings.Contains(reply, "-ERR "+errBuffersTooSmall.Text) {
+			if !strings.Contains(reply, "-ERR "+request.ErrBuffersTooSmall.Text) {
 				t.Fatalf("last reply: %.100q", reply)
 			}
 			got := other.send("SET a b\r\nEVAL \"return redis.call('GET', 'a')\" 0\r\n")
@@ -77,7 +78,7 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	c, n := h.connect(), h.connectNative()
 	h.srv.buffers.Add(testBufferLimit)
 	large := strings.Repeat("x", 100<<10)
-	want := "-BUSY " + errBuffersFull.Text + "\r\n+OK\r\n:0\r\n"
+	want := "-BUSY " + request.ErrBuffersFull.Text + "\r\n+OK\r\n:0\r\n"
 	if got := c.send(asRequest("SET", "large", large) + "SET small 1\r\nEXISTS large\r\n"); got != want {
 		t.Errorf("got %q", got)
 	}
@@ -168,7 +169,7 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	for i := range 100 {
 		c.send(asRequest("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 50<<10))))
 	}
-	_, bytes := h.srv.scripts.engine.Cached()
+	_, bytes := h.srv.scripts.Cached()
 	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.buffers.Used() < int64(bytes) {
 		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.buffers.Used())
 	}
@@ -189,7 +190,7 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	for n.ses.needed() < n.ses.memory.charged {
 		large.keep(1)
 	}
-	for size, want := range map[int]error{100: nil, 10 << 10: errBuffersFull} {
+	for size, want := range map[int]error{100: nil, 10 << 10: request.ErrBuffersFull} {
 		if err := n.ses.native.makeRoomForRequest(&wire.Request{Op: wire.OpPing, Body: make([]byte, size)}); err != want {
 			t.Errorf("%d bytes: %v", size, err)
 		}

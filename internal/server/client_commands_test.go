@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -70,7 +71,7 @@ func TestAuth_IsAnsweredWithoutUsersAsByRedis(t *testing.T) {
 			t.Errorf("%q: got %s %s %v, want %s", line, name, password, err, want)
 		}
 	}
-	if _, _, err := parseAuth(argsOf("AUTH a b c")); err != errSyntax {
+	if _, _, err := parseAuth(argsOf("AUTH a b c")); err != request.ErrSyntax {
 		t.Errorf("too many arguments: got %v", err)
 	}
 }
@@ -165,11 +166,11 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 		"SCAN -1":                              "ERR invalid cursor",
 		"SCAN 0 COUNT":                         "ERR syntax error",
 		"SCAN 0 COUNT 0":                       "ERR syntax error",
-		"SCAN 0 COUNT x":                       errNotInteger.Error(),
+		"SCAN 0 COUNT x":                       request.ErrNotInteger.Error(),
 		"SCAN 0 LIMIT 3":                       "ERR syntax error",
 	} {
-		o, err := parseScan(argsOf(line), 64)
-		got := fmt.Sprintf("%d %d %s %s", o.Cursor, o.Count, o.Pattern, o.Kind)
+		o, err := request.ParseScan(argsOf(line), 64)
+		got := fmt.Sprintf("%d %d %s %s", o.Cursor, o.Count, o.Pattern, o.Type)
 		if err != nil {
 			got = err.Error()
 		}
@@ -178,7 +179,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 		}
 	}
 	for line, good := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
-		if err := checkFlush(argsOf(line)); (err == nil) != good {
+		if err := request.CheckFlush(argsOf(line)); (err == nil) != good {
 			t.Errorf("%q: %v", line, err)
 		}
 	}
@@ -186,7 +187,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 
 func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 	for level := wire.ConsistencyDefault; level <= wire.Local; level++ {
-		line := "VEGA CONSISTENCY " + LevelName(level)
+		line := "VEGA CONSISTENCY " + request.LevelName(level)
 		if level == wire.Bounded {
 			line += " 250"
 		}
@@ -261,13 +262,13 @@ func TestRights_EveryKeyOfACommandMustBePermitted(t *testing.T) {
 		"writer": {Name: "writer", Role: auth.Write, Prefixes: [][]byte{[]byte("a:")}}, "reader": {Name: "reader", Role: auth.Read},
 	}
 	for line, want := range map[string]error{
-		"writer GET a:1": nil, "writer MGET a:1 a:2": nil, "writer MGET a:1 b:2": errNoKeys, "writer SET a:1 v": nil,
-		"writer MSET a:1 v b:2 v": errNoKeys, "writer FLUSHALL": ErrNoPerm, "writer CONFIG SET x y": ErrNoPerm, "writer PING": nil,
-		"reader GET z": nil, "reader SET z v": ErrNoPerm,
+		"writer GET a:1": nil, "writer MGET a:1 a:2": nil, "writer MGET a:1 b:2": request.ErrKeyDenied, "writer SET a:1 v": nil,
+		"writer MSET a:1 v b:2 v": request.ErrKeyDenied, "writer FLUSHALL": request.ErrNoPermission, "writer CONFIG SET x y": request.ErrNoPermission, "writer PING": nil,
+		"reader GET z": nil, "reader SET z v": request.ErrNoPermission,
 	} {
 		name, rest, _ := strings.Cut(line, " ")
 		s, args := spec(rest)
-		if got := Permit(users[name], s, args); got != want {
+		if got := request.Permit(users[name], s, args); got != want {
 			t.Errorf("%s: got %v, want %v", line, got, want)
 		}
 	}

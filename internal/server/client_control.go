@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -24,7 +25,7 @@ func clientControlHandlers() map[string]handler {
 // but one bit for each key.
 func handleClientSwitch(s *respSession, _ *command.Spec, args [][]byte) {
 	if !resp.EqualFold(args[2], "on") && !resp.EqualFold(args[2], "off") {
-		s.w.Error(errSyntax)
+		s.w.Error(request.ErrSyntax)
 		return
 	}
 	s.w.OK()
@@ -35,7 +36,7 @@ func handleClientPause(s *respSession, _ *command.Spec, args [][]byte) {
 	all := len(args) == 3 || resp.EqualFold(args[3], "all")
 	switch {
 	case len(args) > 4:
-		s.w.Error(errSyntax)
+		s.w.Error(request.ErrSyntax)
 	case !all && !resp.EqualFold(args[3], "write"):
 		s.w.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
 	case err != nil:

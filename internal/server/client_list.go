@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
@@ -165,7 +166,7 @@ var (
 func (x *clientFilterContext) parse(args [][]byte) (f clientFilter, err *resp.Error) {
 	for len(args) > 0 && err == nil {
 		if len(args) == 1 {
-			return f, errSyntax
+			return f, request.ErrSyntax
 		}
 		value := string(args[1])
 		took := 2
@@ -198,13 +199,13 @@ func (x *clientFilterContext) parse(args [][]byte) (f clientFilter, err *resp.Er
 			f.add(func(c *clientEntry) bool { return (x.now-c.OpenedAt)/1000 >= seconds })
 		case "skipme":
 			if f.skipMe = strings.ToLower(value); f.skipMe != "yes" && f.skipMe != "no" {
-				return f, errSyntax
+				return f, request.ErrSyntax
 			}
 			if f.skipMe == "yes" {
 				f.add(func(c *clientEntry) bool { return c.ID != x.self })
 			}
 		default:
-			return f, errSyntax
+			return f, request.ErrSyntax
 		}
 		args = args[took:]
 	}

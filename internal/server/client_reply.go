@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // silence says which replies a connection does not want (CLIENT REPLY).
@@ -28,7 +29,7 @@ func handleClientReply(s *respSession, _ *command.Spec, args [][]byte) {
 			s.silence = silenceNext
 		}
 	default:
-		s.w.Error(errSyntax)
+		s.w.Error(request.ErrSyntax)
 	}
 }
 
@@ -40,7 +41,7 @@ func (s *respSession) executeSilently(spec *command.Spec, args [][]byte, err err
 	if before == silenceNext {
 		s.silence = silenceNone
 	}
-	s.executeAloud(spec, args, err)
+	s.dispatch(spec, args, err)
 	switch {
 	case s.held.full: // it will be executed later
 		s.silence = before

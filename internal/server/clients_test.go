@@ -47,14 +47,15 @@ func newFakeCluster(t *testing.T) *fakeCluster {
 
 // beside is another server on the same data, for which p stands in.
 func (h *harness) beside(p *peer) *harness {
-	p.Node = h.srv.node.(*peer).Node
+	p.Node = h.engine().node.(*peer).Node
 	settings := *h.srv.live.Current()
 	other := &harness{t: h.t, clock: h.clock, srv: New(Options{
-		Commands: types.Table(), Node: p, Local: local.New(p), Live: config.NewLive(settings), Clock: h.clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return nil },
+		Commands: types.Table(), NewEngine: engineOn(p), Local: local.New(p), Live: config.NewLive(settings), Clock: h.clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return nil },
 	})}
 	h.t.Cleanup(func() {
 		other.srv.cancel()
 		other.srv.background.Wait()
+		other.srv.engine.Close()
 	})
 	return other
 }

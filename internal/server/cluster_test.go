@@ -34,8 +34,8 @@ func TestCluster_PipelineOfReadsWaitsTogether(t *testing.T) {
 	if got, want := c.ready(), "$-1\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:0\r\n-ERR wrong number of arguments for 'get' command\r\n:-2\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if !c.ses.idle() || c.ses.reads.bytes != 0 || h.srv.inFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.idle(), c.ses.reads.bytes, h.srv.inFlight.Load())
+	if !c.ses.idle() || c.readBytes() != 0 || h.srv.inFlight.Load() != 0 {
+		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.idle(), c.readBytes(), h.srv.inFlight.Load())
 	}
 }
 
@@ -123,8 +123,8 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 		if got := c.drive(rng, input); got != want.String() {
 			rt.Fatalf("got %.300q\nwant %.300q\n%s", got, want.String(), strings.Join(asked, "\n"))
 		}
-		if c.ses.reads.bytes != 0 {
-			rt.Fatalf("%d bytes of reads stay counted", c.ses.reads.bytes)
+		if c.readBytes() != 0 {
+			rt.Fatalf("%d bytes of reads stay counted", c.readBytes())
 		}
 	})
 }
@@ -147,7 +147,7 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 			if name == "resp" {
 				input = append(input, "GET k\r\n"...)
 			} else {
-				input = append(input, request(uint32(i), wire.OpGet, 0, []byte("k"))...)
+				input = append(input, frameOf(uint32(i), wire.OpGet, 0, []byte("k"))...)
 			}
 		}
 		conn.ses.Input(input)
@@ -175,16 +175,17 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 // Copies of what was asked are bounded as well.
 func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
+	const maxReadBytes = 1 << 20
 	key := strings.Repeat("k", 60<<10)
 	for name, conn := range map[string]*testConn{"resp": h.connect(), "native": h.connectNative()} {
 		for i := range 100 {
 			if name == "resp" {
 				conn.ses.Input(fmt.Appendf(nil, "*2\r\n$3\r\nGET\r\n$%d\r\n%s\r\n", len(key), key))
 			} else {
-				conn.ses.Input(request(uint32(i), wire.OpGet, 0, []byte(key[:60<<10])))
+				conn.ses.Input(frameOf(uint32(i), wire.OpGet, 0, []byte(key[:60<<10])))
 			}
 		}
-		if held := conn.ses.reads.bytes; held > maxReadBytes+len(key) || held < maxReadBytes {
+		if held := conn.readBytes(); held > maxReadBytes+len(key) || held < maxReadBytes {
 			t.Errorf("%s: %d bytes are held", name, held)
 		}
 		for conn.ses.queue.open > 0 || conn.ses.parked {
@@ -193,8 +194,8 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 			}
 			conn.bring()
 		}
-		if conn.ses.reads.bytes != 0 {
-			t.Errorf("%s: %d bytes stay counted", name, conn.ses.reads.bytes)
+		if conn.readBytes() != 0 {
+			t.Errorf("%s: %d bytes stay counted", name, conn.readBytes())
 		}
 	}
 }
@@ -285,34 +286,21 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	}
 }
 
-// A write of several partitions on a node that gets its first peer meanwhile may be
-// executed in part. That must not look like success, nor like a refusal.
-func TestCluster_WriteThatIsExecutedInPartIsUnknown(t *testing.T) {
+// A write of several partitions on a node that gets its first peer meanwhile must not be executed in part.
+func TestCluster_WriteOfSeveralPartitionsThatMeetsTheFirstPeerIsRefusedWhole(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
-	input := func(command string) {
-		p.setLone(true)
-		c.ses.look() // and then the peer comes
-		p.setLone(false)
-		c.ses.batch.Begin()
-		c.ses.resp.consume([]byte(command))
-	}
 	a, b := h.keyIn(0), h.keyIn(1)
-	for command, want := range map[string]string{
-		"MSET " + a + " 1 " + b + " 2": "-ERR " + errPartly.Text + "\r\n",
-		"DEL " + a + " " + b:           "-ERR " + errPartly.Text + "\r\n",
-	} {
-		for partition := range 2 {
-			input(command + "\r\n")
-			p.fail(node.ErrNoLeader, partition)
-			if got := c.ready(); got != want {
-				t.Errorf("%s, without partition %d: %q", command, partition, got)
-			}
-		}
-		input(command + "\r\n")
-		p.fail(node.ErrNoLeader)
-		if got := c.ready(); got != "-CLUSTERDOWN The cluster is down\r\n" {
-			t.Errorf("%s, nothing of it: %q", command, got)
+	h.preload(a, 1)
+	for _, command := range []string{"MSET " + a + " 1 " + b + " 2", "DEL " + a + " " + b} {
+		p.setLone(true)
+		c.ses.refresh() // and then the peer comes
+		p.setLone(false)
+		before := entriesOf(h)
+		c.ses.batch.Begin()
+		c.ses.resp.consume([]byte(command + "\r\n"))
+		if got := c.send(""); !strings.HasPrefix(got, "-CROSSSLOT") || len(p.entries) > 0 || entriesOf(h) != before {
+			t.Errorf("%s: %q, %d entries proposed, %d applied", command, got, len(p.entries), entriesOf(h)-before)
 		}
 	}
 }
@@ -323,7 +311,7 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 	h, p := clustered(t, harnessOptions{})
 	c, n := h.connect(), h.connectNative()
 	h.preload("k", 3)
-	part := h.srv.partition([]byte("k")).Number
+	part := h.engine().partition([]byte("k")).Number
 	for what, happens := range map[string]func(){
 		"replaced": func() { p.recheck = node.ErrNotHere },
 		"gone":     func() { p.missing[part] = true },
@@ -337,7 +325,7 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 		clear(p.missing)
 		clear(p.leaders)
 		c.ses.Input([]byte("STRLEN k\r\n"))
-		n.ses.Input(request(1, wire.OpGet, 0, []byte("k")))
+		n.ses.Input(frameOf(1, wire.OpGet, 0, []byte("k")))
 		p.grant(0, nil)
 		p.grant(0, nil)
 		happens()
@@ -362,8 +350,8 @@ func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 		t.Fatalf("%q", got)
 	}
 	turn := func() { // the sessions have looked, and then
-		c.ses.look()
-		n.ses.look()
+		c.ses.refresh()
+		n.ses.refresh()
 		p.setLone(false)
 		if c.ses.clustered || n.ses.clustered {
 			t.Fatal("the sessions know already")
@@ -371,15 +359,26 @@ func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 	}
 	turn()
 	c.ses.batch.Begin()
-	c.ses.resp.consume([]byte("SET a 2\r\nMSET {a}1 1 {a}2 2\r\nINCR a\r\n"))
-	n.ses.native.consume(request(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "b", "1", 0, 0)))
-	n.ses.native.consume(request(2, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "b", 1, 0)})))
-	if got := c.ready() + n.ready(); got != "" {
-		t.Fatalf("answered before they are committed: %q", got)
+	pipeline := []byte("SET a 2\r\nMSET {a}1 1 {a}2 2\r\nINCR a\r\n")
+	c.ses.Input(pipeline[c.ses.resp.consume(pipeline):])
+	frames := [][]byte{
+		frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "b", "1", 0, 0)),
+		frameOf(2, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "b", 1, 0)})),
 	}
-	if _, writes := p.waiting(); writes != 5 {
-		t.Fatalf("%d writes are under way", writes)
+	for _, frame := range frames {
+		n.ses.native.consume(frame)
+		if r := n.one(n.frames()); r.Status != wire.Busy {
+			t.Errorf("planned for a single node: %+v", r)
+		}
 	}
+	n.ses.Input(slices.Concat(frames...))
+	h.await("five writes under way", func() bool {
+		if got := c.ready() + n.ready(); got != "" {
+			t.Fatalf("answered before they are committed: %q", got)
+		}
+		_, writes := p.waiting()
+		return writes == 5
+	})
 	p.commit(5)
 	if got := c.ready(); got != "+OK\r\n+OK\r\n:3\r\n" {
 		t.Errorf("%q", got)
@@ -475,7 +474,7 @@ func TestSession_RemembersWhatItHasSeen(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	key := h.keyIn(3)
-	part := h.srv.partitions[3]
+	part := h.engine().node.Partitions()[3]
 	write := func(n int) {
 		for i := range n {
 			c.input(fmt.Sprintf("SET %s %d\r\n", key, i))

@@ -10,7 +10,7 @@ import (
 
 // entriesOf returns the number of log entries in all partitions.
 func entriesOf(h *harness) (n uint64) {
-	for _, p := range h.srv.present() {
+	for _, p := range h.engine().present() {
 		n += p.State().Index
 	}
 	return n
@@ -95,7 +95,7 @@ func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
 		t.Fatal("no wait is kept for reuse")
 	}
 	for w := c.ses.queue.free; w != nil; w = w.next {
-		if w.asyncFn != nil {
+		if w.reply.Step != nil || w.then != nil {
 			t.Error("a free wait still refers to its job, whose memory buffer-limit does not count")
 		}
 	}

@@ -64,7 +64,7 @@ func (h *driverHost) Background() (loading, perRequest bool) {
 // checked the clients' rights and counted their connections. It returns at once.
 func (s *Server) ServeNode(conn net.Conn) {
 	s.serveInternal(conn, netip.AddrPort{}, netip.AddrPort{}, func(ses *Session) {
-		ses.login.required, ses.fromNode = false, true
+		ses.login.required, ses.state.FromNode = false, true
 		ses.setUser(auth.Everybody())
 	})
 }
@@ -123,7 +123,6 @@ func (c *connection) Input(data []byte) {
 }
 
 func (c *connection) Complete(results []any) {
-	c.ses.meta.lastActive.Store(c.ses.srv.nowMs())
 	c.ses.Complete(results...)
 }
 

@@ -77,7 +77,6 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	n := min(suite.Size(1000, 2000), int(limit.Cur)/2-200)
 	h := newHarness(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
 	h.listen("loops")
-	before := memoryInUse()
 	addr := &unix.SockaddrInet4{Port: int(h.srv.Addr().Port()), Addr: [4]byte{127, 0, 0, 1}}
 	work := []byte(strings.Repeat("SET key value\r\n", 100) + "MGET a b c d\r\n*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$10\r\n01234")
 	rest := []byte("56789\r\n")
@@ -113,6 +112,13 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		<-trimmed
 	}
 	idle := memoryInUse()
+	// The buffers of the log have grown, too, by an amount that depends on the speed of the disk.
+	for _, fd := range fds {
+		unix.Close(fd)
+	}
+	fds = nil
+	h.await("all connections are closed", func() bool { return len(h.srv.door.Open()) == 0 })
+	before := memoryInUse()
 	t.Logf("%d connections hold %d bytes each, %d right after work", n, (idle-before)/int64(n), (working-before)/int64(n))
 	if (idle-before)/int64(n) > each {
 		t.Errorf("an idle connection holds %d bytes, more than %d", (idle-before)/int64(n), each)

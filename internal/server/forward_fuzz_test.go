@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// oneNodeCluster is a remote.Client in front of one node, which executes the requests that a session forwards.
+// oneNodeCluster is a proxy.Client in front of one node, which executes the requests that a session forwards.
 type oneNodeCluster struct {
 	mu   sync.Mutex
 	node *testConn // guarded by mu
@@ -37,15 +38,15 @@ func (c *oneNodeCluster) Forward(_ context.Context, _ int, req *wire.Request, re
 func (c *oneNodeCluster) Count(_ context.Context, db int) (int64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.node.ses.srv.keys(db, c.node.ses.shown()), nil
+	return c.node.h.engine().CountKeys(db, func(*node.Partition) bool { return true }), nil
 }
 
 func (c *oneNodeCluster) Flush(ctx context.Context, db int) error {
-	return c.node.h.srv.node.Flush(ctx, db)
+	return c.node.h.engine().node.Flush(ctx, db)
 }
 
-func (c *oneNodeCluster) View(context.Context) (*remote.View, error) {
-	return &remote.View{ClusterID: "fuzz", Slots: c.node.h.srv.slots.Load(), Epoch: 1, Nodes: 1, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
+func (c *oneNodeCluster) View(context.Context) (*proxy.View, error) {
+	return &proxy.View{ClusterID: "fuzz", Slots: c.node.h.srv.slots.Load(), Epoch: 1, Nodes: 1, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
 }
 
 func (c *oneNodeCluster) Publish(_ context.Context, _ bool, channel string, message []byte) (int64, error) {
@@ -63,9 +64,9 @@ func (c *oneNodeCluster) Close() error { return nil }
 // newForwardingHarness returns a server without data, whose requests a node executes.
 func newForwardingHarness(t testing.TB, change func(*Options)) *harness {
 	t.Helper()
-	node := &oneNodeCluster{node: newHarness(t, harnessOptions{}).connectNative()}
-	cluster := remote.New(remote.Options{
-		Open:           func(context.Context) (remote.Client, error) { return node, nil },
+	only := &oneNodeCluster{node: newHarness(t, harnessOptions{}).connectNative()}
+	cluster := proxy.New(proxy.Options{
+		Open:           func(context.Context) (proxy.Client, error) { return only, nil },
 		RequestTimeout: patience, MaxRequests: 100, Poll: time.Hour,
 	})
 	cluster.Connect()
@@ -125,8 +126,12 @@ func FuzzForwardingSession(f *testing.F) {
 		if err := wellFormed(c.ses.proto, out); err != nil {
 			t.Errorf("%v in %.300q", err, out)
 		}
-		if c.ses.queue.open != 0 || c.ses.meta.forwards.Load() != 0 || c.ses.proxy.bytes != 0 || c.ses.proxy.held != 0 || len(c.ses.proxy.order.last) != 0 {
-			t.Errorf("at the end: %d waits, %d requests with %d bytes, %d bytes of replies, %d keys", c.ses.queue.open, c.ses.meta.forwards.Load(), c.ses.proxy.bytes, c.ses.proxy.held, len(c.ses.proxy.order.last))
+		waits, requests := c.ses.queue.open, c.ses.state.Waiting.Load()
+		size, replies := fieldOf(c.ses.proxy, "pendingBytes").Int(), c.ses.queue.held
+		keys := fieldOf(c.ses.proxy, "order").FieldByName("last").Len()
+		if waits != 0 || requests != 0 || size != 0 || replies != 0 || keys != 0 {
+			t.Errorf("at the end: %d waits, %d requests with %d bytes, %d bytes of replies, %d keys",
+				waits, requests, size, replies, keys)
 		}
 		if n := h.srv.inFlight.Load(); n != 0 {
 			t.Errorf("%d requests stay counted", n)

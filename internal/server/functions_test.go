@@ -97,7 +97,7 @@ func TestFunctionKill_KilledFunctionHasWrittenNothing(t *testing.T) {
 	c.FunctionLoad(ctx, counters)
 	done := make(chan error, 1)
 	go func() { done <- c.FCall(ctx, "endless", []string{"k"}).Err() }()
-	h.await("a running function", func() bool { return h.srv.scripts.longest(true) != nil })
+	h.await("a running function", func() bool { return h.runningScripts() > 0 })
 	stats, err := c.FunctionStats(ctx).Result()
 	if run, running := stats.RunningScript(); err != nil || !running || fmt.Sprint(run.Command) != "[fcall endless 1 k]" {
 		t.Errorf("%+v, %v", run, err)

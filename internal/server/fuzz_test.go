@@ -87,15 +87,15 @@ func sessionInputs() []string {
 		"COMMAND DOCS get\r\nCOMMAND INFO set\r\nCOMMAND COUNT\r\nCLIENT LIST\r\nCLIENT INFO\r\nCLIENT SETNAME x\r\nINFO all\r\nTIME\r\n",
 		"CLUSTER SLOTS\r\nCLUSTER SHARDS\r\nCLUSTER NODES\r\nCLUSTER GETKEYSINSLOT 1 5\r\nSELECT 1\r\nECHO x\r\nSHUTDOWN NOSAVE\r\nSAVE\r\nBGSAVE\r\n",
 		"SET a b EX 10 GET\r\nGETEX a PERSIST\r\nEXPIRE a 5 NX\r\nTTL a\r\nAPPEND a xyz\r\nSTRLEN a\r\nGETDEL a\r\nOBJECT ENCODING a\r\n", "GET / HTTP/1.1\r\n\r\n", "*1\r\n$99999999999\r\n", "*-1\r\n\r\n\r\n*0\r\nPING\r\n",
-		hello + string(request(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "v", 0, 0))) + string(request(2, wire.OpGet, wire.GetMeta, []byte("k"))),
-		hello + string(request(3, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "n", 1, 0)}))) + string(batchOfGets(3)),
-		hello + string(request(4, wire.OpScan, 0, wire.AppendScan(nil, 0, 10, "k"))) + string(request(5, wire.OpStats, 0, nil)) + string(request(6, wire.OpTopology, 0, nil)),
-		hello + string(request(7, wire.OpFlush, 0, nil)) + string(request(8, wire.OpSnapshot, 1, nil)) + string(request(9, 250, 0, nil)),
-		hello + string(commandFrame(11, 0, 2, "SET", "k", "v")) + string(commandFrame(12, wire.CommandReads, 3, "MGET", "k", "{k}2")) + string(request(13, wire.OpAdmin, 0, []byte(`{"op":"status"}`))),
+		hello + string(frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "v", 0, 0))) + string(frameOf(2, wire.OpGet, wire.GetMeta, []byte("k"))),
+		hello + string(frameOf(3, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "n", 1, 0)}))) + string(batchOfGets(3)),
+		hello + string(frameOf(4, wire.OpScan, 0, wire.AppendScan(nil, 0, 10, "k"))) + string(frameOf(5, wire.OpStats, 0, nil)) + string(frameOf(6, wire.OpTopology, 0, nil)),
+		hello + string(frameOf(7, wire.OpFlush, 0, nil)) + string(frameOf(8, wire.OpSnapshot, 1, nil)) + string(frameOf(9, 250, 0, nil)),
+		hello + string(commandFrame(11, 0, 2, "SET", "k", "v")) + string(commandFrame(12, wire.CommandReads, 3, "MGET", "k", "{k}2")) + string(frameOf(13, wire.OpAdmin, 0, []byte(`{"op":"status"}`))),
 		hello + string((&wire.Request{Op: wire.OpPut, ID: 14, Flags: 0x7f, Sequence: 1, Epoch: 0, DeadlineMs: 50, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}).Append(nil)),
 		hello + string((&wire.Request{Op: wire.OpGet, ID: 15, Flags: 0x6a, Consistency: wire.SessionReads, Body: []byte("k")}).Append(nil)) + string(batchOfGets(5)),
 		"READONLY\r\nGET a\r\nVEGA CONSISTENCY bounded 5\r\nGET a\r\nVEGA CONSISTENCY session\r\nMGET {a}1 {a}2\r\nVEGA INFO\r\nVEGA HELP\r\nREADWRITE\r\nASKING\r\nCLUSTER REPLICAS x\r\nCLUSTER LINKS\r\nCLUSTER MYSHARDID\r\n",
-		login + string(request(10, wire.OpPing, 0, []byte("x"))), "\xd6VDB\xff\xff\xff\xff",
+		login + string(frameOf(10, wire.OpPing, 0, []byte("x"))), "\xd6VDB\xff\xff\xff\xff",
 	}
 }
 

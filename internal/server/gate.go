@@ -1,13 +1,5 @@
 package server
 
-import (
-	"errors"
-
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
-)
-
 // gate holds replies back until the log is safe up to the position that they depend on: durable with fsync always
 // (node.Safe). The data changes as soon as a write arrives, so a reply to a write, and a reply to a read that has seen
 // it, must not be sent earlier.
@@ -36,43 +28,16 @@ type heldReplies struct {
 // depend records that the session's output depends on the log up to pos.
 func (s *Session) depend(pos uint64) { s.gate.until = max(s.gate.until, pos) }
 
-// lookUp finds the live entry of a key and stores it in s.entry. The caller has locked the key's stripe. The reply
-// will depend on the write that lookUp has seen: the one that set the entry, also if it has expired, or one that may
-// have removed it.
-func (s *Session) lookUp(at place, key []byte) bool {
-	s.entry.ExpireAt = 0
-	found := at.p.Table.Stripe(at.hash).Find(at.hash, key, &s.entry)
-	if found || s.entry.ExpireAt != 0 {
-		s.depend(at.p.Found(s.entry.Version))
-	} else {
-		s.depend(at.p.Missing())
-	}
-	if found = found && !command.Expired(s.entry.ExpireAt, s.now); found {
-		s.batch.Hits++
-	} else {
-		s.batch.Misses++
-	}
-	return found
-}
-
-// dependOnAll records that the output depends on anything in the partitions. Call it after a scan or a count. It costs
-// at most the time of one sync.
-func (s *Session) dependOnAll() {
-	if s.srv.hasNode() {
-		s.depend(s.srv.local.Partitions.Latest())
-	}
-}
-
-// apart begins a native request. The caller passes the result to join after it has executed the request.
-func (s *Session) apart() (start int, until uint64) {
+// beginUnorderedReply begins a native request. The caller passes the result to endUnorderedReply after it has executed the request.
+func (s *Session) beginUnorderedReply() (start int, until uint64) {
 	start, until = len(s.w.Buf), s.gate.until
 	s.gate.until = 0
 	return start, until
 }
 
-// join ends a native request. If its reply depends on nothing that is not safe yet, the reply will not wait for the
-// others. Otherwise join returns true.
-func (s *Session) join(start int, until uint64) (waits bool) {
+// endUnorderedReply ends a native request. If its reply depends on nothing that is not safe yet, the reply will not wait for the
+// others. Otherwise endUnorderedReply returns true.
+func (s *Session) endUnorderedReply(start int, until uint64) (waits bool) {
 	g := &s.gate
 	waits = !s.srv.local.Safe(g.until)
 	if end := len(s.w.Buf); end > start && !waits {
@@ -152,38 +117,3 @@ func (g *gate) release(safe func(pos uint64) bool) []byte {
 
 // keepHeld is the maximum length of the list that an idle connection keeps.
 const keepHeld = 16
-
-// submitInline submits an entry that is applied at once. If the log's queue is full, Settle empties it (fsync always:
-// only the log's own goroutine does that, and the session waits for a moment).
-func (s *Session) submitInline(p *node.Partition, entry []byte, sink node.Waiter) error {
-	pos, err := s.srv.node.Submit(p, s.now, entry, sink)
-	for try := 0; err != nil && try < roomTries && errors.Is(err, wal.ErrBusy); try++ {
-		s.makeRoom()
-		pos, err = s.srv.node.Submit(p, s.now, entry, sink)
-	}
-	s.depend(pos)
-	return err
-}
-
-// roomTries is how often a write is repeated after makeRoom, because other sessions also fill the queue.
-const roomTries = 8
-
-// makeRoom lets Settle empty the log's queue. What fills it may come from any session.
-func (s *Session) makeRoom() { s.srv.local.Log.Settle(s.srv.local.Partitions.Latest()) }
-
-// submitAllInline is submitInline for several partitions.
-func (s *Session) submitAllInline(parts []node.Part) error {
-	pos, err := s.srv.node.SubmitAll(s.now, parts)
-	for try := 0; err != nil && try < roomTries && errors.Is(err, wal.ErrBusy); try++ {
-		s.makeRoom()
-		pos, err = s.srv.node.SubmitAll(s.now, parts)
-	}
-	s.depend(pos)
-	return err
-}
-
-// joinedCluster reports whether a write was refused because the node has just joined a cluster and can no longer
-// return results at once.
-func (s *Session) joinedCluster(err error) bool {
-	return err != nil && errors.Is(err, wal.ErrBusy) && s.srv.local.Clustered()
-}

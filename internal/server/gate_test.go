@@ -82,8 +82,8 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 	// Native replies have no order: this one does not wait for the write before it on the same connection.
 	native := h.connectNative()
-	put := request(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "put", "new", 0, 0))
-	get := request(2, wire.OpGet, 0, []byte("other"))
+	put := frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "put", "new", 0, 0))
+	get := frameOf(2, wire.OpGet, 0, []byte("other"))
 	out := native.early(string(put) + string(get) + string(put) + string(get))
 	for range 2 {
 		frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
@@ -116,7 +116,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 // sibling returns a key without a value in the partition of another key.
 func (h *harness) sibling(key string) string {
 	for i := 0; ; i++ {
-		if other := fmt.Sprint("sibling-", i); h.srv.partition([]byte(other)) == h.srv.partition([]byte(key)) {
+		if other := fmt.Sprint("sibling-", i); h.engine().partition([]byte(other)) == h.engine().partition([]byte(key)) {
 			return other
 		}
 	}
@@ -162,7 +162,7 @@ func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 	c := h.connectNative()
 	var requests string
 	for i := range 10 { // 7 MB, with room for 4 MiB
-		requests += string(request(uint32(i+1), wire.OpPut, 0, wire.AppendPut(nil, 0, "k", strings.Repeat("x", 700<<10), 0, 0)))
+		requests += string(frameOf(uint32(i+1), wire.OpPut, 0, wire.AppendPut(nil, 0, "k", strings.Repeat("x", 700<<10), 0, 0)))
 	}
 	out := []byte(c.send(requests))
 	for len(out) > 0 {

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 func aclHandlers() map[string]handler {
@@ -133,23 +133,23 @@ func handleACLDryRun(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.Errorf("ERR", "User '%s' not found", args[2])
 		return
 	}
-	request := args[3:]
-	spec, err := s.srv.table.Resolve(request)
+	asked := args[3:]
+	spec, err := s.srv.table.Resolve(asked)
 	switch {
-	case spec == nil && s.srv.table.Lookup(request[0]) == nil:
-		s.w.Errorf("ERR", "Command '%s' not found", request[0])
+	case spec == nil && s.srv.table.Lookup(asked[0]) == nil:
+		s.w.Errorf("ERR", "Command '%s' not found", asked[0])
 		return
 	case err != nil:
-		writeError(&s.w, err)
+		request.WriteError(&s.w, err)
 		return
 	}
-	switch err := Permit(u, spec, request); {
+	switch err := request.Permit(u, spec, asked); {
 	case err == nil:
 		s.w.OK()
-	case errors.Is(err, errNoKeys):
-		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' key", u.Name, deniedKey(u, spec, request)))
-	case errors.Is(err, pubsub.ErrForbidden):
-		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' channel", u.Name, deniedChannel(u, spec, request)))
+	case errors.Is(err, request.ErrKeyDenied):
+		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' key", u.Name, deniedKey(u, spec, asked)))
+	case errors.Is(err, request.ErrChannel):
+		s.w.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' channel", u.Name, deniedChannel(u, spec, asked)))
 	default:
 		s.w.BulkString(fmt.Sprintf("User %s has no permissions to run the '%s' command", u.Name, spec.FullName()))
 	}
@@ -182,7 +182,7 @@ func handleACLGenPass(s *respSession, _ *command.Spec, args [][]byte) {
 	if len(args) > 2 {
 		n, ok := resp.ParseInt(args[2])
 		if !ok {
-			s.w.Error(errNotInteger)
+			s.w.Error(request.ErrNotInteger)
 			return
 		}
 		bits = n
@@ -343,11 +343,14 @@ func (l *refusals) add(s *Session, reason, object, user string) {
 
 // noteDenied records a command that the user may not execute.
 func (s *respSession) noteDenied(err error, spec *command.Spec, args [][]byte) {
+	if err != request.ErrNoPermission && err != request.ErrKeyDenied && err != request.ErrChannel {
+		return
+	}
 	user, reason, object := s.login.user, "command", []byte(spec.FullName())
 	switch {
-	case errors.Is(err, errNoKeys):
+	case errors.Is(err, request.ErrKeyDenied):
 		reason, object = "key", deniedKey(user, spec, args)
-	case errors.Is(err, pubsub.ErrForbidden):
+	case errors.Is(err, request.ErrChannel):
 		reason, object = "channel", deniedChannel(user, spec, args)
 	}
 	s.srv.refusals.add(s.Session, reason, string(object), user.Name)
@@ -365,7 +368,7 @@ func handleACLLog(s *respSession, _ *command.Spec, args [][]byte) {
 		}
 		n, ok := resp.ParseInt(args[2])
 		if !ok {
-			s.w.Error(errNotInteger)
+			s.w.Error(request.ErrNotInteger)
 			return
 		}
 		count = max(n, 0)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
@@ -38,7 +39,7 @@ func (s *respSession) named(err *resp.Error) {
 
 // publishInfo updates the client's data for CLIENT LIST, when something of it has changed.
 func (s *Session) publishInfo() {
-	info := &clientInfo{clientNames: s.resp.names, RESP: s.w.Proto, Database: s.resp.database}
+	info := &clientInfo{clientNames: s.resp.names, RESP: s.w.Proto, Database: s.resp.Database}
 	if s.login.user != nil {
 		info.User = s.login.user.Name
 	}
@@ -79,7 +80,7 @@ func (s *Session) describe() clientEntry {
 		table: s.srv.table,
 		ID:    s.id, Remote: s.remote, Local: s.local, OpenedAt: s.meta.openedAt, LastActive: s.meta.lastActive.Load(),
 		Protocol: metrics.Protocol(s.meta.proto.Load()), Listening: s.meta.listening.Load(), clientInfo: s.meta.info.Load(),
-		Blocked: len(s.meta.blocked.list()) > 0, Monitor: s.meta.monitor.Load(), clientWork: &s.meta.work,
+		Blocked: s.meta.blocked.Load() != nil, Monitor: s.meta.monitor.Load(), clientWork: &s.meta.work,
 	}
 }
 
@@ -109,12 +110,12 @@ func handleClientUnblock(s *respSession, _ *command.Spec, args [][]byte) {
 	}
 	id, ok := resp.ParseInt(args[2])
 	if !ok {
-		s.w.Error(errNotInteger)
+		s.w.Error(request.ErrNotInteger)
 		return
 	}
 	n := int64(0)
 	for _, other := range s.srv.door.Open() {
-		if other.id == uint64(id) && other.meta.blocked.tell(event) {
+		if other.id == uint64(id) && other.signalBlocked(event) {
 			n = 1
 		}
 	}

@@ -2,20 +2,15 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"math"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // clusterHandlers answer as a Redis Cluster does, and refuse as a single Redis server does
@@ -23,15 +18,15 @@ import (
 func clusterHandlers() map[string]handler {
 	handlers := map[string]handler{
 		"asking":            func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.OK() },
-		"readonly":          func(s *respSession, _ *command.Spec, _ [][]byte) { s.reads.fromReplicas = true; s.w.OK() },
-		"readwrite":         func(s *respSession, _ *command.Spec, _ [][]byte) { s.reads.fromReplicas = false; s.w.OK() },
-		"cluster|keyslot":   func(s *respSession, _ *command.Spec, args [][]byte) { s.w.Int(int64(slotOfKey(args[2]))) },
+		"readonly":          func(s *respSession, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.w.OK() },
+		"readwrite":         func(s *respSession, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.w.OK() },
+		"cluster|keyslot":   handleQuestion,
 		"cluster|myid":      func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.BulkString(s.srv.myRedisID()) },
 		"cluster|myshardid": handleClusterMyShardID,
 		"cluster|info":      handleClusterInfo, "cluster|nodes": handleClusterNodes,
 		"cluster|slots": handleClusterSlots, "cluster|shards": handleClusterShards,
 		"cluster|links": handleClusterLinks, "cluster|replicas": handleClusterReplicas, "cluster|slaves": handleClusterReplicas,
-		"cluster|countkeysinslot": handleCountKeysInSlot, "cluster|getkeysinslot": handleGetKeysInSlot,
+		"cluster|countkeysinslot": handleOnBackend, "cluster|getkeysinslot": handleOnBackend,
 	}
 	for name, h := range handlers {
 		handlers[name] = func(s *respSession, spec *command.Spec, args [][]byte) {
@@ -55,7 +50,7 @@ func (s *Server) myRedisID() string {
 
 // portOf returns the port of an address, or 0.
 func portOf(addr string) int64 {
-	_, text := splitAddr(addr)
+	_, text := request.SplitAddress(addr)
 	port, _ := strconv.ParseUint(text, 10, 16)
 	return int64(port)
 }
@@ -110,7 +105,7 @@ func (s *respSession) nodeLine(t *wire.Topology, m *shardMap, n uint16) string {
 		link = "disconnected"
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", redisID(node.ID), redisAddr(node.Address), portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
+	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", redisID(node.ID), request.RedisAddress(node.Address), portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
 	for _, r := range m.rangesOf(n) {
 		if r.first == r.last {
 			fmt.Fprintf(&b, " %d", r.first)
@@ -187,7 +182,7 @@ func handleClusterSlots(s *respSession, _ *command.Spec, _ [][]byte) {
 }
 
 func (s *respSession) writeSlotNode(n *wire.TopologyNode) {
-	host, _ := splitAddr(n.Address)
+	host, _ := request.SplitAddress(n.Address)
 	s.w.Array(4)
 	s.w.BulkString(host)
 	s.w.Int(portOf(n.Address))
@@ -218,7 +213,7 @@ func handleClusterShards(s *respSession, _ *command.Spec, _ [][]byte) {
 }
 
 func (s *respSession) writeShardNode(n *wire.TopologyNode, master bool) {
-	host, _ := splitAddr(n.Address)
+	host, _ := request.SplitAddress(n.Address)
 	role, health, port := "replica", "online", "port"
 	if master {
 		role = "master"
@@ -262,78 +257,4 @@ func handleClusterLinks(s *respSession, _ *command.Spec, _ [][]byte) {
 			s.w.BulkString(field[1])
 		}
 	}
-}
-
-func parseSlot(w *resp.Writer, arg []byte) (slot uint16, ok bool) {
-	v, isInt := resp.ParseInt(arg)
-	if !isInt || v < 0 || v >= ring.Slots {
-		w.Errorf("ERR", "Invalid slot")
-		return 0, false
-	}
-	return uint16(v), true
-}
-
-// inSlot visits up to limit keys of one slot, as far as this node has it, and lists
-// them if asked to. It looks through a whole partition, so it runs on a goroutine of
-// its own.
-func (s *respSession) inSlot(spec *command.Spec, args [][]byte, slot uint16, limit int, list bool, reply func(w *resp.Writer, keys *resp.Writer, n int)) {
-	if s.forwards != nil {
-		s.forwards.slot(spec, args, slot, limit, reply)
-		return
-	}
-	now, own, user, most := s.now, s.database, s.login.user, s.srv.live.Current().OutputLimit
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
-		charge := listCharge{s: s.Session}
-		defer charge.end()
-		keys := resp.Writer{Proto: w.Proto}
-		n := 0
-		p := s.srv.partitions[s.srv.slots.Load().OfSlot(slot)]
-		for cursor := uint64(0); n < limit && ctx.Err() == nil && s.srv.node.Holds(p); {
-			cursor = p.Table.Scan(cursor, keyStep, func(e *store.Entry) {
-				db, key := database.Split(e.Key)
-				if n < limit && db == own && ring.Slot(e.Key) == slot && !command.Expired(e.ExpireAt, now) && user.AllowsKey(e.Key) {
-					if list {
-						keys.Bulk(key)
-					}
-					n++
-				}
-			})
-			runtime.Gosched() // let other connections run first
-			if int64(len(keys.Buf)) > most {
-				writeError(w, command.ErrReplyLimit)
-				return
-			}
-			if err := charge.cover(len(keys.Buf)); err != nil {
-				writeError(w, err)
-				return
-			}
-			if cursor == 0 {
-				break
-			}
-		}
-		if ctx.Err() != nil {
-			w.Error(errShutdown)
-			return
-		}
-		reply(w, &keys, n)
-	}, s.dependOnAll)
-}
-
-func handleCountKeysInSlot(s *respSession, spec *command.Spec, args [][]byte) {
-	if slot, ok := parseSlot(&s.w, args[2]); ok {
-		s.inSlot(spec, args, slot, math.MaxInt, false, func(w, _ *resp.Writer, n int) { w.Int(int64(n)) })
-	}
-}
-
-func handleGetKeysInSlot(s *respSession, spec *command.Spec, args [][]byte) {
-	slot, ok := parseSlot(&s.w, args[2])
-	if !ok {
-		return
-	}
-	count, isInt := resp.ParseInt(args[3])
-	if !isInt || count < 0 {
-		s.w.Errorf("ERR", "Invalid number of keys")
-		return
-	}
-	s.inSlot(spec, args, slot, int(min(count, math.MaxInt)), true, writeKeyList)
 }

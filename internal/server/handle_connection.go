@@ -8,13 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func connectionHandlers() map[string]handler {
 	return map[string]handler{
 		"ping": handlePing,
-		"echo": func(s *respSession, _ *command.Spec, args [][]byte) { s.w.Bulk(args[1]) },
 		"auth": handleAuth, "hello": handleHello, "quit": handleQuit, "reset": handleReset,
 	}
 }
@@ -44,8 +44,9 @@ func handleReset(s *respSession, _ *command.Spec, _ [][]byte) {
 	s.resetPubSub()
 	s.w.Proto = 2
 	s.names.Name = "" // the library's name stays, as in Redis
-	s.database = 0
-	s.reads = clusterReads{srv: s.srv}
+	s.Database = 0
+	s.reads = readLevel{}
+	s.fromReplicas = false
 	s.transaction.reset()
 	s.stopMonitor()
 	if s.login.required {
@@ -83,7 +84,7 @@ func (s *respSession) authenticate(spec *command.Spec, name, password string, su
 			w.Error(loginError(err))
 		}
 	}, nil)
-	w.asyncFn = func() {
+	w.then = func() {
 		s.barrier = false
 		if user == nil {
 			s.srv.stats.AuthFailures.Add(1)
@@ -91,7 +92,7 @@ func (s *respSession) authenticate(spec *command.Spec, name, password string, su
 			return
 		}
 		s.logIn(user)
-		success(&w.reply)
+		success(&w.buf)
 	}
 }
 
@@ -227,7 +228,7 @@ func parseAuth(args [][]byte) (name, password string, err *resp.Error) {
 	case 3:
 		return string(args[1]), string(args[2]), nil
 	}
-	return "", "", errSyntax
+	return "", "", request.ErrSyntax
 }
 
 // writeAuthOpen answers AUTH on a server without users.

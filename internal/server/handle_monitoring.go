@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -66,7 +67,7 @@ func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 
 func handleWait(s *respSession, _ *command.Spec, args [][]byte) {
 	if _, ok := resp.ParseInt(args[1]); !ok {
-		s.w.Error(errNotInteger)
+		s.w.Error(request.ErrNotInteger)
 		return
 	}
 	if _, err := parseTimeout(args[2]); err != nil {
@@ -83,7 +84,7 @@ func handleWaitAOF(s *respSession, spec *command.Spec, args [][]byte) {
 	policy := s.srv.local.DurabilityName()
 	switch {
 	case !ok1 || !ok2:
-		s.w.Error(errNotInteger)
+		s.w.Error(request.ErrNotInteger)
 	case local < 0 || local > 1:
 		s.w.Errorf("ERR", "value is out of range, value must between 0 and 1")
 	case replicas < 0:
@@ -98,7 +99,7 @@ func handleWaitAOF(s *respSession, spec *command.Spec, args [][]byte) {
 		writeOnDisk(&s.w, 0, 0)
 	case policy == "always":
 		writeOnDisk(&s.w, 1, s.srv.replicasWith())
-	case local == 0 || s.clustered || s.forwards != nil:
+	case local == 0 || s.clustered || s.usesProxy():
 		writeOnDisk(&s.w, 0, 0) // nobody knows when the others have synced
 	default:
 		s.waitForDisk(spec, timeout)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -35,7 +37,7 @@ func subscribeHandler(kind pubsub.Kind) handler {
 		}
 		for _, name := range args[1:] {
 			if err := client.Subscribe(kind, name); err != nil {
-				writeError(&s.w, err)
+				request.WriteError(&s.w, err)
 				continue
 			}
 			client.Confirm(&s.w, spec.Name, kind, name)
@@ -78,7 +80,7 @@ func (s *respSession) resetPubSub() {
 
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *respSession, spec *command.Spec, args [][]byte) {
-		if s.forwards == nil && !s.clustered {
+		if !s.usesProxy() && !s.clustered {
 			s.w.Int(int64(s.srv.hub.Publish(kind, args[1], args[2], s.gate.until)))
 			return
 		}
@@ -86,7 +88,7 @@ func publishHandler(kind pubsub.Kind) handler {
 		s.async(spec, func(ctx context.Context, w *resp.Writer) {
 			n, err := s.srv.opts.Cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
 			if err != nil {
-				writeForwardError(w, err)
+				proxy.WriteError(w, err)
 				return
 			}
 			w.Int(n)

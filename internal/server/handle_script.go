@@ -5,61 +5,64 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 func scriptHandlers() map[string]handler {
 	return map[string]handler{
-		"script|debug":  handleScriptDebug,
-		"script|exists": func(s *respSession, _ *command.Spec, args [][]byte) { s.srv.scripts.writeKnown(&s.w, args[2:]) },
-		"script|load":   handleScriptLoad,
-		"script|show":   handleScriptShow,
+		"script|debug": handleScriptDebug,
+		"script|load":  handleScriptLoad,
+		"script|show":  handleScriptShow,
 	}
 }
 
 func handleScriptLoad(s *respSession, spec *command.Spec, args [][]byte) {
 	source := string(args[2])
-	s.async(spec, func(_ context.Context, w *resp.Writer) { s.srv.scripts.writeLoaded(w, source) }, nil)
+	s.async(spec, func(_ context.Context, w *resp.Writer) { s.srv.loadScript(w, source) }, nil)
 }
 
 func handleScriptShow(s *respSession, _ *command.Spec, args [][]byte) {
-	if loaded := s.srv.scripts.engine.Find(string(args[2])); loaded != nil {
+	if loaded := s.srv.scripts.Find(string(args[2])); loaded != nil {
 		s.w.BulkString(loaded.Source())
 	} else {
-		s.w.Error(errNoScript)
+		s.w.Error(request.ErrNoScript)
 	}
 }
 
-// writeLoaded executes SCRIPT LOAD.
-func (x *scripts) writeLoaded(w *resp.Writer, source string) {
-	if loaded, err := x.engine.Load(source); err != nil {
-		writeError(w, errEngine(err))
+// loadScript executes SCRIPT LOAD.
+func (s *Server) loadScript(w *resp.Writer, source string) {
+	if loaded, err := s.scripts.Load(source); err != nil {
+		request.WriteError(w, request.ScriptError(err))
 	} else {
 		w.BulkString(loaded.Digest())
 	}
 }
 
-// writeKnown executes SCRIPT EXISTS.
-func (x *scripts) writeKnown(w *resp.Writer, digests [][]byte) {
-	w.Array(len(digests))
-	for _, digest := range digests {
-		w.Int(int64(BoolInt(x.engine.Find(string(digest)) != nil)))
-	}
-}
-
 func flushScripts(s *Server, w *resp.Writer, _ *command.Spec, args [][]byte) {
-	if checkFlush(args[1:]) != nil {
+	if request.CheckFlush(args[1:]) != nil {
 		w.Errorf("ERR", "SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	s.scripts.engine.Flush()
+	s.scripts.Flush()
 	w.OK()
 }
 
 // killScript executes SCRIPT KILL and FUNCTION KILL.
 func killScript(s *Server, w *resp.Writer, spec *command.Spec, _ [][]byte) {
-	if err := s.scripts.kill(spec.Parent.Name == "function"); err != nil {
-		writeError(w, err)
+	if s.engine == nil {
+		return // the nodes answer for a router
+	}
+	if err := s.engine.KillScript(spec.Parent.Name == "function"); err != nil {
+		request.WriteError(w, err)
 		return
 	}
 	w.OK()
+}
+
+func answerScriptExists(s *Server, w *resp.Writer, q question) {
+	digests := q.Args[2:]
+	w.Array(len(digests))
+	for _, digest := range digests {
+		w.Int(int64(BoolInt(s.scripts.Find(string(digest)) != nil)))
+	}
 }

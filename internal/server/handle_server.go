@@ -12,13 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
 func serverHandlers() map[string]handler {
 	return map[string]handler{
 		"save": handleSave, "bgsave": handleBGSave,
-		"lastsave":       func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Int(s.srv.lastSaveUnix()) },
 		"info":           handleInfo,
 		"config|get":     handleConfigGet,
 		"config|set":     handleConfigSet,
@@ -29,7 +29,6 @@ func serverHandlers() map[string]handler {
 		},
 		"module|list":      func(s *respSession, _ *command.Spec, _ [][]byte) { s.w.Array(0) },
 		"config|resetstat": func(s *respSession, _ *command.Spec, _ [][]byte) { s.srv.stats.Reset(); s.w.OK() },
-		"time":             func(s *respSession, _ *command.Spec, _ [][]byte) { writeTime(&s.w, s.srv.opts.Clock()) },
 		"shutdown":         handleShutdown,
 	}
 }
@@ -45,7 +44,7 @@ func (s *Server) lastSaveUnix() int64 {
 func handleSave(s *respSession, spec *command.Spec, _ [][]byte) {
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
 		if err := s.srv.local.Snapshots.Write(ctx); err != nil {
-			writeError(w, err)
+			request.WriteError(w, err)
 			return
 		}
 		w.OK()
@@ -56,7 +55,7 @@ func handleSave(s *respSession, spec *command.Spec, _ [][]byte) {
 func handleRewrite(s *respSession, _ *command.Spec, _ [][]byte) {
 	if !s.srv.local.Snapshots.Status().Running {
 		if _, err := s.srv.local.Snapshots.Start(); err != nil {
-			writeError(&s.w, err)
+			request.WriteError(&s.w, err)
 			return
 		}
 	}
@@ -65,7 +64,7 @@ func handleRewrite(s *respSession, _ *command.Spec, _ [][]byte) {
 
 func handleBGSave(s *respSession, _ *command.Spec, args [][]byte) {
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "schedule") {
-		s.w.Error(errSyntax)
+		s.w.Error(request.ErrSyntax)
 		return
 	}
 	if s.srv.local.Snapshots.Status().Running && len(args) == 1 {
@@ -73,7 +72,7 @@ func handleBGSave(s *respSession, _ *command.Spec, args [][]byte) {
 		return
 	}
 	if _, err := s.srv.local.Snapshots.Start(); err != nil {
-		writeError(&s.w, err)
+		request.WriteError(&s.w, err)
 		return
 	}
 	s.w.Simple("Background saving started")
@@ -92,7 +91,7 @@ func handleShutdown(s *respSession, spec *command.Spec, args [][]byte) {
 			s.w.Errorf("ERR", "No shutdown in progress.")
 			return
 		default:
-			s.w.Error(errSyntax)
+			s.w.Error(request.ErrSyntax)
 			return
 		}
 	}
@@ -103,7 +102,7 @@ func handleShutdown(s *respSession, spec *command.Spec, args [][]byte) {
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
 		if save {
 			if err := s.srv.local.Snapshots.Write(ctx); err != nil && !errors.Is(err, nodeapi.ErrNotPersistent) {
-				writeError(w, err)
+				request.WriteError(w, err)
 				return
 			}
 		}
@@ -140,7 +139,7 @@ func handleConfigSet(s *respSession, spec *command.Spec, args [][]byte) {
 	case len(pairs) > 1 || !isEventsSetting(pairs[0]):
 		err = errRouterSettings
 	}
-	if i := slices.IndexFunc(pairs, isEventsSetting); i >= 0 && err == nil && s.forwards != nil {
+	if i := slices.IndexFunc(pairs, isEventsSetting); i >= 0 && err == nil && s.usesProxy() {
 		s.sendEventsSetting(spec, pairs[i].Value)
 		return
 	}
@@ -180,7 +179,7 @@ func handleConfigRewrite(s *respSession, spec *command.Spec, _ [][]byte) {
 // applySettings applies changes of CONFIG SET that need an action. Other settings are read each time they
 // are used.
 func (s *Server) applySettings(old, now *config.Server) error {
-	s.memory.SetLimit(now.MemoryLimit)
+	s.local.Memory.SetMemoryLimit(now.MemoryLimit)
 	s.local.Memory.SetEviction(now.Eviction)
 	s.hub.SetKeyspaceEvents(now.KeyspaceEvents)
 	s.hooks.timeEach(timesEach(now))

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
@@ -45,7 +46,7 @@ func handleTracking(s *respSession, _ *command.Spec, args [][]byte) {
 		}
 		err = client.StartTracking(options)
 	default:
-		err = errSyntax
+		err = request.ErrSyntax
 	}
 	s.tracker = client.Tracker()
 	s.publishInfo()
@@ -64,7 +65,7 @@ func (s *respSession) redirectTarget(id uint64) *pubsub.Client {
 			continue
 		}
 		target := other.pubsub()
-		if !other.closed.Load() { // afterwards: Server.forget closes only a client that exists
+		if !other.closed() { // afterwards: Server.forget closes only a client that exists
 			return target
 		}
 	}
@@ -74,80 +75,18 @@ func (s *respSession) redirectTarget(id uint64) *pubsub.Client {
 // serveTracked executes a command of a client with CLIENT TRACKING ON.
 func (s *respSession) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
-	request := tracker.Begin()
-	read, written := s.keysOf(spec, args) // now, because EXEC empties the transaction
+	s.tracked = tracker.Begin()
 	start, alone := len(s.w.Buf), s.queue.head == nil
-	s.inline.version = 0
 	s.serveNow(spec, args)
-	if s.held.full { // it will be executed later
-		request.Finish(nil, 0)
-		return
-	}
-	if !s.transaction.open && spec.FullName() != "client|caching" {
+	if !s.held.full && !s.transaction.open && spec.FullName() != "client|caching" {
 		tracker.ForgetChoice()
 	}
-	for _, key := range read {
-		request.Read(key)
-	}
-	for _, key := range written {
-		request.Wrote(key, s.inline.version)
-	}
 	switch {
-	case s.queue.tail != nil:
-		if spec.Wait != nil {
-			request.Blocks()
-		}
-		s.queue.tail.tracked = append(s.queue.tail.tracked, trackedRequest{request, written})
-	case alone && !s.muted:
-		request.Finish(&s.w, start)
+	case s.tracked == nil: // the wait of the reply has it
+	case alone && !s.muted && !s.held.full:
+		s.tracked.Finish(&s.w, start)
 	default:
-		request.Finish(nil, 0)
+		s.tracked.Finish(nil, 0)
 	}
-}
-
-// trackedRequest is a command of a tracking client that has no reply yet.
-type trackedRequest struct {
-	*pubsub.Request
-	written [][]byte
-}
-
-// finishTracked ends the commands that have waited for w, whose reply begins at start in the output.
-func (s *Session) finishTracked(w *wait, start int) {
-	for i, request := range w.tracked {
-		if f := w.forward; f != nil && len(w.tracked) == 1 && len(f.parts) == 1 {
-			for _, key := range request.written {
-				request.Wrote(key, f.parts[0].reply.Version)
-			}
-		}
-		if i == 0 && !s.closed.Load() {
-			request.Finish(&s.w, start)
-		} else {
-			request.Finish(nil, 0)
-		}
-	}
-	w.tracked = nil
-}
-
-// keysOf returns copies of the keys that a command or a transaction declares.
-func (s *respSession) keysOf(spec *command.Spec, args [][]byte) (read, written [][]byte) {
-	add := func(spec *command.Spec, args [][]byte) {
-		keys := spec.KeysOf(args)
-		for i := range keys.Len() {
-			key := append([]byte{}, keys.At(i)...)
-			if spec.Kind == command.KindWrite {
-				written = append(written, key)
-			} else {
-				read = append(read, key)
-			}
-		}
-	}
-	if spec.Kind != command.KindServer {
-		add(spec, args)
-	}
-	if spec.Name == "exec" {
-		for _, c := range s.transaction.queue {
-			add(c.spec, c.args)
-		}
-	}
-	return read, written
+	s.tracked = nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 func vegaHandlers() map[string]handler {
@@ -23,15 +24,15 @@ func handleVegaConsistency(s *respSession, _ *command.Spec, args [][]byte) {
 		s.w.Error(err)
 		return
 	}
-	s.reads.level, s.reads.maxAgeMs, s.reads.seen = chosen.Level, chosen.MaxAgeMs, nil
+	s.reads = chosen
 	s.w.OK()
 }
 
 // consistency returns the name of the connection's consistency level.
 func (s *respSession) consistency() string {
-	level, age := s.reads.level, s.reads.maxAgeMs
-	if level == wire.ConsistencyDefault && s.forwards == nil {
-		if level, age = s.srv.defaultLevel(); s.reads.fromReplicas {
+	level, age := s.reads.Level, s.reads.MaxAgeMs
+	if level == wire.ConsistencyDefault && !s.usesProxy() {
+		if level, age = request.DefaultLevel(s.srv.live.Current()); s.fromReplicas {
 			level = wire.Local
 		}
 	}
@@ -55,8 +56,8 @@ func handleVegaInfo(s *respSession, _ *command.Spec, _ [][]byte) {
 	b.Field("partitions_held", st.Replicated)
 	b.Field("durability", s.srv.local.DurabilityName())
 	b.Field("consistency", s.consistency())
-	b.Field("reads_from_replicas", BoolInt(s.reads.fromReplicas))
-	if s.forwards != nil {
+	b.Field("reads_from_replicas", BoolInt(s.fromReplicas))
+	if s.usesProxy() {
 		infoForwarding(s.srv, &b)
 	}
 	s.w.Verbatim("txt", b.String())
@@ -71,9 +72,9 @@ type readLevel struct {
 // String returns the level in the form that VEGA CONSISTENCY accepts.
 func (r readLevel) String() string {
 	if r.Level == wire.Bounded {
-		return levels[r.Level] + " " + strconv.FormatUint(r.MaxAgeMs, 10)
+		return request.LevelName(r.Level) + " " + strconv.FormatUint(r.MaxAgeMs, 10)
 	}
-	return levels[r.Level]
+	return request.LevelName(r.Level)
 }
 
 // maxReadAgeMs is the maximum age for level Bounded: one hour, as in the setting read-max-age.
@@ -81,7 +82,7 @@ const maxReadAgeMs = 3_600_000
 
 // parseReadLevel parses the arguments of VEGA CONSISTENCY. There must be at least one.
 func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
-	level, ok := levelOf(strings.ToLower(string(args[2])))
+	level, ok := request.LevelOf(strings.ToLower(string(args[2])))
 	if !ok {
 		return r, resp.Errorf("ERR", "unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
@@ -91,7 +92,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 		want = 4
 	}
 	if len(args) != want {
-		return r, errSyntax
+		return r, request.ErrSyntax
 	}
 	if level == wire.Bounded {
 		ms, ok := resp.ParseInt(args[3])

@@ -21,7 +21,7 @@ func (h handlers) serve(s *respSession, spec *command.Spec, args [][]byte) { h[s
 // all tests of this package fail.
 //
 // Without a node (in vega-router), commands about a single node are refused.
-func newHandlers(table *command.Table, hasNode bool) handlers {
+func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers {
 	named := map[string]handler{}
 	for _, group := range []map[string]handler{
 		connectionHandlers(),
@@ -31,7 +31,6 @@ func newHandlers(table *command.Table, hasNode bool) handlers {
 		trackingHandlers(),
 		clientControlHandlers(),
 		aclHandlers(),
-		keyspaceHandlers(),
 		serverHandlers(),
 		monitoringHandlers(),
 		clusterHandlers(),
@@ -44,6 +43,9 @@ func newHandlers(table *command.Table, hasNode bool) handlers {
 		for name, h := range group {
 			named[name] = h
 		}
+	}
+	for _, name := range []string{"scan", "keys", "dbsize", "randomkey", "flushall", "flushdb"} {
+		named[name] = handleOnBackend
 	}
 	if !hasNode {
 		for name, refusal := range nodeCommands() {
@@ -63,8 +65,9 @@ func newHandlers(table *command.Table, hasNode bool) handlers {
 			delete(named, name)
 		case spec.Parent != nil && spec.Name == "help":
 			h[id] = func(s *respSession, spec *command.Spec, _ [][]byte) { catalog.WriteHelp(&s.w, spec.Parent) }
-		case spec.Parent != nil && spec.Parent.Name == "command", len(spec.Subs) > 0:
-			h[id] = handleCommand
+		case answers[id] != nil:
+			h[id] = handleQuestion
+		case len(spec.Subs) > 0: // Resolve returns one of them, or an error
 		default:
 			panic(fmt.Sprintf("server: no handler for %s", name))
 		}
@@ -73,11 +76,4 @@ func newHandlers(table *command.Table, hasNode bool) handlers {
 		panic(fmt.Sprintf("server: handler for %s, which is not in the command table", name))
 	}
 	return h
-}
-
-// handleCommand executes COMMAND. Its reply grows by kilobytes with each name in the request.
-func handleCommand(s *respSession, _ *command.Spec, args [][]byte) {
-	beginReply(&s.w, &s.multi.limit, s.srv.live.Current().OutputLimit, payer{s.Session})
-	catalog.WriteCommand(s.srv.table, &s.w, args)
-	endReply(&s.w, &s.multi.limit)
 }

@@ -5,13 +5,16 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"reflect"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/engine"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -77,19 +80,20 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	if err := n.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	options := Options{Commands: types.Table(), Node: n, Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
+	options := Options{Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }}
+	options.NewEngine, options.Local = engineOn(n), local.New(n)
 	if o.peer != nil {
 		o.peer.Node = n
-		options.Node = o.peer
+		options.NewEngine, options.Local = engineOn(o.peer), local.New(o.peer)
 	}
 	if o.server != nil {
 		o.server(&options)
 	}
-	options.Local = local.New(options.Node.(local.Node))
 	h := &harness{t: t, srv: New(options), clock: clock}
 	t.Cleanup(func() {
 		h.srv.cancel()
 		h.srv.background.Wait()
+		h.srv.engine.Close()
 		if err := n.Close(); err != nil {
 			t.Error(err)
 		}
@@ -104,7 +108,7 @@ func (h *harness) beforeLoad() *node.Node {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { n.Close() })
-	h.srv.node, h.srv.local = n, local.New(n)
+	h.srv.local = local.New(n)
 	return n
 }
 
@@ -137,7 +141,7 @@ func (h *harness) connect() *testConn {
 
 // preload puts an entry into the table, past sessions and the log.
 func (h *harness) preload(key string, size int) {
-	p := h.srv.partition([]byte(key))
+	p := h.engine().partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
 	stripe := p.Table.Stripe(hash)
 	stripe.Lock()
@@ -243,3 +247,38 @@ func (c *testConn) sendSplit(rng *rand.Rand, data string) string {
 	}
 	return out
 }
+
+// aheadFrom is the amount of data above which the engine prefetches.
+const aheadFrom = 4 << 20
+
+// testEngine is the engine of a test's server, with its node.
+type testEngine struct {
+	*engine.Engine
+	node engine.Node
+}
+
+// engineOn returns an Options.NewEngine.
+func engineOn(n engine.Node) func(request.Environment) request.Engine {
+	return func(env request.Environment) request.Engine { return testEngine{engine.New(n, env), n} }
+}
+
+func engineOf(s *Server) testEngine { return s.engine.(testEngine) }
+
+func (h *harness) engine() testEngine { return engineOf(h.srv) }
+
+// present returns the partitions that exist now.
+func (e testEngine) present() []*node.Partition {
+	return e.node.Partitions()[:e.node.Slots().Load().Len()]
+}
+
+func (e testEngine) partition(key []byte) *node.Partition {
+	return e.node.Partitions()[e.node.Slots().Load().Of(key)]
+}
+
+// fieldOf returns a private field of a backend. A counter that leaks shows in no reply until much later.
+func fieldOf(b request.Backend, name string) reflect.Value {
+	return reflect.ValueOf(b).Elem().FieldByName(name)
+}
+
+// readBytes returns the size of the copies of the connection's waiting reads.
+func (c *testConn) readBytes() int { return int(fieldOf(c.ses.engine, "readBytes").Int()) }

@@ -35,3 +35,24 @@ func (s *respSession) resumeHeld() bool {
 	}
 	return !s.parked && !s.closing
 }
+
+// argsCopy is a copy of a command's arguments. It is needed because the session reuses its input buffer.
+type argsCopy struct {
+	buf  []byte
+	args [][]byte
+}
+
+func (c *argsCopy) set(args [][]byte) {
+	c.buf, c.args = c.buf[:0], c.args[:0]
+	for _, arg := range args {
+		c.buf = append(c.buf, arg...)
+	}
+	rest := c.buf
+	for _, arg := range args {
+		c.args = append(c.args, rest[:len(arg):len(arg)])
+		rest = rest[len(arg):]
+	}
+}
+
+// keepArgs is the maximum number of arguments that are kept for reuse.
+const keepArgs = 64

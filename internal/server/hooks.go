@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // commandHooks run before each RESP command: MONITOR, CLIENT PAUSE, and the timing for a low limit
@@ -113,7 +114,7 @@ func (s *respSession) stopMonitor() {
 
 // show sends a command to all monitors. They do not see commands of administrators and passwords.
 func (x *commandHooks) show(s *respSession, spec *command.Spec, args [][]byte) {
-	x.showFrom(s.database, shownAddr(s.remote), spec, args)
+	x.showFrom(s.Database, shownAddr(s.remote), spec, args)
 }
 
 // showFrom is show for a command from anywhere, such as a script.
@@ -165,7 +166,7 @@ func (m *monitor) deliver() {
 	written := 0
 	switch {
 	case s.closing || s.monitor != m:
-	case !grants(s.currentUser(), s.srv.table.Find("monitor").Access):
+	case !request.Grants(s.currentUser(), s.srv.table.Find("monitor").Access):
 		s.stopMonitor()
 	default:
 		s.w.Buf = append(s.w.Buf, lines...)

@@ -39,7 +39,9 @@ func infoSections(s *Server) []infoSection[*Session] {
 }
 
 func handleInfo(s *respSession, _ *command.Spec, args [][]byte) {
-	s.dependOnAll() // it counts keys
+	if s.srv.engine != nil {
+		s.depend(s.srv.local.Partitions.Latest()) // it counts keys
+	}
 	writeInfo(&s.w, args, s.Session, infoSections(s.srv))
 }
 
@@ -76,9 +78,12 @@ func infoClients(s *Server, b *infoText) {
 	for _, p := range []metrics.Protocol{metrics.ProtocolRESP, metrics.ProtocolNative, metrics.ProtocolUnknown} {
 		b.Field("clients_"+p.String(), st.Connections[p.String()])
 	}
-	b.Field("blocked_clients", s.blockedClients.Load())
+	b.Field("blocked_clients", s.blocked())
 	b.Field("tracking_clients", s.hub.TrackingClients())
-	keys, streams := s.keyQueues.Keys(store.KindStream)
+	var keys, streams int
+	if s.engine != nil {
+		keys, streams = s.engine.AwaitedKeys(store.KindStream)
+	}
 	b.Field("total_blocking_keys", keys)
 	b.Field("total_blocking_keys_on_nokey", streams) // their readers look again when the key is deleted
 }
@@ -87,7 +92,7 @@ func infoMemory(s *Server, b *infoText) {
 	st, m := s.local.Stats(), s.memoryFigures()
 	b.Field("used_memory", st.UsedBytes)
 	b.Field("used_memory_human", humanSize(st.UsedBytes))
-	scripts, size := s.scripts.engine.Cached()
+	scripts, size := s.scripts.Cached()
 	b.Field("used_memory_scripts", size)
 	b.Field("number_of_cached_scripts", scripts)
 	b.Field("used_memory_rss", m.resident)
@@ -233,10 +238,10 @@ func infoCluster(client *Session, b *infoText) {
 }
 
 func infoKeyspace(s *Server, b *infoText) {
-	if !s.local.Ready() {
+	if s.engine == nil || !s.local.Ready() {
 		return // the tables are being loaded
 	}
-	for db, n := range s.databases(allPartitions) {
+	for db, n := range s.engine.Databases() {
 		if n.Entries > 0 {
 			b.Field(fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Entries, n.Expiring))
 		}

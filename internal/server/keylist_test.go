@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -40,7 +41,7 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 		}
 		cursor = scanReply.FindStringSubmatch(reply)[1]
 	}
-	if least := keys * length / (2 * scanPageBytes); pages < least {
+	if least := keys * length / (2 * request.ScanPageBytes); pages < least {
 		t.Errorf("%d pages for %d bytes of keys, want at least %d", pages, keys*length, least)
 	}
 }
@@ -55,7 +56,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	}
 	c.ses.batch.Begin()
 	c.ses.batch.Began = time.Now().Add(-2 * metrics.SlowAfter)
-	c.ses.resp.execute([][]byte{[]byte("MGET"), []byte("secret-key")})
+	c.ses.resp.consume([]byte("MGET secret-key\r\n"))
 	c.ses.endBatch()
 	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) || !strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
 		t.Errorf("%s", line)

@@ -99,7 +99,7 @@ func (s *Server) reap(ses *Session, now int64) {
 		}
 	case over(m.outSince.Load(), c.WriteTimeout):
 		s.cutOff(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
-	case over(m.lastActive.Load(), c.IdleTimeout) && m.forwards.Load() == 0 && !m.listening.Load() && len(m.blocked.list()) == 0:
+	case over(m.lastActive.Load(), c.IdleTimeout) && !m.listening.Load() && ses.state.Waiting.Load() == 0:
 		s.cutOff(ses, metrics.ClosedIdle, "idle (idle-timeout)")
 	case over(m.lastActive.Load(), trimAfter) && m.trimmed.Load() <= m.lastActive.Load():
 		m.trimmed.Store(now)

@@ -143,7 +143,7 @@ func TestStop_LosesNoReply(t *testing.T) {
 
 // counter reads an integer from the table, past sessions.
 func (h *harness) counter(key string) (n int64) {
-	p := h.srv.partition([]byte(key))
+	p := h.engine().partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
 	stripe := p.Table.Stripe(hash)
 	stripe.Lock()

@@ -3,11 +3,8 @@ package server
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // attachNode connects the server with the node of its process. vega-router has none: all its sessions forward
@@ -17,16 +14,10 @@ func (s *Server) attachNode() {
 		var id [16]byte
 		rand.Read(id[:]) // never fails: see its documentation
 		s.routerID = hex.EncodeToString(id[:])
-		s.slots = new(atomic.Pointer[ring.Table])
-		s.slots.Store(unknownSlots)
-		s.memory = new(store.Memory)
-		s.observation = new(store.Observation)
 		return
 	}
-	s.partitions = s.node.Partitions()
-	s.memory = s.node.Memory()
 	s.slots = s.local.State.Slots()
-	s.observation = s.local.State.Observation()
+	s.local.State.Observation().Begin(s)
 	s.local.Memory.ChargeTo(s.buffers)
 }
 
@@ -47,7 +38,12 @@ func (s *Server) nowMs() int64 {
 }
 
 // partitionCount returns the number of partitions that the node knows now; 0 without a node.
-func (s *Server) partitionCount() int { return min(s.slots.Load().Len(), len(s.partitions)) }
+func (s *Server) partitionCount() int {
+	if !s.hasNode() {
+		return 0
+	}
+	return s.slots.Load().Len()
+}
 
 // hasNode reports whether this process has its own partitions. vega-router has none.
 func (s *Server) hasNode() bool { return s.local.Exists() }

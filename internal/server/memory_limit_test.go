@@ -49,7 +49,7 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 				t.Fatalf("RENAME needs no memory: %q", reply)
 			}
 			options.fs = disk.CrashClone(nil)
-			before, after := h.srv.memory.Data(), newHarness(t, options).srv.memory.Data()
+			before, after := h.engine().node.Memory().Data(), newHarness(t, options).engine().node.Memory().Data()
 			if after > before+before/8 || after > limit+limit/4 {
 				t.Errorf("%d bytes before a restart, %d after it", before, after)
 			}

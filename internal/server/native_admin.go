@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // nativeAdmin handles an ADMIN request. It can take long, but other requests of the connection continue.
@@ -14,13 +16,13 @@ func nativeAdmin(s *nativeSession, req *wire.Request) error {
 		return wire.ErrAdminTooLarge
 	}
 	body := bytes.Clone(req.Body)
-	s.async(func(ctx context.Context, w *wait) {
-		reply, err := s.srv.local.Admin.Execute(ctx, body)
-		if err == nil && len(reply) > int(s.srv.limits.MaxFrame)/2 {
-			err = errReplyFrame
+	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
+		w.Buf, err = s.srv.local.Admin.Execute(ctx, body)
+		if err == nil && len(w.Buf) > int(s.srv.limits.MaxFrame)/2 {
+			return request.ErrFrameSize
 		}
-		w.answer(reply, err)
-	}, nil)
+		return err
+	})
 	return nil
 }
 
@@ -32,7 +34,7 @@ func nativeStats(s *nativeSession, req *wire.Request) error {
 	if err != nil {
 		return err
 	}
-	s.reply(req, wire.OK, 0, body)
+	s.writeReply(body)
 	return nil
 }
 
@@ -45,22 +47,9 @@ func nativeSnapshot(s *nativeSession, req *wire.Request) error {
 		return err
 	}
 	if req.OpFlags&wire.SnapshotWait == 0 {
-		s.reply(req, wire.OK, 0, nil)
+		s.writeReply(nil)
 		return nil
 	}
-	s.async(func(ctx context.Context, w *wait) {
-		w.answer(nil, finish(ctx))
-	}, nil)
-	return nil
-}
-
-func nativeFlush(s *nativeSession, req *wire.Request) error {
-	db, err := wire.DecodeDatabase(req.Body)
-	if err != nil {
-		return err
-	}
-	s.async(func(ctx context.Context, w *wait) {
-		w.answer(nil, s.srv.node.Flush(ctx, db))
-	}, nil)
+	s.async(func(ctx context.Context, _ *resp.Writer) error { return finish(ctx) })
 	return nil
 }

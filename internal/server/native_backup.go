@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 const (
@@ -19,6 +21,9 @@ const (
 
 var errNoPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no partition with this number"}
 
+// errNotHereYet lets the client try again, because a recent split may have created the partition.
+var errNotHereYet = &wire.Error{Status: wire.Unavailable, Text: "this node does not know the partition yet"}
+
 // nativeBackup handles a BACKUP request on its own goroutine, because it writes a partition to disk and
 // limits the speed of reading.
 func nativeBackup(s *nativeSession, req *wire.Request) error {
@@ -28,41 +33,50 @@ func nativeBackup(s *nativeSession, req *wire.Request) error {
 	}
 	switch {
 	case int(body.Partition) >= s.srv.partitionCount():
-		return s.noPartition(int(body.Partition), errNoPartition)
+		if s.clustered && int(body.Partition) < s.srv.partitionCount()+2 {
+			return errNotHereYet
+		}
+		return errNoPartition
 	case s.backups >= backupsPerSession:
 		return nodeapi.ErrBackupBusy
 	}
-	id, end, deadline := req.ID, req.OpFlags&wire.BackupEnd != 0, time.Duration(0)
+	end, deadline := req.OpFlags&wire.BackupEnd != 0, time.Duration(0)
 	if req.Flags&wire.FlagDeadline != 0 {
 		deadline = time.Duration(req.DeadlineMs) * time.Millisecond
 	}
 	s.backups++
-	s.async(func(ctx context.Context, w *wait) {
+	gone := false
+	pending := s.async(func(ctx context.Context, w *resp.Writer) error {
 		if deadline > 0 {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, deadline)
 			defer cancel()
 		}
-		err := s.srv.backUp(ctx, w, id, &body, end)
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = errDeadline
-		}
+		err := s.srv.backUp(ctx, w, &body, end)
+		gone = errors.Is(err, nodeapi.ErrBackupGone)
 		switch {
-		case errors.Is(err, nodeapi.ErrBackupGone):
-			w.reply.Buf = wire.AppendReply(w.reply.Buf, id, wire.NotFound, 0, nil) // this is a normal answer, so it has no error message
-		case err != nil:
-			w.answer(nil, err)
+		case gone:
+			return nil
+		case errors.Is(err, context.DeadlineExceeded):
+			return request.ErrDeadline
 		}
-	}, func() { s.backups-- })
+		return err
+	})
+	pending.then = func() {
+		s.backups--
+		if gone { // this is a normal answer, so it has no error message
+			pending.reply.Head.Status = wire.NotFound
+		}
+	}
 	return nil
 }
 
 // backUp writes the reply to one request into w, or returns an error.
-func (s *Server) backUp(ctx context.Context, w *wait, id uint32, body *wire.BackupBody, end bool) error {
+func (s *Server) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupBody, end bool) error {
 	if end {
 		s.local.Backups.End(body.Token)
 		piece := wire.BackupPiece{Token: body.Token}
-		w.reply.Buf = wire.AppendReply(w.reply.Buf, id, wire.OK, 0, piece.AppendHeader(nil))
+		w.Buf = piece.AppendHeader(w.Buf)
 		return nil
 	}
 	token, begun := body.Token, false
@@ -86,9 +100,6 @@ func (s *Server) backUp(ctx context.Context, w *wait, id uint32, body *wire.Back
 		return err
 	}
 	piece := wire.BackupPiece{Token: token, Size: uint64(info.Size), Index: info.Index, Entries: info.Entries}
-	start := len(w.reply.Buf)
-	w.reply.Buf = piece.AppendHeader(wire.BeginReply(w.reply.Buf, id, wire.OK, 0))
-	w.reply.Buf = append(w.reply.Buf, buf[:n]...)
-	wire.FinishFrame(w.reply.Buf, start)
+	w.Buf = append(piece.AppendHeader(w.Buf), buf[:n]...)
 	return nil
 }

@@ -75,7 +75,7 @@ func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
 		}
 		for _, most := range []uint32{0, 100, 5000} {
 			got := map[string]string{}
-			for p := range c.h.srv.present() {
+			for p := range c.h.engine().present() {
 				for k, v := range c.backupAll(p, most) {
 					got[k] = v
 				}

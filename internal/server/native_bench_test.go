@@ -16,8 +16,8 @@ func (h *harness) connectNative() *testConn {
 	return c
 }
 
-// request returns the frame of a request.
-func request(id uint32, op wire.Op, opFlags uint8, body []byte) []byte {
+// frameOf returns the frame of a request.
+func frameOf(id uint32, op wire.Op, opFlags uint8, body []byte) []byte {
 	req := wire.Request{Op: op, OpFlags: opFlags, ID: id, Body: body}
 	return req.Append(nil)
 }
@@ -31,7 +31,7 @@ func batchOfPuts(n int) []byte {
 		wire.FinishWriteItem(body, start)
 	}
 	wire.FinishBatch(body, 0, n)
-	return request(1, wire.OpWriteBatch, 0, body)
+	return frameOf(1, wire.OpWriteBatch, 0, body)
 }
 
 func batchOfGets(n int) []byte {
@@ -40,7 +40,7 @@ func batchOfGets(n int) []byte {
 		body = wire.AppendBatchKey(body, fmt.Sprintf("key:%012d", rand.IntN(100_000)))
 	}
 	wire.FinishBatch(body, 0, n)
-	return request(2, wire.OpGetBatch, 0, body)
+	return frameOf(2, wire.OpGetBatch, 0, body)
 }
 
 func BenchmarkNativeBatchOf100(b *testing.B) {

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // frames parses the output of a native session.
@@ -78,23 +80,16 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 		}
 		req.Flags, req.DeadlineMs = wire.FlagDeadline, 1
 		c.ask(req)
-		w := h.oldestRead(p)
-		w.began = w.began.Add(-1e9)
+		time.Sleep(2 * time.Millisecond) // the deadline passes
 		p.grant(0, nil)
 		c.bring()
 		if r := c.one(c.frames()); r.Status != wire.Timeout {
 			t.Errorf("%s, too late: %+v", name, r)
 		}
 	}
-	if !c.ses.idle() || c.ses.reads.bytes != 0 || h.srv.inFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.idle(), c.ses.reads.bytes, h.srv.inFlight.Load())
+	if !c.ses.idle() || c.readBytes() != 0 || h.srv.inFlight.Load() != 0 {
+		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.idle(), c.readBytes(), h.srv.inFlight.Load())
 	}
-}
-
-func (h *harness) oldestRead(p *peer) *wait {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.reads[0].(*readPart).w
 }
 
 // One leave for each partition of a batch; keys of partitions that cannot be read get
@@ -227,14 +222,14 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 	pages := map[int]int{}
 	keys := 0
 	for cursor := uint64(0); ; {
-		at, _ := cursorAt(cursor)
+		at := request.CursorPartition(cursor)
 		pages[at]++
 		r := c.do(wire.OpScan, wire.ScanKeysOnly, wire.AppendScan(nil, cursor, 20, ""))
 		if at == 4 {
 			if r.Status != wire.NotLeader {
 				t.Errorf("of a partition led elsewhere: %v", r.Status)
 			}
-			cursor = h.srv.cursorOf(5, 0)
+			cursor = 5 << request.CursorBits
 			continue
 		}
 		var page wire.ScanPage
@@ -250,7 +245,7 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 			if !ok {
 				break
 			}
-			if got := h.srv.partition(e.Key).Number; got != at {
+			if got := h.engine().partition(e.Key).Number; got != at {
 				t.Fatalf("a page of partition %d has a key of %d", at, got)
 			}
 			keys++
@@ -258,14 +253,14 @@ func TestNative_ScansKeepToTheCursorsPartition(t *testing.T) {
 		if cursor = page.NextCursor; cursor == 0 {
 			break
 		}
-		if next, inner := cursorAt(cursor); next != at && (next != at+1 || inner != 0) {
+		if next := request.CursorPartition(cursor); next != at && cursor != uint64(at+1)<<request.CursorBits {
 			t.Fatalf("from partition %d to cursor %x", at, cursor)
 		}
 	}
 	if len(pages) != 8 || keys != 50+100+0+100+0+50 { // partitions 1, 2, (4,) 5 and 7
 		t.Errorf("%d partitions, %d keys", len(pages), keys)
 	}
-	expect(t, "a cursor from elsewhere", c.do(wire.OpScan, 0, wire.AppendScan(nil, 77<<cursorBits, 20, "")), wire.InvalidArgument, "")
+	expect(t, "a cursor from elsewhere", c.do(wire.OpScan, 0, wire.AppendScan(nil, 77<<request.CursorBits, 20, "")), wire.InvalidArgument, "")
 	expect(t, "COUNT", c.do(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, int64(keys))))
 }
 

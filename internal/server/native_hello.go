@@ -5,15 +5,17 @@ import (
 	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // greet processes the client's hello. The session waits while the password is checked.
 func (s *nativeSession) greet(data []byte) int {
-	if s.forwards != nil && s.forwards.cluster.Connecting() {
-		s.resumeSoon()
+	if s.usesProxy() && s.srv.opts.Cluster.Connecting() {
+		s.resumeAfter(retryDelay)
 		return 0
 	}
 	payload, took, err := wire.ParseHello(data)
@@ -48,7 +50,7 @@ func (s *nativeSession) greet(data []byte) int {
 const connectRetryMs = 500
 
 func (s *nativeSession) refuseHello(err error) {
-	status, text := statusOf(err)
+	status, text := request.StatusOf(err)
 	reply := wire.ServerHello{Status: status, Message: text}
 	var limited *auth.LimitedError
 	switch {
@@ -63,9 +65,9 @@ func (s *nativeSession) refuseHello(err error) {
 // sendHello sends the server's hello. It depends on no data, and must come before the replies to requests that the client has sent with its
 // own hello, of which some may depend on nothing too.
 func (s *nativeSession) sendHello(reply *wire.ServerHello) {
-	start, until := s.apart()
+	start, until := s.beginUnorderedReply()
 	s.w.Buf = reply.Append(s.w.Buf)
-	s.join(start, until)
+	s.endUnorderedReply(start, until)
 }
 
 // checkPassword checks the password on its own goroutine, because that takes too long for an event loop.
@@ -84,9 +86,12 @@ func (s *nativeSession) checkPassword(hello *wire.ClientHello) {
 	var user *auth.User
 	var loginErr error
 	s.parked, s.barrier = true, true
-	s.async(func(context.Context, *wait) {
+	pending := s.inBackground(func(context.Context, *resp.Writer) error {
 		user, loginErr = s.srv.users.Login(s.srv.failures, s.remote.Addr(), name, password)
-	}, func() {
+		return nil
+	})
+	pending.detached = true
+	pending.then = func() {
 		s.barrier = false // Resume processes the input after the hello
 		if loginErr != nil {
 			s.srv.stats.AuthFailures.Add(1)
@@ -96,7 +101,7 @@ func (s *nativeSession) checkPassword(hello *wire.ClientHello) {
 		}
 		s.logIn(user)
 		s.welcome(hello)
-	})
+	}
 }
 
 // serverFeatures are the optional features of this server.
@@ -113,9 +118,9 @@ func (s *nativeSession) understands(t *wire.Topology) bool {
 
 // welcome completes the handshake.
 func (s *nativeSession) welcome(hello *wire.ClientHello) {
-	if s.forwards != nil && s.forwards.cluster.View() == nil {
-		s.refuseHello(remote.ErrNotConnected)
-		s.fail(metrics.ClosedRefused, remote.ErrNotConnected)
+	if s.usesProxy() && s.srv.opts.Cluster.View() == nil {
+		s.refuseHello(proxy.ErrNotConnected)
+		s.fail(metrics.ClosedRefused, proxy.ErrNotConnected)
 		return
 	}
 	nodeID, clusterID := s.srv.identity()
@@ -131,11 +136,24 @@ func (s *nativeSession) welcome(hello *wire.ClientHello) {
 		Status: wire.OK, Version: hello.Negotiate(), Features: hello.Features & serverFeatures, Limits: s.srv.limits, Epoch: topology.Epoch,
 		NodeID: nodeID, ClusterID: clusterID, ServerVersion: s.srv.opts.Version, TimeMs: uint64(s.srv.nowMs()),
 	}
-	if s.forwards != nil {
-		s.forwards.promise(&reply)
+	if s.usesProxy() {
+		s.addClusterOffer(&reply)
 	}
 	if reply.Features&wire.FeaturePush != 0 {
 		s.wantPushes(version)
 	}
 	s.sendHello(&reply)
+}
+
+// addClusterOffer adds the features and limits of the cluster to the hello of a proxy port.
+func (s *nativeSession) addClusterOffer(reply *wire.ServerHello) {
+	v := s.srv.opts.Cluster.View()
+	reply.ClusterID = v.ClusterID
+	reply.Features &= v.Features & wire.FeatureSessions
+	reply.TimeMs += uint64(v.ClockAheadMs) // session ids use the cluster's clock
+	l := &reply.Limits
+	l.MaxValue = min(l.MaxValue, v.Limits.MaxValue)
+	l.MaxKey = min(l.MaxKey, v.Limits.MaxKey)
+	l.MaxFrame = min(l.MaxFrame, v.Limits.MaxFrame)
+	l.MaxInFlight = min(l.MaxInFlight, proxy.MaxNativeForwards)
 }

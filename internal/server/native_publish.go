@@ -4,64 +4,49 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/pubsub"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-var errChannelDenied = &wire.Error{Status: wire.PermissionDenied, Text: pubsub.ErrForbidden.Text}
+var errChannelDenied = &wire.Error{Status: wire.PermissionDenied, Text: request.ErrChannel.Text}
 
-// decodePublish reads a PUBLISH, and checks that the user may send to its channel.
-func (s *Session) decodePublish(req *wire.Request) (kind pubsub.Kind, body wire.PublishBody, err error) {
+// publish sends a message to the subscribers of this node, and at a proxy port to those of all nodes.
+func (s *nativeSession) publish(req *wire.Request) error {
+	var body wire.PublishBody
 	if err := body.Decode(req.Body, &s.srv.limits); err != nil {
-		return 0, body, err
+		return err
 	}
 	if !s.login.user.AllowsName(body.Channel) {
-		return 0, body, errChannelDenied
+		return errChannelDenied
 	}
-	if req.OpFlags&wire.PublishShard != 0 {
-		return pubsub.Sharded, body, nil
+	hub, sharded := s.srv.hub, req.OpFlags&wire.PublishShard != 0
+	kind, onlyCount := channelKind(sharded), req.OpFlags&wire.PublishCount != 0
+	if !s.usesProxy() {
+		var receivers int
+		if onlyCount {
+			receivers = hub.Receivers(kind, body.Channel)
+		} else {
+			receivers = hub.Publish(kind, body.Channel, body.Message, 0)
+		}
+		s.writeReply(wire.AppendInt(nil, int64(receivers)))
+		return nil
 	}
-	return pubsub.Channel, body, nil
-}
 
-// publish sends a message to the subscribers of this node.
-func (s *nativeSession) publish(req *wire.Request) error {
-	kind, body, err := s.decodePublish(req)
-	if err != nil {
-		return err
-	}
-	var receivers int
-	if req.OpFlags&wire.PublishCount != 0 {
-		receivers = s.srv.hub.Receivers(kind, body.Channel)
-	} else {
-		receivers = s.srv.hub.Publish(kind, body.Channel, body.Message, 0)
-	}
-	s.reply(req, wire.OK, 0, wire.AppendInt(nil, int64(receivers)))
-	return nil
-}
-
-// publish sends a message to the subscribers of the whole cluster.
-func (s *forwarding) publish(req *wire.Request) error {
-	kind, body, err := s.decodePublish(req)
-	if err != nil {
-		return err
-	}
-	channel, message := string(body.Channel), bytes.Clone(body.Message)
-	onlyCount := req.OpFlags&wire.PublishCount != 0
-	ctx, cancel := s.context(req)
-	s.native.async(func(_ context.Context, w *wait) {
+	cluster := s.srv.opts.Cluster
+	timeout := cluster.Timeout(req)
+	channel, message := bytes.Clone(body.Channel), bytes.Clone(body.Message)
+	s.async(func(ctx context.Context, w *resp.Writer) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if onlyCount {
-			w.answer(wire.AppendInt(nil, s.srv.hub.ClusterReceivers(ctx, kind, []byte(channel))), nil)
-			return
+			w.Buf = wire.AppendInt(w.Buf, hub.ClusterReceivers(ctx, kind, channel))
+			return nil
 		}
-		n, err := s.cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
-		if err != nil {
-			status, text := remote.StatusOf(err)
-			err = &wire.Error{Status: status, Text: text}
-		}
-		w.answer(wire.AppendInt(nil, n), err)
-	}, nil)
+		receivers, err := cluster.Publish(ctx, sharded, string(channel), message)
+		w.Buf = wire.AppendInt(w.Buf, receivers)
+		return proxy.NativeError(err)
+	})
 	return nil
 }

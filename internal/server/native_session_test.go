@@ -287,7 +287,7 @@ func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.preload("ballast", 2*aheadFrom)
 	c := h.connectNative()
-	if !c.ses.muchData() {
+	if !c.ses.backend.WantsPrefetch() {
 		t.Fatal("nothing is prefetched")
 	}
 	gets := wire.BeginBatch(nil)
@@ -464,7 +464,7 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 	c := h.connectNative()
 	var input []byte
 	for i := range sent {
-		input = append(input, request(uint32(i), wire.OpIncrement, 0, wire.AppendIncrement(nil, 0, "n", 1, 0))...)
+		input = append(input, frameOf(uint32(i), wire.OpIncrement, 0, wire.AppendIncrement(nil, 0, "n", 1, 0))...)
 	}
 	c.ses.Input(input)
 	if c.ses.queue.open != limit || !c.ses.parked {

@@ -11,7 +11,7 @@ import (
 
 // putOther stores a value that is not a byte string. No command can create one yet.
 func (h *harness) putOther(key string) {
-	p := h.srv.partition([]byte(key))
+	p := h.engine().partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
 	stripe := p.Table.Stripe(hash)
 	stripe.Lock()

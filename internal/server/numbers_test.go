@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
-	"sync/atomic"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // mostExact is the largest integer that JavaScript's numbers, which some clients parse replies into, hold exactly.
@@ -62,10 +61,8 @@ func TestScan_LargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
 		t.Errorf("a cursor of 2^53: %q", got)
 	}
 	for _, partitions := range []int{1, 2, 64, 4096, ring.Slots} {
-		spare := cursorSpare(partitions)
-		s := &Server{partitions: make([]*node.Partition, partitions), slots: new(atomic.Pointer[ring.Table])}
-		s.slots.Store(ring.Even(partitions))
-		if largest := s.cursorOf(partitions-1, 1<<cursorBits-1) >> spare; largest > mostExact {
+		last := uint64(partitions)<<request.CursorBits - 1
+		if largest := last >> request.CursorSpare(partitions); largest > mostExact {
 			t.Errorf("the last of %d partitions has cursors up to %d", partitions, largest)
 		}
 	}

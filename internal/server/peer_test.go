@@ -173,6 +173,13 @@ func (p *peer) SubmitAll(now int64, parts []node.Part) (uint64, error) {
 	return 0, nil
 }
 
+func (p *peer) SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (uint64, error) {
+	if p.Clustered() {
+		return 0, node.ErrClustered
+	}
+	return p.Node.SubmitAlone(ctx, parts, loads)
+}
+
 // atOnce is a Waiter that the inner node, which is alone, takes.
 type atOnce struct{ node.Waiter }
 
@@ -343,7 +350,7 @@ func (c *testConn) ready() string {
 // keyIn returns a key of a partition of the harness.
 func (h *harness) keyIn(partition int) string {
 	for i := range 1 << 16 {
-		if key := fmt.Sprint("k", i); h.srv.partition([]byte(key)).Number == partition {
+		if key := fmt.Sprint("k", i); h.engine().partition([]byte(key)).Number == partition {
 			return key
 		}
 	}

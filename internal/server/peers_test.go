@@ -49,7 +49,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Commands: types.Table(), Node: n, Local: local.New(n), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
+		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -84,7 +84,7 @@ func settled(t *testing.T, s *Server) bool {
 		return false
 	}
 	return !slices.ContainsFunc(status.Partitions, func(p wire.PartitionStatus) bool {
-		return p.Moving || len(p.Replicas) != 3 || len(p.Target) != 3 || p.Leader != p.Target[0] || s.node.Leads(s.partitions[p.Number]) != (p.Leader == status.Node)
+		return p.Moving || len(p.Replicas) != 3 || len(p.Target) != 3 || p.Leader != p.Target[0] || engineOf(s).node.Leads(engineOf(s).present()[p.Number]) != (p.Leader == status.Node)
 	})
 }
 
@@ -189,8 +189,8 @@ func (p *pipe) check(n int64) bool {
 
 // terms is a number that grows with every change of a leader.
 func terms(servers [3]*Server) (sum uint64) {
-	for _, p := range servers[0].partitions {
-		sum += servers[0].node.Term(p)
+	for _, p := range engineOf(servers[0]).present() {
+		sum += engineOf(servers[0]).node.Term(p)
 	}
 	return sum
 }
@@ -207,7 +207,7 @@ func transfer(t *testing.T, servers [3]*Server, partition int) {
 	write(t, conn, string(hello.Append(nil)))
 	readServerHello(t, in)
 	body := (&wire.AdminRequest{Op: wire.AdminTransfer, Node: to, Partition: &partition}).Append(nil)
-	write(t, conn, string(request(1, wire.OpAdmin, 0, body)))
+	write(t, conn, string(frameOf(1, wire.OpAdmin, 0, body)))
 }
 
 // readEverywhere reads a key at every node: with READONLY, and natively at each level

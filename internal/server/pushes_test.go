@@ -157,6 +157,7 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 }
 
 func TestWatch_RefusesLongKeys(t *testing.T) {
+	const maxWatchedKeyBytes = 2 << 10
 	c := newHarness(t, harnessOptions{}).connectNative()
 	for size, want := range map[int]wire.Status{maxWatchedKeyBytes: wire.OK, maxWatchedKeyBytes + 1: wire.TooLarge} {
 		body := wire.WatchBody{Key: []byte(strings.Repeat("k", size))}

@@ -1,13 +1,11 @@
 package server
 
 import (
-	"context"
 	"errors"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
@@ -24,24 +22,24 @@ const unauthenticatedOutput = 1 << 10
 type respSession struct {
 	*Session
 	parser resp.Parser
-	args   [][]byte // arguments of the present command
-	keyspace
-	inline      inlineSink
-	routed      routed // location of the present command's keys, in a cluster
-	names       clientNames
-	transaction transaction
-	multi       multiKey
-	held        heldCommand
-	silence     silence
-	muted       bool            // the present command gets no reply
-	withinExec  bool            // the present command is part of a transaction, so it cannot wait
-	tracker     *pubsub.Tracker // nil: CLIENT TRACKING is off
-	last        uint16          // ID of the last command, and 1
-	calls       int64           // commands executed
-	monitor     *monitor        // nil: the client does not see the commands of others
-	call        *callData       // of reads; nil: not needed yet
-	scripts     window          // of those in the queue; the zero value lets the first one run alone
-	job         *job            // the script or transaction that runs; nil: none
+	request.Keyspace
+	names        clientNames
+	reads        readLevel // set by VEGA CONSISTENCY
+	fromReplicas bool      // the client has sent READONLY
+	transaction  transaction
+	held         heldCommand
+	silence      silence
+	muted        bool            // the present command gets no reply
+	withinExec   bool            // the present command is part of a transaction, so it cannot wait
+	tracker      *pubsub.Tracker // nil: CLIENT TRACKING is off
+	tracked      *pubsub.Request // the present command of a client with a cache
+	programs     int             // scripts and transactions without a reply
+	last         uint16          // ID of the last command, and 1
+	calls        int64           // commands executed
+	monitor      *monitor        // nil: the client does not see the commands of others
+
+	scratch resp.Writer // for a reply that cannot go to the output yet
+	limit   resp.Limit  // of the present reply
 }
 
 // setParserLimits sets the parser's limits. They are lower before the login.
@@ -85,10 +83,12 @@ func (s *respSession) consume(data []byte) int {
 		s.args, s.memory.request = args, requestCost(took, len(args))
 		mark := len(s.w.Buf)
 		if len(args) > 0 {
-			s.execute(args)
-			if len(s.stored) > 0 {
-				s.forgetStored()
+			spec, err := s.srv.table.Resolve(args)
+			if err == nil {
+				s.StoreKeys(spec, args)
 			}
+			s.executeAs(spec, args, err)
+			s.Release()
 		}
 		if s.login.user == nil {
 			if told += len(s.w.Buf) - mark; told > unauthenticatedOutput {
@@ -101,7 +101,10 @@ func (s *respSession) consume(data []byte) int {
 }
 
 // dropArgs clears the references to the input, and frees a large argument list.
-func (s *respSession) dropArgs() {
+func (s *Session) dropArgs() {
+	s.samePipeline = false
+	s.command[0].Args = nil
+	s.request.Commands, s.request.Checks = nil, nil
 	if cap(s.args) > 64 {
 		s.args = nil
 		return
@@ -132,46 +135,39 @@ func (s *respSession) writer() *resp.Writer {
 	w := s.newWait()
 	w.done = true // no other goroutine has it
 	s.queue.push(w)
-	return &w.reply
+	return &w.buf
 }
 
-// execute executes one command, or holds it until the session may continue.
-func (s *respSession) execute(args [][]byte) {
-	spec, err := s.srv.table.Resolve(args)
-	if err == nil {
-		s.storeKeys(spec, args)
-	}
-	s.executeAs(spec, args, err)
-}
-
-// executeAs is execute for a command whose spec is known, with stored keys.
+// executeAs executes a command with stored keys, or holds it until the session may continue. err is the
+// error of its name or arity.
 func (s *respSession) executeAs(spec *command.Spec, args [][]byte, err error) {
 	if s.silence != silenceNone {
 		s.executeSilently(spec, args, err)
 		return
 	}
-	s.executeAloud(spec, args, err)
+	s.dispatch(spec, args, err)
 }
 
-func (s *respSession) executeAloud(spec *command.Spec, args [][]byte, err error) {
-	if isMove(spec) && err == nil && !s.clusterMode() {
-		spec, args = moved(s.srv.table, args)
+// dispatch checks a command, and passes it to the transaction, the backend or its handler.
+func (s *respSession) dispatch(spec *command.Spec, args [][]byte, err error) {
+	if err == nil && spec.Kind == command.KindServer && isMove(spec) && !s.clusterMode() {
+		if rename, invalid := request.RewriteMove(s.srv.table, args); invalid == nil {
+			spec, args = rename.Spec, rename.Args
+			s.hint = request.Hint{}
+		}
 	}
 	if err == nil && s.needed() > s.memory.charged && !s.makeRoomForCommand(spec, args) {
 		return
 	}
-	if s.transaction.open && s.inTransaction(spec, args, err) {
+	if s.transaction.open && (err != nil || !endsQueueing(spec)) {
+		s.queueCommand(spec, args, err)
 		return
 	}
 	if err == nil {
-		err = s.refuse(spec, args)
+		err = s.admit(spec, args)
 	}
 	if err != nil {
-		s.replyError(spec, err)
-		return
-	}
-	if s.queue.head != nil && !s.mayJoin(spec, args) {
-		s.hold(args)
+		s.refuseCommand(spec, args, err)
 		return
 	}
 	if s.srv.hooks.active.Load() {
@@ -189,28 +185,44 @@ func (s *respSession) executeAloud(spec *command.Spec, args [][]byte, err error)
 	s.serve(spec, args)
 }
 
-// async runs work on its own goroutine, so that it does not block other connections. This connection
-// executes nothing else until it is done. then may be nil. It is called on the session's goroutine before
-// the reply is sent.
-func (s *respSession) async(spec *command.Spec, work func(ctx context.Context, w *resp.Writer), then func()) *wait {
-	w := s.newWait()
-	w.resp.spec = spec
-	s.queue.push(w)
-	s.barrier = true
-	w.asyncFn = func() {
-		s.barrier = false
-		if then != nil {
-			then()
+// admit returns an error if a command may not run now. For a command on data, it makes the Request.
+func (s *respSession) admit(spec *command.Spec, args [][]byte) error {
+	if s.mayRefuse() {
+		if err := s.refuse(spec); err != nil {
+			return err
 		}
 	}
-	s.srv.background.Add(1)
-	go func() {
-		defer s.srv.background.Done()
-		work(s.srv.ctx, &w.reply)
-		w.bound()
-		w.Done()
-	}()
-	return w
+	// The replies of all earlier requests must have arrived, unless the backend keeps the order.
+	pending := s.queue.head != nil
+	if spec.Kind == command.KindServer {
+		r := s.newRequest(request.Single)
+		if s.login.user == nil { // refuse has let only the commands for the login pass
+			r.User = nil
+		}
+		err := r.Check(spec, args, s.srv.live.Current().MaxValueBytes)
+		if err == nil && pending {
+			return request.ErrNotYet
+		}
+		return err
+	}
+	err := s.admitCommand(spec, args)
+	if err == nil && pending && (s.switched || spec.Wait != nil || s.queue.open >= maxWaits) {
+		return request.ErrNotYet
+	}
+	return err
+}
+
+// refuseCommand handles an error of admit, or of a command's name or arity.
+func (s *respSession) refuseCommand(spec *command.Spec, args [][]byte, err error) {
+	switch {
+	case err == request.ErrNotYet:
+		s.hold(args)
+	case spec != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code):
+		s.replyError(spec, errWatchLost)
+	default:
+		s.noteDenied(err, spec, args)
+		s.replyError(spec, err)
+	}
 }
 
 func (s *respSession) serve(spec *command.Spec, args [][]byte) {
@@ -233,24 +245,14 @@ func (s *respSession) serveNow(spec *command.Spec, args [][]byte) {
 	}
 	mark, waits := len(s.w.Buf), s.queue.open
 	switch {
-	case s.forwards != nil && spec.Kind != command.KindServer:
-		s.forwards.command(spec, args)
-	case spec.Kind == command.KindScript:
-		s.runScript(spec, args)
-	case spec.Kind == command.KindRead && s.clustered:
-		s.readWhenGranted(spec, args)
-	case spec.Kind == command.KindRead && spec.Merge == command.MergeNone:
-		s.readKey(spec, args)
-	case spec.Kind == command.KindRead:
-		s.readKeys(spec, args)
-	case spec.Kind == command.KindWrite && spec.Merge == command.MergeNone:
-		s.writeKey(spec, args)
-	case spec.Kind == command.KindWrite:
-		s.writeKeys(spec, args)
-	default:
+	case spec.Kind == command.KindServer:
 		s.srv.commands.serve(s, spec, args)
+	case len(s.transaction.watched) > 0 && s.nearWatchedKeys(spec, args):
+		s.submit(spec, args, s.replaceRedirection)
+	default:
+		s.submit(spec, args, nil)
 	}
-	if s.queue.open != waits || s.resp.held.full {
+	if s.queue.open != waits || s.held.full {
 		return // emit counts it when it is answered
 	}
 	st := &s.counts.Commands[spec.ID]
@@ -261,48 +263,28 @@ func (s *respSession) serveNow(spec *command.Spec, args [][]byte) {
 	}
 }
 
-// Errors of commands that are refused without a closer look. They are shared, so never change them.
-var (
-	errLoading  = &resp.Error{Code: "LOADING", Text: "VegaDB is loading the dataset in memory"}
-	errOOM      = &resp.Error{Code: "OOM", Text: "command not allowed when used memory > 'maxmemory'."}
-	errShutdown = &resp.Error{Code: "SHUTDOWN", Text: "the server is shutting down"}
-)
+// errLoading refuses commands until the node has its data. Never change it.
+var errLoading = &resp.Error{Code: "LOADING", Text: "VegaDB is loading the dataset in memory"}
 
-// refuse returns an error if this client may not run this command now.
-func (s *respSession) refuse(spec *command.Spec, args [][]byte) error {
+// mayRefuse reports whether refuse can return an error at all.
+func (s *respSession) mayRefuse() bool {
+	return s.login.required || !s.ready || s.busy || s.listening()
+}
+
+// refuse returns an error if the state of the connection or of the server does not allow a command.
+func (s *respSession) refuse(spec *command.Spec) error {
 	if s.login.required {
 		s.currentUser()
 	}
-	if s.login.user == nil && spec.Flags&command.FlagNoAuth == 0 {
+	switch {
+	case s.login.user == nil && spec.Flags&command.FlagNoAuth == 0:
 		return errNoAuth
-	}
-	if !s.ready && !s.mayRunWhileLoading(spec) {
+	case !s.ready && !s.mayRunWhileLoading(spec):
 		return errLoading
-	}
-	if s.srv.scripts.overdue.Load() > 0 && spec.Flags&command.FlagAllowBusy == 0 {
-		return errBusyScript
-	}
-	if s.listening() && s.w.Proto == 2 {
-		if err := refuseWhileListening(spec); err != nil {
-			return err
-		}
-	}
-	if s.login.required && s.login.user != nil {
-		if err := Permit(s.login.user, spec, args); err != nil {
-			s.noteDenied(err, spec, args)
-			return err
-		}
-	}
-	if err := spec.Validate(args, s.srv.live.Current().MaxValueBytes); err != nil {
-		return err
-	}
-	if s.clustered {
-		if err := s.route(spec, args); err != nil {
-			return err
-		}
-	}
-	if spec.Flags&command.FlagDenyOOM != 0 && s.forwards == nil && s.srv.node.OverMemoryLimit() {
-		return errOOM
+	case s.busy && spec.Flags&command.FlagAllowBusy == 0:
+		return request.ErrBusyScript
+	case s.listening() && s.w.Proto == 2:
+		return refuseWhileListening(spec)
 	}
 	return nil
 }
@@ -318,84 +300,19 @@ func (s *respSession) replyError(spec *command.Spec, err error) {
 	if spec != nil {
 		s.counts.Commands[spec.ID].Fail(1)
 		if s.transaction.open && spec.FullName() == "exec" {
-			err = s.abortTransaction(err)
+			s.dropTransaction()
+			err = request.Aborted(err)
 		}
 	}
 	w := s.writer()
 	mark := len(w.Buf)
-	writeError(w, err)
+	request.WriteError(w, err)
 	s.counts.ErrorCodes.Count(w.Buf[mark:])
 	s.drain()
-}
-
-// queuedKind is the kind of waiting requests in a RESP session's queue. Writes may be followed by writes,
-// reads by reads, and scripts by scripts. Any other request waits until the queue is empty. So each request sees the effects of
-// all earlier requests and none of the later ones.
-type queuedKind uint8
-
-const (
-	queuedOthers queuedKind = iota
-	queuedWrites
-	queuedReads
-	queuedForwards
-	queuedScripts // of one lane; they run in the order of the requests
-)
-
-// maxReadBytes limits the size of the copies of waiting reads.
-const maxReadBytes = 1 << 20
-
-// mayJoin reports whether a RESP command may start while earlier ones wait.
-func (s *respSession) mayJoin(spec *command.Spec, args [][]byte) bool {
-	switch {
-	case s.queue.open >= maxWaits, spec.Wait != nil:
-		return false
-	case s.queue.kind == queuedScripts:
-		return isScript(spec) && (s.forwards != nil || s.sameLane(spec, args) && s.roomForScript())
-	case s.forwards != nil && spec.Kind != command.KindServer:
-		return s.queue.kind == queuedForwards && spec.Kind != command.KindScript
-	case spec.Kind == command.KindWrite:
-		return s.queue.kind == queuedWrites
-	case spec.Kind == command.KindRead:
-		return s.queue.kind == queuedReads && s.reads.bytes < maxReadBytes
-	}
-	return false
-}
-
-// routed is the location of a command's keys.
-type routed struct {
-	p    *node.Partition
-	slot uint16
-}
-
-// route checks the keys of a command in a cluster. They must have the same slot. For a write, this node
-// must lead the partition; for reads see BeginRead. It stores the location of the keys in s.routed.
-func (s *respSession) route(spec *command.Spec, args [][]byte) error {
-	keys := spec.KeysOf(args)
-	if keys.Len() == 0 {
-		return nil
-	}
-	slot := ring.Slot(keys.At(0))
-	for i := 1; i < keys.Len(); i++ {
-		if ring.Slot(keys.At(i)) != slot {
-			return errCrossSlot
-		}
-	}
-	slots := s.srv.slots.Load()
-	s.routed = routed{s.srv.partitions[slots.OfSlot(slot)], slot}
-	if err := s.srv.patternsWithin(s.routed.p.Number, slots, spec, args); err != nil {
-		return err
-	}
-	if spec.Kind != command.KindWrite { // a job checks it itself
-		return nil
-	}
-	if err := s.srv.node.Leader(s.routed.p); err != nil {
-		return s.keyError(err, slot)
-	}
-	return nil
 }
 
 // worthLookingAhead reports whether prefetching is possible and useful: the session executes its commands
 // directly one after another, and there is enough data.
 func (s *respSession) worthLookingAhead() bool {
-	return s.login.user != nil && s.queue.head == nil && s.silence == silenceNone && s.muchData() && s.ready
+	return s.login.user != nil && s.queue.head == nil && s.silence == silenceNone && s.ready && s.backend.WantsPrefetch()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -140,10 +141,13 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 	c.do(wire.OpWatch, wire.WatchBegin, body.Append(nil))
 	body.From.Index = 2 // behind the entry that has begun the watch
 	c.input(string((&wire.Request{ID: 9, Op: wire.OpWatch, Body: body.Append(nil)}).Append(nil)))
-	h.await("the watch waits", func() bool { return h.srv.watches.waiting.Load() == 1 })
+	h.await("the watch waits", func() bool {
+		waiting, _, _ := h.engine().FeedStats()
+		return waiting == 1
+	})
 	h.setUsers([2]string{"viewer", "role = \"read\"\nprefixes = [\"shop:\"]"})
 	h.as("root").send("SET k secret\r\n")
-	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, errKeyForbidden.Text) {
+	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, request.ErrOutsidePrefix.Text) {
 		t.Errorf("%q", got)
 	}
 }
@@ -210,7 +214,7 @@ func TestSetUser_HonoursOrRefusesEachRule(t *testing.T) {
 		}
 		for id := range types.Table().MaxID() + 1 {
 			spec := types.Table().ByID(uint16(id))
-			if spec.InCategory(category) && grants(h.srv.userNamed("default"), spec.Access) {
+			if spec.InCategory(category) && request.Grants(h.srv.userNamed("default"), spec.Access) {
 				t.Errorf("-@%s allows %s", category, spec.FullName())
 			}
 		}

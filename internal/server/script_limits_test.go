@@ -9,12 +9,10 @@ import (
 
 func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
-	h.srv.scripts.holding <- struct{}{} // orders the next line before the first hold
-	h.srv.scripts.holdFor = 20 * time.Millisecond
-	<-h.srv.scripts.holding
+	h.engine().SetPatience(0, 20*time.Millisecond)
 	ctx := t.Context()
 	err := c.Eval(ctx, "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end", nil).Err()
-	if err == nil || err.Error() != errHeldTooLong.Error() {
+	if err == nil || !strings.HasPrefix(err.Error(), "ERR nothing was written: other writes wait for a script") {
 		t.Errorf("the script: %v", err)
 	}
 	if set, err := c.SetNX(ctx, "mine", 2, 0).Result(); !set || err != nil {
@@ -36,7 +34,7 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	tx.Do(ctx, "MULTI")
 	done := make(chan error, 1)
 	go func() { done <- c.Eval(ctx, "redis.call('PUBLISH', 'news', 'killed') while true do end", nil).Err() }()
-	h.await("an overdue script", func() bool { return h.srv.scripts.overdue.Load() > 0 })
+	h.await("an overdue script", func() bool { return h.engine().ScriptOverdue() })
 	for _, q := range [][2]string{{"EXEC", "EXECABORT Transaction discarded because of: BUSY"}, {"PING", "BUSY"}} {
 		if err := tx.Do(ctx, q[0]).Err(); !strings.HasPrefix(fmt.Sprint(err), q[1]) {
 			t.Errorf("%s: %v", q[0], err)
@@ -57,10 +55,10 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 
 func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 	h := guarded(t, harnessOptions{})
-	h.srv.scripts.holdFor = time.Hour
+	h.engine().SetPatience(time.Hour, time.Hour)
 	reader, writer := h.as("viewer"), h.as("root")
 	reader.ses.Input([]byte(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0` + "\r\n"))
-	h.await("the script stops writes", func() bool { return len(h.srv.scripts.holding) == 1 })
+	h.await("a running script", func() bool { return h.runningScripts() == 1 })
 	h.await("a write ends the script", func() bool {
 		if got := writer.send("SET k v\r\n"); got != "+OK\r\n" {
 			t.Fatalf("SET: %q", got)

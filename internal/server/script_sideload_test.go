@@ -23,6 +23,7 @@ func fillLarge(c *testConn, command string, n int) {
 
 // A node with several partitions answers like a node with one, also after a power cut. Its log gets no whole collections.
 func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testing.T) {
+	const copyElements, resultElements = 2048, 32 << 10 // the largest collections that go into the log
 	disk := vfs.NewMem()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk, policy: wal.Always})
 	several, one := h.connect(), newHarness(t, harnessOptions{settings: func(s *config.Server) { s.Partitions = 1 }}).connect()
@@ -32,7 +33,7 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 		}
 		fillLarge(c, "SADD {a}s %d", resultElements+100)
 	}
-	if h.srv.partition([]byte("a")) == h.srv.partition([]byte("b")) {
+	if h.engine().partition([]byte("a")) == h.engine().partition([]byte("b")) {
 		t.Fatal("the keys are in one partition")
 	}
 	same := func(request string) {
@@ -42,7 +43,7 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 			t.Fatalf("%q: %.200q, want %.200q", request, got, want)
 		}
 	}
-	logged := func() uint64 { return h.srv.node.(*node.Node).Stats().Log.RecordBytes }
+	logged := func() uint64 { return h.engine().node.(*node.Node).Stats().Log.RecordBytes }
 	for _, request := range []string{
 		"LMOVE {a}l {b}l LEFT RIGHT", "RPOPLPUSH {a}l {b}l", "BLMOVE {b}l {a}l RIGHT RIGHT 0", "LMPOP 2 {b}no {a}l RIGHT COUNT 3",
 		"ZMPOP 2 {b}no {a}z MAX COUNT 2", "MULTI; BLPOP {b}no {a}l 0; BZPOPMIN {b}no {a}z 0; EXEC",
@@ -71,7 +72,7 @@ func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
 	fillLarge(c, "RPUSH l %0100d", 4000)
-	memory := h.srv.node.(*node.Node).Memory()
+	memory := h.engine().node.(*node.Node).Memory()
 	before := memory.Used()
 	for range 1000 {
 		c.send(fmt.Sprintf("EVAL \"redis.call('LSET', KEYS[1], %d, 'x')\" 1 l\r\n", rand.IntN(4000)))

@@ -6,16 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/script"
 )
 
 const endless = `EVAL "while true do end" 0` + "\r\n"
 
-func (h *harness) runningScripts() int {
-	h.srv.scripts.mu.Lock()
-	defer h.srv.scripts.mu.Unlock()
-	return len(h.srv.scripts.running)
-}
+// tooSlow is in the error of a script that was ended for other requests.
+const tooSlow = "the script was ended without a write, because it ran for too long while other requests waited for it"
+
+func (h *harness) runningScripts() int { return h.engine().RunningScripts() }
 
 func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 	t.Parallel()
@@ -27,7 +26,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
 				h := newHarness(t, harnessOptions{})
-				h.srv.scripts.patience.Store(int64(50 * time.Millisecond))
+				h.engine().SetPatience(50*time.Millisecond, 0)
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, requests)
@@ -41,10 +40,10 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 
 func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	h.srv.scripts.patience.Store(int64(10 * time.Millisecond))
+	h.engine().SetPatience(10*time.Millisecond, 0)
 	large := asRequest("SET", "k", strings.Repeat("x", pauseInput+1))
 	got := h.connect().send(endless + asRequest("EXISTS", "k") + large)
-	if !strings.Contains(got, errTooSlow.Error()) || !strings.HasSuffix(got, "+OK\r\n") {
+	if !strings.Contains(got, tooSlow) || !strings.HasSuffix(got, "+OK\r\n") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -52,9 +51,7 @@ func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connectNative()
-	args := [][]byte{[]byte("eval"), []byte("while true do end"), []byte("0")}
-	req := wire.Request{Op: wire.OpCommand, ID: 1, Body: appendCommandBody(nil, 2, args)}
-	c.ses.Input(req.Append(nil))
+	c.ask(commandOf(0, 2, "eval", "while true do end", "0"))
 	h.await("a running script", func() bool { return h.runningScripts() > 0 })
 	h.srv.forget(c.ses)
 	h.await("its end", func() bool { return h.runningScripts() == 0 })
@@ -64,22 +61,21 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 	for name, keys := range map[string][]string{"for its lane": {"k"}, "for a slot": nil} {
 		t.Run(name, func(t *testing.T) {
 			h, c := scriptClient(t, harnessOptions{})
-			x := h.srv.scripts
 			hogs := 1
 			if keys == nil {
-				hogs = cap(x.slots)
+				hogs = script.Concurrency()
 			}
-			x.patience.Store(int64(time.Hour))
+			h.engine().SetPatience(time.Hour, 0)
 			ended := make(chan error, hogs)
 			for range hogs {
 				go func() { ended <- c.Eval(context.Background(), "while true do end", keys).Err() }()
 			}
 			h.await("endless scripts", func() bool { return h.runningScripts() == hogs })
-			x.patience.Store(int64(10 * time.Millisecond))
+			h.engine().SetPatience(10*time.Millisecond, 0)
 			if v, err := c.Eval(t.Context(), "return 1", keys).Result(); v != int64(1) || err != nil {
 				t.Errorf("the script that has waited: %v, %v", v, err)
 			}
-			if err := <-ended; err == nil || !strings.Contains(err.Error(), errTooSlow.Error()) {
+			if err := <-ended; err == nil || !strings.Contains(err.Error(), tooSlow) {
 				t.Errorf("the endless script: %v", err)
 			}
 		})

@@ -20,7 +20,7 @@ import (
 func ledKey(t *testing.T, s *Server) (key string, partition int) {
 	for i := range 1000 {
 		key = fmt.Sprint("k", i)
-		if p := s.partition([]byte(key)); s.node.Leads(p) {
+		if p := engineOf(s).partition([]byte(key)); engineOf(s).node.Leads(p) {
 			return key, p.Number
 		}
 	}
@@ -40,7 +40,7 @@ func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
 	if err := c.Set(ctx, key, 0, 0).Err(); err != nil {
 		t.Fatal(err)
 	}
-	p := s.partitions[partition]
+	p := engineOf(s).present()[partition]
 	before := p.State().Index
 	var wg sync.WaitGroup
 	for range 4 {
@@ -175,17 +175,17 @@ func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	first := c.Conn()
 	defer first.Close()
 	var wg sync.WaitGroup
-	wg.Go(func() { // the others collect meanwhile
+	wg.Go(func() { // the others declare its key, so they collect meanwhile
 		first.Eval(ctx, "for i = 1, 3000000 do end return redis.call('SET', KEYS[1], 1)", []string{"{a}0"})
 	})
-	h.await("a running script", func() bool { return h.srv.scripts.longest(false) != nil })
+	h.await("a running script", func() bool { return h.runningScripts() > 0 })
 	for i := range 20 {
 		wg.Go(func() {
 			size := 10
 			if i%7 == 3 {
 				size = 400 << 10 // three of them exceed the largest record
 			}
-			err := c.Eval(ctx, "for i = 1, 3 do redis.call('SET', KEYS[1] .. i, string.rep('x', ARGV[1])) end", []string{fmt.Sprint("{a}", i+1)}, size).Err()
+			err := c.Eval(ctx, "for i = 1, 3 do redis.call('SET', KEYS[1] .. i, string.rep('x', ARGV[1])) end", []string{fmt.Sprint("{a}", i+1), "{a}0"}, size).Err()
 			if large := size > 10; err == nil || (err != redis.Nil) != large {
 				t.Errorf("script %d with values of %d bytes: %v", i, size, err)
 			}

@@ -12,10 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // scriptClient is a go-redis client of a server with data on disk.
@@ -125,21 +123,22 @@ func TestEval_IsAtomic(t *testing.T) {
 }
 
 func TestEval_DataIsBounded(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	d := newScriptData(h.srv)
-	defer d.copies.Close()
-	d.begin(nil)
-	value := make([]byte, 1<<20)
-	var reply []byte
-	n := 0
-	for ; n < 1000 && !strings.HasPrefix(string(reply), "-"); n++ {
-		reply = d.call(nil, 2, [][]byte{[]byte("SET"), fmt.Append(nil, n), value})
+	c := newHarness(t, harnessOptions{}).connect()
+	transaction := func(mebibytes int) string {
+		var b strings.Builder
+		for i := range mebibytes {
+			fmt.Fprintf(&b, "SETRANGE %d %d x\r\n", i, 1<<20)
+		}
+		return "MULTI\r\nEVAL return(1) 0\r\n" + b.String() + "EXEC\r\n"
 	}
-	if want := "-" + errScriptLarge.Error() + "\r\n"; string(reply) != want || n < 80 || n > 200 {
-		t.Errorf("after %d MiB: %.100q", n, reply)
+	if got := c.send(transaction(300)); !strings.HasSuffix(got, "exceed 256 MiB\r\n") {
+		t.Errorf("300 MiB: %q", got[max(0, len(got)-100):])
 	}
-	if d.begin(nil); len(d.call(nil, 2, [][]byte{[]byte("GET"), []byte("1")})) != len("$-1\r\n") {
-		t.Error("the next run sees what was not written")
+	if got := c.send("EVAL \"return redis.call('GET', '1')\" 0\r\n"); got != "$-1\r\n" {
+		t.Errorf("the next run sees what was not written: %.100q", got)
+	}
+	if got := c.send(transaction(80)); strings.Contains(got, "-") {
+		t.Errorf("80 MiB: %q", got[max(0, len(got)-100):])
 	}
 }
 
@@ -185,9 +184,7 @@ func killedScript(t *testing.T, run func(ctx context.Context, c *redis.Client) e
 	done := make(chan error, 1)
 	go func() { done <- run(ctx, c) }()
 	h.await("a running script", func() bool {
-		h.srv.scripts.mu.Lock()
-		defer h.srv.scripts.mu.Unlock()
-		return len(h.srv.scripts.running) > 0
+		return h.runningScripts() > 0
 	})
 	if n, err := c.Exists(ctx, "k").Result(); n != 0 || err != nil { // others are served
 		t.Errorf("EXISTS: %d, %v", n, err)
@@ -247,30 +244,19 @@ func TestEval_EndsWithTheServer(t *testing.T) {
 	h, c := scriptClient(t, harnessOptions{})
 	go c.Eval(t.Context(), "while true do end", nil)
 	h.await("a running script", func() bool {
-		h.srv.scripts.mu.Lock()
-		defer h.srv.scripts.mu.Unlock()
-		return len(h.srv.scripts.running) > 0
+		return h.runningScripts() > 0
 	})
 	h.stop(patience)
 }
 
 func BenchmarkScript(b *testing.B) {
-	h := newHarness(b, harnessOptions{})
-	x := h.srv.scripts
-	args := [][]byte{[]byte("eval"), []byte("return redis.call('INCR', KEYS[1])"), []byte("1"), []byte("k")}
-	run, err := x.parseEval(types.Table().Lookup(args[0]), args)
-	if err != nil {
-		b.Fatal(err)
-	}
-	done := make(chan struct{}, 1)
-	j := &job{client: h.connect().ses, run: run, w: new(resp.Writer), done: func() { done <- struct{}{} }}
+	c := newHarness(b, harnessOptions{}).connect()
+	eval := asRequest("EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")
 	b.ReportAllocs()
 	for b.Loop() {
-		x.start(j)
-		<-done
-	}
-	if j.failed {
-		b.Errorf("%s", j.w.Buf)
+		if got := c.send(eval); got[0] != ':' {
+			b.Fatal(got)
+		}
 	}
 }
 
@@ -302,7 +288,7 @@ func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 			t.Errorf("%d of %d scripts have written", next, scripts)
 		}
 	}
-	p := h.srv.partition([]byte("alone"))
+	p := h.engine().partition([]byte("alone"))
 	before := p.State().Index
 	run("alone")
 	if entries := p.State().Index - before; entries >= scripts {
@@ -325,7 +311,7 @@ func TestEval_FewScriptsWithLargeRepliesRunAtOnce(t *testing.T) {
 	c := h.connect()
 	c.ses.Input([]byte(strings.Repeat("EVAL \"return redis.call('GET', KEYS[1])\" 1 k\r\n", 40)))
 	for sent := 0; sent < 40<<20; c.ses.Resume() {
-		if open := c.ses.queue.open; open > scriptBytes>>20 {
+		if open := c.ses.queue.open; open > 4 { // their replies may have 4 MiB
 			t.Fatalf("%d scripts are in progress", open)
 		} else if open > 0 {
 			c.ses.Complete(<-c.delivered)

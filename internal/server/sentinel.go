@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
@@ -58,7 +59,7 @@ func (s *Server) sentinelNames() []string {
 
 // proxyOf returns the address of a node's proxy port. All nodes must have the same distance between that port and the data port.
 func (s *Server) proxyOf(dataAddr string) string {
-	host, port := splitAddr(dataAddr)
+	host, port := request.SplitAddress(dataAddr)
 	if n, err := strconv.Atoi(port); err == nil && s.proxyAddr.IsValid() {
 		port = strconv.Itoa(n + int(s.proxyAddr.Port()) - int(s.addr.Port()))
 	}
@@ -84,9 +85,9 @@ func (s *Server) masterAddr() string {
 
 func (s *respSession) masterAddr() (host, port string) {
 	if addr := s.srv.masterAddr(); addr != "" {
-		return splitAddr(addr)
+		return request.SplitAddress(addr)
 	}
-	return splitAddr(s.local.String())
+	return request.SplitAddress(s.local.String())
 }
 
 // tellSwitch tells subscribers when another node has taken over. The pusher calls it after each change of the topology.
@@ -95,8 +96,8 @@ func (s *Server) tellSwitch() {
 	if s.told = s.masterAddr(); before == "" || s.told == "" || s.told == before {
 		return
 	}
-	oldHost, oldPort := splitAddr(before)
-	host, port := splitAddr(s.told)
+	oldHost, oldPort := request.SplitAddress(before)
+	host, port := request.SplitAddress(s.told)
 	for _, name := range s.sentinelNames() {
 		s.hub.Publish(pubsub.Channel, []byte(switchChannel), []byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
 	}
@@ -151,7 +152,7 @@ func (s *respSession) writeSentinels() {
 	others := s.sentinels()
 	s.w.Array(len(others))
 	for _, n := range others {
-		host, port := splitAddr(s.srv.proxyOf(n.Address))
+		host, port := request.SplitAddress(s.srv.proxyOf(n.Address))
 		flags := "sentinel"
 		if n.State == wire.StateDown {
 			flags = "s_down,sentinel,disconnected"

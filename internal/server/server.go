@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,27 +18,27 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Options configure a Server.
 type Options struct {
 	// Commands is required.
 	Commands *command.Table
-	// Local is the node of this process, and Node is its data path. vega-router has neither.
-	Local nodeapi.Local
-	Node  Node
+	// Local is the node of this process, and NewEngine makes the engine for its data. vega-router has
+	// neither.
+	Local     nodeapi.Local
+	NewEngine func(request.Environment) request.Engine
 	// Cluster executes the requests of the proxy port, and all requests if there is no Node. nil: no proxy
 	// port.
-	Cluster *remote.Cluster
+	Cluster *proxy.Cluster
 	Live    *config.Live
 	Users   *auth.Users     // nil: every client has all permissions
 	Network network.Network // nil: that of the operating system
@@ -67,30 +66,24 @@ type Options struct {
 type Server struct {
 	opts     Options
 	local    nodeapi.Local
-	node     Node // nil without a node
+	engine   request.Engine // nil without a node
+	proxies  proxy.Proxy
+	answers  []answer
 	live     *config.Live
 	logger   *slog.Logger
 	table    *command.Table
 	commands handlers
 	users    *auth.Users
-	batches  sync.Pool  // of *writeBatch that no session keeps; the garbage collector empties it
 	usersMu  sync.Mutex // held while a client changes them
 	failures *auth.Limiter
 	limits   wire.Limits
 	// buffers counts the memory of all connections and scripts against buffer-limit. Memory that
 	// belongs to one connection is charged through Session.account.
 	buffers *budget.Budget
-	// longReads has one element for each long read that runs: see callData.Unlock.
-	longReads chan struct{}
-	// partitions, slots and memory are copied from the node, because calling it for each request would cost time.
-	partitions  []*node.Partition
-	slots       *atomic.Pointer[ring.Table]
-	memory      *store.Memory
-	observation *store.Observation
+	// slots is copied from the node; nil without one.
+	slots *atomic.Pointer[ring.Table]
 	// routerID is the id of a process without a node: 32 hexadecimal digits, new at each start.
 	routerID string
-	// cursorSpare is the result of cursorSpare for the partitions.
-	cursorSpare int
 	// durability is the durability of writes, for receipts.
 	durability wire.Durability
 
@@ -103,23 +96,19 @@ type Server struct {
 	slow        metrics.SlowLog
 	tracer      *metrics.Tracer // nil: no traces
 	hub         *pubsub.Hub
-	keyQueues   keyqueue.Queues // of requests that wait for keys
-	led         []bool          // partitions at the last call of checkLeaders
-	ledBy       *ring.Table     // the slots at that time
-	swaps       atomic.Uint64   // calls of Swapped
+	led         []bool      // partitions at the last call of checkLeaders
+	ledBy       *ring.Table // the slots at that time
 	hot         metrics.HotKeys
 	hooks       commandHooks
-	watches     watches
 	// unsentEvents is a transaction's notify-keyspace-events on its way to the nodes; nil: none.
 	unsentEvents atomic.Pointer[string]
 	refusals     refusals
-	scripts      *scripts // nil without a node
-	functions    functions
+	scripts      *script.Engine // compiles and caches them
 
-	addr   netip.AddrPort
-	driver netloop.Driver
-	proxy  netloop.Driver   // of the proxy port; nil: none
-	nodes  *netloop.Streams // of connections from other nodes
+	addr        netip.AddrPort
+	driver      netloop.Driver
+	proxyDriver netloop.Driver   // of the proxy port; nil: none
+	nodes       *netloop.Streams // of connections from other nodes
 	// proxyAddr is the address of the proxy port.
 	proxyAddr netip.AddrPort
 	master    atomic.Pointer[string] // data address of the node that leads the first partition; see sentinel.go
@@ -156,37 +145,36 @@ func New(o Options) *Server {
 	}
 	c := o.Live.Current()
 	s := &Server{
-		opts: o, node: o.Node, local: o.Local, live: o.Live, logger: o.Logger, users: o.Users,
+		opts: o, local: o.Local, live: o.Live, logger: o.Logger, users: o.Users,
 		table:           o.Commands,
 		topologyChanged: make(chan struct{}, 1),
 		limits:          nativeLimits(c),
 		durability:      durabilityOf(o.Local.DurabilityName()),
 	}
 	s.buffers = budget.New(func() int64 { return o.Live.Current().BufferLimit })
-	s.attachNode()
-	s.cursorSpare = cursorSpare(len(s.partitions))
 	s.hub = s.newHub()
+	s.connectBackends()
+	s.attachNode()
 	s.slow.Init(s.buffers)
-	s.longReads = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))
 	s.descriptors = netloop.DivideDescriptors(netloop.DescriptorLimit())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if s.engine != nil {
+		context.AfterFunc(s.ctx, s.engine.Cancel)
+	}
 	if o.Traces != nil {
 		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
 	}
-	s.watches.ctx, s.watches.end = context.WithCancel(s.ctx)
 	s.stats.Init(o.Commands, o.Clock())
 	s.unlisted.Init(o.Commands, o.Clock())
 	s.lookAtTopology()
 	if s.hasNode() {
 		o.Local.State.OnTopology(s.noteTopology)
 	}
-	s.observation.Begin(s)
 	s.hub.SetKeyspaceEvents(c.KeyspaceEvents)
 	s.hooks.timeEach(timesEach(c))
 	s.failures = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock)
-	s.commands = newHandlers(o.Commands, s.hasNode())
-	s.scripts = newScripts(s)
-	s.functions.srv = s
+	s.answers = newAnswers(o.Commands)
+	s.commands = newHandlers(o.Commands, s.answers, s.hasNode())
 	s.nodes = netloop.NewStreams(s.driverOptions(false))
 	s.driver = netloop.New(s.driverOptions(!s.hasNode()), c.IOThreads)
 	return s
@@ -209,10 +197,10 @@ func (s *Server) Start(addr string) error {
 // StartProxy opens the proxy port: its clients see one server with the data of the whole cluster. To be called after
 // Start.
 func (s *Server) StartProxy(addr string) error {
-	s.proxy = netloop.New(s.driverOptions(true), 1)
-	bound, err := s.proxy.Start(addr)
+	s.proxyDriver = netloop.New(s.driverOptions(true), 1)
+	bound, err := s.proxyDriver.Start(addr)
 	if err != nil {
-		s.proxy = nil
+		s.proxyDriver = nil
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
 	s.proxyAddr = bound
@@ -242,14 +230,16 @@ func (s *Server) Draining() bool { return s.door.Closed() }
 func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
 		s.door.Close()
-		s.watches.end()
+		if s.engine != nil {
+			s.engine.Drain()
+		}
 		for _, ses := range s.door.Open() {
-			ses.meta.blocked.tell(eventStopped)
+			ses.interrupt(eventStopped)
 		}
 		patience := time.AfterFunc(netloop.StopPatience, s.cancel)
 		defer patience.Stop()
-		if s.proxy != nil { // its requests end at the other drivers
-			err = s.proxy.Stop(ctx)
+		if s.proxyDriver != nil { // its requests end at the other drivers
+			err = s.proxyDriver.Stop(ctx)
 		}
 		err = errors.Join(err, s.driver.Stop(ctx), s.nodes.Stop(ctx))
 		if n := s.inFlight.Load(); n > 0 && err != nil {
@@ -258,19 +248,11 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		s.cancel()
 		s.background.Wait()
 		s.hub.Close()
-		s.scripts.close()
+		if s.engine != nil {
+			s.engine.Close()
+		}
 	})
 	return err
-}
-
-// present returns the partitions that exist now; partitions has room for those that splits will make.
-func (s *Server) present() []*node.Partition {
-	return s.partitions[:min(s.slots.Load().Len(), len(s.partitions))] // a router has none
-}
-
-// partition returns the partition of a key.
-func (s *Server) partition(key []byte) *node.Partition {
-	return s.partitions[s.slots.Load().Of(key)]
 }
 
 // admit adds a new connection, or returns why it is refused.
@@ -291,18 +273,16 @@ func (s *Server) enter(l link, from, to netip.AddrPort) *Session {
 
 // forget counts a connection out.
 func (s *Server) forget(ses *Session) {
-	ses.closed.Store(true)
-	if ses.proxy != nil {
-		ses.proxy.cancel()
+	ses.state.Closed.Store(true)
+	for _, backend := range ses.backends() {
+		backend.Close()
 	}
 	if u := ses.meta.subscriber.Load(); u != nil {
 		u.client.Close()
 	}
-	if ses.meta.hadJobs.Load() {
-		s.scripts.dropJobs(ses)
-	}
-	for _, r := range ses.meta.blocked.list() {
-		r.leave(true)
+	if b := ses.meta.blocked.Load(); b != nil {
+		b.end(false)
+		ses.drain()
 	}
 	ses.resp.stopMonitor()
 	ses.account.Close()
@@ -317,11 +297,12 @@ func (s *Server) newSession(l link, from, to netip.AddrPort) *Session {
 	ses.account.Open(s.buffers)
 	ses.counts = &s.stats
 	ses.w.Proto = 2
-	ses.reads.srv = s
-	ses.look()
+	if s.engine != nil {
+		ses.engine = s.engine.Connect(backendClient{ses})
+		ses.backend = ses.engine
+	}
+	ses.refresh()
 	ses.resp.Session, ses.native.Session = ses, ses
-	ses.resp.inline.s = ses
-	ses.native.inline.s = &ses.native
 	ses.meta.openedAt = ses.now
 	ses.meta.lastActive.Store(ses.now)
 	ses.login.required = s.users != nil

@@ -7,12 +7,10 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/budget"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // link connects a session with its driver. It is safe for concurrent use.
@@ -36,11 +34,8 @@ type Session struct {
 	proto   metrics.Protocol
 	closing bool        // send the output, then close
 	abrupt  bool        // close at once, because the client does not read its replies
-	closed  atomic.Bool // the driver has closed the connection
 	cut     atomic.Bool // closed by cutOff, which has already counted it
 	login   login
-	// fromNode is set if another node, or this one, forwards requests of its clients here.
-	fromNode bool
 	// account is the connection's part of buffer-limit. Any goroutine may use it. It is closed with
 	// the connection, which returns all its bytes.
 	account budget.Account
@@ -54,25 +49,35 @@ type Session struct {
 	queue requestQueue
 	gate  gate
 
-	// forwards is set while other nodes execute the session's commands for data. See look.
-	forwards *forwarding
-	proxy    *forwarding // for a session of the proxy port
+	// backend executes the requests for data. It is one of the other two: see chooseBackend.
+	backend request.Backend
+	engine  request.Backend // nil in a router
+	proxy   request.Backend // nil at a data port
+	// switched is set while requests are pending that an earlier backend executes.
+	switched bool
+	state    request.ClientState
 
-	// Values that look has read.
+	// Values that refresh has read.
 	now              int64 // unix ms
 	ready, clustered bool
-	routing          *ring.Table // the slots at that time; nil without a node
+	busy             bool // a script has exceeded busy-reply-threshold
 
-	entry store.Entry // buffer for reads, stored here to avoid an allocation
-	enc   []byte      // buffer for the entry that is being encoded
+	// The present request. These are fields, so that they need no allocation.
+	request request.Request
+	// samePipeline is set while request needs only another command to be the next Request. Making it
+	// anew would cost a twentieth of a GET.
+	samePipeline bool
+	command      [1]request.Command
+	args         [][]byte
+	hint         request.Hint // of its first key
+	reply        request.Reply
+
 	batch metrics.Batch
 	// counts has the counters for this session's commands.
 	counts *metrics.Counters
 	parent *otlp.Parent // trace of the client that the commands belong to; nil: none
 
-	w     resp.Writer // w.Buf is the session's output, in both protocols
-	place place       // location of the present command's key, if it is known
-	reads clusterReads
+	w resp.Writer // w.Buf is the session's output, in both protocols
 
 	resp   respSession
 	native nativeSession
@@ -88,18 +93,14 @@ type inputBuffer struct {
 
 // sessionMeta is the part of a session that other goroutines may read, for example for CLIENT LIST.
 type sessionMeta struct {
-	openedAt   int64        // unix ms
-	lastActive atomic.Int64 // time of the last request or reply
-	frameSince atomic.Int64 // unix ms; since then a command is incomplete; 0: none
-	outSince   atomic.Int64 // unix ms; since then output is unread; 0: none
-	refused    atomic.Bool  // see refuseOutput
-	forwards   atomic.Int64 // number of requests that other nodes are executing
-	greeted    atomic.Bool  // logged in, or no login necessary
-	listening  atomic.Bool  // the client has subscribed to channels
-	hungUp     atomic.Bool  // the client sends nothing more
-	left       atomic.Bool  // it has hung up, and a script was ended for that
-	hadJobs    atomic.Bool
-	blocked    waitingRequests
+	openedAt   int64                      // unix ms
+	lastActive atomic.Int64               // time of the last request or reply
+	frameSince atomic.Int64               // unix ms; since then a command is incomplete; 0: none
+	outSince   atomic.Int64               // unix ms; since then output is unread; 0: none
+	refused    atomic.Bool                // see refuseOutput
+	greeted    atomic.Bool                // logged in, or no login necessary
+	listening  atomic.Bool                // the client has subscribed to channels
+	blocked    atomic.Pointer[blocked]    // nil: no command waits for keys
 	subscriber atomic.Pointer[subscriber] // nil: not needed yet
 	proxied    atomic.Bool                // Session.proxy is set
 	proto      atomic.Uint32
@@ -125,7 +126,7 @@ func (s *Session) Input(data []byte) {
 	if s.closing {
 		return
 	}
-	s.look()
+	s.refresh()
 	s.meta.lastActive.Store(s.now)
 	var n int
 	if s.input.off == len(s.input.buf) { // nothing is left from before: parse data directly
@@ -145,24 +146,25 @@ func (s *Session) Input(data []byte) {
 	s.finishInput(n > 0)
 }
 
-// look reads the clock and the state of the node once for all available input. The state may change in the
-// meantime. That is safe: a node that gets its first peer still leads all its partitions for a much longer
-// time. A write reports it (joinedCluster).
-func (s *Session) look() {
+// refresh reads the clock and the state of the node once for all available input. The state may change
+// in the meantime. That is safe: a node that gets its first peer still leads all its partitions for a much
+// longer time, and refuses writes that were planned for a single node.
+func (s *Session) refresh() {
 	srv := s.srv
 	s.now = srv.nowMs()
 	s.ready = srv.local.Ready()
 	s.clustered = srv.local.Clustered()
-	s.routing = srv.slots.Load()
+	s.busy = srv.engine != nil && srv.engine.ScriptOverdue()
+	s.samePipeline = false
 	if s.proxy != nil {
-		s.lookBeyond()
+		s.chooseBackend()
 	}
 }
 
 // resume processes waiting input.
 func (s *Session) resume() {
 	s.parked = false
-	s.look()
+	s.refresh()
 	if s.resp.resumeHeld() && s.input.off < len(s.input.buf) {
 		s.input.off += s.consume(s.input.buf[s.input.off:])
 		s.input.release()
@@ -223,9 +225,7 @@ func (b *inputBuffer) release() {
 // remaining input counts as new.
 func (s *Session) finishInput(progress bool) {
 	s.publishWork()
-	if s.proxy != nil && !s.hasUnreadInput() {
-		s.proxy.failed = failedKeys{}
-	}
+	s.publishUnread()
 	if !s.resp.held.full {
 		s.memory.request = 0
 	}
@@ -241,6 +241,18 @@ func (s *Session) finishInput(progress bool) {
 		s.meta.frameSince.Store(0)
 	case progress || s.meta.frameSince.Load() == 0:
 		s.meta.frameSince.Store(s.now)
+	}
+}
+
+// publishUnread tells the backends how much input waits.
+func (s *Session) publishUnread() {
+	unread := int64(len(s.input.buf) - s.input.off + BoolInt(s.resp.held.full))
+	if unread != s.state.Unread.Load() {
+		s.state.Unread.Store(unread)
+		s.state.Stalled.Store(s.srv.pausesInput(int(unread)))
+		if unread == 0 {
+			s.state.Pipelines.Add(1)
+		}
 	}
 }
 
@@ -283,10 +295,15 @@ func (s *Session) trim() {
 	if !s.idle() || s.input.off < len(s.input.buf) || s.resp.parser.Pending() {
 		return
 	}
-	s.input.buf, s.input.off, s.enc, s.resp.args = nil, 0, nil, nil
+	s.input = inputBuffer{}
+	s.args = nil
 	s.queue.free, s.queue.freeCount = nil, 0
-	s.resp.held, s.resp.multi = heldCommand{}, multiKey{}
-	s.native.spareBatch = nil
+	s.queue.spare = nil
+	for _, backend := range s.backends() {
+		backend.Trim()
+	}
+	s.resp.held = heldCommand{}
+	s.resp.scratch.Buf = nil
 	s.resp.parser = resp.Parser{Limits: s.resp.parser.Limits}
 	s.recount()
 }
@@ -300,29 +317,5 @@ func (s *Session) fail(reason metrics.CloseReason, err error) {
 	s.srv.noteClose(s, reason, err)
 }
 
-// place is the location of a key: its partition, and its hash in the partition's table.
-type place struct {
-	p    *node.Partition
-	hash uint64
-}
-
-// placeOf returns the location of a key.
-func (s *Session) placeOf(key []byte) place {
-	p := s.srv.partition(key)
-	return place{p, p.Table.Hash(key)}
-}
-
-// muchData reports whether the data is larger than the processor's cache.
-func (s *Session) muchData() bool { return s.forwards == nil && s.srv.memory.Used() > aheadFrom }
-
-// aheadFrom is the amount of data from which prefetching helps. Less data fits into the processor's cache.
-const aheadFrom = 4 << 20
-
-// keepEncoded keeps the encoding buffer for reuse, unless it is too large.
-func (s *Session) keepEncoded(entry []byte) {
-	if cap(entry) <= keepBufferBytes {
-		s.enc = entry[:0]
-	} else {
-		s.enc = nil
-	}
-}
+// closed reports whether the driver has closed the connection. It is safe for concurrent use.
+func (s *Session) closed() bool { return s.state.Closed.Load() }

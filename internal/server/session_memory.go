@@ -6,6 +6,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -35,8 +36,6 @@ const (
 	itemBytes = 256
 	// waitBytes is the memory of a wait with a small reply.
 	waitBytes = 1 << 10
-	// workerBytes is the stack of the goroutine that sends one part of a forwarded request.
-	workerBytes = 8 << 10
 )
 
 // requestCost returns the memory that a request of size bytes needs beside the input buffer: a copy
@@ -101,9 +100,6 @@ func (s *Session) countBuffers() {
 	m.buffers = cap(s.input.buf) + s.resp.parser.Arguments()*argBytes + s.queue.freeCount*waitBytes
 	if len(s.w.Buf) > freeBytes { // until the driver takes it
 		m.buffers += len(s.w.Buf)
-	}
-	if b := s.native.spareBatch; b != nil {
-		m.buffers += b.size()
 	}
 }
 
@@ -220,18 +216,10 @@ func (s *Session) dropInput(err error) {
 	if s.proto == metrics.ProtocolNative && errors.As(err, &refusal) {
 		s.w.Buf = wire.AppendErrorReply(s.w.Buf, 0, refusal.Status, 0, refusal.Text)
 	} else {
-		writeError(s.resp.writer(), err)
+		request.WriteError(s.resp.writer(), err)
 		s.drain()
 	}
 	s.recount()
-}
-
-// makeRoomForReply charges a reply that will have n bytes.
-func (s *Session) makeRoomForReply(n int) error {
-	if n <= budget.Small {
-		return nil
-	}
-	return s.charge(n + n/4) // the output buffer grows in steps
 }
 
 // limitNewOutput ends the connection if its latest replies have exceeded buffer-limit. The reply to

@@ -98,7 +98,7 @@ func hotRESP() [][]byte {
 func hotNative() [][]byte {
 	read, write := commandOf(wire.CommandReads, 2, "GET", "key:000000000001"), commandOf(0, 2, "SET", "key:000000000001", "abcdefgh")
 	read.ID, write.ID = 3, 4
-	return [][]byte{request(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "key:000000000001", "abcdefgh", 0, 0)), request(2, wire.OpGet, 0, []byte("key:000000000001")), read.Append(nil), write.Append(nil)}
+	return [][]byte{frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "key:000000000001", "abcdefgh", 0, 0)), frameOf(2, wire.OpGet, 0, []byte("key:000000000001")), read.Append(nil), write.Append(nil)}
 }
 
 // allocatesNothing gives a session each request many times.

@@ -43,7 +43,7 @@ type shardMap struct {
 func slotsOf(t *wire.Topology) *ring.Table {
 	table, err := ring.FromFirsts(len(t.Partitions), t.Firsts)
 	if err != nil { // without any partition
-		return unknownSlots
+		return ring.Even(1)
 	}
 	return table
 }

@@ -262,7 +262,7 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 		h.listen(driver)
 		text, binary := h.dial(), h.dial()
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
-		put := request(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "from native", 0, 0))
+		put := frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "from native", 0, 0))
 		write(t, binary, string(hello.Append(nil))+string(put))
 		replies := bufio.NewReader(binary)
 		readServerHello(t, replies)
@@ -276,7 +276,7 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 				t.Fatalf("%q, %v; want %q", line, err, want)
 			}
 		}
-		write(t, binary, string(request(2, wire.OpGet, 0, []byte("k"))))
+		write(t, binary, string(frameOf(2, wire.OpGet, 0, []byte("k"))))
 		if r := readReply(t, replies); r.ID != 2 || string(r.Body) != "from-resp" {
 			t.Errorf("GET: %+v", r)
 		}
@@ -326,7 +326,7 @@ func TestSockets_RequestsMayFollowAHelloWithAPassword(t *testing.T) {
 		h.listen(driver)
 		conn := h.dial()
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: "root"}
-		write(t, conn, string(hello.Append(nil))+string(request(7, wire.OpPing, 0, []byte("behind"))))
+		write(t, conn, string(hello.Append(nil))+string(frameOf(7, wire.OpPing, 0, []byte("behind"))))
 		in := bufio.NewReader(conn)
 		if reply := readServerHello(t, in); reply.Status != wire.OK {
 			t.Fatalf("hello: %+v", reply)

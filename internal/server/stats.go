@@ -14,11 +14,11 @@ func (s *Server) Stats() metrics.Stats {
 	st := s.stats.Stats()
 	st.Addr = s.addr.String()
 	st.OutputHeld = s.unsent.Load()
-	st.Blocked = s.blockedClients.Load()
-	st.Watching = s.watches.waiting.Load()
+	st.Blocked = s.blocked()
+	if s.engine != nil {
+		st.Watching, st.ChangesSent, st.Compacted = s.engine.FeedStats()
+	}
 	st.InFlight = s.inFlight.Load() - st.Blocked - st.Watching
-	st.ChangesSent = s.watches.sent.Load()
-	st.Compacted = s.watches.gone.Load()
 	st.Slow = s.slow.Count()
 	return st
 }
@@ -50,4 +50,12 @@ func infoErrorStats(s *Server, b *infoText) {
 	for _, code := range slices.Sorted(maps.Keys(counts)) {
 		b.Field("errorstat_"+code, fmt.Sprint("count=", counts[code]))
 	}
+}
+
+// blocked returns the number of clients that wait for keys.
+func (s *Server) blocked() int64 {
+	if s.engine == nil {
+		return s.blockedClients.Load()
+	}
+	return s.blockedClients.Load() + s.engine.AwaitingClients()
 }

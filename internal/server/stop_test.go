@@ -156,7 +156,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 		frames := string(hello.Append(nil))
 		for i := range gets {
-			frames += string(request(uint32(i), wire.OpGet, 0, []byte("k")))
+			frames += string(frameOf(uint32(i), wire.OpGet, 0, []byte("k")))
 		}
 		for name, input := range map[string]string{"resp": strings.Repeat("GET k\r\n", gets), "native": frames} {
 			for _, leave := range []bool{false, true} {

@@ -51,7 +51,7 @@ func (u *subscriber) Wrote(bytes int, after uint64) {
 // writePushes writes the messages and invalidations that have arrived to the output.
 func (u *subscriber) writePushes() {
 	u.woken.Store(false)
-	if u.s.closing || u.s.closed.Load() {
+	if u.s.closing || u.s.closed() {
 		return
 	}
 	u.client.WriteInvalidations(&u.s.w)
@@ -63,7 +63,7 @@ func (u *subscriber) writePushes() {
 func (u *subscriber) writeMessages() {
 	s := u.s
 	switch {
-	case s.job != nil || s.closing:
+	case s.programs > 0 || s.closing:
 	case s.w.Proto == 2 && !u.client.Subscribed():
 		// A transaction has ended the subscriptions. The client would take a message for a reply.
 		u.client.WriteMessages(&resp.Writer{})

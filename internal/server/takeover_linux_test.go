@@ -15,7 +15,7 @@ import (
 
 // lockPartition locks all stripes of a key's partition, as a long command does, until unlock is called.
 func lockPartition(h *harness, key string) (unlock func()) {
-	table := h.srv.partition([]byte(key)).Table
+	table := h.engine().partition([]byte(key)).Table
 	table.LockMask(table.AllStripes())
 	unlock = sync.OnceFunc(func() { table.UnlockMask(table.AllStripes()) })
 	h.t.Cleanup(unlock)
@@ -35,7 +35,7 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: "data", fs: newStallingDisk().fs(), policy: wal.Always,
 		settings: func(c *config.Server) { c.IOThreads = 1 }})
 	h.listen("loops")
-	if h.srv.partition([]byte("slow")) == h.srv.partition([]byte("fast")) {
+	if h.engine().partition([]byte("slow")) == h.engine().partition([]byte("fast")) {
 		t.Fatal("the keys must be in two partitions")
 	}
 	fast := h.dial()

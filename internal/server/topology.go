@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -21,7 +22,7 @@ func (s *Server) noteTopology() {
 // topology contains the address that the client has used.
 func (s *Session) topology() (t *wire.Topology, version uint64) {
 	if s.proxy != nil {
-		return s.proxy.proxyTopology(), 0
+		return s.proxyTopology(), 0
 	}
 	t, version = s.srv.local.Topology()
 	for i := range t.Nodes {
@@ -39,6 +40,24 @@ func (s *Session) topology() (t *wire.Topology, version uint64) {
 	return t, version
 }
 
+// proxyTopology returns the topology for clients of the proxy port: one node that leads all partitions,
+// at the address that the client has used.
+func (s *Session) proxyTopology() *wire.Topology {
+	id, clusterID := s.srv.identity()
+	if v := s.srv.opts.Cluster.View(); v != nil && s.usesProxy() {
+		clusterID = v.ClusterID
+	}
+	slots := s.backend.Slots()
+	t := &wire.Topology{
+		Epoch: 1, ClusterID: clusterID, Nodes: []wire.TopologyNode{{ID: id, Address: s.local.String()}},
+		Partitions: make([]wire.TopologyPartition, slots.Len()), Firsts: slots.Firsts(),
+	}
+	for p := range t.Partitions {
+		t.Partitions[p].Replicas = []uint16{0}
+	}
+	return t
+}
+
 func nativeTopology(s *nativeSession, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err
@@ -50,7 +69,7 @@ func nativeTopology(s *nativeSession, req *wire.Request) error {
 	if p := s.meta.push.Load(); p != nil {
 		p.version.Store(version)
 	}
-	s.reply(req, wire.OK, 0, t.Append(nil))
+	s.writeReply(t.Append(nil))
 	return nil
 }
 
@@ -129,7 +148,7 @@ func (s *nativeSession) pushTopology(p *push) {
 		return
 	}
 	if s.currentUser() == nil {
-		s.fail(metrics.ClosedRefused, errUserGone)
+		s.fail(metrics.ClosedRefused, request.ErrUserRemoved)
 		return
 	}
 	if !s.understands(t) {

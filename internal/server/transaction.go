@@ -3,10 +3,11 @@ package server
 import (
 	"bytes"
 	"slices"
+	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // transaction is what a connection has sent since MULTI, and the keys that it watches.
@@ -15,36 +16,43 @@ import (
 //	GET stock          executed at once
 //	MULTI
 //	DECR stock         QUEUED, after the checks that do not depend on the data
-//	EXEC               one log entry for each partition: is stock still at version 7?, DECR stock
+//	EXEC               one Request: is stock still at version 7?, DECR stock
 //
-// execution.go executes it.
+// The backend executes the Request. Commands that need no data, such as PING and CLIENT SETNAME, are
+// executed here afterwards, and their replies are put into their places.
 type transaction struct {
 	open     bool
 	broken   bool // a command was refused, so EXEC will execute nothing
-	lost     bool // the watched keys have another leader or partition, so EXEC will answer nil
-	whole    bool // if a command fails, nothing is changed: VEGA COMMIT
+	lost     bool // the watched keys have another leader, so EXEC will answer nil
 	database int  // of the connection at MULTI. It has that one again if nothing is executed
 	bytes    int  // memory of the queued commands and of the watched keys
-	queue    []queuedCommand
-	buffers  *transactionBuffers
-	watched  []watchedKey
-	p        *node.Partition // in a cluster: the partition of all its keys; nil: not known yet
+
+	queue   []request.Command
+	buffers *transactionBuffers
+	keyless int // number of commands without keys in the queue
+
+	watched []request.Check
+	// watchedIn is the partition that the first watched key had at WATCH.
+	watchedIn int
+	// firstKey has the first watched or queued key. In a cluster, all others must be in its partition.
+	firstKey []request.Check
 }
 
-type queuedCommand struct {
-	spec *command.Spec
-	args [][]byte
+// transactionBuffers is the memory of a transaction. Allocating it anew would take half of the time.
+type transactionBuffers struct {
+	arena    request.Arena
+	queue    []request.Command
+	firstKey [1]request.Check
 }
 
-type watchedKey struct {
-	key     []byte
-	version uint64 // 0: the key was absent
-}
+var transactionPool = sync.Pool{New: func() any { return new(transactionBuffers) }}
 
 const (
 	maxQueuedCommands = 1 << 16
 	maxWatchedKeys    = 1 << 16
 	argOverhead       = 32 // memory of an argument beside its bytes
+	// keepTransactionBytes is the size of the commands above which the buffers are not used again.
+	keepTransactionBytes = 8 << 10
 )
 
 var (
@@ -53,41 +61,29 @@ var (
 	errNestedMulti         = &resp.Error{Code: "ERR", Text: "MULTI calls can not be nested"}
 	errWatchInMulti        = &resp.Error{Code: "ERR", Text: "WATCH inside MULTI is not allowed"}
 	errExecAbort           = &resp.Error{Code: "EXECABORT", Text: "Transaction discarded because of previous errors."}
-	errNotInMulti          = &resp.Error{Code: "ERR", Text: "Command not allowed inside a transaction"}
 	errTransactionTooLarge = &resp.Error{Code: "ERR", Text: "the transaction is too large: see max-query-bytes"}
 	errTooManyWatched      = resp.Errorf("ERR", "too many watched keys: a connection may have %d", maxWatchedKeys)
-	errTwoPartitions       = &resp.Error{Code: "CROSSSLOT", Text: "Keys in request don't hash to the same slot: in a cluster, the keys of a transaction must be in one partition"}
-	errJoinedMeanwhile     = &resp.Error{Code: "TRYAGAIN", Text: "the node has just joined a cluster, and the transaction was not executed: send it again"}
 )
 
 func transactionHandlers() map[string]handler {
-	return map[string]handler{"multi": handleMulti, "exec": handleExec, "discard": handleDiscard, "watch": handleWatch, "unwatch": handleUnwatch}
-}
-
-// instant lists the commands without keys that every transaction may contain.
-var instant = map[string]bool{"ping": true, "echo": true, "time": true, "select": true, "unwatch": true, "publish": true, "spublish": true, "lastsave": true, "randomkey": true, "wait": true}
-
-// personal lists those that only the client's own session can answer. A name stands for its subcommands, too.
-var personal = map[string]bool{
-	"subscribe": true, "unsubscribe": true, "psubscribe": true, "punsubscribe": true, "ssubscribe": true, "sunsubscribe": true, "info": true, "role": true,
-	"config|get": true, "config|set": true, "config|resetstat": true, "client|getname": true, "client|setname": true, "client|setinfo": true,
-	"client|id": true, "client|info": true, "client|list": true, "command": true, "slowlog": true, "vega|info": true, "cluster|info": true,
-	"move": true, // only a wrong one: see moved
-}
-
-// needsJob reports whether a transaction may contain a command without keys if it runs as a job, because the command can take long.
-func needsJob(spec *command.Spec) bool {
-	if spec.Kind != command.KindServer {
-		return false
+	return map[string]handler{
+		"multi": handleMulti, "exec": handleExec, "discard": handleDiscard,
+		"watch": handleWatch, "unwatch": handleUnwatch,
 	}
-	if c := broadcastOf(spec); c != nil {
-		return !c.kills && !c.ownHandler
-	}
-	return aboutAllKeys(spec) || slices.Contains([]string{"waitaof", "script|load", "script|exists"}, spec.FullName())
 }
 
-func isPersonal(spec *command.Spec) bool {
-	return spec.Kind == command.KindServer && (personal[spec.FullName()] || spec.Parent != nil && personal[spec.Parent.Name])
+// reset ends the transaction. The watched keys are forgotten with it.
+func (t *transaction) reset() { *t = transaction{} }
+
+// recycle is reset for a transaction whose commands are no longer needed.
+func (t *transaction) recycle() {
+	if b := t.buffers; b != nil && t.bytes <= keepTransactionBytes {
+		b.arena.Reset()
+		clear(t.queue)
+		b.queue = t.queue[:0]
+		transactionPool.Put(b)
+	}
+	t.reset()
 }
 
 // dropTransaction ends the transaction without executing it.
@@ -96,35 +92,34 @@ func (s *respSession) dropTransaction() {
 	s.transaction.reset()
 }
 
-// abortTransaction ends the transaction because EXEC is refused, and returns the reply.
-func (s *respSession) abortTransaction(cause error) *resp.Error {
-	s.dropTransaction()
-	return resp.Errorf("EXECABORT", "Transaction discarded because of: %s", cause)
-}
-
-// reset ends the transaction. The watched keys are forgotten with it.
-func (t *transaction) reset() { *t = transaction{} }
-
-// inTransaction queues a command if MULTI was sent before it. It returns false for the commands that are executed at once.
-func (s *respSession) inTransaction(spec *command.Spec, args [][]byte, err error) bool {
-	if err == nil {
-		switch spec.FullName() {
-		case "exec", "discard", "multi", "watch", "quit", "reset":
-			return false
-		}
-		if err = s.refuse(spec, args); err == nil {
-			err = s.transaction.add(s, spec, args)
-		}
+// endsQueueing reports whether a command is executed at once, also after MULTI.
+func endsQueueing(spec *command.Spec) bool {
+	if spec.Kind != command.KindServer || spec.Parent != nil {
+		return false
 	}
-	if err != nil {
-		err = s.queueError(err)
-	}
-	if err != nil {
-		s.transaction.broken = true
-		s.replyError(spec, err)
+	switch spec.Name {
+	case "exec", "discard", "multi", "watch", "quit", "reset":
 		return true
 	}
-	if spec.Name == "select" {
+	return false
+}
+
+// queueCommand queues a command after MULTI. err is the error of its name or arity.
+func (s *respSession) queueCommand(spec *command.Spec, args [][]byte, err error) {
+	t := &s.transaction
+	if err == nil {
+		err = s.addToTransaction(spec, args)
+	}
+	if err != nil && len(t.watched) > 0 && redirects(request.RESPError(err).Code) {
+		t.lost = true // it counts as queued, because EXEC will answer nil
+		err = nil
+	}
+	if err != nil {
+		t.broken = true
+		s.replyError(spec, err)
+		return
+	}
+	if spec.Kind == command.KindServer && spec.Name == "select" {
 		if db, err := s.chosen(args); err == nil {
 			s.choose(db) // for the keys of the next commands
 		}
@@ -133,68 +128,62 @@ func (s *respSession) inTransaction(spec *command.Spec, args [][]byte, err error
 		s.srv.hooks.show(s, spec, args)
 	}
 	s.writer().Simple("QUEUED")
-	s.drain()
-	return true
 }
 
-// add queues a command that the client may run.
-func (t *transaction) add(s *respSession, spec *command.Spec, args [][]byte) error {
+func (s *respSession) addToTransaction(spec *command.Spec, args [][]byte) error {
+	t := &s.transaction
+	if s.mayRefuse() {
+		if err := s.refuse(spec); err != nil {
+			return err
+		}
+	}
+	role := request.RoleInTransaction(spec)
+	r := s.newRequest(request.Queued)
+	if role != request.OnData {
+		if err := r.Check(spec, args, s.srv.live.Current().MaxValueBytes); err != nil {
+			return err
+		}
+	} else {
+		s.command[0] = request.Command{Spec: spec, Args: args}
+		r.Commands = s.command[:]
+		r.Checks = t.firstKey
+		if err := s.backend.Admit(r); err != nil {
+			return err
+		}
+	}
 	size := 0
 	for _, arg := range args {
 		size += len(arg) + argOverhead
 	}
-	keys := spec.KeysOf(args)
-	switch keyed := spec.Kind != command.KindServer; {
-	case !keyed && !instant[spec.Name] && !isPersonal(spec) && !needsJob(spec), notQueued(spec):
-		return errNotInMulti
+	switch {
+	case role == request.Refused:
+		return request.ErrNotInMulti
 	case t.bytes+size > int(s.srv.live.Current().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
-	case !keyed && aboutAllKeys(spec) && (s.clustered || s.forwards != nil):
-		if _, err := listedSlot(s.slots(), spec, args); err != nil {
-			return err
-		}
-	case keys.Len() > 0 && s.clustered:
-		if err := t.join(s); err != nil {
-			return err
-		}
 	}
 	t.bytes += size
-	t.enqueue(queuedCommand{spec, args})
+	t.enqueue(spec, args)
 	return nil
 }
 
-// together reports whether each command can be an operation of one partition, or of each key's.
-func (t *transaction) together(s *respSession) bool {
-	for _, c := range t.queue {
-		if c.spec.Kind == command.KindScript || needsJob(c.spec) || s.clustered && c.spec.Group == "pubsub" || c.spec.IsCall() && !s.clustered && !s.together(c.spec, c.args) {
-			return false
-		}
+// enqueue appends a copy of a command to the queue.
+func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
+	if t.buffers == nil {
+		t.buffers = transactionPool.Get().(*transactionBuffers)
+		t.queue = t.buffers.queue
 	}
-	return true
-}
-
-// cloneArgs copies arguments, which are part of the input buffer.
-func cloneArgs(args [][]byte) [][]byte {
-	own := make([][]byte, len(args))
-	for i, arg := range args {
-		own[i] = bytes.Clone(arg)
+	args = t.buffers.arena.CopyArgs(args)
+	t.queue = append(t.queue, request.Command{Spec: spec, Args: args})
+	if spec.Kind == command.KindServer {
+		t.keyless++
 	}
-	return own
-}
-
-// join checks that the keys that route has just located are in the partition of the transaction, which this node must lead.
-func (t *transaction) join(s *respSession) error {
-	if err := s.srv.node.Leader(s.routed.p); err != nil {
-		return s.keyError(err, s.routed.slot)
+	if t.firstKey != nil {
+		return
 	}
-	if t.p != nil && t.p != s.routed.p {
-		if !s.watchesSlot(s.routed.slot) {
-			return errTwoPartitions
-		}
-		t.lost = true // a split has moved the watched keys
+	if keys := spec.KeysOf(args); keys.Len() > 0 {
+		t.buffers.firstKey[0].Key = keys.At(0)
+		t.firstKey = t.buffers.firstKey[:]
 	}
-	t.p = s.routed.p
-	return nil
 }
 
 func handleMulti(s *respSession, _ *command.Spec, _ [][]byte) {
@@ -202,7 +191,8 @@ func handleMulti(s *respSession, _ *command.Spec, _ [][]byte) {
 		s.w.Error(errNestedMulti)
 		return
 	}
-	s.transaction.open, s.transaction.database = true, s.database
+	s.transaction.open = true
+	s.transaction.database = s.Database
 	s.w.OK()
 }
 
@@ -215,101 +205,144 @@ func handleDiscard(s *respSession, _ *command.Spec, _ [][]byte) {
 	s.w.OK()
 }
 
-func handleUnwatch(s *respSession, _ *command.Spec, _ [][]byte) {
-	s.transaction.watched = nil
-	if !s.transaction.open {
-		s.transaction.p, s.transaction.bytes, s.transaction.lost = nil, 0, false
-	}
-	s.w.OK()
-}
-
-func handleWatch(s *respSession, _ *command.Spec, args [][]byte) {
-	t := &s.transaction
-	switch {
-	case t.open:
-		s.w.Error(errWatchInMulti)
-		return
-	case len(t.watched)+len(args) > maxWatchedKeys:
-		s.w.Error(errTooManyWatched)
-		return
-	}
-	if s.forwards != nil {
-		s.forwards.watch(args)
-		return
-	}
-	if s.clustered {
-		err := t.join(s)
-		if err != nil {
-			writeError(&s.w, err)
-			return
-		}
-	}
-	for _, key := range args[1:] {
-		if t.bytes += len(key) + argOverhead; t.bytes > int(s.srv.live.Current().MaxQueryBytes) {
-			s.w.Error(errTransactionTooLarge)
-			return
-		}
-		t.watched = append(t.watched, watchedKey{bytes.Clone(key), s.versionOf(key)})
-	}
-	s.w.OK()
-}
-
-// versionOf returns the present version of a key, 0 if it is absent.
-func (s *respSession) versionOf(key []byte) uint64 {
-	at := s.placeOf(key)
-	stripe := at.p.Table.Stripe(at.hash)
-	stripe.Lock()
-	defer stripe.Unlock()
-	if !s.lookUp(at, key) {
-		return 0
-	}
-	return s.entry.Version
-}
-
 func handleExec(s *respSession, spec *command.Spec, args [][]byte) {
 	t := &s.transaction
 	switch {
 	case !t.open:
 		s.w.Error(errExecWithoutMulti)
+		return
 	case t.broken:
 		s.dropTransaction()
 		s.w.Error(errExecAbort)
-	case t.lost:
+		return
+	case t.lost || s.watchedKeysMoved():
 		s.dropTransaction()
 		s.w.NullArray()
+		return
+	}
+	s.memory.request = t.cost() // a wait keeps this charge after the transaction has ended
+
+	r := s.newRequest(request.Transaction)
+	r.Database = t.database
+	r.Checks = t.watched
+	r.Commands = t.queue
+	var here []bool // for each command, whether this session executes it
+	var err error
+	if t.keyless > 0 {
+		r.Commands, here, err = t.divide(&r.Caller, s.srv.live.Current().MaxValueBytes)
+	}
+	if err == nil {
+		err = s.backend.Admit(r) // rights, memory and leader may have changed since the commands were queued
+	}
+	if err != nil {
+		s.refuseExec(err)
+		return
+	}
+
+	var finish func(start int)
+	if here != nil || len(t.watched) > 0 {
+		ended := new(*t)
+		finish = func(start int) { s.finishExec(ended, here, start) }
+	}
+	if len(r.Commands)+len(r.Checks) == 0 {
+		start := len(s.w.Buf)
+		s.w.Array(0)
+		t.reset()
+		if finish != nil {
+			finish(start)
+		}
+		return
+	}
+	s.submitExec(spec, args, finish)
+}
+
+// submitExec executes the admitted Request of the transaction, and ends the transaction.
+func (s *respSession) submitExec(spec *command.Spec, args [][]byte, finish func(start int)) {
+	queued := s.transaction
+	s.transaction.reset() // finish may execute commands
+	s.submit(spec, args, finish)
+	switch {
+	case s.held.full: // EXEC is repeated
+		s.transaction = queued
+		return
+	case s.queue.tail != nil:
+		s.stopUntil(s.queue.tail, nil) // the reply decides about the connection's database
+	}
+	if queued.keyless == 0 {
+		queued.recycle()
+	}
+}
+
+// divide returns the commands for the backend, and marks those that the session executes. It checks the
+// rights for these again.
+func (t *transaction) divide(caller *request.Caller, maxValue int64) (onData []request.Command, here []bool, err error) {
+	// A command about all keys needs the database that an earlier SELECT has chosen.
+	needsSelect := slices.ContainsFunc(t.queue, func(c request.Command) bool {
+		return c.Spec.Kind == command.KindServer && request.RoleInTransaction(c.Spec) == request.OnData
+	})
+	here = make([]bool, len(t.queue))
+	for i, c := range t.queue {
+		if request.RoleInTransaction(c.Spec) == request.OnData || needsSelect && c.Spec.Name == "select" {
+			onData = append(onData, c)
+			continue
+		}
+		if err := caller.Check(c.Spec, c.Args, maxValue); err != nil {
+			return nil, nil, err
+		}
+		here[i] = true
+	}
+	return onData, here, nil
+}
+
+// refuseExec ends a transaction that was not admitted.
+func (s *respSession) refuseExec(err error) {
+	refusal, watched := request.RESPError(err), len(s.transaction.watched) > 0
+	s.dropTransaction()
+	switch {
+	case redirects(refusal.Code) && watched:
+		s.w.NullArray()
+	case redirects(refusal.Code), refusal.Code == request.ErrCrossSlot.Code:
+		s.w.Error(refusal)
 	default:
-		if err := t.recheck(s); err != nil {
-			s.w.Error(s.abortTransaction(err))
-			return
-		}
-		s.memory.request = t.cost() // a wait keeps this charge after the transaction has ended
-		if s.forwards != nil {
-			s.forwards.exec(args)
-			return
-		}
-		s.runTransaction(spec, args)
+		s.w.Error(request.Aborted(refusal))
 	}
 }
 
-// recheck checks again what may have changed since the commands were queued.
-func (t *transaction) recheck(s *respSession) error {
-	for _, c := range t.queue {
-		if c.spec.Flags&command.FlagDenyOOM != 0 && s.forwards == nil && s.srv.node.OverMemoryLimitIn(s.partitionOf(c)) {
-			return errOOM
-		}
-		if s.login.required {
-			if err := Permit(s.login.user, c.spec, c.args); err != nil {
-				return err
-			}
+// finishExec makes the reply of EXEC from that of the backend, which begins at start in the output.
+func (s *respSession) finishExec(t *transaction, here []bool, start int) {
+	reply := s.w.Buf[start:]
+	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
+		s.w.Buf = s.w.Buf[:start]
+		s.w.NullArray()
+		reply = s.w.Buf[start:]
+	}
+	if here == nil {
+		return
+	}
+	replies, executed := request.Elements(bytes.Clone(reply), -1)
+	if !executed {
+		s.choose(t.database)
+		return
+	}
+	s.w.Buf = s.w.Buf[:start]
+	s.w.Array(len(t.queue))
+	for i, c := range t.queue {
+		switch {
+		case here[i]:
+			s.executeInExec(c)
+		case len(replies) > 0:
+			s.w.Buf = append(s.w.Buf, replies[0]...)
+			replies = replies[1:]
 		}
 	}
-	return nil
 }
 
-// partitionOf returns the partition of a command's first key, or nil.
-func (s *respSession) partitionOf(c queuedCommand) *node.Partition {
-	if keys := c.spec.KeysOf(c.args); keys.Len() > 0 {
-		return s.srv.partition(keys.At(0))
-	}
-	return nil
+// executeInExec executes a command of a transaction that needs no data.
+func (s *respSession) executeInExec(c request.Command) {
+	start := len(s.w.Buf)
+	s.audit(c.Spec, c.Args)
+	s.withinExec = true
+	s.srv.commands.serve(s, c.Spec, c.Args)
+	s.withinExec = false
+	s.counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.w.Buf[start:]) > 0)
 }

@@ -173,17 +173,17 @@ func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	stripe := func(key string) *store.Stripe {
-		table := h.srv.partition([]byte(key)).Table
+		table := h.engine().partition([]byte(key)).Table
 		return table.Stripe(table.Hash([]byte(key)))
 	}
 	keyIn := func(partition int) string {
 		for i := 0; ; i++ {
-			if key := fmt.Sprint("k", i); h.srv.partition([]byte(key)).Number == partition {
+			if key := fmt.Sprint("k", i); h.engine().partition([]byte(key)).Number == partition {
 				return key
 			}
 		}
 	}
-	first, last := keyIn(0), keyIn(len(h.srv.partitions)-1)
+	first, last := keyIn(0), keyIn(len(h.engine().node.Partitions())-1)
 	for _, command := range []string{"MSET " + last + " 1 " + first + " 1\r\n", "MGET " + last + " " + first + "\r\n", "DEL " + last + " " + first + "\r\n"} {
 		c, done := h.connect(), make(chan string)
 		stripe(last).Lock()

@@ -1,15 +1,17 @@
 package server
 
 import (
-	"bytes"
+	"strconv"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A connection that watches keys must not be redirected. After MOVED, TRYAGAIN or CLUSTERDOWN,
-// cluster clients repeat the rest of the transaction at the new leader. That node knows nothing of
-// the WATCH, so another client's update would be lost. So EXEC answers nil, as if a watched key had
-// changed. The client then begins again with WATCH, which may be redirected.
+// A connection that watches keys must not be redirected. After MOVED, TRYAGAIN or CLUSTERDOWN, cluster
+// clients repeat the rest of the transaction at the new leader. That node knows nothing of the WATCH, so
+// another client's update would be lost. So EXEC answers nil, as if a watched key had changed. The client
+// then begins again with WATCH, which may be redirected.
 
 // errWatchLost answers a command between WATCH and MULTI. Its code is one that no client retries.
 var errWatchLost = &resp.Error{
@@ -22,59 +24,120 @@ func redirects(code string) bool {
 	return code == "MOVED" || code == "TRYAGAIN" || code == "CLUSTERDOWN"
 }
 
-// execReply returns the reply of EXEC, with nil in place of a redirection if keys were watched.
-func execReply(reply []byte, watched bool, proto int) []byte {
-	if !watched || !bytes.HasPrefix(reply, []byte("-")) {
-		return reply
+// handleWatch asks the backend for the versions of keys.
+func handleWatch(s *respSession, spec *command.Spec, args [][]byte) {
+	t := &s.transaction
+	size := 0
+	for _, key := range args[1:] {
+		size += len(key) + argOverhead
 	}
-	if code, _, _ := bytes.Cut(reply[1:], []byte(" ")); !redirects(string(code)) {
-		return reply
-	}
-	w := resp.Writer{Proto: proto}
-	w.NullArray()
-	return w.Buf
-}
-
-// writeExecError appends the reply of an EXEC that has failed.
-func writeExecError(w *resp.Writer, err *resp.Error, watched bool) {
-	if watched && redirects(err.Code) {
-		w.NullArray()
+	switch {
+	case t.open:
+		s.w.Error(errWatchInMulti)
+		return
+	case len(t.watched)+len(args) > maxWatchedKeys:
+		s.w.Error(errTooManyWatched)
+		return
+	case t.bytes+size > int(s.srv.live.Current().MaxQueryBytes):
+		s.w.Error(errTransactionTooLarge)
 		return
 	}
-	w.Error(err)
+	keys := request.CloneArgs(args[1:])
+	r := s.newRequest(request.Single)
+	r.User = nil // the user may run WATCH, but perhaps not the command that it needs
+	r.AtLeader = true
+	r.Commands = []request.Command{{
+		Spec: s.srv.table.Find("vega|version"),
+		Args: append([][]byte{[]byte("vega"), []byte("version")}, keys...),
+	}}
+	if err := s.admitWatch(r, spec, args); err != nil {
+		request.WriteError(&s.w, err)
+		return
+	}
+	partition, tracked := s.backend.Slots().Of(keys[0]), s.tracked
+	s.tracked = nil // the client has not read the keys
+	s.submit(spec, args, func(start int) { s.finishWatch(keys, size, partition, start) })
+	s.tracked = tracked
+	if s.queue.tail != nil && !s.held.full {
+		s.stopUntil(s.queue.tail, nil)
+	}
 }
 
-// watchesSlot reports whether the connection watches keys in the present partition of a slot.
-func (s *respSession) watchesSlot(slot uint16) bool {
-	watched := s.transaction.watched
-	if len(watched) == 0 || slot == noSlot || !s.clustered {
+// admitWatch admits the request for the versions. In a cluster, its keys must be in the partition of those
+// that are watched already. A redirection comes before that error.
+func (s *respSession) admitWatch(r *request.Request, spec *command.Spec, args [][]byte) error {
+	err := s.backend.Admit(r)
+	switch {
+	case err != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code):
+		return errWatchLost
+	case err != nil || s.transaction.firstKey == nil:
+		return err
+	}
+	r.Checks = s.transaction.firstKey
+	err = s.backend.Admit(r)
+	r.Checks = nil
+	return err
+}
+
+// finishWatch takes the versions from the backend's reply, which begins at start in the output.
+func (s *respSession) finishWatch(keys [][]byte, size, partition, start int) {
+	t := &s.transaction
+	versions, ok := request.Elements(s.w.Buf[start:], len(keys))
+	if !ok {
+		return // the error is the reply
+	}
+	if len(t.watched) == 0 {
+		t.watchedIn = partition
+		t.firstKey = []request.Check{{Key: keys[0]}}
+	}
+	for i, key := range keys {
+		text, _, _ := resp.CutReply(versions[i])
+		version, _ := strconv.ParseUint(string(text.Bulk), 10, 64)
+		t.watched = append(t.watched, request.Check{Key: key, Version: version})
+	}
+	t.bytes += size
+	s.w.Buf = s.w.Buf[:start]
+	s.w.OK()
+}
+
+func handleUnwatch(s *respSession, _ *command.Spec, _ [][]byte) {
+	if !s.withinExec {
+		s.transaction.reset()
+	}
+	s.w.OK()
+}
+
+// watchedKeysMoved reports whether a split has given the watched keys to another partition.
+func (s *respSession) watchedKeysMoved() bool {
+	t := &s.transaction
+	return len(t.watched) > 0 && s.backend.Slots().Of(t.watched[0].Key) != t.watchedIn
+}
+
+// nearWatchedKeys reports whether a command of a cluster client is for the partition of its watched keys.
+func (s *respSession) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
+	t := &s.transaction
+	if len(t.watched) == 0 || t.open || !s.clustered {
 		return false
 	}
-	slots := s.srv.slots.Load()
-	return slots.OfSlot(slot) == slots.Of(watched[0].key)
+	keys, slots := spec.KeysOf(args), s.backend.Slots()
+	return keys.Len() > 0 && slots.Of(keys.At(0)) == slots.Of(t.watched[0].Key)
 }
 
-// keyError is respError for a command outside MULTI. In place of the first redirection away from
-// the watched keys, it returns errWatchLost. Later ones pass, because some clients never UNWATCH.
-func (s *respSession) keyError(err error, slot uint16) *resp.Error {
-	e, t := respError(err, slot), &s.transaction
-	if t.open || t.lost || !redirects(e.Code) || !s.watchesSlot(slot) {
-		return e
+// losesWatch reports whether an error code is the first redirection away from the watched keys. Later ones
+// pass, because some clients never send UNWATCH.
+func (s *respSession) losesWatch(code string) bool {
+	t := &s.transaction
+	if t.lost || len(t.watched) == 0 || !redirects(code) {
+		return false
 	}
 	t.lost = true
-	return errWatchLost
+	return true
 }
 
-// queueError returns the error for a command after MULTI that has failed with err. It returns nil
-// if the command counts as queued, because EXEC will answer nil.
-func (s *respSession) queueError(err error) error {
-	e := respError(err, noSlot)
-	switch {
-	case len(s.transaction.watched) == 0 || !redirects(e.Code):
-		return err
-	case s.clustered && !s.watchesSlot(s.routed.slot):
-		return errTwoPartitions // another attempt would fail, too
+// replaceRedirection replaces a reply for which losesWatch is true. It begins at start in the output.
+func (s *respSession) replaceRedirection(start int) {
+	if s.losesWatch(request.ErrorCode(s.w.Buf[start:])) {
+		s.w.Buf = s.w.Buf[:start]
+		s.w.Error(errWatchLost)
 	}
-	s.transaction.lost = true
-	return nil
 }

@@ -36,10 +36,12 @@ func TestJoin_ClientThatHasWaitedAtASingleNodeIsWokenInTheCluster(t *testing.T) 
 	atSecond := redisClient(t, vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr())))
 	eventually(t, func() error { return c.FlushAll(t.Context()).Err() }) // the client looks again, and now asks the leader
 	eventually(t, func() error {
-		if blocked(atSecond, 1) == nil {
-			return nil // there was an election
+		for _, at := range []*redis.Client{atFirst, atSecond} { // there may have been an election
+			if strings.Contains(at.Info(t.Context(), "clients").Val(), "total_blocking_keys:1") {
+				return blocked(atFirst, 1)
+			}
 		}
-		return blocked(atFirst, 2)
+		return errors.New("no leader waits for the key yet")
 	})
 	eventually(t, func() error { return c.RPush(t.Context(), "jobs", "one").Err() })
 	if err := <-popped; errors.Is(err, redis.Nil) {

@@ -114,6 +114,8 @@ type Memory interface {
 	ChargeTo(b *budget.Budget)
 	// FreeReplies lets the node drop old replies. It reports whether that frees memory within seconds.
 	FreeReplies() bool
+	// SetMemoryLimit changes the setting memory-limit, in bytes.
+	SetMemoryLimit(bytes int64)
 	// SetEviction changes the policy; see the setting eviction.
 	SetEviction(policy string)
 }

@@ -12,6 +12,8 @@ const (
 	HeaderSize = 8
 	// FrameOverhead is the size of a frame without optional fields and body.
 	FrameOverhead = lengthSize + HeaderSize
+	// MaxReplyHeader is the size of a reply without a body, with all optional fields except the leader.
+	MaxReplyHeader = FrameOverhead + 64
 )
 
 // Limits are the sizes that a server accepts. The server sends them in its hello, so that a client can

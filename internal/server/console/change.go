@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // errNoChanges refuses a change of the cluster.
@@ -23,7 +23,7 @@ func (c *Console) permitAdmin(user *auth.User, r *wire.AdminRequest) error {
 	access := c.opts.Access()
 	switch {
 	case !user.MayAdmin():
-		return server.ErrNoPerm
+		return request.ErrNoPermission
 	case access == config.ConsoleNone:
 		return errStatisticsOnly
 	case !r.Reads() && access != config.ConsoleWrite:

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 var (
@@ -44,7 +44,7 @@ func (c *Console) permit(user *auth.User, args [][]byte) error {
 	if needsSession(spec) {
 		return errNeedsSession
 	}
-	if err := server.Permit(user, spec, args); err != nil {
+	if err := request.Permit(user, spec, args); err != nil {
 		return err
 	}
 	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {

@@ -95,6 +95,9 @@ func (h *Hub) KeyMissed(key []byte) {
 	}
 }
 
+// ReportsMisses reports whether KeyMissed may have an effect.
+func (h *Hub) ReportsMisses() bool { return h.letters.Load() != nil }
+
 // AllChanged reports that any key of this node may have changed, as by FLUSHALL or SWAPDB.
 func (h *Hub) AllChanged() {
 	h.local.invalidateAll()

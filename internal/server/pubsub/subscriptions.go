@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 const (
@@ -23,8 +24,6 @@ const (
 
 // Errors of SUBSCRIBE and its relatives. They are shared, so never change them.
 var (
-	ErrForbidden = &resp.Error{Code: "NOPERM", Text: "the channel is outside the user's prefixes"}
-
 	errTooManySubscriptions = resp.Errorf("ERR",
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
 	errNoRoom = &resp.Error{Code: "OOM", Text: "buffer-limit has no room for more subscriptions"}
@@ -74,7 +73,7 @@ func (c *Client) Subscribe(kind Kind, name []byte) error {
 	size := subscriptionBytes(kind, name)
 	switch _, known := u.names[kind][string(name)]; {
 	case !c.conn.User().AllowsName(prefix):
-		return ErrForbidden
+		return request.ErrChannel
 	case c.hub.node == nil && !reachesRouter(kind, name):
 		return errRouter
 	case known:

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // get asks the router's admin server.
@@ -71,7 +71,7 @@ func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	if code, _ := r.get("/healthz"); code != http.StatusOK {
 		t.Error(code)
 	}
-	r.eventually("the reason is known", func() bool { return r.cluster.Err() != remote.ErrNotConnected })
+	r.eventually("the reason is known", func() bool { return r.cluster.Err() != proxy.ErrNotConnected })
 	if code, body := r.get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no cluster in this test") {
 		t.Errorf("%d %s", code, body)
 	}

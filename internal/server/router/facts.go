@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/prakashpandey/vegadb/internal/server/admin"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // Facts is everything that is known about a router at one moment. It is the body of /api/v1/stats and of
@@ -18,7 +18,7 @@ type Facts struct {
 	Router   Self            `json:"router"`
 	Cluster  *Cluster        `json:"cluster,omitempty"` // nil before the first contact with the cluster
 	Server   admin.Server    `json:"server"`
-	Forwards remote.Stats    `json:"forwards"`
+	Forwards proxy.Stats     `json:"forwards"`
 	Commands []admin.Command `json:"commands"` // only commands that were called
 }
 

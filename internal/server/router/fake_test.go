@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -46,8 +47,8 @@ func newFakeCluster(t testing.TB) *fakeCluster {
 	return &fakeCluster{t: t, slots: ring.Even(16), data: map[string]string{}}
 }
 
-func (f *fakeCluster) View(context.Context) (*remote.View, error) {
-	return &remote.View{ClusterID: "fake", Slots: cmp.Or(f.shown, f.slots), Epoch: 7, Nodes: 3, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
+func (f *fakeCluster) View(context.Context) (*proxy.View, error) {
+	return &proxy.View{ClusterID: "fake", Slots: cmp.Or(f.shown, f.slots), Epoch: 7, Nodes: 3, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
 }
 
 func (f *fakeCluster) Count(context.Context, int) (int64, error) {
@@ -56,7 +57,7 @@ func (f *fakeCluster) Count(context.Context, int) (int64, error) {
 	return int64(len(f.data)), nil
 }
 
-// Publish implements remote.Client. Each message has as many receivers as bytes.
+// Publish implements proxy.Client. Each message has as many receivers as bytes.
 func (f *fakeCluster) Publish(_ context.Context, _ bool, _ string, message []byte) (int64, error) {
 	return int64(len(message)), nil
 }
@@ -131,7 +132,7 @@ func (f *fakeCluster) command(partition int, req *wire.Request) []byte {
 		replies = append(replies, f.execute(partition, req, args[1:1+n], proto))
 		args = args[1+n:]
 	}
-	return remote.Array(replies)
+	return request.Array(replies)
 }
 
 // execute executes one command of a request. f.mu is held.

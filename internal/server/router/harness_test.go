@@ -17,7 +17,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
 
@@ -58,7 +58,7 @@ type testRouter struct {
 
 // startRouter starts a router on free ports of the loopback, and stops it when the
 // test ends.
-func startRouter(t testing.TB, b remote.Client, change ...func(*config.Router)) *testRouter {
+func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *testRouter {
 	t.Helper()
 	s := config.DefaultRouter()
 	s.Front.Addr, s.Front.AdminAddr = "127.0.0.1:0", ""
@@ -69,7 +69,7 @@ func startRouter(t testing.TB, b remote.Client, change ...func(*config.Router)) 
 	log := &logBuffer{}
 	r, err := Start(Options{
 		Settings: s, Version: "test", poll: 10 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(log, nil)),
-		open: func(context.Context) (remote.Client, error) {
+		open: func(context.Context) (proxy.Client, error) {
 			if b == nil {
 				return nil, errors.New("no cluster in this test")
 			}

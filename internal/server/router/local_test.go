@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -182,7 +182,7 @@ func TestRouter_WithoutAClusterClientsAreToldSo(t *testing.T) {
 	c := r.dial()
 	c.ask("PING", "PONG")
 	for _, line := range []string{"GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "CLUSTER COUNTKEYSINSLOT 1"} {
-		c.ask(line, "-CLUSTERDOWN "+remote.ErrNotConnected.Text)
+		c.ask(line, "-CLUSTERDOWN "+proxy.ErrNotConnected.Text)
 	}
 	r.eventually("the failure is known", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })
 	if s := r.State(); s.Ready {

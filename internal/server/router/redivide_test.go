@@ -7,7 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // splitCluster has split its only partition, and tells it late.
@@ -16,7 +16,7 @@ type splitCluster struct {
 	told atomic.Pointer[ring.Table]
 }
 
-func (c *splitCluster) View(ctx context.Context) (*remote.View, error) {
+func (c *splitCluster) View(ctx context.Context) (*proxy.View, error) {
 	v, err := c.fakeCluster.View(ctx)
 	v.Slots = c.told.Load()
 	return v, err

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
-	"github.com/prakashpandey/vegadb/internal/server/remote"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -27,7 +27,7 @@ type Options struct {
 	Clock    func() time.Time // nil: time.Now
 
 	// open connects to the cluster; nil: with the settings.
-	open func(ctx context.Context) (remote.Client, error)
+	open func(ctx context.Context) (proxy.Client, error)
 	// poll is the interval of topology requests; 0: the default of package remote.
 	poll time.Duration
 }
@@ -36,7 +36,7 @@ type Options struct {
 type Router struct {
 	opts    Options
 	server  *server.Server
-	cluster *remote.Cluster
+	cluster *proxy.Cluster
 	users   *auth.Users         // nil: every client has all permissions
 	certs   *certs.Certificates // nil: plain TCP
 	admin   *admin.HTTP         // nil: none
@@ -99,7 +99,7 @@ func (r *Router) load() (err error) {
 		if err != nil {
 			return err
 		}
-		r.opts.open = func(ctx context.Context) (remote.Client, error) { return remote.Dial(ctx, o) }
+		r.opts.open = func(ctx context.Context) (proxy.Client, error) { return proxy.Dial(ctx, o) }
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (r *Router) listen() error {
 			return fmt.Errorf("cannot serve HTTP on --admin-addr %s: %w", s.Front.AdminAddr, err)
 		}
 	}
-	r.cluster = remote.New(remote.Options{
+	r.cluster = proxy.New(proxy.Options{
 		Open:           r.opts.open,
 		Poll:           r.opts.poll,
 		RequestTimeout: s.RequestTimeout,

@@ -30,7 +30,7 @@ var mayImport = map[string]string{
 	"retry":      "",
 
 	// The assembly of a node.
-	"app": "auth client cluster/... command engine node/... script server/... storage/... tools/backup " +
+	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
 		"types verify/faultfs",
 
 	// Front ends. They reach the data through a command.Backend.
@@ -41,19 +41,18 @@ var mayImport = map[string]string{
 	"server/local":   "cluster/nodeapi node",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
-	"server/pubsub":  "cluster/ring command/... auth storage/store",
+	"server/pubsub":  "cluster/ring command/... auth request storage/store",
 	"server/session": "command/... auth server/metrics server/netloop",
 	"server/redis":   frontEnd,
 	"server/native":  frontEnd,
 	"server/proxy":   "auth request script client cluster/ring command/...",
-	"server/remote":  "client cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
 	"server/router":  "auth request server/... client command/... types",
 
 	// The middle: from a request to the log. Data types do not import each other.
 	"auth":        "",
-	"request":     "auth cluster/ring command",
+	"request":     "auth cluster/ring command script storage/store",
 	"engine/...":  "engine/... auth cluster/ring command node request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
@@ -87,7 +86,7 @@ var mayImport = map[string]string{
 }
 
 // frontEnd is what the packages that speak a protocol to clients may import.
-const frontEnd = "cluster/nodeapi cluster/ring command/... auth server/metrics " +
+const frontEnd = "cluster/nodeapi cluster/ring command/... auth request script server/metrics " +
 	"server/pubsub server/session"
 
 const (

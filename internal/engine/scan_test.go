@@ -1,0 +1,88 @@
+package engine
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// twinTables are two tables with the same keys, as two replicas have them.
+func twinTables(t *testing.T, n int) (a, b *store.Table) {
+	t.Helper()
+	tables := [2]*store.Table{store.New(store.Options{}), store.New(store.Options{})}
+	for _, table := range tables {
+		t.Cleanup(table.Close)
+		for i := range n {
+			key := fmt.Appendf(nil, "key-%d", i)
+			h := table.Hash(key)
+			stripe := table.Stripe(h)
+			stripe.Lock()
+			stripe.Put(h, key, nil, store.Meta{})
+			stripe.Unlock()
+		}
+	}
+	return tables[0], tables[1]
+}
+
+func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
+	const n = 2000
+	a, b := twinTables(t, n)
+	for tagOf(a) == tagOf(b) { // by chance, once in 8,192 runs
+		a, b = twinTables(t, n)
+	}
+	for _, limit := range []int{1, 7, 64} {
+		for _, changeAt := range []int{0, 3, 20} {
+			seen := map[string]int{}
+			visit := func(e *store.Entry) { seen[string(e.Key)]++ }
+			table, cursor := a, uint64(0)
+			for pages := 0; ; pages++ {
+				if pages > 2*n {
+					t.Fatalf("limit %d: the scan does not end", limit)
+				}
+				if pages == changeAt {
+					table = b
+				}
+				next := engineWith(table).scanPartition(&store.Filter{Database: database.All}, cursor, limit, visit)
+				if next != 0 && (next>>request.CursorBits != 0 || next == cursor) {
+					t.Fatalf("limit %d: from %#x to %#x", limit, cursor, next)
+				}
+				if cursor = next; cursor == 0 {
+					break
+				}
+			}
+			twice := 0
+			for i := range n {
+				if times := seen[fmt.Sprintf("key-%d", i)]; times == 0 {
+					t.Fatalf("limit %d, change at %d: key %d is left out", limit, changeAt, i)
+				} else if times > 1 {
+					twice++
+				}
+			}
+			if most := (changeAt + 1) * (limit + 64); twice > most { // what a had shown before
+				t.Errorf("limit %d, change at %d: %d keys came again, want at most %d", limit, changeAt, twice, most)
+			}
+		}
+	}
+}
+
+// singleNode is a Node that only knows that it has no peers.
+type singleNode struct{ Node }
+
+func (singleNode) Clustered() bool { return false }
+
+// engineWith returns an Engine that can scan one table. It has room for 4,096 partitions, so its cursors
+// lose their last 7 bits.
+func engineWith(table *store.Table) *Engine {
+	e := &Engine{node: singleNode{}, partitions: make([]*node.Partition, 4096), slots: new(atomic.Pointer[ring.Table])}
+	e.partitions[0] = &node.Partition{Table: table}
+	e.slots.Store(onePartition)
+	return e
+}
+
+var onePartition = ring.Even(1)

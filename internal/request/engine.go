@@ -1,0 +1,83 @@
+package request
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Environment is what a server gives to its Engine. All fields are required, except Users.
+type Environment struct {
+	Host     Host
+	Commands *command.Table
+	Live     *config.Live
+	Users    *auth.Users // nil: the server has no users
+	// Scripts compiles, caches and runs Lua code.
+	Scripts *script.Engine
+	// Buffers counts the memory of connections and scripts against buffer-limit.
+	Buffers *budget.Budget
+	// Limits are those that the server announces in the native protocol. Read only.
+	Limits *wire.Limits
+	Logger *slog.Logger
+	Clock  func() time.Time
+	// Network reaches the targets of MIGRATE.
+	Network network.Network
+}
+
+// Host is the server around an Engine. Its methods are safe for concurrent use.
+type Host interface {
+	// Answer executes a command that needs neither data nor a connection, such as PING or INFO, for a
+	// script or transaction. now is the time for TIME. Answer returns false for any other command.
+	Answer(w *resp.Writer, caller *Caller, c Command, now time.Time) bool
+	// Receivers returns the number of subscribers that a message would reach now.
+	Receivers(ctx context.Context, sharded bool, channel []byte) int64
+	// Publish sends a message, which may tell of the writes up to a position of the log.
+	Publish(ctx context.Context, sharded bool, channel, payload []byte, position uint64)
+	// ReportsMisses reports whether KeyMissed has an effect: it publishes the event keymiss.
+	ReportsMisses() bool
+	KeyMissed(key []byte)
+	// ReadEvents waits for the keyspace events of a partition after an index, and returns the body of the
+	// reply to a native WATCH with the flag wire.WatchEvents.
+	ReadEvents(ctx context.Context, partition int, after uint64) []byte
+	// ScriptCalled shows a command of a script to the clients of MONITOR.
+	ScriptCalled(db int, c Command)
+	// TakeBuffers charges n bytes of buffer-limit to an account, and may end others to make room.
+	TakeBuffers(account *budget.Account, n int) error
+}
+
+// Engine is the part of *engine.Engine that a server uses. Package engine documents the methods. A
+// router has no Engine, so it links neither Raft nor the log.
+type Engine interface {
+	Connect(client Client) Backend
+
+	// The server passes on the events of its node.
+	KeyChanged(c *store.Change)
+	Cleared()
+	Swapped()
+	LeadersChanged()
+
+	ScriptOverdue() bool
+	KillScript(function bool) error
+	LargestScript() (evict func(), most, ending int64)
+	RestoreFunctions(ctx context.Context, sources [][]byte) error
+
+	Databases() [database.Count]store.Count
+	AwaitingClients() int64
+	AwaitedKeys(kind uint8) (all, ofKind int)
+	FeedStats() (waiting int64, sent, compacted uint64)
+
+	Drain()
+	Cancel()
+	Close()
+}

@@ -1,0 +1,63 @@
+package request
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// These functions look into replies in RESP: those of other nodes, and those of a transaction's parts.
+
+// ErrorCode returns the first word of an error reply; "" for any other reply.
+func ErrorCode(reply []byte) string {
+	if CountError(reply) == 0 {
+		return ""
+	}
+	r, _, _ := resp.CutReply(reply)
+	code, _, _ := bytes.Cut(r.Bulk, []byte(" "))
+	return cmp.Or(string(code), "ERR")
+}
+
+// CountError returns 1 for an error reply, otherwise 0.
+func CountError(reply []byte) uint64 {
+	if len(reply) > 0 && reply[0] == '-' {
+		return 1
+	}
+	return 0
+}
+
+// IsNull reports whether a reply is null, in any of its forms.
+func IsNull(reply []byte) bool {
+	r, _, ok := resp.CutReply(reply)
+	return ok && r.Null
+}
+
+// Elements returns the elements of a reply that is an array. ok is false for any other reply, and if the
+// array does not have n elements. A negative n accepts any number.
+func Elements(reply []byte, n int) (elements [][]byte, ok bool) {
+	head, rest, ok := resp.CutReply(reply)
+	if !ok || head.Kind != '*' || head.Null || n >= 0 && head.N != int64(n) {
+		return nil, false
+	}
+	for range head.N {
+		var element []byte
+		element, rest, ok = resp.CutValue(rest)
+		if !ok {
+			return nil, false
+		}
+		elements = append(elements, slices.Clip(element))
+	}
+	return elements, len(rest) == 0
+}
+
+// Array is the reverse of Elements.
+func Array(elements [][]byte) []byte {
+	var w resp.Writer
+	w.Array(len(elements))
+	for _, e := range elements {
+		w.Buf = append(w.Buf, e...)
+	}
+	return w.Buf
+}

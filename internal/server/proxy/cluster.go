@@ -1,0 +1,212 @@
+package proxy
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Client sends requests to the nodes of a cluster. Dial returns one; tests use their own. It is safe for concurrent
+// use.
+type Client interface {
+	// Forward sends a request to the node that serves a partition; see client.Forward. It keeps neither req nor
+	// its body.
+	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
+	// ForwardToAll sends a request to every node, and returns at least one reply; see client.ForwardToAll.
+	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
+	// Count returns the number of keys of one database, or of all (database.All), in all partitions. Flush deletes them.
+	Count(ctx context.Context, db int) (int64, error)
+	Flush(ctx context.Context, db int) error
+	// Publish sends a message to the subscribers of a channel on all nodes; see client.Publish.
+	Publish(ctx context.Context, sharded bool, channel string, message []byte) (receivers int64, err error)
+	// View requests the state of the cluster.
+	View(ctx context.Context) (*View, error)
+	Close() error
+}
+
+// View is the state of the cluster at one moment.
+type View struct {
+	ClusterID  string
+	Slots      *ring.Table // partitions with their slots
+	Epoch      uint64
+	Nodes      int
+	NodesDown  int
+	Leaderless int // partitions without a known leader
+	Limits     wire.Limits
+	Features   wire.Features
+	// ClockAheadMs is the cluster's clock minus this machine's.
+	ClockAheadMs int64
+}
+
+// Options configure a Cluster.
+type Options struct {
+	// Open connects to the cluster. It is called again until it succeeds.
+	Open func(ctx context.Context) (Client, error)
+	// RequestTimeout limits the time of a request without its own deadline, including retries.
+	RequestTimeout time.Duration
+	// MaxRequests is the maximum number of client requests in progress.
+	MaxRequests int
+	Logger      *slog.Logger
+	// Poll is the interval between two calls of Client.View; 0: one second.
+	Poll time.Duration
+}
+
+// Cluster is the connection to a cluster. It can exist before the cluster answers. It is safe for concurrent use.
+type Cluster struct {
+	o       Options
+	client  atomic.Pointer[Client] // nil until the cluster was reached
+	view    atomic.Pointer[View]   // the latest; nil until the cluster was reached
+	failure atomic.Pointer[error]  // the error of the latest Client.View; nil: none
+
+	begin sync.Once
+	began atomic.Int64 // unix ms of Connect
+
+	slots chan struct{} // one element for each request in progress
+	jobs  chan Job      // to idle workers; unbuffered, so that no job is left in it
+	idle  atomic.Int64  // workers that wait for a job
+	stats counters
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	work   sync.WaitGroup
+}
+
+const (
+	pollEvery    = time.Second
+	pollPatience = 2 * time.Second
+	// Pauses between attempts to connect: the first one, doubled up to the last.
+	connectFirst = 100 * time.Millisecond
+	connectLast  = 5 * time.Second
+	connectPoll  = 5 * time.Millisecond
+)
+
+// New returns a Cluster that is not connected yet: see Connect.
+func New(o Options) *Cluster {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Poll == 0 {
+		o.Poll = pollEvery
+	}
+	c := &Cluster{o: o, slots: make(chan struct{}, o.MaxRequests), jobs: make(chan Job)}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// Connect starts to connect to the cluster and returns at once. Further calls have no effect. Until the cluster
+// answers, requests fail with ErrNotConnected.
+func (c *Cluster) Connect() {
+	c.begin.Do(func() {
+		c.began.Store(time.Now().UnixMilli())
+		c.work.Go(c.connect)
+	})
+}
+
+// Connecting reports whether the cluster has not answered yet, but may answer soon. Then a request should wait instead
+// of being refused.
+func (c *Cluster) Connecting() bool {
+	return c.view.Load() == nil && c.failure.Load() == nil && time.Since(time.UnixMilli(c.began.Load())) < c.o.RequestTimeout
+}
+
+// Close cancels all requests in progress and disconnects.
+func (c *Cluster) Close() error {
+	c.cancel()
+	c.work.Wait()
+	if client := c.client.Load(); client != nil {
+		return (*client).Close()
+	}
+	return nil
+}
+
+// View returns the latest state of the cluster, or nil if the cluster has not answered yet.
+func (c *Cluster) View() *View { return c.view.Load() }
+
+// Slots returns the partitions of the latest View, or nil.
+func (c *Cluster) Slots() *ring.Table {
+	if v := c.View(); v != nil {
+		return v.Slots
+	}
+	return nil
+}
+
+// Err returns the reason why the cluster does not answer, or nil if it does.
+func (c *Cluster) Err() error {
+	if err := c.failure.Load(); err != nil {
+		return *err
+	}
+	if c.view.Load() == nil {
+		return ErrNotConnected
+	}
+	return nil
+}
+
+// RequestTimeout returns the time limit of a request without its own deadline.
+func (c *Cluster) RequestTimeout() time.Duration { return c.o.RequestTimeout }
+
+// connect opens the client and then updates the view until Close.
+func (c *Cluster) connect() {
+	pause := connectFirst
+	for c.ctx.Err() == nil {
+		client, err := c.o.Open(c.ctx)
+		if err == nil {
+			c.client.Store(&client)
+			c.watch(client)
+			return
+		}
+		if c.ctx.Err() != nil {
+			return
+		}
+		c.failure.Store(&err)
+		c.o.Logger.Warn("the cluster cannot be reached; trying again", "in", pause.String(), "err", err)
+		c.sleep(pause)
+		pause = min(2*pause, connectLast)
+	}
+}
+
+func (c *Cluster) watch(client Client) {
+	for c.ctx.Err() == nil {
+		ctx, cancel := context.WithTimeout(c.ctx, pollPatience)
+		v, err := client.View(ctx)
+		cancel()
+		if c.ctx.Err() == nil {
+			c.note(v, err)
+		}
+		c.sleep(c.o.Poll)
+	}
+}
+
+// note stores the result of Client.View and logs changes.
+func (c *Cluster) note(v *View, err error) {
+	before := c.failure.Load()
+	if err != nil {
+		if before == nil {
+			c.o.Logger.Warn("the cluster does not answer", "err", err)
+		}
+		c.failure.Store(&err)
+		return
+	}
+	old := c.view.Swap(v)
+	c.failure.Store(nil)
+	switch {
+	case old == nil:
+		c.o.Logger.Info("cluster reached", "cluster_id", v.ClusterID, "nodes", v.Nodes, "partitions", v.Slots.Len(), "epoch", v.Epoch)
+	case before != nil:
+		c.o.Logger.Info("the cluster answers again", "epoch", v.Epoch)
+	case old.Epoch != v.Epoch || old.NodesDown != v.NodesDown || (old.Leaderless == 0) != (v.Leaderless == 0):
+		c.o.Logger.Info("the cluster has changed", "epoch", v.Epoch, "nodes", v.Nodes, "down", v.NodesDown, "partitions_without_leader", v.Leaderless)
+	}
+}
+
+func (c *Cluster) sleep(d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-c.ctx.Done():
+	}
+}

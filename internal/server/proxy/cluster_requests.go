@@ -1,0 +1,174 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// ErrNotConnected refuses requests until the cluster has answered. Never change it.
+var ErrNotConnected = &wire.Error{Status: wire.Unavailable, Text: "the cluster has not been reached yet"}
+
+// errNoStableLeader replaces a redirection that is still there after all retries of the client. Never change it.
+var errNoStableLeader = &wire.Error{Status: wire.Unavailable, Text: "the partition changed its leader too often; nothing was executed, try again"}
+
+// Job is a request to the cluster. Run sends it and waits for the reply.
+type Job interface{ Run() }
+
+// maxIdleWorkers is the maximum number of goroutines that wait for further jobs. Reusing them is faster, because their
+// stacks have already grown.
+const maxIdleWorkers = 1024
+
+// Start runs a job on a separate goroutine.
+func (c *Cluster) Start(j Job) {
+	select {
+	case c.jobs <- j:
+	default:
+		c.work.Go(func() { c.runWorker(j) })
+	}
+}
+
+func (c *Cluster) runWorker(j Job) {
+	for {
+		j.Run()
+		if c.idle.Add(1) > maxIdleWorkers {
+			c.idle.Add(-1)
+			return
+		}
+		j = nil // otherwise it would keep the connection's memory
+		select {
+		case j = <-c.jobs:
+			c.idle.Add(-1)
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}
+
+// Acquire takes a slot for one client request. It returns false if there is none.
+func (c *Cluster) Acquire() bool {
+	select {
+	case c.slots <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// Release returns a slot.
+func (c *Cluster) Release() { <-c.slots }
+
+// AnyPartition is the partition of a script or transaction without declared keys: see client.AnyPartition.
+const AnyPartition = client.AnyPartition
+
+// Forward sends a request to the leader of a partition and waits for the reply. After an error, StatusOf returns what
+// is known about the outcome.
+func (c *Cluster) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+	to := c.client.Load()
+	if to == nil {
+		return ErrNotConnected
+	}
+	c.stats.forwarded.Add(1)
+	err := (*to).Forward(ctx, partition, req, reply)
+	if err == nil && (reply.Status == wire.NotLeader || reply.Status == wire.WrongEpoch) {
+		err = errNoStableLeader
+	}
+	status := reply.Status
+	if err != nil {
+		status, _ = StatusOf(err)
+	}
+	c.stats.noteStatus(status)
+	return err
+}
+
+// Count returns the number of keys in the cluster, of one database or of all (database.All).
+func (c *Cluster) Count(ctx context.Context, db int) (int64, error) {
+	to := c.client.Load()
+	if to == nil {
+		return 0, ErrNotConnected
+	}
+	return (*to).Count(ctx, db)
+}
+
+// Flush deletes the keys of one database, or of all. Each partition is emptied at a moment of its own.
+func (c *Cluster) Flush(ctx context.Context, db int) error {
+	to := c.client.Load()
+	if to == nil {
+		return ErrNotConnected
+	}
+	return (*to).Flush(ctx, db)
+}
+
+// Publish sends a message to the subscribers of a channel on all nodes. The first call connects to the cluster.
+func (c *Cluster) Publish(ctx context.Context, sharded bool, channel string, message []byte) (receivers int64, err error) {
+	to := c.awaitClient()
+	if to == nil {
+		return 0, ErrNotConnected
+	}
+	return (*to).Publish(ctx, sharded, channel, message)
+}
+
+// ForwardToAll sends a request to every node, and returns the replies of those that answer. The first call connects to the cluster.
+func (c *Cluster) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
+	to := c.awaitClient()
+	if to == nil {
+		return nil, ErrNotConnected
+	}
+	return (*to).ForwardToAll(ctx, req)
+}
+
+// awaitClient connects to the cluster. It returns nil if that fails.
+func (c *Cluster) awaitClient() *Client {
+	for c.Connect(); c.client.Load() == nil && c.Connecting(); {
+		c.sleep(connectPoll)
+	}
+	return c.client.Load()
+}
+
+// StatusOf maps an error of this package to the protocol's statuses, with the text for the end client.
+func StatusOf(err error) (wire.Status, string) {
+	var coded *wire.Error
+	var failed *client.Error
+	switch {
+	case errors.As(err, &coded):
+		return coded.Status, coded.Text
+	case errors.As(err, &failed):
+		return clientStatus(failed)
+	case errors.Is(err, context.Canceled):
+		return wire.ShuttingDown, "the server is shutting down"
+	case errors.Is(err, context.DeadlineExceeded):
+		return wire.Timeout, wire.Timeout.Description()
+	}
+	return wire.Internal, err.Error()
+}
+
+// clientStatus is the status of an error that the Go client has made itself.
+func clientStatus(e *client.Error) (wire.Status, string) {
+	status := wire.Status(e.Status)
+	switch {
+	case errors.Is(e, client.ErrUnknownOutcome):
+		return wire.UnknownOutcome, wire.UnknownText(e.Message)
+	case errors.Is(e, client.ErrUnavailable), errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrPermission),
+		errors.Is(e, client.ErrProtocol):
+		// The end client is not at fault if this process cannot log in at a node.
+		status = wire.Unavailable
+	case errors.Is(e, client.ErrCanceled), errors.Is(e, client.ErrClosed):
+		status = wire.ShuttingDown
+	}
+	text := e.Message
+	if text == "" {
+		text = status.Description()
+	}
+	return status, text
+}
+
+// awaitView returns the state of the cluster as soon as there is one; nil if the cluster does not answer.
+func (c *Cluster) awaitView(ctx context.Context) *View {
+	for c.Connecting() && ctx.Err() == nil {
+		timeutil.Sleep(ctx, connectPoll)
+	}
+	return c.View()
+}

@@ -1,0 +1,345 @@
+package proxy
+
+import (
+	"bytes"
+	"hash/maphash"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// keySeed is the seed of the hashes in order. It is random, so that no client can choose keys with
+// equal hashes.
+var keySeed = maphash.MakeSeed()
+
+// forwardCommands sends the request of a RESP client to the partitions of its keys.
+func (c *Conn) forwardCommands(r *request.Request, slots *ring.Table) (pending bool, err error) {
+	var f *forward
+	if r.Form == request.Single && !request.IsScript(r.Commands[0].Spec) {
+		f, err = c.newCommand(r, slots)
+	} else {
+		f, err = c.newProgram(r, slots)
+	}
+	if err != nil {
+		c.cluster.NoteCrossSlot()
+		return false, err
+	}
+	if r.Tracker != nil {
+		f.track(r)
+	}
+	for i := range f.parts {
+		askForLevel(r, &f.parts[i].req)
+	}
+	f.sessionReads = levelOf(r) == wire.SessionReads
+	if !f.sessionReads {
+		c.seen = nil // it would lack the index of this request
+	}
+	c.forgetOldFailures()
+	f.skipped = f.parts[0].req.Writes() && (c.failed.hasAny(f.keys) || c.failed.hasAny(f.declared))
+	f.countBytes()
+	if !c.joinTwin(f) && !c.join(f) && c.order.add(f) {
+		f.start()
+	}
+	return true, nil
+}
+
+// newCommand makes the forward of one command. If its keys are in several partitions, each gets a part
+// of it, and the replies are joined.
+func (c *Conn) newCommand(r *request.Request, slots *ring.Table) (*forward, error) {
+	spec, args := r.Commands[0].Spec, r.Commands[0].Args
+	pieces := Divide(spec, args, slots)
+	if len(pieces) > 1 && spec.Merge == command.MergeNone {
+		return nil, request.ErrCrossSlot
+	}
+	f := c.newForward(len(pieces))
+	for i := range pieces {
+		p := &f.parts[i]
+		p.partition = pieces[i].Partition
+		p.req.Op = wire.OpCommand
+		if spec.Kind == command.KindRead {
+			p.req.OpFlags = wire.CommandReads
+		}
+		p.req.Body = CommandBody(f.proto, pieces[i].Args)
+		pieces[i].Args = nil // they are views of the input
+	}
+	f.keys = f.one[:0]
+	keys := spec.KeysOf(args)
+	for i := range keys.Len() {
+		f.keys = append(f.keys, maphash.Bytes(keySeed, keys.At(i)))
+	}
+	f.ownDeadline = spec.Kind == command.KindScript
+	f.complete = completeWhole
+	if len(pieces) > 1 {
+		c.cluster.NoteDivided()
+		f.complete = func(f *forward) { f.completeDivided(spec, pieces) }
+	}
+	if len(f.keys) == 1 && joinsAsWrite(spec, args) {
+		f.joins = joinsWrites
+	}
+	return f, nil
+}
+
+func completeWhole(f *forward) { f.setReply(f.parts[0].replyInRESP()) }
+
+func (f *forward) completeDivided(spec *command.Spec, pieces []Part) {
+	replies := make([][]byte, len(f.parts))
+	size := int64(0)
+	for i := range f.parts {
+		replies[i] = f.parts[i].replyInRESP()
+		size += int64(len(replies[i]))
+	}
+	if size > f.conn.proxy.Live.Current().OutputLimit {
+		f.later.W.Error(command.ErrReplyLimit)
+		return
+	}
+	f.setReply(Join(spec, f.proto, pieces, replies))
+}
+
+// partitionOf returns the partition of all declared keys of a request. ok is false if there are several.
+func partitionOf(r *request.Request, slots *ring.Table) (partition int, ok bool) {
+	partition = AnyPartition
+	for key := range r.Keys() {
+		p := slots.Of(key)
+		if partition != AnyPartition && p != partition {
+			return 0, false
+		}
+		partition = p
+	}
+	return partition, true
+}
+
+// newProgram makes the forward of a script or transaction.
+func (c *Conn) newProgram(r *request.Request, slots *ring.Table) (*forward, error) {
+	partition, ok := partitionOf(r, slots)
+	if !ok {
+		return nil, request.ErrCrossSlot
+	}
+	f := c.newForward(1)
+	f.program = new(request.Copy)
+	f.program.Set(r)
+	f.parts[0].partition = partition
+	f.parts[0].req.Op = wire.OpCommand
+	f.ownDeadline = true // the node ends a script then
+	for key := range r.Keys() {
+		f.declared = append(f.declared, maphash.Bytes(keySeed, key))
+	}
+	if r.Form != request.Single {
+		for _, cmd := range r.Commands {
+			c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
+		}
+		f.keys = f.declared
+		f.complete = completeTransaction
+		return f, nil
+	}
+	f.keys = append(f.one[:0], scriptKey)
+	f.complete = completeWhole
+	if len(f.declared) > 0 {
+		f.joins = joinsScripts
+	}
+	return f, nil
+}
+
+// sendProgram sends a script or transaction. The source of a single EVALSHA is sent only if the node
+// does not know the script.
+func (p *part) sendProgram() {
+	f := p.forward
+	c, r := f.conn, f.program.Request
+	r.Commands = slices.Clone(r.Commands)
+	if r.Form != request.Single {
+		if selectsDatabase(&r) {
+			number := []byte(strconv.Itoa(r.Database))
+			first := request.Command{Spec: c.proxy.Commands.Find("select"), Args: [][]byte{[]byte("select"), number}}
+			r.Commands = slices.Insert(r.Commands, 0, first)
+		}
+		c.addSources(r.Commands) // a NOSCRIPT could not be repaired afterwards
+	} else {
+		c.rememberSource(r.Commands[0])
+	}
+	p.req.Body = CommandBody(f.proto, c.wrap(&r))
+	p.send()
+	if r.Form == request.Single && p.err == nil && request.ErrorCode(p.reply.Body) == request.ErrNoScript.Code &&
+		c.addSources(r.Commands) {
+		p.req.Body = CommandBody(f.proto, c.wrap(&r))
+		p.send()
+	}
+}
+
+// selectsDatabase reports whether a transaction needs a SELECT in front. A command without keys does
+// not tell another node its database.
+func selectsDatabase(r *request.Request) bool {
+	keyless := func(c request.Command) bool { return c.Spec.Kind == command.KindServer }
+	return r.Database != 0 && slices.ContainsFunc(r.Commands, keyless)
+}
+
+// completeTransaction makes the reply of EXEC, and counts its commands.
+func completeTransaction(f *forward) {
+	r, reply := &f.program.Request, f.parts[0].replyInRESP()
+	added := 0
+	if selectsDatabase(r) {
+		added = 1
+	}
+	replies, executed := request.Elements(reply, added+len(r.Commands))
+	if executed && added > 0 {
+		replies = replies[added:]
+		reply = request.Array(replies)
+	}
+	for i := 0; executed && i < len(replies); i++ {
+		f.conn.client.CountCalls(r.Commands[i].Spec, 1, request.CountError(replies[i]), false)
+	}
+	f.setReply(reply)
+}
+
+// rememberSource stores the script of an EVAL here, too. A later EVALSHA may go to a node that has not
+// seen it.
+func (c *Conn) rememberSource(cmd request.Command) {
+	if cmd.Spec.Name == "eval" || cmd.Spec.Name == "eval_ro" {
+		_, _ = c.proxy.Scripts.Load(string(cmd.Args[1])) // the node reports an error
+	}
+}
+
+// addSources changes the first EVALSHA of each script into an EVAL, if the source is known here. It
+// reports whether it has changed any.
+func (c *Conn) addSources(commands []request.Command) (changed bool) {
+	sent := map[string]bool{}
+	for i, cmd := range commands {
+		c.rememberSource(cmd)
+		if !strings.HasPrefix(cmd.Spec.Name, "evalsha") || sent[string(cmd.Args[1])] {
+			continue
+		}
+		known := c.proxy.Scripts.Find(string(cmd.Args[1]))
+		if known == nil {
+			continue
+		}
+		sent[string(cmd.Args[1])] = true
+		name := strings.Replace(cmd.Spec.Name, "sha", "", 1)
+		args := slices.Concat([][]byte{[]byte(name), []byte(known.Source())}, cmd.Args[2:])
+		commands[i] = request.Command{Spec: c.proxy.Commands.Find(name), Args: args}
+		changed = true
+	}
+	return changed
+}
+
+// wrap returns the arguments with which a node executes a script or transaction for the client. The
+// node trusts this process, so the request carries the user's rights.
+func (c *Conn) wrap(r *request.Request) [][]byte {
+	args := r.Wrap()
+	if r.User == nil || r.User.MayAdmin() && !c.proxy.MayNameClients() {
+		return args
+	}
+	return request.WrapRights(r.User, &request.Origin{User: r.User.Name, Address: c.address}, args)
+}
+
+// track reports the declared keys of a request of a client with a cache.
+func (f *forward) track(r *request.Request) {
+	r.TrackReads()
+	f.tracker = r.Tracker
+	for _, cmd := range r.Commands {
+		keys := cmd.Spec.KeysOf(cmd.Args)
+		for i := range keys.Len() {
+			switch {
+			case cmd.Spec.Kind == command.KindWrite:
+				f.written = append(f.written, bytes.Clone(keys.At(i)))
+			case request.IsScript(cmd.Spec):
+				r.Tracker.Read(keys.At(i))
+			}
+		}
+	}
+}
+
+// levelOf returns the consistency level of forwarded reads. A client with a cache reads at the leader:
+// a follower could return an old value after the leader's invalidation has arrived.
+func levelOf(r *request.Request) wire.Consistency {
+	if r.AtLeader || r.Tracker != nil && r.Level != wire.ConsistencyDefault && r.Level != wire.Lease {
+		return wire.Linearizable
+	}
+	return r.Level
+}
+
+// askForLevel adds the connection's consistency level (VEGA CONSISTENCY) to a request. Without one, the
+// node that executes the request uses its own setting.
+func askForLevel(r *request.Request, req *wire.Request) {
+	switch level := levelOf(r); {
+	case level == wire.SessionReads:
+		req.Flags |= wire.FlagReceipt // the receipt has the index that the reply includes
+	case level != wire.ConsistencyDefault && !req.Writes():
+		req.Flags |= wire.FlagConsistency
+		req.Consistency, req.ConsistencyArg = level, r.LevelArg
+	}
+}
+
+// askForSeen adds the index that a read at the level SessionReads must include. If the connection has
+// not seen an index of the partition yet, the read goes to the leader. So it also includes the writes
+// that the connection has made at other levels.
+func (c *Conn) askForSeen(p *part) {
+	if p.req.Writes() {
+		return
+	}
+	if n := c.Slots().Len(); n != c.seenAmong { // after a split, an index can belong to another partition
+		c.seen, c.seenAmong = nil, n
+	}
+	p.req.Flags |= wire.FlagConsistency
+	p.req.Consistency, p.req.ConsistencyArg = wire.Linearizable, 0
+	if p.partition < len(c.seen) && c.seen[p.partition] > 0 {
+		p.req.Consistency, p.req.ConsistencyArg = wire.SessionReads, c.seen[p.partition]
+	}
+}
+
+// noteSeen records the index in a reply for later calls of askForSeen.
+func (c *Conn) noteSeen(p *part) {
+	if p.partition == AnyPartition { // the script may have written any partition
+		c.seen = nil
+		return
+	}
+	if p.err != nil || p.reply.Flags&wire.ReplyIndex == 0 {
+		return
+	}
+	if missing := p.partition + 1 - len(c.seen); missing > 0 {
+		c.seen = append(c.seen, make([]uint64, missing)...)
+	}
+	c.seen[p.partition] = max(c.seen[p.partition], p.reply.Index)
+}
+
+// scattered reports whether the node has refused a part because its keys are in several partitions. The
+// table of slots here is up to a second old, so a partition may have been split meanwhile.
+func (p *part) scattered() bool {
+	refusal := request.ErrOnePartition
+	return p.err == nil && p.req.Op == wire.OpCommand && p.reply.Status == refusal.Status &&
+		string(p.reply.Body) == refusal.Text
+}
+
+// divideAgain waits for the new table of slots, sends a scattered part in pieces, and joins their
+// replies. If the keys cannot be divided, the refusal stays.
+func (p *part) divideAgain() {
+	const pause = 20 * time.Millisecond
+	f := p.forward
+	c := f.conn
+	cmd, err := c.commandOf(p.req.Body)
+	if err != nil || cmd.Spec.Merge == command.MergeNone {
+		return
+	}
+	pieces := Divide(cmd.Spec, cmd.Args, c.Slots())
+	for len(pieces) == 1 {
+		if time.Now().After(f.deadline) || c.ctx.Err() != nil {
+			return
+		}
+		time.Sleep(pause)
+		pieces = Divide(cmd.Spec, cmd.Args, c.Slots())
+	}
+	replies := make([][]byte, len(pieces))
+	for i := range pieces {
+		piece := part{forward: f, partition: pieces[i].Partition, req: p.req}
+		if piece.req.Flags&wire.FlagConsistency != 0 && piece.req.Consistency == wire.SessionReads {
+			piece.req.Consistency = wire.Linearizable // its index belongs to the old partition
+		}
+		piece.req.Body = CommandBody(f.proto, pieces[i].Args)
+		piece.send()
+		replies[i] = piece.replyInRESP()
+	}
+	p.reply = wire.Response{Body: Join(cmd.Spec, f.proto, pieces, replies)}
+}

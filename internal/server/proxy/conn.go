@@ -1,0 +1,230 @@
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+)
+
+// Proxy makes the backends of the connections at a proxy port or router. All fields are required.
+type Proxy struct {
+	Cluster  *Cluster
+	Commands *command.Table
+	Live     *config.Live
+	// Scripts has the sources of the scripts that clients have sent through this process.
+	Scripts *script.Engine
+	Limits  wire.Limits
+	// Connections returns the number of open connections, which share buffer-limit.
+	Connections func() int64
+	// MayNameClients reports whether all nodes accept the name and address of an administrator.
+	MayNameClients func() bool
+}
+
+// Conn lets the leaders of the partitions execute the requests of one connection. It implements
+// request.Backend.
+type Conn struct {
+	proxy   *Proxy
+	cluster *Cluster
+	client  request.Client
+	address string // of the client, for the audit log
+
+	ctx    context.Context // ends with the connection, because then no client waits for the replies
+	cancel context.CancelFunc
+
+	// pending counts the requests without a reply. If they are ordered, all are of this class.
+	pending      int
+	pendingClass class
+	pendingBytes int
+	native       bool
+	window       request.Window
+
+	order      order
+	failed     failedKeys
+	scriptTime time.Duration // for one script of the latest request with scripts
+	// seen has the highest log index of each partition that a reply has shown, at the level SessionReads.
+	seen      []uint64
+	seenAmong int // the number of partitions for which seen is valid
+}
+
+// class says which ordered requests may be pending together.
+type class uint8
+
+const (
+	classAlone    class = iota // transactions, and commands about all keys
+	classCommands              // reads and writes; order keeps those with a common key apart
+	classScripts               // they run one after the other, because they may use undeclared keys
+)
+
+func classOf(r *request.Request) class {
+	if r.Form != request.Single {
+		return classAlone
+	}
+	switch spec := r.Commands[0].Spec; {
+	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite:
+		return classCommands
+	case request.IsScript(spec):
+		return classScripts
+	}
+	return classAlone
+}
+
+const (
+	// maxForwards and MaxNativeForwards are the numbers of requests that a connection may have pending.
+	maxForwards       = 1024
+	MaxNativeForwards = 4096
+	// firstWindow limits the requests before the first reply. The limit is lower, down to leastWindow,
+	// if replies with the largest possible values would exceed output-limit.
+	firstWindow = 32
+	leastWindow = 8
+)
+
+// Connect returns the Backend of a new connection. address is that of its client.
+func (p *Proxy) Connect(client request.Client, address string) *Conn {
+	c := &Conn{proxy: p, cluster: p.Cluster, client: client, address: address}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	settings := p.Live.Current()
+	fitting := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
+	c.window.Allowed = int(max(leastWindow, min(firstWindow, fitting)))
+	return c
+}
+
+// Admit implements request.Backend. The leader checks the memory limit.
+func (c *Conn) Admit(r *request.Request) error {
+	maxValue := c.proxy.Live.Current().MaxValueBytes
+	for _, cmd := range r.Commands {
+		if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
+			return err
+		}
+		if r.Form != request.Single && request.AboutAllKeys(cmd.Spec) {
+			if _, err := request.ListedSlot(c.Slots(), cmd.Spec, cmd.Args); err != nil {
+				return err
+			}
+		}
+	}
+	if c.pending > 0 && r.Ordered() && (c.pendingClass == classAlone || classOf(r) != c.pendingClass) {
+		return request.ErrNotYet
+	}
+	return nil
+}
+
+// errTooManyRequests refuses a native request while max-requests are in progress. Never change it.
+var errTooManyRequests = &wire.Error{
+	Status: wire.Busy,
+	Text:   "as many requests as max-requests allows wait for the cluster; try again in a moment",
+}
+
+// Execute implements request.Backend.
+func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
+	view := c.cluster.View()
+	var err error
+	switch {
+	case view == nil && r.Ordered() && c.cluster.Connecting():
+		err = request.ErrBusy
+	case view == nil:
+		err = ErrNotConnected
+	case c.cluster.Acquire():
+		pending, err = c.forward(r, view.Slots, out)
+		if !pending {
+			c.cluster.Release()
+		}
+	case r.Ordered():
+		err = request.ErrBusy
+	default:
+		err = errTooManyRequests
+	}
+	if err != nil {
+		out.Err = clientError(err, r.Ordered())
+		return false
+	}
+	if pending {
+		c.pending++
+		c.pendingClass = classOf(r)
+		c.native = !r.Ordered()
+		c.client.State().Waiting.Add(1)
+	}
+	return pending
+}
+
+// forward starts a request that has its slot among max-requests.
+func (c *Conn) forward(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool, err error) {
+	switch {
+	case !r.Ordered():
+		return c.forwardFrame(r, slots, out)
+	case r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindServer:
+		return c.forwardKeyspace(r, slots)
+	}
+	return c.forwardCommands(r, slots)
+}
+
+// finish ends the counting of a pending request.
+func (c *Conn) finish() {
+	c.cluster.Release()
+	c.pending--
+	c.client.State().Waiting.Add(-1)
+}
+
+// Full implements request.Backend.
+func (c *Conn) Full() bool {
+	most := maxForwards
+	if c.native {
+		most = MaxNativeForwards
+	}
+	// One connection may ask for a quarter of its own limit, and its share of a quarter of the total.
+	settings := c.proxy.Live.Current()
+	budget := min(settings.OutputLimit/4, settings.BufferLimit/4/max(c.proxy.Connections(), 1))
+	return c.pending >= c.window.Size(most, budget) || int64(c.pendingBytes) >= settings.MaxPipelineBytes
+}
+
+// unknownSlots stands for the partitions until the cluster has answered. It never changes.
+var unknownSlots = ring.Even(1)
+
+// Slots implements request.Backend.
+func (c *Conn) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unknownSlots) }
+
+// WantsPrefetch implements request.Backend. A proxy has no data.
+func (c *Conn) WantsPrefetch() bool { return false }
+
+// Prefetch implements request.Backend.
+func (c *Conn) Prefetch([]request.Command, []request.Op) {}
+
+// Trim implements request.Backend. An idle Conn has no buffers.
+func (c *Conn) Trim() {}
+
+// Interrupt implements request.Backend. Native requests that wait end at their deadline.
+func (c *Conn) Interrupt() {}
+
+// Close implements request.Backend.
+func (c *Conn) Close() { c.cancel() }
+
+// clientError returns the form of an error for a RESP client or a native one. The text is that of the
+// other node: it says which partition has no leader, for example.
+func clientError(err error, forRESP bool) error {
+	if _, isReply := errors.AsType[*resp.Error](err); isReply || err == request.ErrBusy {
+		return err
+	}
+	status, text := StatusOf(err)
+	if forRESP {
+		return &resp.Error{Code: status.RESPCode(), Text: text}
+	}
+	return &wire.Error{Status: status, Text: text}
+}
+
+// WriteError writes an error of this package for a RESP client.
+func WriteError(w *resp.Writer, err error) { request.WriteError(w, clientError(err, true)) }
+
+// NativeError returns an error of this package, or nil, for a native client.
+func NativeError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return clientError(err, false)
+}

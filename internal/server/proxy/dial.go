@@ -1,0 +1,93 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// dialed implements Client with package client.
+type dialed struct{ *client.Client }
+
+// Dial connects to the first address that answers.
+func Dial(ctx context.Context, o client.Options) (Client, error) {
+	c, err := client.Open(ctx, o)
+	if err != nil {
+		return nil, err // not a nil *client.Client in an interface
+	}
+	return dialed{c}, nil
+}
+
+// Count implements Client.
+func (d dialed) Count(ctx context.Context, db int) (int64, error) {
+	return d.Client.Count(ctx, within(db)...)
+}
+
+// Flush implements Client.
+func (d dialed) Flush(ctx context.Context, db int) error { return d.Client.Flush(ctx, within(db)...) }
+
+func within(db int) []client.Option {
+	if db == database.All {
+		return nil
+	}
+	return []client.Option{client.WithDatabase(db)}
+}
+
+// Publish implements Client.
+func (d dialed) Publish(ctx context.Context, sharded bool, channel string, message []byte) (int64, error) {
+	if sharded {
+		return d.PublishSharded(ctx, channel, message)
+	}
+	return d.Client.Publish(ctx, channel, message)
+}
+
+// View implements Client. It returns the topology that the client uses, and the limits of a connected node.
+func (d dialed) View(ctx context.Context) (*View, error) {
+	if err := d.Ping(ctx); err != nil {
+		return nil, err
+	}
+	t, err := d.Topology(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(t.Partitions) == 0 {
+		return nil, errors.New("the cluster has no partitions yet")
+	}
+	offer, ok := d.Offer()
+	if !ok {
+		return nil, errors.New("no node is connected")
+	}
+	firsts := make([]uint16, len(t.Partitions))
+	for p, part := range t.Partitions {
+		if firsts[p] = uint16(part.FirstSlot); part.FirstSlot > part.LastSlot {
+			firsts[p] = ring.NoSlots
+		}
+	}
+	slots, err := ring.FromFirsts(len(firsts), firsts)
+	if err != nil {
+		return nil, err
+	}
+	v := &View{ClusterID: t.ClusterID, Slots: slots, Epoch: t.Epoch, Nodes: len(t.Nodes), Limits: offer.Limits}
+	if offer.Sessions {
+		v.Features = wire.FeatureSessions
+	}
+	if offer.ClockMs != 0 {
+		v.ClockAheadMs = int64(offer.ClockMs) - time.Now().UnixMilli()
+	}
+	for _, n := range t.Nodes {
+		if n.State == wire.NodeDown {
+			v.NodesDown++
+		}
+	}
+	for _, p := range t.Partitions {
+		if p.Leader < 0 {
+			v.Leaderless++
+		}
+	}
+	return v, nil
+}

@@ -1,0 +1,195 @@
+package proxy
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// Native requests keep the client's session and sequence number, so a repeated write takes effect only
+// once. They also keep the flags for consistency, durability and receipts. They have no order.
+
+// forwardFrame sends a native request.
+func (c *Conn) forwardFrame(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool, err error) {
+	frame := *r.Frame
+	switch {
+	case r.Form == request.Batch:
+		return c.forwardBatch(r, slots, out), nil
+	case r.Form == request.SingleOp:
+		if !r.MayUse(r.Ops[0].Key) {
+			return false, request.ErrOutsidePrefix
+		}
+		c.sendFrame(&frame, slots.Of(r.Ops[0].Key), completeFrame)
+		return true, nil
+	case frame.Op == wire.OpCommand:
+		return c.forwardCommandFrame(r, slots)
+	case frame.Op == wire.OpScan:
+		return c.forwardScan(r)
+	case frame.Op == wire.OpWatch:
+		return c.forwardWatch(r, slots)
+	}
+	db, err := wire.DecodeDatabase(frame.Body)
+	if err != nil {
+		return false, err
+	}
+	c.inBackground(r, c.cluster.Timeout(&frame), func(ctx context.Context, w *resp.Writer) error {
+		if frame.Op == wire.OpFlush {
+			return c.cluster.Flush(ctx, db)
+		}
+		n, err := c.cluster.Count(ctx, db)
+		w.Buf = wire.AppendInt(w.Buf, n)
+		return err
+	})
+	return true, nil
+}
+
+// Timeout returns the time until a request's deadline, or request-timeout if it has none.
+func (c *Cluster) Timeout(frame *wire.Request) time.Duration {
+	if frame.Flags&wire.FlagDeadline != 0 {
+		return time.Duration(frame.DeadlineMs) * time.Millisecond
+	}
+	return c.RequestTimeout()
+}
+
+// newFrameForward returns the forward of a native request to n partitions.
+func (c *Conn) newFrameForward(frame *wire.Request, n int) *forward {
+	f := c.newForward(n)
+	if frame.Flags&wire.FlagDeadline != 0 {
+		f.deadline = time.Now().Add(c.cluster.Timeout(frame))
+		f.ownDeadline = true
+	}
+	return f
+}
+
+// sendFrame sends a copy of a request to one partition.
+func (c *Conn) sendFrame(frame *wire.Request, partition int, complete func(*forward)) {
+	f := c.newFrameForward(frame, 1)
+	p := &f.parts[0]
+	p.partition = partition
+	p.req = *frame
+	p.req.Body = bytes.Clone(frame.Body)
+	f.complete = complete
+	f.countBytes()
+	f.start()
+}
+
+// completeFrame passes on the reply of the only partition.
+func completeFrame(f *forward) {
+	p := &f.parts[0]
+	if p.err != nil {
+		f.later.Err = NativeError(p.err)
+		return
+	}
+	f.setReply(p.reply.Body)
+	f.later.Head = p.reply
+	f.later.Head.Body = nil
+}
+
+func (c *Conn) forwardCommandFrame(r *request.Request, slots *ring.Table) (pending bool, err error) {
+	frame := *r.Frame
+	partition, ok := partitionOf(r, slots)
+	if !ok {
+		return false, request.ErrOnePartition
+	}
+	if r.Form == request.Single && !request.IsScript(r.Commands[0].Spec) {
+		spec := r.Commands[0].Spec
+		if spec.Name == "swapdb" && slots.Len() > 1 {
+			return false, request.ErrSwapPartitions
+		}
+		c.sendFrame(&frame, max(partition, 0), completeFrame)
+		return true, nil
+	}
+	if r.User != nil {
+		frame.Body = CommandBody(int(frame.Body[0]), c.wrap(r))
+	}
+	// The node does not learn that the client has left, so only a deadline ends an endless script.
+	most := uint32(min(c.cluster.RequestTimeout().Milliseconds(), math.MaxUint32))
+	if frame.Flags&wire.FlagDeadline == 0 || frame.DeadlineMs > most {
+		frame.Flags |= wire.FlagDeadline
+		frame.DeadlineMs = most
+	}
+	c.sendFrame(&frame, partition, completeFrame)
+	return true, nil
+}
+
+func (c *Conn) forwardWatch(r *request.Request, slots *ring.Table) (pending bool, err error) {
+	body, err := r.DecodeWatch(&c.proxy.Limits)
+	if err != nil {
+		return false, err
+	}
+	partition := slots.Of(body.Key)
+	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
+		if uint64(body.Partition) >= uint64(slots.Len()) {
+			return false, request.ErrNoPartition
+		}
+		partition = int(body.Partition)
+	}
+	key := bytes.Clone(body.Key)
+	c.sendFrame(r.Frame, partition, func(f *forward) {
+		if err := request.MayStillWatch(c.client, key); err != nil {
+			f.parts[0].err = err
+		}
+		completeFrame(f)
+	})
+	return true, nil
+}
+
+// forwardScan asks the cursor's partition for a page, and removes the keys that the user may not see.
+func (c *Conn) forwardScan(r *request.Request) (pending bool, err error) {
+	frame := *r.Frame
+	var scan wire.ScanBody
+	if err := scan.Decode(frame.Body, &c.proxy.Limits); err != nil {
+		return false, err
+	}
+	if frame.Flags&wire.FlagConsistency != 0 && frame.Consistency >= wire.SessionReads {
+		frame.Flags &^= wire.FlagConsistency // each replica that answers would start the partition again
+	}
+	user := r.Rights()
+	c.sendFrame(&frame, request.CursorPartition(scan.Cursor), func(f *forward) {
+		if p := &f.parts[0]; p.err == nil && p.reply.Status == wire.OK && !user.AllKeys() {
+			p.reply.Body, p.err = filterPage(frame.OpFlags, p.reply.Body, user)
+		}
+		completeFrame(f)
+	})
+	return true, nil
+}
+
+// filterPage removes the keys from a page that the user may not see.
+func filterPage(flags uint8, body []byte, user *auth.User) ([]byte, error) {
+	var page wire.ScanPage
+	if err := page.Decode(flags, body); err != nil {
+		return nil, err
+	}
+	out := wire.BeginScanPage(make([]byte, 0, len(body)))
+	kept := 0
+	for {
+		var e wire.ScanEntry
+		ok, err := page.Next(&e)
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			wire.FinishScanPage(out, 0, page.NextCursor, kept)
+			return out, nil
+		}
+		if !user.AllowsKey(e.Key) {
+			continue
+		}
+		kept++
+		switch {
+		case flags&wire.ScanKeysOnly != 0:
+			out = wire.AppendScanKey(out, e.Key)
+		case e.Typed:
+			out = wire.AppendScanTyped(out, e.Key, e.Value, e.Version, e.ExpireAt)
+		default:
+			out = wire.AppendScanEntry(out, e.Key, e.Value, e.Version, e.ExpireAt)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package proxy
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// These functions join the replies of several nodes to the same command. There is at least one reply. A reply of another form, such as an error,
+// becomes the result.
+
+// AnyOK returns OK if a node has answered that.
+func AnyOK(replies [][]byte) []byte {
+	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) == "+OK\r\n" }))]
+}
+
+// AllOK returns OK if all nodes have answered that, and otherwise the first other reply.
+func AllOK(replies [][]byte) []byte {
+	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) != "+OK\r\n" }))]
+}
+
+// First returns the reply of one node.
+func First(replies [][]byte) []byte { return replies[0] }
+
+// Union joins arrays, and has each element once.
+func Union(replies [][]byte) []byte {
+	var all [][]byte
+	for _, reply := range replies {
+		elements, ok := request.Elements(reply, -1)
+		if !ok {
+			return reply
+		}
+		all = append(all, elements...)
+	}
+	slices.SortFunc(all, bytes.Compare)
+	return request.Array(slices.CompactFunc(all, bytes.Equal))
+}
+
+// Filter returns an array of bulk strings without those for which keep returns false. It returns
+// other replies, such as errors, unchanged.
+func Filter(reply []byte, keep func(text []byte) bool) []byte {
+	elements, ok := request.Elements(reply, -1)
+	if !ok {
+		return reply
+	}
+	return request.Array(slices.DeleteFunc(elements, func(e []byte) bool {
+		_, text, _ := bytes.Cut(e, []byte("\r\n"))
+		return !keep(bytes.TrimSuffix(text, []byte("\r\n")))
+	}))
+}
+
+// Sum adds integers, also those at the same place of arrays: [news 1] and [news 2] give [news 3].
+func Sum(replies [][]byte) []byte {
+	first, isArray := request.Elements(replies[0], -1)
+	n := len(first)
+	if !isArray {
+		return sumIntegers(replies)
+	}
+	columns := make([][][]byte, n)
+	for _, reply := range replies {
+		elements, ok := request.Elements(reply, n)
+		if !ok {
+			return reply
+		}
+		for i, e := range elements {
+			columns[i] = append(columns[i], e)
+		}
+	}
+	sums := make([][]byte, n)
+	for i := range sums {
+		sums[i] = sumIntegers(columns[i])
+	}
+	return request.Array(sums)
+}
+
+func sumIntegers(replies [][]byte) []byte {
+	var sum int64
+	for _, reply := range replies {
+		n, ok := intReply(reply)
+		if !ok {
+			return reply
+		}
+		sum += n
+	}
+	var w resp.Writer
+	w.Int(sum)
+	return w.Buf
+}

@@ -1,0 +1,58 @@
+package proxy
+
+import (
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Stats count what was sent to the cluster.
+type Stats struct {
+	Total     uint64            `json:"total"`
+	Cut       uint64            `json:"cut_total"`       // commands and batches divided by partition
+	Together  uint64            `json:"together_total"`  // reads answered by the reply to an equal one
+	CrossSlot uint64            `json:"crossslot_total"` // commands refused because they cannot be divided
+	Failed    map[string]uint64 `json:"failed_total"`    // by status
+}
+
+// statusCount is above every status of package wire.
+const statusCount = 128
+
+type counters struct {
+	forwarded, divided, merged, crossSlot atomic.Uint64
+	failures                              [statusCount]atomic.Uint64 // by status, from InvalidArgument on
+}
+
+func (c *counters) noteStatus(s wire.Status) {
+	if s < wire.InvalidArgument {
+		return
+	}
+	if s >= statusCount {
+		s = wire.Internal
+	}
+	c.failures[s].Add(1)
+}
+
+// NoteDivided, NoteMerged and NoteCrossSlot count requests that a session has divided, answered together with an
+// equal one, or refused.
+func (c *Cluster) NoteDivided() { c.stats.divided.Add(1) }
+
+// NoteMerged: see NoteDivided.
+func (c *Cluster) NoteMerged() { c.stats.merged.Add(1) }
+
+// NoteCrossSlot: see NoteDivided.
+func (c *Cluster) NoteCrossSlot() { c.stats.crossSlot.Add(1) }
+
+// Stats returns the counters.
+func (c *Cluster) Stats() Stats {
+	s := Stats{
+		Total: c.stats.forwarded.Load(), Cut: c.stats.divided.Load(), Together: c.stats.merged.Load(), CrossSlot: c.stats.crossSlot.Load(),
+		Failed: map[string]uint64{},
+	}
+	for status := range c.stats.failures {
+		if n := c.stats.failures[status].Load(); n > 0 {
+			s.Failed[wire.Status(status).Name()] = n
+		}
+	}
+	return s
+}

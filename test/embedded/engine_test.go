@@ -1,0 +1,215 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// patientClient returns a client without timeouts and retries.
+func patientClient(t *testing.T, addr string) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// forNodeAndCluster runs a test at a single node with 12 partitions, and at the proxy port of a cluster.
+func forNodeAndCluster(t *testing.T, test func(t *testing.T, addr string)) {
+	t.Run("node", func(t *testing.T) {
+		t.Parallel()
+		test(t, vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 12 }).Addr())
+	})
+	t.Run("cluster", func(t *testing.T) {
+		t.Parallel()
+		test(t, startProxyClusterAt(t, 0, 1).Nodes()[1].ProxyAddr())
+	})
+}
+
+// keepWriting sends a write again and again from four connections, until the test ends. It returns the
+// number of writes so far.
+func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
+	c := patientClient(t, addr)
+	ctx, cancel := context.WithCancel(context.Background())
+	var writers sync.WaitGroup
+	t.Cleanup(func() {
+		cancel()
+		writers.Wait()
+	})
+	done := new(atomic.Int64)
+	for range 4 {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				if c.Do(ctx, args...).Err() == nil {
+					done.Add(1)
+				}
+			}
+		})
+	}
+	eventually(t, func() error {
+		if done.Load() < 20 {
+			return fmt.Errorf("%d writes", done.Load())
+		}
+		return nil
+	})
+	return done
+}
+
+// spin lets a script run for ARGV[1] seconds.
+const spin = "local began = os.clock() while os.clock() - began < tonumber(ARGV[1]) do end "
+
+func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
+	t.Parallel()
+	forNodeAndCluster(t, func(t *testing.T, addr string) {
+		c := patientClient(t, addr)
+		keepWriting(t, addr, "INCR", "count")
+		// The script's write is right only if no INCR came between its GET and its SET.
+		copies := "local n = redis.call('GET', KEYS[1]) " + spin +
+			"redis.call('SET', KEYS[1], n) return redis.call('INCR', 'runs')"
+		for want := int64(1); want <= 3; want++ {
+			if runs, err := c.Eval(t.Context(), copies, []string{"count"}, 0.03).Int64(); runs != want {
+				t.Fatalf("run %d of the script: %d, %v", want, runs, err)
+			}
+		}
+		reads := "local n = redis.call('GET', KEYS[1]) " + spin + "return n"
+		if err := c.EvalRO(t.Context(), reads, []string{"count"}, 0.03).Err(); err != nil {
+			t.Errorf("the script that only reads: %v", err)
+		}
+	})
+}
+
+func TestEval_EndsIfItUsesOtherKeysInEachAttempt(t *testing.T) {
+	t.Parallel()
+	forNodeAndCluster(t, func(t *testing.T, addr string) {
+		// Each attempt reads the next key that the writers will change, so reserving keys cannot help.
+		const writer = "return redis.call('INCR', 'item:' .. redis.call('INCR', 'next'))"
+		c := patientClient(t, addr)
+		keepWriting(t, addr, "EVAL", writer, 1, "other")
+		reader := "redis.call('GET', 'item:' .. redis.call('GET', 'next') + 1) " + spin +
+			"return redis.call('SET', KEYS[1], 1)"
+		if err := c.Eval(t.Context(), reader, []string{"done"}, 0.03).Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
+	t.Parallel()
+	const members = 20_000
+	addr := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 12 }).Addr()
+	c := patientClient(t, addr)
+	all := make([]redis.Z, members)
+	for i := range all {
+		all[i] = redis.Z{Score: float64(i), Member: fmt.Sprint("player:", i)}
+	}
+	for _, key := range []string{"today", "yesterday"} {
+		if err := c.ZAdd(t.Context(), key, all...).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	keepWriting(t, addr, "ZINCRBY", "today", 1, "player:1")
+	n, err := c.ZUnionStore(t.Context(), "ranking", &redis.ZStore{Keys: []string{"today", "yesterday"}}).Result()
+	if n != members {
+		t.Errorf("%d members, %v", n, err)
+	}
+}
+
+func TestEval_ThatIsSlowDelaysOnlyRequestsOnItsKeys(t *testing.T) {
+	t.Parallel()
+	forNodeAndCluster(t, func(t *testing.T, addr string) {
+		c := patientClient(t, addr)
+		ended := make(chan error, 1)
+		go func() { ended <- c.Eval(t.Context(), "while true do end", []string{"{lane}slow"}).Err() }()
+		// On a single node these keys share the script's lane by their tag, in a cluster by their partition.
+		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
+			if err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"{lane}a"}).Err(); err != nil {
+				t.Fatalf("a short script: %v", err)
+			}
+			_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+				return p.Incr(t.Context(), "{lane}b").Err()
+			})
+			if err != nil {
+				t.Fatalf("a transaction: %v", err)
+			}
+		}
+		// If the others had waited for the script, it would have been ended for that.
+		eventually(t, func() error {
+			select {
+			case err := <-ended:
+				t.Fatalf("the slow script has ended by itself: %v", err)
+			default:
+			}
+			return c.ScriptKill(t.Context()).Err()
+		})
+		if err := <-ended; err == nil || !strings.Contains(err.Error(), "killed") {
+			t.Errorf("the slow script: %v", err)
+		}
+	})
+}
+
+func TestEvalSha_InMultiAtAProxyPortKnowsTheConnectionsScripts(t *testing.T) {
+	t.Parallel()
+	c := patientClient(t, startProxyCluster(t).Nodes()[0].ProxyAddr())
+	keys := strings.Fields("a b c d")
+	for _, first := range keys {
+		for _, second := range keys {
+			script := redis.NewScript(fmt.Sprintf("return '%s%s'", first, second))
+			if err := script.Eval(t.Context(), c, []string{first}).Err(); err != nil {
+				t.Fatal(err)
+			}
+			_, err := c.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+				p.Incr(t.Context(), second)
+				return p.EvalSha(t.Context(), script.Hash(), []string{second}).Err()
+			})
+			if err != nil {
+				t.Errorf("EVAL at %s, then EVALSHA at %s: %v", first, second, err)
+			}
+		}
+	}
+}
+
+func TestBLPop_ServesTheClientsOfProxyPortsInOrderOfArrival(t *testing.T) {
+	t.Parallel()
+	nodes := startProxyClusterAt(t, 0, 1).Nodes()
+	control := patientClient(t, nodes[0].ProxyAddr())
+	for round := range 5 {
+		key := fmt.Sprint("jobs", round)
+		var got [3]chan []string
+		for i := range got {
+			got[i] = make(chan []string, 1)
+			c := patientClient(t, nodes[i*round%len(nodes)].ProxyAddr())
+			// A key of its own shows when this client has its place at the leader.
+			go func() { got[i] <- c.BLPop(t.Context(), time.Minute, key, fmt.Sprint(key, "-", i)).Val() }()
+			eventually(t, func() error { return someNodeAwaits(t, nodes, i+2) })
+		}
+		if err := control.RPush(t.Context(), key, "0", "1", "2").Err(); err != nil {
+			t.Fatal(err)
+		}
+		for i := range got {
+			if reply := <-got[i]; len(reply) != 2 || reply[1] != fmt.Sprint(i) {
+				t.Errorf("round %d: client %d has got %q", round, i, reply)
+			}
+		}
+	}
+}
+
+// someNodeAwaits returns nil if blocking commands wait for so many keys at one of the nodes.
+func someNodeAwaits(t *testing.T, nodes []*vegadb.Node, keys int) error {
+	for _, n := range nodes {
+		c := redis.NewClient(&redis.Options{Addr: n.Addr()})
+		info := c.Info(t.Context(), "clients").Val()
+		c.Close()
+		if strings.Contains(info, fmt.Sprintf("total_blocking_keys:%d\r\n", keys)) {
+			return nil
+		}
+	}
+	return fmt.Errorf("no node waits for %d keys", keys)
+}
