@@ -214,7 +214,7 @@ func (c *Call) endReply(keep bool) {
 // The entry of such a write needs AppendLimits. HSET needs none, and LPOP only with a count.
 func (s *Spec) NeedsLimits(args [][]byte) bool {
 	switch {
-	case !s.IsCall():
+	case s.Do == nil, s.ShortRead:
 		return false
 	case s.Unbounded != nil:
 		return s.Unbounded(args)

@@ -3,7 +3,6 @@ package command
 import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Flags are the properties of a command, as in COMMAND INFO.
@@ -88,10 +87,6 @@ type Spec struct {
 
 	Kind  Kind
 	Merge Merge
-
-	// Read executes a KindRead command. e is nil if the key is absent or expired; it is valid during the
-	// call. now is unix ms.
-	Read func(w *resp.Writer, args [][]byte, e *store.Entry, now int64)
 
 	// Encode converts a KindWrite command to one op and appends it to dst. On error it returns an
 	// *resp.Error and dst unchanged. now, in unix ms, is the base of relative times.
@@ -180,9 +175,6 @@ func (s *Spec) FullName() string {
 	}
 	return s.Name
 }
-
-// IsCall reports whether Do is the command's only form.
-func (s *Spec) IsCall() bool { return s.Do != nil && s.Read == nil }
 
 // ArityOK reports whether n is a valid number of arguments, including the name.
 func (s *Spec) ArityOK(n int) bool {

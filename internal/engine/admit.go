@@ -5,6 +5,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/optimistic"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -42,7 +44,7 @@ var (
 
 // Admit implements request.Backend.
 func (c *Conn) Admit(r *request.Request) error {
-	c.plan = plan{slot: request.NoSlot, slots: c.engine.slots.Load()}
+	c.plan = plan{Location: optimistic.Location{Slot: request.NoSlot, Slots: c.engine.Slots.Load()}}
 	if r.Form != request.Single || r.Frame != nil || r.Clustered || c.pending > 0 {
 		return c.admit(r)
 	}
@@ -54,13 +56,13 @@ func (c *Conn) Admit(r *request.Request) error {
 		return c.admit(r)
 	case spec.Kind == command.KindRead:
 		c.plan.strategy = strategyRead
-	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.node.OverMemoryLimit():
+	case spec.Kind != command.KindWrite, spec.Flags&command.FlagDenyOOM != 0 && e.Node.OverMemoryLimit():
 		return c.admit(r)
 	default:
 		c.plan.strategy = strategyDirect
 	}
 	c.plan.oneKey = true
-	return r.Check(spec, cmd.Args, e.live.Current().MaxValueBytes)
+	return r.Check(spec, cmd.Args, e.Live.Current().MaxValueBytes)
 }
 
 func (c *Conn) admit(r *request.Request) error {
@@ -70,7 +72,7 @@ func (c *Conn) admit(r *request.Request) error {
 			return err
 		}
 	}
-	maxValue := e.live.Current().MaxValueBytes
+	maxValue := e.Live.Current().MaxValueBytes
 	grows := false
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
@@ -81,7 +83,7 @@ func (c *Conn) admit(r *request.Request) error {
 	}
 	if r.Clustered && len(r.Ops) == 0 {
 		if err := c.locate(r); err != nil {
-			return ClientError(err, c.plan.slot)
+			return dataset.ClientError(err, c.plan.Slot)
 		}
 	}
 	// Only the leader's memory counts, so this comes after the redirection.
@@ -102,12 +104,12 @@ func (c *Conn) admit(r *request.Request) error {
 
 // checkMemory refuses a request that adds data while the memory is full.
 func (c *Conn) checkMemory(r *request.Request) error {
-	n := c.engine.node
+	n := c.engine.Node
 	whole := r.Clustered && (r.Form == request.Transaction || r.Form == request.AllOrNothing)
 	switch {
 	case !whole && !n.OverMemoryLimit():
 		return nil // the node also asks the followers when it gets the entry
-	case whole && !n.OverMemoryLimitIn(c.plan.home):
+	case whole && !n.OverMemoryLimitIn(c.plan.Home):
 		return nil
 	case r.Frame == nil || r.Form == request.AllOrNothing:
 		return request.ErrOutOfMemory
@@ -122,7 +124,7 @@ func (c *Conn) admitFrame(r *request.Request) error {
 	e := c.engine
 	if e.wantsSync(r.Frame) {
 		switch {
-		case !e.node.Persistent():
+		case !e.Node.Persistent():
 			return errNotDurable
 		case r.Clustered:
 			return errClusterDurability
@@ -145,12 +147,12 @@ func (c *Conn) admitOp(r *request.Request, op *request.Op, p *node.Partition) er
 		return request.ErrOutsidePrefix
 	}
 	if r.Clustered {
-		if err := c.engine.node.Leader(p); err != nil {
+		if err := c.engine.Node.Leader(p); err != nil {
 			return err
 		}
 	}
 	grows := op.Code == wire.OpPut || op.Code == wire.OpIncrement
-	if grows && c.engine.node.OverMemoryLimit() {
+	if grows && c.engine.Node.OverMemoryLimit() {
 		return errMemoryLimit
 	}
 	return nil
@@ -169,18 +171,18 @@ func (c *Conn) locate(r *request.Request) error {
 			return err
 		}
 	}
-	if c.plan.home == nil {
+	if c.plan.Home == nil {
 		return nil
 	}
 	onlyReads := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead
 	if onlyReads && !r.AtLeader {
 		return nil
 	}
-	return c.engine.node.Leader(c.plan.home)
+	return c.engine.Node.Leader(c.plan.Home)
 }
 
 func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
-	spec, slots := cmd.Spec, c.plan.slots
+	spec, slots := cmd.Spec, c.plan.Slots
 	keys := spec.KeysOf(cmd.Args)
 	if keys.Len() == 0 {
 		if r.Form == request.Single || !request.AboutAllKeys(spec) {
@@ -207,12 +209,12 @@ func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 
 // addSlot makes the partition of a slot the request's home. It returns false if it has another one.
 func (c *Conn) addSlot(slot uint16) bool {
-	p := c.engine.partitions[c.plan.slots.OfSlot(slot)]
-	if c.plan.home == nil {
-		c.plan.home = p
-		c.plan.slot = slot
+	p := c.engine.Partitions[c.plan.Slots.OfSlot(slot)]
+	if c.plan.Home == nil {
+		c.plan.Home = p
+		c.plan.Slot = slot
 	}
-	return p == c.plan.home
+	return p == c.plan.Home
 }
 
 func errSeveralPartitions(r *request.Request) error {
@@ -240,7 +242,7 @@ func patternsWithin(partition int, slots *ring.Table, cmd *request.Command) erro
 // unknownPartition returns the error for a partition that this node does not know. In a cluster, a
 // recent split may have created the next two: the client then tries again. Other numbers are invalid.
 func (e *Engine) unknownPartition(number int, invalid error) error {
-	if e.node.Clustered() && number < min(len(e.present())+2, len(e.partitions)) {
+	if e.Node.Clustered() && number < min(len(e.Present())+2, len(e.Partitions)) {
 		return node.ErrNotHere
 	}
 	return invalid

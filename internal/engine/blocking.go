@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -57,7 +58,7 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 
 func (w *waiter) observe() {
 	w.observes = true
-	w.conn.engine.node.Observation().Interest(1)
+	w.conn.engine.Node.Observation().Interest(1)
 }
 
 // look returns the command that would find something now. Otherwise the waiter enters the queues.
@@ -67,11 +68,11 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	spec := w.cmd.Spec
 	rd.out = &rd.unused
 	rd.now = now
-	rd.slots = e.slots.Load()
+	rd.slots = e.Slots.Load()
 	rd.counts = false
-	rd.only = place{}
+	rd.only = dataset.Place{}
 	rd.addLocks(&w.cmd)
-	rd.locks.lock()
+	rd.locks.Lock()
 	rd.locked = true
 	rd.keepsLocks = true
 	defer rd.release()
@@ -110,7 +111,7 @@ func (w *waiter) Leave(served bool) {
 func (w *waiter) stopObserving() {
 	if w.observes {
 		w.observes = false
-		w.conn.engine.node.Observation().Interest(-1)
+		w.conn.engine.Node.Observation().Interest(-1)
 	}
 }
 
@@ -202,7 +203,7 @@ func (a *await) Resume(_ *request.Reply, now int64) (complete bool) {
 func (a *await) poll(now int64) (ended bool) {
 	e := a.conn.engine
 	if err := a.check(); err != nil {
-		a.later.Err = ClientError(err, request.NoSlot)
+		a.later.Err = dataset.ClientError(err, request.NoSlot)
 		a.end(false)
 		return true
 	}
@@ -226,13 +227,13 @@ func (a *await) poll(now int64) (ended bool) {
 // check returns an error if the partition's leader or the user's rights have changed.
 func (a *await) check() error {
 	e := a.conn.engine
-	if e.node.Clustered() {
+	if e.Node.Clustered() {
 		keys := a.cmd.Spec.KeysOf(a.cmd.Args)
-		if err := e.node.Leader(e.partition(keys.At(0))); err != nil {
+		if err := e.Node.Leader(e.Partition(keys.At(0))); err != nil {
 			return err
 		}
 	}
-	if e.users == nil {
+	if e.Users == nil {
 		return nil
 	}
 	return request.Permit(a.conn.client.PresentUser(), a.cmd.Spec, a.cmd.Args)
@@ -315,13 +316,13 @@ func (e *Engine) Cleared() { e.queues.WakeIf(func(string) bool { return true }) 
 
 // Swapped is called after SWAPDB.
 func (e *Engine) Swapped() {
-	e.swaps.Add(1)
+	e.NoteSwap()
 	e.Cleared()
 }
 
 // LeadersChanged wakes the blocking commands for partitions that this node no longer leads.
 func (e *Engine) LeadersChanged() {
-	if e.node.Clustered() {
-		e.queues.WakeIf(func(key string) bool { return !e.node.Leads(e.partition([]byte(key))) })
+	if e.Node.Clustered() {
+		e.queues.WakeIf(func(key string) bool { return !e.Node.Leads(e.Partition([]byte(key))) })
 	}
 }

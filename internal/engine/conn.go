@@ -1,10 +1,10 @@
 package engine
 
 import (
-	"sync/atomic"
-
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/optimistic"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -16,7 +16,7 @@ type strategy uint8
 const (
 	strategyRead       strategy = iota + 1 // read.go
 	strategyDirect                         // direct.go
-	strategyOptimistic                     // optimistic.go
+	strategyOptimistic                     // package optimistic
 	// strategyScript is strategyOptimistic for one script. Several of them may be pending in one lane.
 	strategyScript
 	// strategyOther is for requests about the node as a whole, and for those that only wait: other.go.
@@ -46,10 +46,7 @@ type Conn struct {
 	immediate write
 	shortcut  shortcut
 
-	lastJob *job           // the newest script that is pending; nil: none
-	scripts request.Window // of pending scripts
-	hadJobs bool
-	gone    atomic.Bool // the client has hung up, and a script was ended for that
+	jobs *optimistic.Conn // nil until the first one
 
 	awaits awaitSet
 }
@@ -59,11 +56,7 @@ type plan struct {
 	strategy strategy
 	// oneKey allows the shortcuts: it is a RESP command with one key, on a single node.
 	oneKey bool
-	// In a cluster, home is the partition of all keys; nil: there are no keys, or it is a Batch.
-	home *node.Partition
-	slot uint16 // of the first key, in a cluster; otherwise request.NoSlot
-	// slots is the table by which the partitions were chosen.
-	slots *ring.Table
+	optimistic.Location
 }
 
 // Connect returns the Backend of a new connection.
@@ -89,7 +82,7 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	case strategy == strategyDirect:
 		pending = c.write(r, out)
 	case strategy == strategyOptimistic, strategy == strategyScript:
-		pending = c.startJob(r, out)
+		pending = c.connectJobs().Start(r, c.plan.Location, out)
 	default:
 		pending = c.executeOther(r, out)
 	}
@@ -97,7 +90,7 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 		c.pending++
 		c.pendingStrategy = c.plan.strategy
 	} else if out.Err != nil {
-		out.Err = ClientError(out.Err, c.plan.slot)
+		out.Err = dataset.ClientError(out.Err, c.plan.Slot)
 	}
 	return pending
 }
@@ -145,7 +138,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
 		switch kind := cmd.Spec.Kind; {
-		case kind == command.KindServer && isPublish(cmd.Spec):
+		case kind == command.KindServer && dataset.IsPublish(cmd.Spec):
 			publishes = true
 		case kind != command.KindRead && kind != command.KindWrite:
 			return strategyOptimistic
@@ -158,7 +151,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 		}
 	}
 	repeatable := r.Frame != nil && r.Frame.Flags&wire.FlagSession != 0
-	n := c.engine.node
+	n := c.engine.Node
 	switch {
 	case publishes && (r.Clustered || repeatable || !writes):
 		return strategyOptimistic // it sends its messages once, however often it is repeated
@@ -175,7 +168,7 @@ func (c *Conn) chooseForTransaction(r *request.Request) strategy {
 // spansPartitions reports whether no single partition can execute a command, or a part of it. That
 // happens only on a single node, because Admit refuses such commands in a cluster.
 func (c *Conn) spansPartitions(r *request.Request, cmd *request.Command) bool {
-	spec, slots := cmd.Spec, c.plan.slots
+	spec, slots := cmd.Spec, c.plan.Slots
 	switch {
 	case r.Clustered || slots.Len() == 1:
 		return false
@@ -202,7 +195,7 @@ func (c *Conn) inOnePartition(r *request.Request) bool {
 	}
 	first := -1
 	for key := range r.Keys() {
-		p := c.plan.slots.Of(key)
+		p := c.plan.Slots.Of(key)
 		if first >= 0 && p != first {
 			return false
 		}
@@ -211,18 +204,8 @@ func (c *Conn) inOnePartition(r *request.Request) bool {
 	return true
 }
 
-func isPublish(spec *command.Spec) bool {
-	return spec.Kind == command.KindServer && (spec.Name == "publish" || spec.Name == "spublish")
-}
-
-// Limits of the pending requests of one connection.
-const (
-	maxReadBytes = 1 << 20 // of the copies of waiting reads
-	// A connection may have maxScripts, and fewer if their arguments or their recent replies would
-	// exceed maxScriptBytes.
-	maxScripts     = 256
-	maxScriptBytes = 4 << 20
-)
+// maxReadBytes limits the copies of the waiting reads of one connection.
+const maxReadBytes = 1 << 20
 
 // mayFollow reports whether the planned request may start while earlier ordered ones are pending.
 // Writes may follow writes, reads may follow reads, and scripts may follow scripts in the same lane.
@@ -237,8 +220,7 @@ func (c *Conn) mayFollow(r *request.Request) bool {
 	case strategyRead:
 		return !c.Full()
 	case strategyScript:
-		sameLane := !r.Clustered || c.plan.home != nil && c.lastJob != nil && c.plan.home == c.lastJob.home
-		return sameLane && c.pending < c.scripts.Size(maxScripts, maxScriptBytes)
+		return c.jobs.MayFollow(r, c.plan.Location, c.pending)
 	}
 	return false
 }
@@ -247,7 +229,7 @@ func (c *Conn) mayFollow(r *request.Request) bool {
 func (c *Conn) Full() bool { return c.readBytes >= maxReadBytes }
 
 // Slots implements request.Backend.
-func (c *Conn) Slots() *ring.Table { return c.engine.slots.Load() }
+func (c *Conn) Slots() *ring.Table { return c.engine.Slots.Load() }
 
 // Trim implements request.Backend.
 func (c *Conn) Trim() {
@@ -261,7 +243,18 @@ func (c *Conn) Interrupt() { c.awaits.interrupt() }
 // Close implements request.Backend.
 func (c *Conn) Close() {
 	c.awaits.leaveAll()
-	if c.hadJobs {
-		c.engine.lanes.dropJobs(c)
+	if c.jobs != nil {
+		c.jobs.Close()
 	}
+}
+
+// connectJobs returns the part of the connection that starts optimistic requests.
+func (c *Conn) connectJobs() *optimistic.Conn {
+	if c.jobs == nil {
+		c.jobs = c.engine.runner.Connect(c.client, func(home *node.Partition) {
+			c.pending--
+			c.noteSeen(home)
+		})
+	}
+	return c.jobs
 }

@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -29,8 +30,8 @@ type write struct {
 	items []item // one for each command or native op
 	// replies has the replies of the items of a Transaction or Batch, in the order of their results.
 	replies  resp.Writer
-	messages []message // of PUBLISH in a transaction
-	sinks    []sink    // one for each part
+	messages []dataset.Message // of PUBLISH in a transaction
+	sinks    []sink            // one for each part
 
 	// mu guards the fields that take results, while several partitions of a cluster apply the parts.
 	mu          sync.Mutex
@@ -64,8 +65,8 @@ type item struct {
 
 	status   wire.Status
 	version  uint64
-	sum      int64 // of a command with an op for each key
-	from, to int   // the reply is replies.Buf[from:to]
+	merged   dataset.Merged
+	from, to int // the reply is replies.Buf[from:to]
 }
 
 type writtenKey struct {
@@ -79,7 +80,7 @@ var writes = sync.Pool{New: func() any { return new(write) }}
 // write executes a request with the direct strategy.
 func (c *Conn) write(r *request.Request, out *request.Reply) (pending bool) {
 	e := c.engine
-	if e.reservations.blockRequest(r) {
+	if e.runner.Reserves(r) {
 		out.Err = request.ErrBusy
 		return false
 	}
@@ -132,7 +133,7 @@ func (c *Conn) newWrite(r *request.Request, out *request.Reply) *write {
 	}
 	w.conn = c
 	w.form = r.Form
-	w.slot = c.plan.slot
+	w.slot = c.plan.Slot
 	w.out = out
 	w.deferred = deferred
 	w.proposed = r.Clustered
@@ -156,10 +157,14 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 		w.concurrent = w.proposed && len(parts) > 1
 		w.missing.Store(int32(len(parts)) + 1)
 	}
-	// A failed check needs no log entry. But only the partition can tell it from a repeated request.
-	checksFirst := len(r.Checks) > 0 && w.frame.Flags&wire.FlagSession == 0
-	atomic := !r.Clustered && (len(parts) > 1 || checksFirst)
-	position, err := e.commit(&submission{now: r.Now, parts: parts, atomic: atomic})
+	var position uint64
+	if w.concurrent {
+		err = w.commitEach(r.Now, parts)
+	} else {
+		// A failed check needs no log entry. But only the partition can tell it from a repeated request.
+		checksFirst := len(r.Checks) > 0 && w.frame.Flags&wire.FlagSession == 0 && !r.Clustered
+		position, err = e.Commit(&dataset.Submission{Now: r.Now, Parts: parts, ChecksFirst: checksFirst})
+	}
 	switch {
 	case errors.Is(err, node.ErrClustered):
 		return false, request.ErrBusy // the next attempt is planned for a cluster
@@ -176,11 +181,27 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 	case w.proposed:
 		w.partDone()
 	case w.deferred:
-		e.node.NotifyDurable(position, w.out.Done)
+		e.Node.NotifyDurable(position, w.out.Done)
 	default:
 		w.out.Position = position
 	}
 	return w.deferred, nil
+}
+
+// commitEach commits a batch in a cluster, where each part is a write of its own. Once a part is on its
+// way, an error concerns only the items of its partition.
+func (w *write) commitEach(now int64, parts []node.Part) error {
+	for i := range parts {
+		_, err := w.conn.engine.Commit(&dataset.Submission{Now: now, Parts: parts[i : i+1]})
+		switch {
+		case err == nil:
+		case i == 0:
+			return err
+		default:
+			parts[i].Sink.Failed(err)
+		}
+	}
+	return nil
 }
 
 // partDone counts the outcome of one part, or the end of commit.
@@ -201,7 +222,7 @@ func (w *write) Resume(out *request.Reply, _ int64) (complete bool) {
 	w.finish()
 	if out.Err != nil {
 		out.W.Buf = out.W.Buf[:0]
-		out.Err = ClientError(out.Err, w.slot)
+		out.Err = dataset.ClientError(out.Err, w.slot)
 	}
 	c.noteSeen(w.receipt.partition)
 	w.release()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -31,10 +32,10 @@ const noItem = -1
 
 // encode returns the entries of a request, in the order of their partitions.
 func (w *write) encode(r *request.Request) ([]node.Part, error) {
-	e, slots := w.conn.engine, w.conn.plan.slots
+	e, slots := w.conn.engine, w.conn.plan.Slots
 	w.replies.Proto = w.out.W.Proto
 	for _, check := range r.Checks {
-		n := w.partOf(r, e.partitions[slots.Of(check.Key)])
+		n := w.partOf(r, e.Partitions[slots.Of(check.Key)])
 		part := &w.encoder.parts[n]
 		part.Entry = command.AppendCheck(part.Entry, check.Key, check.Version)
 		w.sinks[n].items = append(w.sinks[n].items, noItem)
@@ -85,7 +86,7 @@ func (w *write) partOf(r *request.Request, p *node.Partition) int {
 	} else {
 		part.Entry = command.Begin(part.Entry[:0])
 	}
-	command.SetValueLimit(part.Entry, w.conn.engine.live.Current().MaxValueBytes)
+	command.SetValueLimit(part.Entry, w.conn.engine.Live.Current().MaxValueBytes)
 	s := &w.sinks[n]
 	s.write = w
 	s.partition = p
@@ -104,7 +105,7 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 	w.items = append(w.items, item{spec: spec})
 	switch {
 	case spec.Kind == command.KindServer: // PUBLISH: see chooseForTransaction
-		w.messages = append(w.messages, newMessage(spec, cmd.Args))
+		w.messages = append(w.messages, dataset.NewMessage(spec, cmd.Args))
 		return nil
 	case spec.Mode != nil:
 		w.items[index].mode = spec.Mode(cmd.Args)
@@ -112,7 +113,7 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 
 	if spec.Kind == command.KindWrite && spec.Merge != command.MergeNone {
 		for at := spec.FirstKey; at < len(cmd.Args); at += spec.KeyStep {
-			n := w.partOf(r, e.partitions[plan.slots.Of(cmd.Args[at])])
+			n := w.partOf(r, e.Partitions[plan.Slots.Of(cmd.Args[at])])
 			if err := w.encodeInto(n, index, spec, cmd.Args[at:at+spec.KeyStep], r.Now); err != nil {
 				return err
 			}
@@ -120,16 +121,16 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 		return nil
 	}
 
-	p := plan.home
+	p := plan.Home
 	switch {
 	case p != nil:
 	case cmd.Hint.Valid:
-		p = e.partitions[cmd.Hint.Partition]
+		p = e.Partitions[cmd.Hint.Partition]
 	case spec.OneKey():
-		p = e.partitions[plan.slots.Of(cmd.Args[1])]
+		p = e.Partitions[plan.Slots.Of(cmd.Args[1])]
 	default:
 		keys := spec.KeysOf(cmd.Args)
-		p = e.partitions[plan.slots.Of(keys.At(0))]
+		p = e.Partitions[plan.Slots.Of(keys.At(0))]
 	}
 	return w.encodeInto(w.partOf(r, p), index, spec, cmd.Args, r.Now)
 }
@@ -170,7 +171,7 @@ func (w *write) finishEntries() []node.Part {
 		if len(s.items) > 1 {
 			command.SetCount(part.Entry, len(s.items))
 		}
-		if s.needsLimits && e.node.MayLimit() {
+		if s.needsLimits && e.Node.MayLimit() {
 			part.Entry = command.AppendLimits(part.Entry, w.limitsOf(s))
 		}
 	}
@@ -183,7 +184,7 @@ func (w *write) finishEntries() []node.Part {
 // limitsOf returns the limits of one entry. The entries whose writes can cause much more than their
 // requests share the limits on growth and reply.
 func (w *write) limitsOf(s *sink) command.Limits {
-	limits := w.conn.engine.writeLimits()
+	limits := w.conn.engine.WriteLimits()
 	if !s.mayGrow {
 		return limits
 	}
@@ -203,7 +204,7 @@ func (w *write) limitsOf(s *sink) command.Limits {
 // if this node leads none of the partitions.
 func (w *write) encodeOps(r *request.Request) error {
 	c, e := w.conn, w.conn.engine
-	prefetch := len(r.Ops) > 1 && !r.Clustered && e.memory.Used() > prefetchFrom
+	prefetch := len(r.Ops) > 1 && !r.Clustered && e.Memory.Used() > prefetchFrom
 	var loads store.Prefetcher
 	var firstMoved error
 	moved := 0
@@ -213,12 +214,12 @@ func (w *write) encodeOps(r *request.Request) error {
 		if err := e.checkOpSize(op); err != nil {
 			return err
 		}
-		p := e.partitions[op.Hint.Partition]
+		p := e.Partitions[op.Hint.Partition]
 		if !op.Hint.Valid {
-			p = e.partitions[c.plan.slots.Of(op.Key)]
+			p = e.Partitions[c.plan.Slots.Of(op.Key)]
 		}
 		if err := c.admitOp(r, op, p); err != nil {
-			status := statusOf(err)
+			status := dataset.StatusOf(err)
 			if r.Form == request.SingleOp {
 				return err
 			}
@@ -234,7 +235,7 @@ func (w *write) encodeOps(r *request.Request) error {
 		}
 		n := w.partOf(r, p)
 		part := &w.encoder.parts[n]
-		part.Entry = appendOp(w.conn.engine.table, part.Entry, op, r.Now)
+		part.Entry = appendOp(w.conn.engine.Commands, part.Entry, op, r.Now)
 		w.sinks[n].items = append(w.sinks[n].items, int32(i))
 	}
 	if prefetch {
@@ -253,7 +254,7 @@ func (e *Engine) checkOpSize(op *request.Op) error {
 		err = command.CheckKey(op.Key)
 	}
 	if err == nil && restores(op.Code, op.Flags) {
-		err = command.CheckPayload(op.Value, e.live.Current().MaxValueBytes)
+		err = command.CheckPayload(op.Value, e.Live.Current().MaxValueBytes)
 	}
 	if err == nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -70,7 +71,7 @@ func (s *sink) Done() { s.write.partDone() }
 func (s *sink) Failed(err error) {
 	w := s.write
 	if w.form == request.Batch {
-		status := statusOf(err)
+		status := dataset.StatusOf(err)
 		for _, at := range s.items {
 			w.items[at].status = status
 		}
@@ -83,7 +84,8 @@ func (s *sink) Failed(err error) {
 // LeaderAcks reports whether only the leader must acknowledge the write.
 func (s *sink) LeaderAcks() bool {
 	w := s.write
-	return w != nil && w.frame.Flags&wire.FlagDurability != 0 && w.frame.Acks == wire.AcksLeader && w.form != request.Batch
+	return w != nil && w.frame.Flags&wire.FlagDurability != 0 &&
+		w.frame.Acks == wire.AcksLeader && w.form != request.Batch
 }
 
 // AckedByLeader records that only the leader has acknowledged the write.
@@ -97,7 +99,7 @@ func (w *write) takeCommandResult(it *item, r *command.Result) {
 	}
 	switch {
 	case spec.Kind == command.KindWrite && spec.Merge != command.MergeNone:
-		it.addKeyResult(r)
+		it.merged.Add(r)
 	case w.form == request.Single:
 		spec.Reply(out.W, r, it.mode)
 		if w.deferred {
@@ -114,29 +116,7 @@ func (w *write) countLookups(l *command.Lookups) {
 	w.out.Hits += l.Hits
 	w.out.Misses += l.Misses
 	for _, key := range l.Missed {
-		w.conn.engine.host.KeyMissed(key)
-	}
-}
-
-// addKeyResult adds the result for one key of a command such as DEL.
-func (it *item) addKeyResult(r *command.Result) {
-	if r.Kind == command.ResultInt {
-		it.sum += r.Int
-	}
-	if r.Status != wire.NotFound && it.status == wire.OK {
-		it.status = r.Status
-	}
-}
-
-// writeMerged writes the reply of a command whose results were added with addKeyResult.
-func (it *item) writeMerged(w *resp.Writer) {
-	switch {
-	case it.status != wire.OK:
-		request.WriteError(w, &wire.Error{Status: it.status, Text: it.status.Description()})
-	case it.spec.Merge == command.MergeSum:
-		w.Int(it.sum)
-	default:
-		w.OK()
+		w.conn.engine.Host.KeyMissed(key)
 	}
 }
 
@@ -165,7 +145,7 @@ func (w *write) appendReply(it *item, r *command.Result) {
 // replies once more.
 func (w *write) replyRoom() int {
 	e := w.conn.engine
-	return int(min(e.live.Current().OutputLimit, e.buffers.Room()/2)) - len(w.replies.Buf)
+	return int(min(e.Live.Current().OutputLimit, e.Buffers.Room()/2)) - len(w.replies.Buf)
 }
 
 func (w *write) takeOpResult(it *item, r *command.Result) {
@@ -182,7 +162,7 @@ func (w *write) takeOpResult(it *item, r *command.Result) {
 		}
 		return
 	}
-	w.tooLarge = w.tooLarge || len(w.replies.Buf)+len(r.Bytes) > int(w.conn.engine.limits.MaxFrame)
+	w.tooLarge = w.tooLarge || len(w.replies.Buf)+len(r.Bytes) > int(w.conn.engine.Limits.MaxFrame)
 	if !w.tooLarge && it.status <= wire.VersionMismatch {
 		it.from = len(w.replies.Buf)
 		w.replies.Buf = it.appendBody(w.replies.Buf, r)
@@ -235,14 +215,14 @@ func (w *write) finish() {
 		out.Head.Status = w.refusal
 		out.W.Buf = append(out.W.Buf, w.refusal.Description()...)
 	case w.checkFailed:
-		out.Position = w.conn.engine.latestPosition() // the reply shows that a key has changed
+		out.Position = w.conn.engine.LatestPosition() // the reply shows that a key has changed
 		out.W.NullArray()
 	case w.form == request.Transaction:
 		w.writeTransaction()
 	case w.form == request.Batch:
 		w.writeBatch()
 	case w.form == request.Single && w.items[0].spec.Merge != command.MergeNone:
-		w.items[0].writeMerged(out.W)
+		w.items[0].merged.Write(out.W, w.items[0].spec)
 	}
 	if w.tracker != nil && out.Err == nil {
 		w.reportWritten()
@@ -266,10 +246,10 @@ func (w *write) writeTransaction() {
 		case it.spec.Kind == command.KindServer:
 			e, m := c.engine, messages[0]
 			messages = messages[1:]
-			out.W.Int(e.host.Receivers(e.ctx, m.sharded, m.channel))
-			e.host.Publish(e.ctx, m.sharded, m.channel, m.payload, out.Position)
+			out.W.Int(e.Host.Receivers(e.Ctx, m.Sharded, m.Channel))
+			e.Host.Publish(e.Ctx, m.Sharded, m.Channel, m.Payload, out.Position)
 		default:
-			it.writeMerged(out.W)
+			it.merged.Write(out.W, it.spec)
 		}
 		c.client.CountCalls(it.spec, 1, request.CountError(out.W.Buf[start:]), false)
 	}
@@ -279,7 +259,7 @@ func (w *write) writeTransaction() {
 func (w *write) writeBatch() {
 	const perItem = 16
 	out := w.out
-	if w.tooLarge || len(w.replies.Buf)+perItem*len(w.items) > int(w.conn.engine.limits.MaxFrame) {
+	if w.tooLarge || len(w.replies.Buf)+perItem*len(w.items) > int(w.conn.engine.Limits.MaxFrame) {
 		out.Err = request.ErrOldValues
 		return
 	}
@@ -303,7 +283,7 @@ func (w *write) noteWritten(r *request.Request) {
 		keys := c.Spec.KeysOf(c.Args)
 		for i := range keys.Len() {
 			key := keys.At(i)
-			w.written = append(w.written, writtenKey{bytes.Clone(key), w.conn.engine.partition(key)})
+			w.written = append(w.written, writtenKey{bytes.Clone(key), w.conn.engine.Partition(key)})
 		}
 	}
 }

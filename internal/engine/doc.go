@@ -54,9 +54,9 @@
 // The commands of a script are known only while it runs. So it runs first, outside the log, as a job:
 //
 //  1. The job runs in a workspace. The first use of a key copies it there, with its version. Commands
-//     read and change the copies (workspace.go).
+//     read and change the copies (optimistic/workspace.go).
 //  2. The engine makes an entry with a check for each copied key, followed by the writes that the job
-//     has made. It commits that entry like a direct one (workspace_commit.go).
+//     has made. It commits that entry like a direct one (optimistic/workspace_commit.go).
 //  3. If all checks hold, no other client has changed these keys since step 1. So the job behaves as if
 //     it had run at the moment of the entry. Otherwise nothing is written, and the job runs again.
 //
@@ -64,18 +64,18 @@
 // enough. A killed script has changed nothing, and a slow one holds no lock.
 //
 // Jobs that use the same keys would always conflict with each other. So they wait in a lane, run one
-// after the other in the same workspace, and share one entry (lane.go, optimistic.go). This is group
+// after the other in the same workspace, and share one entry (optimistic/lane.go). This is group
 // commit: a busy queue pays for one Raft round per batch, not per script.
 //
-// Repeating alone is not enough. A script of 30 ms never ends if another client changes one of its keys
-// every 2 ms. So after its second conflict a job reserves the keys that it has used, and after the third
-// their partitions (reserve.go). Other writes to them wait, for at most five seconds. Reservations only
-// ensure progress; the checks still decide. A job that is slow or waits for a reservation leaves its
-// lane, so it delays only the requests on its own keys.
+// Repeating alone is not enough. A script of 30 ms never ends if another client changes one of its
+// keys every 2 ms. So after its second conflict a job reserves the keys that it has used, and after
+// the third their partitions (optimistic/reserve.go). Other writes to them wait, for at most five
+// seconds. Reservations only ensure progress; the checks still decide. A job that is slow or waits
+// for a reservation leaves its lane, so it delays only the requests on its own keys.
 //
 // # Commit
 //
-// Both writing strategies end in commit (commit.go). On a single node, the entry is applied before commit
+// Both writing strategies end in dataset.Dataset.Commit. On a single node, the entry is applied before Commit
 // returns, and Reply.Position tells the front end how far the log must be safe before it sends the
 // reply. In a cluster, the entry is proposed to Raft, and the reply is deferred until it is applied.
 //

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -63,20 +64,20 @@ type feedReader struct {
 // readFeed executes a native WATCH.
 func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, err error) {
 	e := c.engine
-	body, err := r.DecodeWatch(e.limits)
+	body, err := r.DecodeWatch(e.Limits)
 	if err != nil {
 		return false, err
 	}
-	f := &feedReader{engine: e, partition: e.partition(body.Key), key: string(body.Key), from: body.From}
+	f := &feedReader{engine: e, partition: e.Partition(body.Key), key: string(body.Key), from: body.From}
 	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
-		if uint64(body.Partition) >= uint64(len(e.present())) {
+		if uint64(body.Partition) >= uint64(len(e.Present())) {
 			return false, e.unknownPartition(int(body.Partition), request.ErrNoPartition)
 		}
 		f.prefix = true
-		f.partition = e.partitions[body.Partition]
+		f.partition = e.Partitions[body.Partition]
 	}
 	if r.Clustered {
-		if err := e.node.Leader(f.partition); err != nil {
+		if err := e.Node.Leader(f.partition); err != nil {
 			return false, err
 		}
 	}
@@ -136,7 +137,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 		case <-e.draining.Done():
 			over = true
 		case <-leaderCheck.C:
-			over = !e.node.Leads(f.partition) // the next request goes to the leader
+			over = !e.Node.Leads(f.partition) // the next request goes to the leader
 		}
 	}
 }
@@ -146,9 +147,9 @@ func (f *feedReader) readEvents(limit time.Duration) ([]byte, error) {
 	e := f.engine
 	ctx, cancel := context.WithTimeout(e.draining, limit)
 	defer cancel()
-	reply := e.host.ReadEvents(ctx, f.partition.Number, f.from.Index)
+	reply := e.Host.ReadEvents(ctx, f.partition.Number, f.from.Index)
 	if e.draining.Err() != nil {
-		return nil, errShuttingDown // an empty reply would be followed by the next request at once
+		return nil, dataset.ErrShuttingDown // an empty reply would be followed by the next request at once
 	}
 	return reply, nil
 }
@@ -157,18 +158,18 @@ func (f *feedReader) readEvents(limit time.Duration) ([]byte, error) {
 // the feed yet. So a refusal has to wait until it has applied everything that is committed.
 func (f *feedReader) changes() (node.Changes, error) {
 	e := f.engine
-	changes, ok := e.node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
+	changes, ok := e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
 	if ok {
 		return changes, nil
 	}
-	if _, err := e.awaitPermit(f.partition); err != nil {
+	if _, err := e.AwaitPermit(f.partition); err != nil {
 		return changes, err
 	}
-	changes, ok = e.node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
+	changes, ok = e.Node.Changes(f.partition, f.key, f.prefix, f.from, feedPageBytes)
 	switch {
 	case ok:
 		return changes, nil
-	case !f.prefix && e.partition([]byte(f.key)) != f.partition:
+	case !f.prefix && e.Partition([]byte(f.key)) != f.partition:
 		return changes, node.ErrNoLeader // after a split, the client asks the partition that has the key
 	}
 	e.feeds.compacted.Add(1)
@@ -178,12 +179,12 @@ func (f *feedReader) changes() (node.Changes, error) {
 // renew extends the feed if its time is soon over.
 func (f *feedReader) renew(until int64) {
 	e := f.engine
-	now := e.node.Now()
-	if until-now > (feedKept-feedRenewal).Milliseconds() || !e.node.Leads(f.partition) {
+	now := e.Node.Now()
+	if until-now > (feedKept-feedRenewal).Milliseconds() || !e.Node.Leads(f.partition) {
 		return
 	}
 	part := node.Part{Partition: f.partition, Entry: f.appendBegin(command.Begin(nil), now)}
-	if position, err := e.commit(&submission{now: now, parts: []node.Part{part}}); err == nil {
-		_ = e.node.Settle(position) // after an error of the log, the process ends
+	if position, err := e.Commit(&dataset.Submission{Now: now, Parts: []node.Part{part}}); err == nil {
+		_ = e.Node.Settle(position) // after an error of the log, the process ends
 	}
 }

@@ -1,12 +1,9 @@
 package engine
 
 import (
-	"cmp"
-
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
-	"github.com/prakashpandey/vegadb/internal/engine/migrate"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -40,11 +37,11 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 		return false, err
 	}
 	if r.Frame.Op == wire.OpFlush {
-		c.inBackground(func(*request.Reply) error { return e.node.Flush(e.ctx, db) })
+		c.inBackground(func(*request.Reply) error { return e.Node.Flush(e.Ctx, db) })
 		return true, nil
 	}
-	out.W.Buf = wire.AppendInt(out.W.Buf, e.CountKeys(db, e.newListing(r.Clustered, false, false).includes))
-	out.Position = e.latestPosition()
+	out.W.Buf = wire.AppendInt(out.W.Buf, e.CountKeys(db, e.NewListing(r.Clustered, false, false).Includes))
+	out.Position = e.LatestPosition()
 	return false, nil
 }
 
@@ -65,7 +62,7 @@ func (c *Conn) executeCommand(r *request.Request, out *request.Reply) (pending b
 		}
 		c.inBackground(func(later *request.Reply) error {
 			later.W.OK()
-			return e.node.Flush(e.ctx, db)
+			return e.Node.Flush(e.Ctx, db)
 		})
 		return true, nil
 	}
@@ -75,43 +72,43 @@ func (c *Conn) executeCommand(r *request.Request, out *request.Reply) (pending b
 // executeListing executes the commands that list or count keys.
 func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending bool, err error) {
 	e, cmd := c.engine, &r.Commands[0]
-	filter := &keyFilter{table: e.table, now: r.Now, db: r.Database, user: r.Rights()}
-	listing := e.newListing(r.Clustered, r.FromReplicas, true)
+	filter := &dataset.KeyFilter{Commands: e.Commands, Now: r.Now, Database: r.Database, User: r.Rights()}
+	listing := e.NewListing(r.Clustered, r.FromReplicas, true)
 	switch cmd.Spec.Name {
 	case "dbsize":
-		n := e.CountKeys(r.Database, listing.includes)
-		err = listing.failure()
+		n := e.CountKeys(r.Database, listing.Includes)
+		err = listing.Failure()
 		if err == nil {
 			out.W.Int(n)
 		}
 	case "randomkey":
-		err = e.randomKey(out.W, filter, listing)
+		err = e.RandomKey(out.W, filter, listing)
 	case "scan":
-		err = e.scanKeys(out.W, cmd.Args, filter, listing)
+		err = e.ScanKeys(out.W, cmd.Args, filter, listing)
 	default:
 		// These look through whole partitions, which must not block other connections.
 		args, all := request.CloneArgs(cmd.Args), cmd.Spec.Name == "keys"
 		c.inBackground(func(later *request.Reply) error {
-			defer func() { later.Position = e.latestPosition() }()
+			defer func() { later.Position = e.LatestPosition() }()
 			if all {
-				return e.listKeys(later.W, args, filter, listing, c.client)
+				return e.ListKeys(later.W, args, filter, listing, c.client)
 			}
-			return e.listSlot(later.W, args, filter, c.client)
+			return e.ListSlot(later.W, args, filter, c.client)
 		})
 		return true, nil
 	}
-	out.Position = e.latestPosition()
+	out.Position = e.LatestPosition()
 	return false, err
 }
 
 // inBackground completes a deferred reply on a goroutine of its own. After an error, the reply is dropped.
 func (c *Conn) inBackground(work func(later *request.Reply) error) {
-	later, slot := c.client.Defer(), c.plan.slot
+	later, slot := c.client.Defer(), c.plan.Slot
 	later.Step = backgroundStep{c}
-	c.engine.background.Go(func() {
+	c.engine.Background.Go(func() {
 		if err := work(later); err != nil {
 			later.W.Buf = nil
-			later.Err = ClientError(err, slot)
+			later.Err = dataset.ClientError(err, slot)
 		}
 		later.Charge(c.client)
 		later.Done()
@@ -137,11 +134,11 @@ func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bo
 	case a == b:
 		out.W.OK()
 		return false, nil
-	case r.Clustered && c.plan.slots.Len() > 1:
+	case r.Clustered && c.plan.Slots.Len() > 1:
 		return false, request.ErrSwapPartitions
 	case r.Clustered:
-		p := e.partitions[0]
-		if err := e.node.Leader(p); err != nil {
+		p := e.Partitions[0]
+		if err := e.Node.Leader(p); err != nil {
 			return false, err
 		}
 		appendOp := func(entry []byte) []byte { return command.AppendSwap(entry, a, b) }
@@ -150,7 +147,7 @@ func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bo
 	session := idempotencyKeyOf(r)
 	c.inBackground(func(later *request.Reply) error {
 		later.W.OK()
-		return e.node.SwapDatabases(e.ctx, a, b, session)
+		return e.Node.SwapDatabases(e.Ctx, a, b, session)
 	})
 	return true, nil
 }
@@ -173,8 +170,8 @@ func (c *Conn) manageFunctions(r *request.Request) {
 		SeesOthers: r.Rights().MayAdmin(),
 	}
 	c.inBackground(func(later *request.Reply) error {
-		if err := e.functions.Execute(e.ctx, later.W, call); err != nil {
-			request.WriteError(later.W, ClientError(err, request.NoSlot))
+		if err := e.runner.Functions.Execute(e.Ctx, later.W, call); err != nil {
+			request.WriteError(later.W, dataset.ClientError(err, request.NoSlot))
 			if call.Session != nil {
 				later.MarkUnrecorded()
 			}
@@ -183,67 +180,15 @@ func (c *Conn) manageFunctions(r *request.Request) {
 	})
 }
 
-// migrate executes MIGRATE. Each of its steps is a job.
+// migrate executes MIGRATE.
 func (c *Conn) migrate(r *request.Request) (pending bool, err error) {
-	e := c.engine
-	template := c.newJob(r)
-	repeatable := template.session != nil
-	template.session = nil
-	template.request.User = nil // the user may use the keys, but perhaps not DUMP and DEL
-	cmd := template.request.Commands[0]
-	var position uint64
-	m, err := migrate.New(cmd, e.network, func(step func(migrate.Keys) error) error {
-		j := &job{conn: c, home: template.home, slot: template.slot, slots: template.slots, lane: template.lane}
-		j.request.Request = template.request.Request
-		err := e.runStep(j, step)
-		position = max(position, j.position)
-		return err
-	})
+	run, err := c.connectJobs().Migrate(r, c.plan.Location)
 	if err != nil {
 		return false, err
 	}
 	c.inBackground(func(later *request.Reply) error {
-		if err := m.Run(e.ctx, later.W); err != nil {
-			request.WriteError(later.W, ClientError(err, template.slot))
-		}
-		later.Position = position
-		if repeatable {
-			later.MarkUnrecorded()
-		}
+		run(later)
 		return nil
 	})
 	return true, nil
-}
-
-// runStep runs one step of MIGRATE as a job, and waits for its commit.
-func (e *Engine) runStep(j *job, step func(migrate.Keys) error) error {
-	var failure error
-	answered := make(chan struct{})
-	j.w = &resp.Writer{Proto: 2}
-	j.done = func() { close(answered) }
-	j.run = func(ws *workspace, _ *job) error {
-		failure = step(migratingKeys{ws})
-		return failure
-	}
-	e.lanes.add(j)
-	<-answered // always, also when the engine stops
-	if !j.failed {
-		return nil
-	}
-	return cmp.Or(failure, j.err, migrate.ErrorOf(j.w.Buf))
-}
-
-// migratingKeys implements migrate.Keys.
-type migratingKeys struct{ ws *workspace }
-
-func (k migratingKeys) Version(key []byte) (uint64, error) { return k.ws.versionOf(key) }
-
-func (k migratingKeys) Unchanged(key []byte, version uint64) (bool, error) {
-	return k.ws.unchanged([]request.Check{{Key: key, Version: version}})
-}
-
-func (k migratingKeys) Execute(name string, key []byte) (reply []byte) {
-	w := resp.Writer{Proto: 2}
-	k.ws.execute(&w, request.Command{Spec: k.ws.engine.table.Find(name), Args: [][]byte{[]byte(name), key}})
-	return w.Buf
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -17,13 +18,6 @@ import (
 // new as the consistency level requires. A read that must wait for it keeps a copy of its request. It
 // looks at its keys later: when it has the permit, it is its turn, and there is room for the reply. So
 // all reads of a pipeline ask together, and wait only once.
-
-// errPermitEnded is the error if a permit has ended before the value could be returned, and the node
-// knows no other leader. Never change it.
-var errPermitEnded = &wire.Error{
-	Status: wire.Unavailable,
-	Text:   "the read could not be confirmed in time; try again",
-}
 
 // permit is the permission to read one partition. It implements node.ReadWaiter.
 type permit struct {
@@ -53,7 +47,7 @@ type pendingRead struct {
 	request request.Copy
 	began   time.Time // zero unless the client has a deadline or wants timing
 
-	at place // of the key, if there is only one
+	at dataset.Place // of the key, if there is only one
 	// The connection's waiting reads form a list, for prefetching.
 	previous, next *pendingRead
 	prefetched     bool
@@ -109,40 +103,40 @@ var errCursor = &wire.Error{
 
 // findPartitions adds a permit for each partition that the request reads.
 func (rd *pendingRead) findPartitions(r *request.Request) error {
-	e, slots := rd.conn.engine, rd.plan.slots
+	e, slots := rd.conn.engine, rd.plan.Slots
 	add := func(p *node.Partition) { rd.permits = append(rd.permits, permit{read: rd, partition: p}) }
 	switch r.Form {
 	case request.SingleOp:
 		op := &r.Ops[0]
-		rd.at = e.placeOf(slots, e.partitions[slots.Of(op.Key)], op.Key, op.Hint)
-		op.Hint = rd.at.hint()
-		add(rd.at.partition)
+		rd.at = e.PlaceOf(slots, e.Partitions[slots.Of(op.Key)], op.Key, op.Hint)
+		op.Hint = rd.at.Hint()
+		add(rd.at.Partition)
 	case request.Batch:
 		var added [ring.Slots / 64]uint64 // one bit for each partition
 		for i := range r.Ops {
 			n := slots.Of(r.Ops[i].Key)
 			if added[n/64]&(1<<(n%64)) == 0 {
 				added[n/64] |= 1 << (n % 64)
-				add(e.partitions[n])
+				add(e.Partitions[n])
 			}
 		}
 	case request.FrameOnly:
 		var scan wire.ScanBody
-		if err := scan.Decode(r.Frame.Body, e.limits); err != nil {
+		if err := scan.Decode(r.Frame.Body, e.Limits); err != nil {
 			return err
 		}
 		n := request.CursorPartition(scan.Cursor)
 		if n >= slots.Len() {
 			return e.unknownPartition(n, errCursor)
 		}
-		add(e.partitions[n])
+		add(e.Partitions[n])
 	default:
 		if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
 			cmd := &r.Commands[0]
-			rd.at = e.placeOf(slots, rd.plan.home, cmd.Args[1], cmd.Hint)
-			cmd.Hint = rd.at.hint()
+			rd.at = e.PlaceOf(slots, rd.plan.Home, cmd.Args[1], cmd.Hint)
+			cmd.Hint = rd.at.Hint()
 		}
-		add(rd.plan.home)
+		add(rd.plan.Home)
 	}
 	return nil
 }
@@ -155,7 +149,7 @@ func (rd *pendingRead) requestPermits(r *request.Request) (waits bool) {
 		p := &rd.permits[i]
 		level, arg := c.levelOf(r, p.partition)
 		rd.missing.Add(1)
-		grant, err := c.engine.node.BeginRead(p.partition, level, arg, p)
+		grant, err := c.engine.Node.BeginRead(p.partition, level, arg, p)
 		p.grant = grant
 		if err == nil && grant.Wait {
 			waits = true
@@ -179,7 +173,7 @@ func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consis
 	case r.FromReplicas:
 		return wire.Local, 0
 	default:
-		level, arg = request.DefaultLevel(c.engine.live.Current())
+		level, arg = request.DefaultLevel(c.engine.Live.Current())
 	}
 	if level == wire.SessionReads && r.Frame == nil {
 		arg = c.seenIndex(p)
@@ -192,9 +186,9 @@ func (c *Conn) seenIndex(p *node.Partition) uint64 {
 	if c.seen == nil {
 		// The connection has used only this node so far, so it has seen no more than this node has applied.
 		e := c.engine
-		c.seen = make([]uint64, len(e.partitions))
-		for i, p := range e.partitions {
-			c.seen[i] = e.node.Applied(p)
+		c.seen = make([]uint64, len(e.Partitions))
+		for i, p := range e.Partitions {
+			c.seen[i] = e.Node.Applied(p)
 		}
 	}
 	return c.seen[p.Number]
@@ -203,12 +197,9 @@ func (c *Conn) seenIndex(p *node.Partition) uint64 {
 // noteSeen records that the connection may have seen everything that p has applied.
 func (c *Conn) noteSeen(p *node.Partition) {
 	if c.seen != nil && p != nil {
-		c.seen[p.Number] = max(c.seen[p.Number], c.engine.node.Applied(p))
+		c.seen[p.Number] = max(c.seen[p.Number], c.engine.Node.Applied(p))
 	}
 }
-
-// retryDelay is how long a request waits for a partition that is busy for a moment.
-const retryDelay = time.Millisecond
 
 // Resume implements request.Step.
 func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
@@ -216,18 +207,18 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	for i := range rd.permits {
 		// A long entry has locked the partition. The connection's goroutine serves others meanwhile.
 		if p := &rd.permits[i]; p.err == nil && p.partition.Stalled() {
-			time.AfterFunc(retryDelay, rd.later.Done)
+			time.AfterFunc(dataset.RetryDelay, rd.later.Done)
 			return false
 		}
 	}
-	if !rd.prefetched && c.engine.memory.Used() > prefetchFrom {
+	if !rd.prefetched && c.engine.Memory.Used() > prefetchFrom {
 		rd.prefetchFollowing()
 	}
 	r := &rd.request.Request
 	r.Now = now
 	rd.renewPermits()
 	rd.run(r, out)
-	out.Err = ClientError(out.Err, rd.plan.slot)
+	out.Err = dataset.ClientError(out.Err, rd.plan.Slot)
 
 	c.pending--
 	c.readBytes -= rd.request.Size()
@@ -240,8 +231,8 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 func (rd *pendingRead) prefetchFollowing() {
 	var loads store.Prefetcher
 	for n := 0; rd != nil && n < request.PrefetchCommands; n++ {
-		if rd.at.partition != nil {
-			loads.Add(rd.at.partition.Table, rd.at.hash)
+		if rd.at.Partition != nil {
+			loads.Add(rd.at.Partition.Table, rd.at.Hash)
 		}
 		rd.prefetched = true
 		rd = rd.next
@@ -269,7 +260,7 @@ func (rd *pendingRead) renewPermits() {
 		if p.err != nil || !p.grant.Wait {
 			continue
 		}
-		p.renewed, p.err = rd.conn.engine.node.BeginRead(p.partition, wire.Local, 0, nil)
+		p.renewed, p.err = rd.conn.engine.Node.BeginRead(p.partition, wire.Local, 0, nil)
 	}
 }
 
@@ -288,7 +279,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) {
 	c.runRead(r, &rd.plan, rd.permits, out)
 	for i := range rd.permits {
 		p := &rd.permits[i]
-		if err := c.engine.endRead(p, rd.plan.slots); err != nil {
+		if err := c.engine.endRead(p, rd.plan.Slots); err != nil {
 			out.W.Buf = out.W.Buf[:start]
 			out.Err = err
 			return
@@ -326,8 +317,8 @@ func (e *Engine) endRead(p *permit, slots *ring.Table) error {
 	if p.err != nil {
 		return nil // nothing was read
 	}
-	if now := e.slots.Load(); now != slots && !ring.Keeps(slots, now, p.partition.Number) {
-		return errPermitEnded
+	if now := e.Slots.Load(); now != slots && !ring.Keeps(slots, now, p.partition.Number) {
+		return dataset.ErrPermitEnded
 	}
 	grant := p.grant
 	if grant.Wait {
@@ -336,14 +327,14 @@ func (e *Engine) endRead(p *permit, slots *ring.Table) error {
 	if !grant.Recheck {
 		return nil
 	}
-	err := e.node.EndRead(p.partition, grant)
+	err := e.Node.EndRead(p.partition, grant)
 	if err == nil {
 		return nil
 	}
 	if _, moved := errors.AsType[*node.NotLeaderError](err); moved {
 		return err
 	}
-	return errPermitEnded
+	return dataset.ErrPermitEnded
 }
 
 func (rd *pendingRead) recycle() {
@@ -355,24 +346,8 @@ func (rd *pendingRead) recycle() {
 	rd.conn, rd.later = nil, nil
 	rd.next, rd.previous = nil, nil
 	rd.permits = rd.permits[:0]
-	rd.at = place{}
+	rd.at = dataset.Place{}
 	rd.began = time.Time{}
 	rd.prefetched = false
 	pendingReads.Put(rd)
 }
-
-// awaitPermit blocks until a linearizable read of p is permitted.
-func (e *Engine) awaitPermit(p *node.Partition) (node.ReadGrant, error) {
-	answer := make(permitChannel, 1)
-	grant, err := e.node.BeginRead(p, wire.Linearizable, 0, answer)
-	if err == nil && grant.Wait {
-		err = <-answer // the node always answers, also when it stops
-	}
-	return grant, err
-}
-
-// permitChannel implements node.ReadWaiter.
-type permitChannel chan error
-
-func (c permitChannel) Done()            { c <- nil }
-func (c permitChannel) Failed(err error) { c <- err }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -16,23 +17,23 @@ const prefetchFrom = 4 << 20
 // WantsPrefetch implements request.Backend.
 func (c *Conn) WantsPrefetch() bool {
 	// The memory of a read that waits for its permit would leave the cache again.
-	return c.engine.memory.Used() > prefetchFrom && c.lastRead == nil
+	return c.engine.Memory.Used() > prefetchFrom && c.lastRead == nil
 }
 
 // Prefetch implements request.Backend.
 func (c *Conn) Prefetch(commands []request.Command, ops []request.Op) {
 	e := c.engine
-	slots := e.slots.Load()
-	appliesHere := !e.node.Clustered() // otherwise another goroutine applies the writes, later
+	slots := e.Slots.Load()
+	appliesHere := !e.Node.Clustered() // otherwise another goroutine applies the writes, later
 	var loads store.Prefetcher
-	var last place
+	var last dataset.Place
 	locate := func(key []byte) request.Hint {
-		at := e.placeIn(slots, key)
+		at := e.PlaceIn(slots, key)
 		if at != last {
-			loads.Add(at.partition.Table, at.hash)
+			loads.Add(at.Partition.Table, at.Hash)
 			last = at
 		}
-		return at.hint()
+		return at.Hint()
 	}
 	for i := range commands {
 		cmd := &commands[i]
@@ -71,7 +72,7 @@ func (e *Engine) prefetchElements(commands []request.Command) {
 		}
 	}
 	if first := &commands[0]; len(elements) > 0 {
-		table := e.partitions[first.Hint.Partition].Table
+		table := e.Partitions[first.Hint.Partition].Table
 		table.PrefetchElements(first.Hint.Hash, first.Args[first.Spec.FirstKey], elements)
 	}
 }

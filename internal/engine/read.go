@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"math/rand/v2"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -27,8 +29,8 @@ type reader struct {
 	now   int64
 	slots *ring.Table
 	// only is the place of the key if there is only one. Otherwise locks has the stripes.
-	only   place
-	locks  stripeLocks
+	only   dataset.Place
+	locks  dataset.StripeLocks
 	locked bool
 	// version is that of the key that was found last; 0: it was absent.
 	version uint64
@@ -41,7 +43,7 @@ type reader struct {
 
 // read executes a request that changes nothing.
 func (c *Conn) read(r *request.Request, out *request.Reply) (pending bool) {
-	if r.Clustered && (c.plan.home != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
+	if r.Clustered && (c.plan.Home != nil || len(r.Ops) > 0 || r.Form == request.FrameOnly) {
 		return c.readWithPermit(r, out)
 	}
 	if r.Frame == nil {
@@ -60,14 +62,14 @@ func (c *Conn) runRead(r *request.Request, p *plan, permits []permit, out *reque
 	rd := &c.reader
 	rd.out = out
 	rd.now = r.Now
-	rd.slots = p.slots
+	rd.slots = p.Slots
 	rd.counts = true
 	switch r.Form {
 	case request.Single:
-		return rd.runCommand(r, p.home)
+		return rd.runCommand(r, p.Home)
 	case request.Transaction:
 		rd.runTransaction(r, c.client)
-		return p.home
+		return p.Home
 	case request.SingleOp:
 		return rd.get(r, c.client)
 	case request.Batch:
@@ -82,22 +84,20 @@ func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Par
 	w := rd.out.W
 	spec := cmd.Spec
 	if spec.OneKey() {
-		rd.only = e.placeOf(rd.slots, home, cmd.Args[1], cmd.Hint)
-		home = rd.only.partition
-		rd.only.stripe().Lock()
+		rd.only = e.PlaceOf(rd.slots, home, cmd.Args[1], cmd.Hint)
+		home = rd.only.Partition
+		rd.only.Stripe().Lock()
 	} else {
-		rd.only = place{}
+		rd.only = dataset.Place{}
 		rd.addLocks(cmd)
-		if len(rd.locks.partitions) == 1 {
-			home = rd.locks.partitions[0].partition
-		}
-		rd.locks.lock()
+		home = cmp.Or(rd.locks.Only(), home)
+		rd.locks.Lock()
 		rd.counts = spec != e.specs.version
 	}
 	rd.locked = true
 	rd.version = 0
 	call := rd.commandCall()
-	call.Limits = e.readLimits()
+	call.Limits = e.ReadLimits()
 	var seed uint64
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1
@@ -115,14 +115,14 @@ func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Par
 // runTransaction executes the commands of a transaction at one moment.
 func (rd *reader) runTransaction(r *request.Request, client request.Client) {
 	e, w := rd.engine, rd.out.W
-	rd.only = place{}
+	rd.only = dataset.Place{}
 	for _, check := range r.Checks {
-		rd.locks.add(e.placeIn(rd.slots, check.Key))
+		rd.locks.Add(e.PlaceIn(rd.slots, check.Key))
 	}
 	for i := range r.Commands {
 		rd.addLocks(&r.Commands[i])
 	}
-	rd.locks.lock()
+	rd.locks.Lock()
 	rd.locked = true
 	rd.keepsLocks = true
 	defer rd.release()
@@ -138,7 +138,7 @@ func (rd *reader) runTransaction(r *request.Request, client request.Client) {
 	rd.counts = true
 	w.Array(len(r.Commands))
 	call := rd.commandCall()
-	limits := e.readLimits() // for all commands together
+	limits := e.ReadLimits() // for all commands together
 	for _, cmd := range r.Commands {
 		start := len(w.Buf)
 		call.Limits = limits
@@ -157,33 +157,33 @@ const minReplyRoom = 128
 func (rd *reader) addLocks(cmd *request.Command) {
 	keys := cmd.Spec.KeysOf(cmd.Args)
 	for i := range keys.Len() {
-		rd.locks.add(rd.engine.placeIn(rd.slots, keys.At(i)))
+		rd.locks.Add(rd.engine.PlaceIn(rd.slots, keys.At(i)))
 	}
 	if len(cmd.Spec.PatternsOf(cmd.Args)) > 0 { // they stay in one partition: see spansPartitions
-		p := rd.engine.partitions[rd.slots.Of(keys.At(0))]
-		rd.locks.addStripes(p, p.Table.AllStripes())
+		p := rd.engine.Partitions[rd.slots.Of(keys.At(0))]
+		rd.locks.AddStripes(p, p.Table.AllStripes())
 	}
 }
 
 // Find implements command.Data. It uses the slots by which the stripes were locked, also after a split.
 func (rd *reader) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
 	at := rd.only
-	if at.partition == nil {
-		at = rd.engine.placeIn(rd.slots, key)
+	if at.Partition == nil {
+		at = rd.engine.PlaceIn(rd.slots, key)
 	}
-	return at.stripe(), at.hash, rd.lookUp(at, key, e)
+	return at.Stripe(), at.Hash, rd.lookUp(at, key, e)
 }
 
 // lookUp finds the live entry of a key whose stripe is locked. The reply then depends on the write
 // that has set the entry, also if it has expired, or on the last write that may have removed it.
-func (rd *reader) lookUp(at place, key []byte, e *store.Entry) (found bool) {
+func (rd *reader) lookUp(at dataset.Place, key []byte, e *store.Entry) (found bool) {
 	out := rd.out
 	e.ExpireAt = 0
-	found = at.stripe().Find(at.hash, key, e)
+	found = at.Stripe().Find(at.Hash, key, e)
 	if found || e.ExpireAt != 0 {
-		out.Position = max(out.Position, at.partition.Found(e.Version))
+		out.Position = max(out.Position, at.Partition.Found(e.Version))
 	} else {
-		out.Position = max(out.Position, at.partition.Missing())
+		out.Position = max(out.Position, at.Partition.Missing())
 	}
 	if found && !command.Expired(e.ExpireAt, rd.now) {
 		rd.version = e.Version
@@ -195,7 +195,7 @@ func (rd *reader) lookUp(at place, key []byte, e *store.Entry) (found bool) {
 	rd.version = 0
 	if rd.counts {
 		out.Misses++
-		rd.engine.host.KeyMissed(key)
+		rd.engine.Host.KeyMissed(key)
 	}
 	return false
 }
@@ -219,10 +219,10 @@ func (rd *reader) Unlock(n int) {
 func (rd *reader) unlock() {
 	switch {
 	case !rd.locked:
-	case rd.only.partition != nil:
-		rd.only.stripe().Unlock()
+	case rd.only.Partition != nil:
+		rd.only.Stripe().Unlock()
 	default:
-		rd.locks.unlock()
+		rd.locks.Unlock()
 	}
 	rd.locked = false
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -24,13 +25,13 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 		out.Err = request.ErrOutsidePrefix
 		return nil
 	}
-	at := rd.engine.placeOf(rd.slots, nil, op.Key, op.Hint)
-	stripe := at.stripe()
+	at := rd.engine.PlaceOf(rd.slots, nil, op.Key, op.Hint)
+	stripe := at.Stripe()
 	stripe.Lock()
 	defer stripe.Unlock()
 	if !rd.lookUp(at, op.Key, e) {
 		out.Head.Status = wire.NotFound
-		return at.partition
+		return at.Partition
 	}
 	wantsValue := op.Flags&wire.GetNoValue == 0
 	if wantsValue && e.Kind != command.KindString {
@@ -55,7 +56,7 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 	if wantsValue {
 		out.W.Buf = append(out.W.Buf, e.Value...)
 	}
-	return at.partition
+	return at.Partition
 }
 
 // getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the
@@ -63,22 +64,22 @@ func (rd *reader) get(r *request.Request, client request.Client) *node.Partition
 func (rd *reader) getBatch(r *request.Request, permits []permit, client request.Client) *node.Partition {
 	e, out := rd.engine, rd.out
 	start := len(out.W.Buf)
-	end := start + int(e.limits.MaxFrame) - wire.MaxReplyHeader
+	end := start + int(e.Limits.MaxFrame) - wire.MaxReplyHeader
 	body := wire.BeginBatch(out.W.Buf)
 	refused := refusals(permits)
 
 	// The memory of a key is requested two steps before it is looked up.
 	const distance = 2 * store.StepLookups
-	prefetch := e.memory.Used() > prefetchFrom
+	prefetch := e.Memory.Used() > prefetchFrom
 	var loads store.Prefetcher
-	var places [2 * distance]place
+	var places [2 * distance]dataset.Place
 	var only *node.Partition
 	for i := range len(r.Ops) + distance {
 		if i < len(r.Ops) {
-			at := e.placeIn(rd.slots, r.Ops[i].Key)
+			at := e.PlaceIn(rd.slots, r.Ops[i].Key)
 			places[i%len(places)] = at
 			if prefetch {
-				loads.Add(at.partition.Table, at.hash)
+				loads.Add(at.Partition.Table, at.Hash)
 			}
 		}
 		if prefetch && i%store.StepLookups == store.StepLookups-1 {
@@ -101,8 +102,8 @@ func (rd *reader) getBatch(r *request.Request, permits []permit, client request.
 			}
 		}
 		if n == 0 {
-			only = at.partition
-		} else if only != at.partition {
+			only = at.Partition
+		} else if only != at.Partition {
 			only = nil
 		}
 	}
@@ -118,14 +119,14 @@ func refusals(permits []permit) (refused map[*node.Partition]wire.Status) {
 			if refused == nil {
 				refused = map[*node.Partition]wire.Status{}
 			}
-			refused[p.partition] = statusOf(p.err)
+			refused[p.partition] = dataset.StatusOf(p.err)
 		}
 	}
 	return refused
 }
 
 // appendItem appends the result for one key of a GETBATCH. It returns nil if dst would grow beyond end.
-func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at place,
+func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at dataset.Place,
 	refused map[*node.Partition]wire.Status, end int,
 ) []byte {
 	const head = 16
@@ -134,10 +135,10 @@ func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at plac
 		return nil
 	case !r.MayUse(key):
 		return wire.AppendItem(dst, wire.PermissionDenied, 0, nil)
-	case refused != nil && refused[at.partition] != wire.OK:
-		return wire.AppendItem(dst, refused[at.partition], 0, nil)
+	case refused != nil && refused[at.Partition] != wire.OK:
+		return wire.AppendItem(dst, refused[at.Partition], 0, nil)
 	}
-	stripe, e := at.stripe(), &rd.entry
+	stripe, e := at.Stripe(), &rd.entry
 	stripe.Lock()
 	defer stripe.Unlock()
 	switch {

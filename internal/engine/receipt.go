@@ -61,8 +61,8 @@ func (e *Engine) addReceipt(frame *wire.Request, out *request.Reply, r receipt) 
 	}
 	head.Flags |= wire.ReplyIndex
 	if p := r.partition; p != nil {
-		head.Term = e.node.Term(p)
-		head.Index = max(e.node.Applied(p), head.Version)
+		head.Term = e.Node.Term(p)
+		head.Index = max(e.Node.Applied(p), head.Version)
 		out.Position = max(out.Position, p.Latest()) // after a power cut, the index could name another write
 	}
 }

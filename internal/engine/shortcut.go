@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -24,23 +25,23 @@ func (c *Conn) readOneKey(r *request.Request, out *request.Reply) {
 	cmd, e := &r.Commands[0], c.engine
 	if cmd.Spec == e.specs.get {
 		key, entry := cmd.Args[1], &c.reader.entry
-		at := place{e.partitions[cmd.Hint.Partition], cmd.Hint.Hash}
+		at := dataset.Place{Partition: e.Partitions[cmd.Hint.Partition], Hash: cmd.Hint.Hash}
 		if !cmd.Hint.Valid {
-			at.partition = e.partitions[c.plan.slots.Of(key)]
-			at.hash = at.partition.Table.Hash(key)
+			at.Partition = e.Partitions[c.plan.Slots.Of(key)]
+			at.Hash = at.Partition.Table.Hash(key)
 		}
-		stripe := at.stripe()
+		stripe := at.Stripe()
 		stripe.Lock()
-		if stripe.Find(at.hash, key, entry) && entry.Kind == command.KindString &&
+		if stripe.Find(at.Hash, key, entry) && entry.Kind == command.KindString &&
 			len(entry.Value) <= budget.Small && !command.Expired(entry.ExpireAt, r.Now) {
 			out.W.Bulk(entry.Value)
-			out.Position = at.partition.Found(entry.Version)
+			out.Position = at.Partition.Found(entry.Version)
 			stripe.Unlock()
 			out.Hits++
 			return
 		}
 		stripe.Unlock()
-		cmd.Hint = at.hint()
+		cmd.Hint = at.Hint()
 	}
 	c.runRead(r, &c.plan, nil, out)
 }
@@ -48,13 +49,15 @@ func (c *Conn) readOneKey(r *request.Request, out *request.Reply) {
 // writeOneKey is write for one key.
 func (c *Conn) writeOneKey(r *request.Request, out *request.Reply) {
 	const keepBytes = 4 << 10
-	cmd, e, s := &r.Commands[0], c.engine, &c.shortcut
+	cmd := &r.Commands[0]
+	e := c.engine
+	s := &c.shortcut
 	spec, part := cmd.Spec, &s.part[0]
-	if e.reservations.blockRequest(r) {
+	if e.runner.Reserves(r) {
 		out.Err = request.ErrBusy
 		return
 	}
-	if maxValue := e.live.Current().MaxValueBytes; maxValue != s.maxValue {
+	if maxValue := e.Live.Current().MaxValueBytes; maxValue != s.maxValue {
 		command.SetValueLimit(command.Begin(s.header[:0]), maxValue)
 		s.maxValue = maxValue
 		part.Sink = &s.sink
@@ -67,7 +70,7 @@ func (c *Conn) writeOneKey(r *request.Request, out *request.Reply) {
 	if spec.Do != nil {
 		command.SetProto(entry, out.W.Proto)
 		if spec.NeedsLimits(cmd.Args) {
-			entry = command.AppendLimits(entry, e.writeLimits())
+			entry = command.AppendLimits(entry, e.WriteLimits())
 		}
 	}
 	s.sink.only, s.sink.out = spec, out.W
@@ -77,11 +80,11 @@ func (c *Conn) writeOneKey(r *request.Request, out *request.Reply) {
 	}
 	number := int(cmd.Hint.Partition)
 	if !cmd.Hint.Valid {
-		number = c.plan.slots.Of(cmd.Args[1])
+		number = c.plan.Slots.Of(cmd.Args[1])
 	}
-	part.Partition = e.partitions[number]
+	part.Partition = e.Partitions[number]
 	part.Entry = entry
-	out.Position, out.Err = e.commit(&submission{now: r.Now, parts: s.part[:]})
+	out.Position, out.Err = e.Commit(&dataset.Submission{Now: r.Now, Parts: s.part[:]})
 	if cap(entry) > keepBytes {
 		part.Entry = nil
 	}

@@ -42,7 +42,8 @@ func (s *Sideload) CopyOf(from *Partition, key []byte) {
 var ErrClustered = errors.New("the node has joined a cluster")
 
 // SubmitAlone is SubmitAll for a write that must be atomic, and that may take sideloaded values.
-// With those, it can wait for the disk. If the node is Clustered, the error is ErrClustered.
+// With those, it can wait for the disk. If the node is Clustered, the write must have one part, whose
+// sink can get its result later. Otherwise the error is ErrClustered.
 func (n *Node) SubmitAlone(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {

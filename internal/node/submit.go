@@ -99,7 +99,7 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 		return 0, err
 	}
 	if n.clustered.Load() {
-		if alone {
+		if alone && (len(parts) > 1 || parts[0].Sink == nil || !parts[0].Sink.Later()) {
 			return 0, ErrClustered
 		}
 		return n.submitEach(now, parts, &pending)

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/engine"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/local"
@@ -254,11 +255,11 @@ const aheadFrom = 4 << 20
 // testEngine is the engine of a test's server, with its node.
 type testEngine struct {
 	*engine.Engine
-	node engine.Node
+	node dataset.Node
 }
 
 // engineOn returns an Options.NewEngine.
-func engineOn(n engine.Node) func(request.Environment) request.Engine {
+func engineOn(n dataset.Node) func(request.Environment) request.Engine {
 	return func(env request.Environment) request.Engine { return testEngine{engine.New(n, env), n} }
 }
 

@@ -191,6 +191,7 @@ func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 		}
 		c.ask(wire.Request{Op: wire.OpWriteBatch, Body: writeBatchBody(put(key), put(other), put("{"+key+"}2"))})
 		p.fail(fault, 0)
+		p.commit(1) // the part of the other partition
 		c.bring()
 		items := itemResults(t, c.one(c.frames()))
 		if items[0].Status != want || items[1].Status != wire.OK || items[2].Status != want {
@@ -340,7 +341,8 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 		seq := uint64(i + 1)
 		p.entries = nil
 		c.ask(with(req, seq, seq-1))
-		p.commit(1)
+		_, writes := p.waiting() // a batch has one for each partition
+		p.commit(writes)
 		c.bring()
 		if r := c.one(c.frames()); r.Status > wire.VersionMismatch {
 			t.Errorf("%v: %+v", req.Op, r)

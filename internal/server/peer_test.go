@@ -175,7 +175,10 @@ func (p *peer) SubmitAll(now int64, parts []node.Part) (uint64, error) {
 
 func (p *peer) SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (uint64, error) {
 	if p.Clustered() {
-		return 0, node.ErrClustered
+		if len(parts) > 1 || !parts[0].Sink.Later() {
+			return 0, node.ErrClustered
+		}
+		return p.SubmitAll(p.Now(), parts)
 	}
 	return p.Node.SubmitAlone(ctx, parts, loads)
 }

@@ -14,7 +14,7 @@ const endless = `EVAL "while true do end" 0` + "\r\n"
 // tooSlow is in the error of a script that was ended for other requests.
 const tooSlow = "the script was ended without a write, because it ran for too long while other requests waited for it"
 
-func (h *harness) runningScripts() int { return h.engine().RunningScripts() }
+func (h *harness) runningScripts() int { return h.engine().Runner().RunningScripts() }
 
 func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 	t.Parallel()
@@ -26,7 +26,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
 				h := newHarness(t, harnessOptions{})
-				h.engine().SetPatience(50*time.Millisecond, 0)
+				h.engine().Runner().SetPatience(50*time.Millisecond, 0)
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, requests)
@@ -40,7 +40,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 
 func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	h.engine().SetPatience(10*time.Millisecond, 0)
+	h.engine().Runner().SetPatience(10*time.Millisecond, 0)
 	large := asRequest("SET", "k", strings.Repeat("x", pauseInput+1))
 	got := h.connect().send(endless + asRequest("EXISTS", "k") + large)
 	if !strings.Contains(got, tooSlow) || !strings.HasSuffix(got, "+OK\r\n") {
@@ -65,13 +65,13 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 			if keys == nil {
 				hogs = script.Concurrency()
 			}
-			h.engine().SetPatience(time.Hour, 0)
+			h.engine().Runner().SetPatience(time.Hour, 0)
 			ended := make(chan error, hogs)
 			for range hogs {
 				go func() { ended <- c.Eval(context.Background(), "while true do end", keys).Err() }()
 			}
 			h.await("endless scripts", func() bool { return h.runningScripts() == hogs })
-			h.engine().SetPatience(10*time.Millisecond, 0)
+			h.engine().Runner().SetPatience(10*time.Millisecond, 0)
 			if v, err := c.Eval(t.Context(), "return 1", keys).Result(); v != int64(1) || err != nil {
 				t.Errorf("the script that has waited: %v, %v", v, err)
 			}

@@ -5,7 +5,7 @@
 //
 //	t := &keyqueue.Ticket{Wake: func() { … }}
 //	q.Wait(t, store.KindList, keys)                   // locked: the lists are empty
-//	q.Changed(store.KindList, key, list.Len(), false) // locked: another client has added an element, so t.Wake is called
+//	q.Changed(store.KindList, key, list.Len(), false) // after an RPUSH: t.Wake is called
 //	q.Take(t, store.KindList, key, list.Len())        // locked: t's request is about to remove an element
 //	q.Leave(t, false)                                 // it has one
 //

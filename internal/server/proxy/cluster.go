@@ -11,15 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Client sends requests to the nodes of a cluster. Dial returns one; tests use their own. It is safe for concurrent
-// use.
+// Client sends requests to the nodes of a cluster. Dial returns one; tests use their own. It is
+// safe for concurrent use.
 type Client interface {
 	// Forward sends a request to the node that serves a partition; see client.Forward. It keeps neither req nor
 	// its body.
 	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
 	// ForwardToAll sends a request to every node, and returns at least one reply; see client.ForwardToAll.
 	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
-	// Count returns the number of keys of one database, or of all (database.All), in all partitions. Flush deletes them.
+	// Count returns the number of keys of one database, or of all (database.All), in all
+	// partitions. Flush deletes them.
 	Count(ctx context.Context, db int) (int64, error)
 	Flush(ctx context.Context, db int) error
 	// Publish sends a message to the subscribers of a channel on all nodes; see client.Publish.
@@ -56,7 +57,8 @@ type Options struct {
 	Poll time.Duration
 }
 
-// Cluster is the connection to a cluster. It can exist before the cluster answers. It is safe for concurrent use.
+// Cluster is the connection to a cluster. It can exist before the cluster answers. It is safe for
+// concurrent use.
 type Cluster struct {
 	o       Options
 	client  atomic.Pointer[Client] // nil until the cluster was reached
@@ -107,10 +109,11 @@ func (c *Cluster) Connect() {
 	})
 }
 
-// Connecting reports whether the cluster has not answered yet, but may answer soon. Then a request should wait instead
-// of being refused.
+// Connecting reports whether the cluster has not answered yet, but may answer soon. Then a request
+// should wait instead of being refused.
 func (c *Cluster) Connecting() bool {
-	return c.view.Load() == nil && c.failure.Load() == nil && time.Since(time.UnixMilli(c.began.Load())) < c.o.RequestTimeout
+	return c.view.Load() == nil && c.failure.Load() == nil &&
+		time.Since(time.UnixMilli(c.began.Load())) < c.o.RequestTimeout
 }
 
 // Close cancels all requests in progress and disconnects.
@@ -194,11 +197,13 @@ func (c *Cluster) note(v *View, err error) {
 	c.failure.Store(nil)
 	switch {
 	case old == nil:
-		c.o.Logger.Info("cluster reached", "cluster_id", v.ClusterID, "nodes", v.Nodes, "partitions", v.Slots.Len(), "epoch", v.Epoch)
+		c.o.Logger.Info("cluster reached",
+			"cluster_id", v.ClusterID, "nodes", v.Nodes, "partitions", v.Slots.Len(), "epoch", v.Epoch)
 	case before != nil:
 		c.o.Logger.Info("the cluster answers again", "epoch", v.Epoch)
 	case old.Epoch != v.Epoch || old.NodesDown != v.NodesDown || (old.Leaderless == 0) != (v.Leaderless == 0):
-		c.o.Logger.Info("the cluster has changed", "epoch", v.Epoch, "nodes", v.Nodes, "down", v.NodesDown, "partitions_without_leader", v.Leaderless)
+		c.o.Logger.Info("the cluster has changed", "epoch", v.Epoch, "nodes", v.Nodes,
+			"down", v.NodesDown, "partitions_without_leader", v.Leaderless)
 	}
 }
 

@@ -12,14 +12,18 @@ import (
 // ErrNotConnected refuses requests until the cluster has answered. Never change it.
 var ErrNotConnected = &wire.Error{Status: wire.Unavailable, Text: "the cluster has not been reached yet"}
 
-// errNoStableLeader replaces a redirection that is still there after all retries of the client. Never change it.
-var errNoStableLeader = &wire.Error{Status: wire.Unavailable, Text: "the partition changed its leader too often; nothing was executed, try again"}
+// errNoStableLeader replaces a redirection that is still there after all retries of the client.
+// Never change it.
+var errNoStableLeader = &wire.Error{
+	Status: wire.Unavailable,
+	Text:   "the partition changed its leader too often; nothing was executed, try again",
+}
 
 // Job is a request to the cluster. Run sends it and waits for the reply.
 type Job interface{ Run() }
 
-// maxIdleWorkers is the maximum number of goroutines that wait for further jobs. Reusing them is faster, because their
-// stacks have already grown.
+// maxIdleWorkers is the maximum number of goroutines that wait for further jobs. Reusing them is
+// faster, because their stacks have already grown.
 const maxIdleWorkers = 1024
 
 // Start runs a job on a separate goroutine.
@@ -64,8 +68,8 @@ func (c *Cluster) Release() { <-c.slots }
 // AnyPartition is the partition of a script or transaction without declared keys: see client.AnyPartition.
 const AnyPartition = client.AnyPartition
 
-// Forward sends a request to the leader of a partition and waits for the reply. After an error, StatusOf returns what
-// is known about the outcome.
+// Forward sends a request to the leader of a partition and waits for the reply. After an error,
+// StatusOf returns what is known about the outcome.
 func (c *Cluster) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	to := c.client.Load()
 	if to == nil {
@@ -103,7 +107,9 @@ func (c *Cluster) Flush(ctx context.Context, db int) error {
 }
 
 // Publish sends a message to the subscribers of a channel on all nodes. The first call connects to the cluster.
-func (c *Cluster) Publish(ctx context.Context, sharded bool, channel string, message []byte) (receivers int64, err error) {
+func (c *Cluster) Publish(
+	ctx context.Context, sharded bool, channel string, message []byte,
+) (receivers int64, err error) {
 	to := c.awaitClient()
 	if to == nil {
 		return 0, ErrNotConnected
@@ -111,7 +117,8 @@ func (c *Cluster) Publish(ctx context.Context, sharded bool, channel string, mes
 	return (*to).Publish(ctx, sharded, channel, message)
 }
 
-// ForwardToAll sends a request to every node, and returns the replies of those that answer. The first call connects to the cluster.
+// ForwardToAll sends a request to every node, and returns the replies of those that answer. The
+// first call connects to the cluster.
 func (c *Cluster) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	to := c.awaitClient()
 	if to == nil {
@@ -151,7 +158,8 @@ func clientStatus(e *client.Error) (wire.Status, string) {
 	switch {
 	case errors.Is(e, client.ErrUnknownOutcome):
 		return wire.UnknownOutcome, wire.UnknownText(e.Message)
-	case errors.Is(e, client.ErrUnavailable), errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrPermission),
+	case errors.Is(e, client.ErrUnavailable),
+		errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrPermission),
 		errors.Is(e, client.ErrProtocol):
 		// The end client is not at fault if this process cannot log in at a node.
 		status = wire.Unavailable

@@ -64,7 +64,8 @@ func (d dialed) View(ctx context.Context) (*View, error) {
 	}
 	firsts := make([]uint16, len(t.Partitions))
 	for p, part := range t.Partitions {
-		if firsts[p] = uint16(part.FirstSlot); part.FirstSlot > part.LastSlot {
+		firsts[p] = uint16(part.FirstSlot)
+		if part.FirstSlot > part.LastSlot {
 			firsts[p] = ring.NoSlots
 		}
 	}

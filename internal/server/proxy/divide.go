@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Part is the part of a command for one partition. Example: in MGET a b c, the key b is in another partition than a
-// and c. The parts are MGET a c (places 0 and 2) and MGET b (place 1).
+// Part is the part of a command for one partition. Example: in MGET a b c, the key b is in another
+// partition than a and c. The parts are MGET a c (places 0 and 2) and MGET b (place 1).
 type Part struct {
 	Partition int
 	Args      [][]byte // with the command's name
@@ -51,8 +51,8 @@ func Divide(spec *command.Spec, args [][]byte, slots *ring.Table) []Part {
 	return parts
 }
 
-// Join combines the RESP replies of the parts into the reply to the command. If a part has failed, the reply is its
-// error, or an unknown outcome for a write that other parts may have executed.
+// Join combines the RESP replies of the parts into the reply to the command. If a part has failed,
+// the reply is its error, or an unknown outcome for a write that other parts may have executed.
 func Join(spec *command.Spec, proto int, parts []Part, replies [][]byte) []byte {
 	keys, size := 0, 0
 	for i, reply := range replies {

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// These functions join the replies of several nodes to the same command. There is at least one reply. A reply of another form, such as an error,
-// becomes the result.
+// These functions join the replies of several nodes to the same command. There is at least one
+// reply. A reply of another form, such as an error, becomes the result.
 
 // AnyOK returns OK if a node has answered that.
 func AnyOK(replies [][]byte) []byte {

@@ -50,7 +50,8 @@ func (o *order) remove(f *forward, ready []*forward) []*forward {
 		}
 	}
 	for _, next := range f.followers {
-		if next.predecessors--; next.predecessors == 0 {
+		next.predecessors--
+		if next.predecessors == 0 {
 			ready = append(ready, next)
 		}
 	}

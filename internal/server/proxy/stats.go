@@ -33,8 +33,8 @@ func (c *counters) noteStatus(s wire.Status) {
 	c.failures[s].Add(1)
 }
 
-// NoteDivided, NoteMerged and NoteCrossSlot count requests that a session has divided, answered together with an
-// equal one, or refused.
+// NoteDivided, NoteMerged and NoteCrossSlot count requests that a session has divided, answered
+// together with an equal one, or refused.
 func (c *Cluster) NoteDivided() { c.stats.divided.Add(1) }
 
 // NoteMerged: see NoteDivided.
@@ -46,8 +46,11 @@ func (c *Cluster) NoteCrossSlot() { c.stats.crossSlot.Add(1) }
 // Stats returns the counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{
-		Total: c.stats.forwarded.Load(), Cut: c.stats.divided.Load(), Together: c.stats.merged.Load(), CrossSlot: c.stats.crossSlot.Load(),
-		Failed: map[string]uint64{},
+		Total:     c.stats.forwarded.Load(),
+		Cut:       c.stats.divided.Load(),
+		Together:  c.stats.merged.Load(),
+		CrossSlot: c.stats.crossSlot.Load(),
+		Failed:    map[string]uint64{},
 	}
 	for status := range c.stats.failures {
 		if n := c.stats.failures[status].Load(); n > 0 {

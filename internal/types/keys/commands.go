@@ -42,7 +42,7 @@ func keyCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: perKey, Syntax: "key...",
 			Summary: "Returns how many of the keys exist.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
-			Kind:    command.KindRead, Merge: command.MergeSum, Read: readExists, Do: doExists, ShortRead: true,
+			Merge:   command.MergeSum, Do: doExists, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
@@ -50,7 +50,7 @@ func keyCommands() []*command.Spec {
 			Since: "3.2.1", Complexity: perKey, Syntax: "key...",
 			Summary: "Returns how many of the keys exist, like EXISTS.",
 			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_sum"},
-			Kind:    command.KindRead, Merge: command.MergeSum, Read: readExists, Do: doExists, ShortRead: true,
+			Merge:   command.MergeSum, Do: doExists, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
@@ -149,7 +149,7 @@ func expiryReads() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    []string{"nondeterministic_output"},
-			Kind:    command.KindRead, Read: readTTL, Do: doTTL, ShortRead: true,
+			Do:      doTTL, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
@@ -157,21 +157,21 @@ func expiryReads() []*command.Spec {
 			Since: "2.6.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the remaining time to live of a key in milliseconds; -1: no expiry, -2: no such key.",
 			Tips:    []string{"nondeterministic_output"},
-			Kind:    command.KindRead, Read: readPTTL, Do: doPTTL, ShortRead: true,
+			Do:      doPTTL, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "expiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
-			Kind:    command.KindRead, Read: readExpireTime, Do: doExpireTime, ShortRead: true,
+			Do:      doExpireTime, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
 			Name: "pexpiretime", Arity: 2, Flags: flags, KeyFlags: "RO access",
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix milliseconds; -1: no expiry, -2: no such key.",
-			Kind:    command.KindRead, Read: readPExpireTime, Do: doPExpireTime, ShortRead: true,
+			Do:      doPExpireTime, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 	}

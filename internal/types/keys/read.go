@@ -6,35 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-func readExists(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
-	if e == nil {
-		w.Int(0)
-		return
-	}
-	w.Int(1)
-}
-
 // Replies of TTL and similar commands when the key has no expiry or does not exist.
 const (
 	replyNoExpiry = -1
 	replyNoKey    = -2
 )
-
-func readTTL(w *resp.Writer, _ [][]byte, e *store.Entry, now int64) {
-	writeExpiry(w, e, now, true)
-}
-
-func readPTTL(w *resp.Writer, _ [][]byte, e *store.Entry, now int64) {
-	writeExpiry(w, e, now, false)
-}
-
-func readExpireTime(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
-	writeExpiry(w, e, 0, true)
-}
-
-func readPExpireTime(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
-	writeExpiry(w, e, 0, false)
-}
 
 // writeExpiry replies with the time from since to the entry's expiry, in ms or rounded to the nearest
 // second.

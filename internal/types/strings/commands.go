@@ -11,7 +11,7 @@ func stringCommands() []*command.Spec {
 			Name: "get", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO access",
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the value of a key.",
-			Kind:    command.KindRead, Read: readValue, Do: doGet, ShortRead: true,
+			Do:      doGet, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
@@ -69,7 +69,7 @@ func stringCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Returns the values of several keys.",
 			Tips:    []string{"request_policy:multi_shard"},
-			Kind:    command.KindRead, Merge: command.MergeArray, Read: readValue, Do: doMGet,
+			Merge:   command.MergeArray, Do: doMGet,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
@@ -91,7 +91,7 @@ func stringCommands() []*command.Spec {
 			Name: "strlen", Arity: 2, Flags: command.FlagReadOnly | command.FlagFast, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 			Summary: "Returns the length of the value of a key.",
-			Kind:    command.KindRead, Read: readLength, Do: doStrLen, ShortRead: true,
+			Do:      doStrLen, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{
@@ -99,7 +99,7 @@ func stringCommands() []*command.Spec {
 			Since: "2.4.0", Complexity: "O(N), N being the number of bytes returned",
 			Syntax:  "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key. Negative positions count from the end.",
-			Kind:    command.KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
+			Do:      doGetRange, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 	}

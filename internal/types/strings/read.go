@@ -6,42 +6,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// readValue executes GET, and MGET for each key. For MGET a value of another kind counts as absent; for GET
-// it is an error.
-func readValue(w *resp.Writer, args [][]byte, e *store.Entry, _ int64) {
-	switch {
-	case e == nil:
-		w.Null()
-	case e.Kind == command.KindString:
-		w.Bulk(e.Value)
-	case len(args) == 1: // MGET
-		w.Null()
-	default:
-		w.Error(command.ErrWrongType)
-	}
-}
-
-func readLength(w *resp.Writer, _ [][]byte, e *store.Entry, _ int64) {
-	switch {
-	case e == nil:
-		w.Int(0)
-	case e.Kind == command.KindString:
-		w.Int(int64(len(e.Value)))
-	default:
-		w.Error(command.ErrWrongType)
-	}
-}
-
-// readRange executes GETRANGE.
-func readRange(w *resp.Writer, args [][]byte, e *store.Entry, _ int64) {
-	part, err := substring(args, e)
-	if err != nil {
-		w.Error(err)
-		return
-	}
-	w.Bulk(part)
-}
-
 func doGetRange(c *command.Call) {
 	part, err := substring(c.Args, c.Entry(c.Args[1]))
 	if err != nil {

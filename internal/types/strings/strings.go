@@ -23,7 +23,7 @@ func moreStringCommands() []*command.Spec {
 			Since: "1.0.0", Complexity: "O(N), N being the number of bytes returned",
 			Syntax:  "key start:integer end:integer",
 			Summary: "Returns a part of the value of a key: the old name of GETRANGE.",
-			Kind:    command.KindRead, Read: readRange, Do: doGetRange, ShortRead: true,
+			Do:      doGetRange, ShortRead: true,
 			PeerVersion: command.VersionOfCalls,
 		},
 		{

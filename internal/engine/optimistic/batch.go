@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"errors"
@@ -71,7 +71,7 @@ func (b *batch) execute() (ended int) {
 		}
 		tookLong := time.Since(began) > slowAfter
 		err := ws.commit()
-		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !ws.engine.node.Clustered() {
+		if errors.Is(err, wal.ErrTooLarge) && n == 1 && jobs[0].needsReply && !ws.runner.Node.Clustered() {
 			jobs[0].needsReply = false // the log of a single node takes no larger record for a reply
 			err = ws.commit()
 		}
@@ -111,7 +111,7 @@ func (b *batch) end(jobs []*job, err error) {
 			continue
 		}
 		for _, key := range j.statistics.missed {
-			b.ws.engine.host.KeyMissed(key)
+			b.ws.runner.Host.KeyMissed(key)
 		}
 		for _, key := range j.statistics.written {
 			if !j.failed {
@@ -126,7 +126,7 @@ func (b *batch) prepareRetry(jobs []*job) error {
 	ws := b.ws
 	repeated := false
 	for _, j := range jobs {
-		if j.storesReply() && ws.engine.answerFrom(j.recorder, j) {
+		if j.storesReply() && ws.runner.answerFrom(j.recorder, j) {
 			repeated = true
 		}
 	}
@@ -159,8 +159,8 @@ func (b *batch) prepareRetry(jobs []*job) error {
 }
 
 // answerFrom answers a job with the reply that a partition has stored, if it has executed the job before.
-func (e *Engine) answerFrom(p *node.Partition, j *job) (found bool) {
-	r, isNew := e.node.Outcome(p, *j.session)
+func (e *Runner) answerFrom(p *node.Partition, j *job) (found bool) {
+	r, isNew := e.Node.Outcome(p, *j.session)
 	switch {
 	case isNew:
 		return false
@@ -207,7 +207,7 @@ func (b *batch) attempt(most int) (n int, again bool) {
 		default:
 			j.fail(err)
 			// In a cluster, any partition could execute a late attempt of a job without keys.
-			known := j.home != nil || !ws.engine.node.Clustered()
+			known := j.home != nil || !ws.runner.Node.Clustered()
 			j.fenced = j.session != nil && j.err == nil && !j.readOnly && known
 			ws.messages = ws.messages[:messages]
 			if ws.writes != writes {
@@ -239,7 +239,7 @@ func (b *batch) stepAside() {
 	}
 	b.besideLane = true
 	b.taken[0].slow = true
-	b.ws.engine.lanes.stepAside(b.lane, b.taken)
+	b.ws.runner.lanes.stepAside(b.lane, b.taken)
 	b.taken = b.taken[:1:1]
 }
 
@@ -258,7 +258,7 @@ func (b *batch) noteSlow() error {
 func (ws *workspace) runJob(j *job) error {
 	ws.job = j
 	ws.caller = j.request.Caller
-	ws.caller.User = ws.engine.users.Current(j.request.User) // the job may have waited
+	ws.caller.User = ws.runner.Users.Current(j.request.User) // the job may have waited
 	if j.request.User != nil && ws.caller.User == nil {
 		return request.ErrNoPermission
 	}
@@ -276,7 +276,7 @@ func (ws *workspace) runJob(j *job) error {
 	}
 	if err == nil && ws.home == nil && j.session != nil && len(ws.messages) != messages {
 		// A partition must remember the job, or a retry would publish again.
-		err = ws.pinPartition(ws.engine.partitions[0], 0)
+		err = ws.pinPartition(ws.runner.Partitions[0], 0)
 	}
 	j.needsReply = err == nil && (ws.writes != writes || len(ws.messages) != messages)
 	if ws.listed && ws.partitions.expired.Load() {

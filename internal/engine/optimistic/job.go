@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -97,10 +98,10 @@ func (s *statistics) countCall(spec *command.Spec, inScript bool, reply []byte) 
 	s.calls = append(s.calls, callCount{spec: spec, inScript: inScript, calls: 1, errors: request.CountError(reply)})
 }
 
-// newJob returns the job for the request that Admit has planned. The caller sets w and done.
-func (c *Conn) newJob(r *request.Request) *job {
-	e, plan := c.engine, &c.plan
-	j := &job{conn: c, home: plan.home, slot: plan.slot, slots: plan.slots, run: runRequest}
+// newJob returns the job of a request. The caller sets w and done.
+func (c *Conn) newJob(r *request.Request, at Location) *job {
+	e := c.runner
+	j := &job{conn: c, home: at.Home, slot: at.Slot, slots: at.Slots, run: runRequest}
 	j.request.Set(r)
 	j.readOnly = r.Form == request.Single && r.Commands[0].Spec.Flags&command.FlagReadOnly != 0
 	if key, ok := r.IdempotencyKey(); ok {
@@ -110,10 +111,10 @@ func (c *Conn) newJob(r *request.Request) *job {
 		j.deadline = time.Now().Add(time.Duration(r.Frame.DeadlineMs) * time.Millisecond)
 	}
 
-	j.recorder = e.partitions[0]
+	j.recorder = e.Partitions[0]
 	if key, ok := j.firstKey(); ok {
 		slot := ring.Slot(key)
-		j.recorder = e.partitions[plan.slots.OfSlot(slot)]
+		j.recorder = e.Partitions[at.Slots.OfSlot(slot)]
 		j.lane = int(slot)
 		j.slot = slot
 	} else if j.session != nil {
@@ -121,13 +122,12 @@ func (c *Conn) newJob(r *request.Request) *job {
 	} else {
 		j.lane = e.lanes.anyLane()
 	}
-	if r.Clustered && j.home == nil && plan.slots.Len() == 1 {
-		j.home = e.partitions[0]
+	if r.Clustered && j.home == nil && at.Slots.Len() == 1 {
+		j.home = e.Partitions[0]
 	}
 	if j.home != nil {
 		j.lane = j.home.Number // its jobs share a Raft group
 	}
-	c.hadJobs = true
 	return j
 }
 
@@ -145,11 +145,11 @@ func (j *job) firstKey() (key []byte, ok bool) {
 	return nil, false
 }
 
-// startJob executes a request with the optimistic strategy.
-func (c *Conn) startJob(r *request.Request, out *request.Reply) (pending bool) {
-	j := c.newJob(r)
-	if j.home != c.plan.home { // it has no keys, so Admit has not checked the leader
-		if err := c.engine.node.Leader(j.home); err != nil {
+// Start executes a request as a job. It works like request.Backend.Execute.
+func (c *Conn) Start(r *request.Request, at Location, out *request.Reply) (pending bool) {
+	j := c.newJob(r, at)
+	if j.home != at.Home { // it has no keys, so Admit has not checked the leader
+		if err := c.runner.Node.Leader(j.home); err != nil {
 			out.Err = err
 			return false
 		}
@@ -157,7 +157,7 @@ func (c *Conn) startJob(r *request.Request, out *request.Reply) (pending bool) {
 	later := c.client.Defer()
 	later.Step = j
 	j.w = later.W
-	inPipeline := r.Ordered() && c.plan.strategy == strategyScript
+	inPipeline := r.Ordered() && r.Form == request.Single && request.IsScript(r.Commands[0].Spec)
 	if inPipeline {
 		if c.lastJob != nil {
 			j.lane = c.lastJob.lane // so it runs after that one
@@ -171,23 +171,22 @@ func (c *Conn) startJob(r *request.Request, out *request.Reply) (pending bool) {
 		}
 		later.Done()
 	}
-	c.engine.lanes.add(j)
+	c.runner.lanes.add(j)
 	return true
 }
 
 // Resume implements request.Step.
 func (j *job) Resume(out *request.Reply, _ int64) (complete bool) {
 	c := j.conn
-	c.pending--
 	if c.lastJob == j {
 		c.lastJob = nil
 	}
 	c.scripts.Note(len(out.W.Buf))
-	c.noteSeen(j.home)
+	c.finished(j.home)
 	out.Position = j.position
 	if j.err != nil {
 		out.W.Buf = out.W.Buf[:0]
-		out.Err = ClientError(j.err, j.slot)
+		out.Err = dataset.ClientError(j.err, j.slot)
 		return true
 	}
 	if j.session != nil && !j.decided() {
@@ -217,14 +216,14 @@ func (j *job) fail(err error) {
 		return
 	}
 	j.w.Buf = nil // a large reply may be the reason, and nothing counts it any more
-	request.WriteError(j.w, ClientError(err, j.slot))
+	request.WriteError(j.w, dataset.ClientError(err, j.slot))
 	own, isReply := errors.AsType[*resp.Error](err)
 	switch {
 	case !isReply:
 		j.err = err
 	case own == request.ErrShutdown:
 		// With a status, a native client tries again: an earlier attempt may have been executed.
-		j.err = errShuttingDown
+		j.err = dataset.ErrShuttingDown
 	}
 }
 
@@ -308,7 +307,7 @@ func (ws *workspace) runInTransaction(j *job, cmd request.Command) error {
 		j.w.Buf = append(j.w.Buf[:0], reply.Buf...)
 		return err
 	default:
-		request.WriteError(j.w, ClientError(err, j.slot))
+		request.WriteError(j.w, dataset.ClientError(err, j.slot))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package engine
+package dataset
 
 import (
 	"fmt"
@@ -48,7 +48,7 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 				if pages == changeAt {
 					table = b
 				}
-				next := engineWith(table).scanPartition(&store.Filter{Database: database.All}, cursor, limit, visit)
+				next := datasetWith(table).ScanPartition(&store.Filter{Database: database.All}, cursor, limit, visit)
 				if next != 0 && (next>>request.CursorBits != 0 || next == cursor) {
 					t.Fatalf("limit %d: from %#x to %#x", limit, cursor, next)
 				}
@@ -76,13 +76,13 @@ type singleNode struct{ Node }
 
 func (singleNode) Clustered() bool { return false }
 
-// engineWith returns an Engine that can scan one table. It has room for 4,096 partitions, so its cursors
+// datasetWith returns a Dataset that can scan one table. It has room for 4,096 partitions, so its cursors
 // lose their last 7 bits.
-func engineWith(table *store.Table) *Engine {
-	e := &Engine{node: singleNode{}, partitions: make([]*node.Partition, 4096), slots: new(atomic.Pointer[ring.Table])}
-	e.partitions[0] = &node.Partition{Table: table}
-	e.slots.Store(onePartition)
-	return e
+func datasetWith(table *store.Table) *Dataset {
+	d := &Dataset{Node: singleNode{}, Partitions: make([]*node.Partition, 4096), Slots: new(atomic.Pointer[ring.Table])}
+	d.Partitions[0] = &node.Partition{Table: table}
+	d.Slots.Store(onePartition)
+	return d
 }
 
 var onePartition = ring.Even(1)

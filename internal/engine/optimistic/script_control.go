@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"cmp"
@@ -41,7 +41,7 @@ var (
 
 // scripts knows the running scripts of an engine, and ends them. It is safe for concurrent use.
 type scripts struct {
-	engine  *Engine
+	runner  *Runner
 	lua     *script.Engine
 	started time.Time
 
@@ -63,25 +63,25 @@ type scriptRun struct {
 	command  [][]byte        // with which the client has called it
 }
 
-func newScripts(e *Engine, lua *script.Engine) *scripts {
-	s := &scripts{engine: e, lua: lua, started: e.clock(), running: map[*script.Control]*scriptRun{}}
+func newScripts(e *Runner, lua *script.Engine) *scripts {
+	s := &scripts{runner: e, lua: lua, started: e.Clock(), running: map[*script.Control]*scriptRun{}}
 	s.patience.Store(int64(scriptPatience))
-	context.AfterFunc(e.ctx, s.stopAll)
+	context.AfterFunc(e.Ctx, s.stopAll)
 	return s
 }
 
 // SetPatience changes how long a script may keep other requests waiting, and how long a reservation
 // may last. It is for tests, and must be called before the first request.
-func (e *Engine) SetPatience(script, reservation time.Duration) {
+func (e *Runner) SetPatience(script, reservation time.Duration) {
 	e.scripts.patience.Store(int64(cmp.Or(script, scriptPatience)))
 	e.reservations.longest = cmp.Or(reservation, longestReservation)
 }
 
 // ScriptOverdue reports whether a script has run for longer than the setting busy-reply-threshold.
-func (e *Engine) ScriptOverdue() bool { return e.scripts.overdue.Load() > 0 }
+func (e *Runner) ScriptOverdue() bool { return e.scripts.overdue.Load() > 0 }
 
 // RunningScripts returns the number of scripts and functions that run now.
-func (e *Engine) RunningScripts() int {
+func (e *Runner) RunningScripts() int {
 	e.scripts.mu.Lock()
 	defer e.scripts.mu.Unlock()
 	return len(e.scripts.running)
@@ -91,7 +91,7 @@ func (e *Engine) RunningScripts() int {
 func (s *scripts) begin(run *scriptRun) *script.Control {
 	c := new(script.Control)
 	run.since = time.Now()
-	if ms := s.engine.live.Current().BusyAfter; ms > 0 {
+	if ms := s.runner.Live.Current().BusyAfter; ms > 0 {
 		run.alarm = time.AfterFunc(time.Duration(ms)*time.Millisecond, func() { s.overdue.Add(1) })
 	}
 	s.mu.Lock()
@@ -145,12 +145,12 @@ func (s *scripts) runningFunction() *functions.Run {
 
 // KillScript ends the function, or the script, that has run for the longest time. In a cluster it may
 // wait for 100 ms. The error is an *resp.Error.
-func (e *Engine) KillScript(function bool) error {
+func (e *Runner) KillScript(function bool) error {
 	s := e.scripts
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.oldest(function)
-	if c != nil && e.node.Clustered() {
+	if c != nil && e.Node.Clustered() {
 		wait := killAfter - time.Since(s.running[c].since)
 		s.mu.Unlock()
 		time.Sleep(wait)
@@ -175,7 +175,7 @@ func (e *Engine) KillScript(function bool) error {
 
 // LargestScript returns the memory of the running script that holds the most, and a function that ends
 // it. ending is the memory of the scripts that are being ended.
-func (e *Engine) LargestScript() (evict func(), most, ending int64) {
+func (e *Runner) LargestScript() (evict func(), most, ending int64) {
 	s := e.scripts
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -221,7 +221,7 @@ func (s *scripts) whyStop(ws *workspace, since time.Time) error {
 // othersWait reports whether the job of another client waits for a slow job, or for its workspace. A
 // native connection can carry the requests of many clients.
 func (s *scripts) othersWait(j *job) bool {
-	lanes := s.engine.lanes
+	lanes := s.runner.lanes
 	// If the server reads no more input of the client, it would not notice that the client has left.
 	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 {
 		return true
@@ -237,7 +237,7 @@ func (s *scripts) othersWait(j *job) bool {
 }
 
 // elapsed is the time since the start of the engine, for os.clock.
-func (s *scripts) elapsed() time.Duration { return s.engine.clock().Sub(s.started) }
+func (s *scripts) elapsed() time.Duration { return s.runner.Clock().Sub(s.started) }
 
 // log passes the texts of redis.log to the server's log.
 func (s *scripts) log(level int, text string) {
@@ -245,5 +245,5 @@ func (s *scripts) log(level int, text string) {
 		script.LogDebug: slog.LevelDebug, script.LogVerbose: slog.LevelDebug,
 		script.LogNotice: slog.LevelInfo, script.LogWarning: slog.LevelWarn,
 	}
-	s.engine.logger.Log(context.Background(), levels[level], "a script says: "+text)
+	s.runner.Logger.Log(context.Background(), levels[level], "a script says: "+text)
 }

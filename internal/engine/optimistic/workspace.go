@@ -1,12 +1,12 @@
-package engine
+package optimistic
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -21,7 +21,7 @@ import (
 //
 // One goroutine at a time uses a workspace.
 type workspace struct {
-	engine *Engine
+	runner *Runner
 	batch  *batch
 	jobs   []*job // that share the commit
 
@@ -44,9 +44,9 @@ type workspace struct {
 	// writes is the version of the copies after the last write; 0: they are as they were.
 	writes    uint64
 	logs      []partitionOps
-	sideloads []*node.Sideload // large collections that the writes take
-	messages  []message        // are published after the commit
-	outcomes  []commitOutcome  // of the commit
+	sideloads []*node.Sideload  // large collections that the writes take
+	messages  []dataset.Message // are published after the commit
+	outcomes  []commitOutcome   // of the commit
 	flushed   [database.Count]bool
 	// listed is set if a job has used a command about all keys, so that it depends on partitions.
 	listed bool
@@ -93,7 +93,7 @@ type jobState struct {
 // usedKey is a key that a job has read or written, as it was in the node's data.
 type usedKey struct {
 	key string
-	place
+	dataset.Place
 	version uint64 // 0: absent or expired
 	large   bool   // a collection with trees
 }
@@ -105,22 +105,12 @@ type partitionOps struct {
 	count     int
 }
 
-// message is a PUBLISH of a script or transaction.
-type message struct {
-	sharded          bool
-	channel, payload []byte
-}
-
-func newMessage(spec *command.Spec, args [][]byte) message {
-	return message{sharded: spec.Name == "spublish", channel: bytes.Clone(args[1]), payload: bytes.Clone(args[2])}
-}
-
-func newWorkspace(e *Engine) *workspace {
-	ws := &workspace{engine: e, usedAt: map[string]int{}, applier: command.NewApplier(e.table)}
+func newWorkspace(e *Runner) *workspace {
+	ws := &workspace{runner: e, usedAt: map[string]int{}, applier: command.NewApplier(e.Commands)}
 	ws.copies = ws.newCopies()
 	ws.scriptInput = ws.newScriptInput()
-	ws.memory.engine = e
-	ws.memory.account.Open(e.buffers)
+	ws.memory.runner = e
+	ws.memory.account.Open(e.Buffers)
 	return ws
 }
 
@@ -132,8 +122,8 @@ func (ws *workspace) newCopies() *store.Table {
 func (ws *workspace) begin(home *node.Partition) {
 	ws.reset()
 	ws.home = home
-	ws.now = ws.engine.node.Now()
-	ws.time = ws.engine.clock()
+	ws.now = ws.runner.Node.Now()
+	ws.time = ws.runner.Clock()
 }
 
 // release ends a batch.
@@ -148,7 +138,7 @@ func (ws *workspace) release() {
 // reset frees everything of the last attempt.
 func (ws *workspace) reset() {
 	ws.dropWrites()
-	ws.engine.node.ClaimMemory(&ws.claim, 0)
+	ws.runner.Node.ClaimMemory(&ws.claim, 0)
 	clear(ws.usedAt)
 	clear(ws.used)
 	clear(ws.flushed[:])
@@ -166,7 +156,7 @@ func (ws *workspace) reset() {
 		ws.usedAt = map[string]int{}
 		ws.messages = nil
 		ws.encoded = nil
-		ws.applier = command.NewApplier(ws.engine.table)
+		ws.applier = command.NewApplier(ws.runner.Commands)
 		ws.call = command.Call{}
 	}
 	ws.memory.reset()
@@ -217,20 +207,20 @@ func (ws *workspace) copy(key []byte) error {
 	if err := ws.charge(usedKeyBytes + 2*len(key)); err != nil { // it is in the commit, too
 		return err
 	}
-	at := ws.engine.placeIn(ws.engine.slots.Load(), key)
-	if at.partition != ws.home {
-		if err := ws.pinPartition(at.partition, ring.Slot(key)); err != nil {
+	at := ws.runner.PlaceIn(ws.runner.Slots.Load(), key)
+	if at.Partition != ws.home {
+		if err := ws.pinPartition(at.Partition, ring.Slot(key)); err != nil {
 			return err
 		}
 	}
-	k := usedKey{key: string(key), place: at}
+	k := usedKey{key: string(key), Place: at}
 	if err := ws.copyValue(&k, key); err != nil {
 		return err
 	}
 	if k.version != 0 {
-		ws.position = max(ws.position, at.partition.Found(k.version))
+		ws.position = max(ws.position, at.Partition.Found(k.version))
 	} else {
-		ws.position = max(ws.position, at.partition.Latest()) // a write may have removed it
+		ws.position = max(ws.position, at.Partition.Latest()) // a write may have removed it
 	}
 	ws.usedAt[k.key] = len(ws.used)
 	ws.used = append(ws.used, k)
@@ -238,10 +228,10 @@ func (ws *workspace) copy(key []byte) error {
 }
 
 func (ws *workspace) copyValue(k *usedKey, key []byte) error {
-	stripe, e := k.stripe(), &ws.entry
+	stripe, e := k.Stripe(), &ws.entry
 	stripe.Lock()
 	defer stripe.Unlock()
-	k.version = liveVersion(k.place, key, e, ws.now)
+	k.version = dataset.LiveVersion(k.Place, key, e, ws.now)
 	if k.version == 0 {
 		return nil
 	}
@@ -265,13 +255,13 @@ func (ws *workspace) copyValue(k *usedKey, key []byte) error {
 // a script does with the error.
 func (ws *workspace) pinPartition(p *node.Partition, slot uint16) error {
 	switch {
-	case p == ws.home || !ws.engine.node.Clustered():
+	case p == ws.home || !ws.runner.Node.Clustered():
 		return nil
 	case ws.home != nil:
 		return request.ErrTwoPartitions
 	}
-	if err := ws.engine.node.Leader(p); err != nil {
-		ws.broken = ClientError(err, slot)
+	if err := ws.runner.Node.Leader(p); err != nil {
+		ws.broken = dataset.ClientError(err, slot)
 		return err
 	}
 	ws.home = p
@@ -316,8 +306,8 @@ func (ws *workspace) userMayWrite() bool { return ws.caller.User == nil || ws.ca
 // claimMemory returns an error if the data that the writes add does not fit in the memory limit. The
 // request does not show that size: one script can COPY a large collection a thousand times.
 func (ws *workspace) claimMemory() error {
-	e := ws.engine
-	if e.memory.Limit() > 0 && !e.node.ClaimMemory(&ws.claim, ws.copies.Stats().Data-ws.copied) {
+	e := ws.runner
+	if e.Memory.Limit() > 0 && !e.Node.ClaimMemory(&ws.claim, ws.copies.Stats().Data-ws.copied) {
 		return request.ErrOutOfMemory
 	}
 	return nil

@@ -1,4 +1,4 @@
-package engine
+package dataset
 
 import (
 	"cmp"
@@ -20,24 +20,24 @@ import (
 // KEYS, SCAN and their relatives. They work in the same way on the node's tables and in a workspace.
 
 const (
-	// keyStep is how many entries are visited before their keys are compared.
-	keyStep = 64
-	// maxSkippedInPage limits the work that one SCAN spends on other databases.
-	maxSkippedInPage = 4 * store.MaxSkipped
+	// KeyStep is how many entries are visited before their keys are compared.
+	KeyStep = 64
+	// MaxSkippedInPage limits the work that one SCAN spends on other databases.
+	MaxSkippedInPage = 4 * store.MaxSkipped
 )
 
-// keySource has the keys of a listing.
-type keySource interface {
-	// walk visits about limit entries from a cursor on, and returns the next cursor; 0 at the end.
-	walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
-	// failure returns an error if the listing must end, or would be wrong.
-	failure() error
+// KeySource has the keys of a listing.
+type KeySource interface {
+	// Walk visits about limit entries from a cursor on, and returns the next cursor; 0 at the end.
+	Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
+	// Failure returns an error if the listing must end, or would be wrong.
+	Failure() error
 }
 
-// listing is the keySource of the node's tables. In a cluster, it includes the partitions that this
+// Listing is the KeySource of the node's tables. In a cluster, it includes the partitions that this
 // node leads, so that the results of all nodes add up to everything.
-type listing struct {
-	engine       *Engine
+type Listing struct {
+	data         *Dataset
 	clustered    bool
 	fromReplicas bool // include all partitions that this node has
 	// strict: a partition without a known leader is a gap. A node without connection to the others
@@ -52,13 +52,14 @@ var errGap = &resp.Error{
 		"try again in a moment, or read from replicas (READONLY)",
 }
 
-func (e *Engine) newListing(clustered, fromReplicas, strict bool) *listing {
-	return &listing{engine: e, clustered: clustered, fromReplicas: fromReplicas, strict: strict}
+// NewListing returns a Listing. The arguments are explained at its fields.
+func (d *Dataset) NewListing(clustered, fromReplicas, strict bool) *Listing {
+	return &Listing{data: d, clustered: clustered, fromReplicas: fromReplicas, strict: strict}
 }
 
-// includes reports whether the keys of p belong to the listing.
-func (l *listing) includes(p *node.Partition) bool {
-	n := l.engine.node
+// Includes reports whether the keys of p belong to the listing.
+func (l *Listing) Includes(p *node.Partition) bool {
+	n := l.data.Node
 	switch {
 	case !l.clustered:
 		return true
@@ -71,27 +72,29 @@ func (l *listing) includes(p *node.Partition) bool {
 	return false
 }
 
-func (l *listing) walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
-	return l.engine.scan(only, cursor, limit, l.includes, visit)
+// Walk implements KeySource.
+func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+	return l.data.Scan(only, cursor, limit, l.Includes, visit)
 }
 
-func (l *listing) failure() error {
+// Failure implements KeySource.
+func (l *Listing) Failure() error {
 	switch {
 	case l.gap:
 		return errGap
-	case l.engine.ctx.Err() != nil:
+	case l.data.Ctx.Err() != nil:
 		return request.ErrShutdown
 	}
 	return nil
 }
 
-// keyFilter selects the keys for a client. It copies keys while their stripe is locked, and compares
+// KeyFilter selects the keys for a client. It copies keys while their stripe is locked, and compares
 // them with the pattern afterwards. So a slow comparison does not block other clients.
-type keyFilter struct {
-	table    *command.Table
-	now      int64 // unix ms
-	db       int
-	user     *auth.User
+type KeyFilter struct {
+	Commands *command.Table
+	Now      int64 // unix ms
+	Database int
+	User     *auth.User
 	pattern  *command.Pattern // nil: all keys
 	typeName []byte           // nil: all types
 
@@ -101,11 +104,11 @@ type keyFilter struct {
 }
 
 // visit copies the key of an entry that may match.
-func (f *keyFilter) visit(e *store.Entry) {
+func (f *KeyFilter) visit(e *store.Entry) {
 	db, key := database.Split(e.Key)
 	switch {
-	case db != f.db, command.Expired(e.ExpireAt, f.now), !f.user.AllowsKey(e.Key), !f.pattern.MayMatch(key):
-	case f.typeName != nil && !strings.EqualFold(string(f.typeName), f.table.TypeName(e.Kind)):
+	case db != f.Database, command.Expired(e.ExpireAt, f.Now), !f.User.AllowsKey(e.Key), !f.pattern.MayMatch(key):
+	case f.typeName != nil && !strings.EqualFold(string(f.typeName), f.Commands.TypeName(e.Kind)):
 	default:
 		f.buf = append(f.buf, key...)
 		f.ends = append(f.ends, len(f.buf))
@@ -113,7 +116,7 @@ func (f *keyFilter) visit(e *store.Entry) {
 }
 
 // key returns one of the copied keys.
-func (f *keyFilter) key(i int) []byte {
+func (f *KeyFilter) key(i int) []byte {
 	from := 0
 	if i > 0 {
 		from = f.ends[i-1]
@@ -122,7 +125,7 @@ func (f *keyFilter) key(i int) []byte {
 }
 
 // moveMatches adds the copied keys that match to a list. No lock is held.
-func (f *keyFilter) moveMatches(list *request.KeyList) {
+func (f *KeyFilter) moveMatches(list *request.KeyList) {
 	for i := range f.ends {
 		if key := f.key(i); f.pattern.Match(key) {
 			list.Add(key)
@@ -133,8 +136,8 @@ func (f *keyFilter) moveMatches(list *request.KeyList) {
 	f.ends = f.ends[:0]
 }
 
-// listKeys executes KEYS.
-func (e *Engine) listKeys(w *resp.Writer, args [][]byte, f *keyFilter, from keySource, account resp.Account) error {
+// ListKeys executes KEYS.
+func (d *Dataset) ListKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from KeySource, account resp.Account) error {
 	pattern, invalid := command.CompilePattern(args[1])
 	if invalid != nil {
 		return invalid
@@ -143,9 +146,9 @@ func (e *Engine) listKeys(w *resp.Writer, args [][]byte, f *keyFilter, from keyS
 	var list request.KeyList
 	defer list.Release(account)
 	for cursor := uint64(0); ; {
-		cursor = from.walk(&store.Filter{Database: f.db}, cursor, keyStep, f.visit)
+		cursor = from.Walk(&store.Filter{Database: f.Database}, cursor, KeyStep, f.visit)
 		f.moveMatches(&list)
-		if err := cmp.Or(list.Charge(account, 0, e.live.Current().OutputLimit), from.failure()); err != nil {
+		if err := cmp.Or(list.Charge(account, 0, d.Live.Current().OutputLimit), from.Failure()); err != nil {
 			return err
 		}
 		if cursor == 0 {
@@ -156,44 +159,44 @@ func (e *Engine) listKeys(w *resp.Writer, args [][]byte, f *keyFilter, from keyS
 	}
 }
 
-// scanKeys executes SCAN. COUNT is only a hint: a page with large keys ends earlier.
-func (e *Engine) scanKeys(w *resp.Writer, args [][]byte, f *keyFilter, from keySource) error {
-	scan, invalid := request.ParseScan(args, len(e.partitions))
+// ScanKeys executes SCAN. COUNT is only a hint: a page with large keys ends earlier.
+func (d *Dataset) ScanKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from KeySource) error {
+	scan, invalid := request.ParseScan(args, len(d.Partitions))
 	if invalid != nil {
 		return invalid
 	}
 	f.pattern = scan.Glob
 	f.typeName = scan.Type
 	var list request.KeyList
-	only := store.Filter{Database: f.db}
+	only := store.Filter{Database: f.Database}
 	cursor := scan.Cursor
-	for left := scan.Count; left > 0; left -= keyStep {
-		cursor = from.walk(&only, cursor, min(left, keyStep), f.visit)
+	for left := scan.Count; left > 0; left -= KeyStep {
+		cursor = from.Walk(&only, cursor, min(left, KeyStep), f.visit)
 		f.moveMatches(&list)
-		if cursor == 0 || f.compared > request.ScanPageBytes || only.Skipped > maxSkippedInPage {
+		if cursor == 0 || f.compared > request.ScanPageBytes || only.Skipped > MaxSkippedInPage {
 			break
 		}
 	}
-	if err := from.failure(); err != nil {
+	if err := from.Failure(); err != nil {
 		return err
 	}
-	list.WriteScan(w, cursor, len(e.partitions))
+	list.WriteScan(w, cursor, len(d.Partitions))
 	return nil
 }
 
-// randomKey executes RANDOMKEY. It chooses a partition by its size, and a place in it by chance. After
+// RandomKey executes RANDOMKEY. It chooses a partition by its size, and a place in it by chance. After
 // a million entries of other databases or users, it gives up.
-func (e *Engine) randomKey(w *resp.Writer, f *keyFilter, l *listing) error {
+func (d *Dataset) RandomKey(w *resp.Writer, f *KeyFilter, l *Listing) error {
 	const atOnce, most = 16, 1 << 20 // entries
-	partitions, first := e.present(), 0
-	total := e.CountKeys(f.db, l.includes)
+	partitions, first := d.Present(), 0
+	total := d.CountKeys(f.Database, l.Includes)
 	for at := rand.Int64N(max(total, 1)); first < len(partitions)-1; first++ {
-		at -= e.CountKeys(f.db, func(p *node.Partition) bool { return p.Number == first && l.includes(p) })
+		at -= d.CountKeys(f.Database, func(p *node.Partition) bool { return p.Number == first && l.Includes(p) })
 		if at < 0 {
 			break
 		}
 	}
-	only := store.Filter{Database: f.db}
+	only := store.Filter{Database: f.Database}
 	cursor := rand.Uint64N(1<<placeBits) << tagBits
 	// The first partition comes again at the end.
 	for i, visited := 0, 0; i <= len(partitions) && total > 0 && len(f.ends) == 0; visited += atOnce {
@@ -201,9 +204,9 @@ func (e *Engine) randomKey(w *resp.Writer, f *keyFilter, l *listing) error {
 			break
 		}
 		p := partitions[(first+i)%len(partitions)]
-		if l.includes(p) {
+		if l.Includes(p) {
 			cursor = p.Table.ScanOnly(&only, cursor, atOnce, func(entry *store.Entry) {
-				if e.belongs(entry, p.Number) {
+				if d.belongs(entry, p.Number) {
 					f.visit(entry)
 				}
 			})
@@ -214,7 +217,7 @@ func (e *Engine) randomKey(w *resp.Writer, f *keyFilter, l *listing) error {
 			i++
 		}
 	}
-	if err := l.failure(); err != nil {
+	if err := l.Failure(); err != nil {
 		return err
 	}
 	if len(f.ends) == 0 {
@@ -225,21 +228,21 @@ func (e *Engine) randomKey(w *resp.Writer, f *keyFilter, l *listing) error {
 	return nil
 }
 
-// listSlot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT, as far as this node has the slot.
-func (e *Engine) listSlot(w *resp.Writer, args [][]byte, f *keyFilter, account resp.Account) error {
+// ListSlot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT, as far as this node has the slot.
+func (d *Dataset) ListSlot(w *resp.Writer, args [][]byte, f *KeyFilter, account resp.Account) error {
 	slot, limit, invalid := request.ParseSlotListing(args)
 	if invalid != nil {
 		return invalid
 	}
 	onlyCounts := len(args) == 3
-	p := e.partitions[e.slots.Load().OfSlot(slot)]
+	p := d.Partitions[d.Slots.Load().OfSlot(slot)]
 	var list request.KeyList
 	defer list.Release(account)
 	n := 0
 	visit := func(entry *store.Entry) {
 		db, key := database.Split(entry.Key)
-		if n >= limit || db != f.db || ring.Slot(entry.Key) != slot ||
-			command.Expired(entry.ExpireAt, f.now) || !f.user.AllowsKey(entry.Key) {
+		if n >= limit || db != f.Database || ring.Slot(entry.Key) != slot ||
+			command.Expired(entry.ExpireAt, f.Now) || !f.User.AllowsKey(entry.Key) {
 			return
 		}
 		n++
@@ -247,12 +250,12 @@ func (e *Engine) listSlot(w *resp.Writer, args [][]byte, f *keyFilter, account r
 			list.Add(key)
 		}
 	}
-	for cursor, more := uint64(0), true; more && n < limit && e.node.Holds(p); more = cursor != 0 {
-		cursor = p.Table.Scan(cursor, keyStep, visit)
-		if err := list.Charge(account, 0, e.live.Current().OutputLimit); err != nil {
+	for cursor, more := uint64(0), true; more && n < limit && d.Node.Holds(p); more = cursor != 0 {
+		cursor = p.Table.Scan(cursor, KeyStep, visit)
+		if err := list.Charge(account, 0, d.Live.Current().OutputLimit); err != nil {
 			return err
 		}
-		if e.ctx.Err() != nil {
+		if d.Ctx.Err() != nil {
 			return request.ErrShutdown
 		}
 		runtime.Gosched() // let other connections run first

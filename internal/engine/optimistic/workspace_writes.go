@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -14,7 +15,7 @@ import (
 
 // write executes a write on the copies, and keeps its ops for the commit.
 func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
-	e, spec := ws.engine, cmd.Spec
+	e, spec := ws.runner, cmd.Spec
 	if spec.Merge != command.MergeNone {
 		return ws.writeEachKey(w, cmd)
 	}
@@ -22,9 +23,9 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 		return ws.writeWithPatterns(w, cmd)
 	}
 	keys := spec.KeysOf(cmd.Args)
-	p, onePartition := e.partition(keys.At(0)), true
+	p, onePartition := e.Partition(keys.At(0)), true
 	for i := 1; i < keys.Len(); i++ {
-		onePartition = onePartition && e.partition(keys.At(i)) == p
+		onePartition = onePartition && e.Partition(keys.At(i)) == p
 	}
 	// If the keys are in several partitions, none of them can execute the command alone. Then the log
 	// gets the command's steps, or the new value of each key.
@@ -59,7 +60,7 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 		if err := ws.charge(2 * len(step.Entry)); err != nil {
 			return err
 		}
-		ws.log(e.partition(step.Key), step.Entry)
+		ws.log(e.Partition(step.Key), step.Entry)
 	}
 	return nil
 }
@@ -70,18 +71,18 @@ func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
 	if err := ws.copyKeys(cmd); err != nil {
 		return err
 	}
-	merged := item{spec: spec}
+	var merged dataset.Merged
 	for at := spec.FirstKey; at < len(cmd.Args); at += spec.KeyStep {
 		entry, err := ws.encode(spec, cmd.Args[at:at+spec.KeyStep], w.Proto)
 		if err != nil {
 			return err
 		}
-		if _, err := ws.apply(w, entry, func(_ int, r *command.Result) { merged.addKeyResult(r) }); err != nil {
+		if _, err := ws.apply(w, entry, func(_ int, r *command.Result) { merged.Add(r) }); err != nil {
 			return err
 		}
-		ws.log(ws.engine.partition(cmd.Args[at]), entry)
+		ws.log(ws.runner.Partition(cmd.Args[at]), entry)
 	}
-	merged.writeMerged(w)
+	merged.Write(w, spec)
 	return nil
 }
 
@@ -94,7 +95,7 @@ func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) erro
 	ws.writes++
 	ws.finder = finder{ws: ws}
 	ws.call.Limits = ws.writeLimits(w)
-	maxValue := ws.engine.live.Current().MaxValueBytes
+	maxValue := ws.runner.Live.Current().MaxValueBytes
 	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, ws.writes)
 	ws.spend(ws.call.Used())
 	if err := ws.finder.err; err != nil {
@@ -112,7 +113,7 @@ func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byt
 		ws.encoded = nil
 	}
 	entry := command.Begin(ws.encoded[:0])
-	command.SetValueLimit(entry, ws.engine.live.Current().MaxValueBytes)
+	command.SetValueLimit(entry, ws.runner.Live.Current().MaxValueBytes)
 	command.SetProto(entry, proto)
 	command.SetStamp(entry, ws.now)
 	entry, err := spec.Encode(entry, args, ws.now)
@@ -138,8 +139,8 @@ func (ws *workspace) apply(w *resp.Writer, entry []byte, sink command.SinkFunc) 
 // writeLimits returns what the present job has left of the limits of a write. The job's entry has no
 // limits: the replicas execute only the commands that have stayed within them here.
 func (ws *workspace) writeLimits(w *resp.Writer) command.Limits {
-	l := ws.engine.writeLimits()
-	l.Reply = min(ws.replyRoom(w), max(ws.engine.buffers.Room()/2, budget.Small))
+	l := ws.runner.WriteLimits()
+	l.Reply = min(ws.replyRoom(w), max(ws.runner.Buffers.Room()/2, budget.Small))
 	l.Growth = max(l.Growth-ws.spent.Growth, 1)
 	l.Work = max(l.Work-ws.spent.Work, 1)
 	return l
@@ -179,7 +180,7 @@ func (ws *workspace) logValues(keys *command.KeyList) error {
 		} else {
 			entry = command.AppendStore(entry, key, e.Kind, s.AppendValue(nil, h, e), e.ExpireAt)
 		}
-		ws.log(ws.engine.partition(key), entry)
+		ws.log(ws.runner.Partition(key), entry)
 		if err := ws.charge(2 * len(entry)); err != nil {
 			return err
 		}
@@ -205,9 +206,9 @@ func (ws *workspace) sideload(key []byte, e *store.Entry) *node.Sideload {
 	if source == nil && !e.Exceeds(resultElements, resultBytes) {
 		return nil
 	}
-	load := ws.engine.node.NewSideload(ws.engine.partition(key), e)
+	load := ws.runner.Node.NewSideload(ws.runner.Partition(key), e)
 	if source != nil {
-		load.CopyOf(source.partition, []byte(source.key))
+		load.CopyOf(source.Partition, []byte(source.key))
 	}
 	ws.sideloads = append(ws.sideloads, load)
 	return load
@@ -222,9 +223,9 @@ func (ws *workspace) sourceOf(e *store.Entry) *usedKey {
 		if !k.large {
 			continue
 		}
-		stripe := k.stripe()
+		stripe := k.Stripe()
 		stripe.Lock()
-		found := liveVersion(k.place, []byte(k.key), &original, ws.now) != k.version || e.Shares(&original)
+		found := dataset.LiveVersion(k.Place, []byte(k.key), &original, ws.now) != k.version || e.Shares(&original)
 		stripe.Unlock()
 		if found {
 			return k

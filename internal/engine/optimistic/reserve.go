@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -31,7 +32,7 @@ var errReservedTooLong = resp.Errorf("ERR",
 
 // reservations has all reservations of an engine. It is safe for concurrent use.
 type reservations struct {
-	engine  *Engine
+	runner  *Runner
 	longest time.Duration // longestReservation; tests change it
 
 	active atomic.Int32 // len(keys) > 0, so that a write usually needs no lock
@@ -50,15 +51,10 @@ type keyReservation struct {
 	expired atomic.Bool
 }
 
-func (r *reservations) init(e *Engine) {
-	r.engine = e
+func (r *reservations) init(e *Runner) {
+	r.runner = e
 	r.longest = longestReservation
 	r.partitionTurn = make(chan struct{}, 1)
-}
-
-// blockRequest reports whether a direct write has to wait, because one of its keys is reserved.
-func (r *reservations) blockRequest(req *request.Request) bool {
-	return r.active.Load() > 0 && r.anyReserved(req)
 }
 
 func (r *reservations) anyReserved(req *request.Request) bool {
@@ -117,7 +113,7 @@ func (r *reservations) releaseKeys(own *keyReservation) {
 	r.keys = slices.DeleteFunc(r.keys, func(other *keyReservation) bool { return other == own })
 	r.active.Add(-1)
 	r.mu.Unlock()
-	r.engine.lanes.wakeAll()
+	r.runner.lanes.wakeAll()
 }
 
 // partitionReservation stops all other writes: on a single node to any partition, in a cluster to one.
@@ -132,18 +128,18 @@ type partitionReservation struct {
 
 // reservePartitions returns when the tables have all earlier writes.
 func (r *reservations) reservePartitions(home *node.Partition, mayWrite bool) (*partitionReservation, error) {
-	e := r.engine
-	partitions := e.present()
+	e := r.runner
+	partitions := e.Present()
 	if home != nil {
 		partitions = []*node.Partition{home}
 	}
 	select {
 	case r.partitionTurn <- struct{}{}:
-	case <-e.ctx.Done():
+	case <-e.Ctx.Done():
 		return nil, request.ErrShutdown
 	}
 	began := time.Now()
-	hold, err := e.node.HoldWrites(e.ctx, partitions)
+	hold, err := e.Node.HoldWrites(e.Ctx, partitions)
 	if err != nil {
 		<-r.partitionTurn
 		return nil, err
@@ -155,7 +151,7 @@ func (r *reservations) reservePartitions(home *node.Partition, mayWrite bool) (*
 			return
 		}
 		// The other writers get at least half of the time.
-		time.AfterFunc(time.Since(began)+2*retryDelay, func() { <-r.partitionTurn })
+		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-r.partitionTurn })
 	})
 	if mayWrite {
 		p.checkAfter(r.longest)

@@ -1,10 +1,11 @@
-package engine
+package optimistic
 
 import (
 	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -17,12 +18,12 @@ import (
 
 // executeOnAllKeys executes a command for which request.AboutAllKeys is true.
 func (ws *workspace) executeOnAllKeys(w *resp.Writer, cmd request.Command) error {
-	e := ws.engine
-	if e.node.Clustered() {
-		slots := e.slots.Load()
+	e := ws.runner
+	if e.Node.Clustered() {
+		slots := e.Slots.Load()
 		slot, err := request.ListedSlot(slots, cmd.Spec, cmd.Args)
 		if err == nil {
-			err = ws.pinPartition(e.partitions[slots.OfSlot(slot)], slot)
+			err = ws.pinPartition(e.Partitions[slots.OfSlot(slot)], slot)
 		}
 		if err != nil {
 			return err
@@ -35,13 +36,13 @@ func (ws *workspace) executeOnAllKeys(w *resp.Writer, cmd request.Command) error
 		}
 		ws.listed = true
 	}
-	defer func() { ws.position = max(ws.position, e.latestPosition()) }()
+	defer func() { ws.position = max(ws.position, e.LatestPosition()) }()
 
 	switch cmd.Spec.Name {
 	case "keys":
-		return e.listKeys(w, cmd.Args, ws.newKeyFilter(), ws, jobAccount{&ws.memory})
+		return e.ListKeys(w, cmd.Args, ws.newKeyFilter(), ws, jobAccount{&ws.memory})
 	case "scan":
-		return e.scanKeys(w, cmd.Args, ws.newKeyFilter(), ws)
+		return e.ScanKeys(w, cmd.Args, ws.newKeyFilter(), ws)
 	case "dbsize":
 		w.Int(ws.countKeys())
 		return nil
@@ -53,21 +54,26 @@ func (ws *workspace) executeOnAllKeys(w *resp.Writer, cmd request.Command) error
 	return ws.flush(w, db)
 }
 
-func (ws *workspace) newKeyFilter() *keyFilter {
-	return &keyFilter{table: ws.engine.table, now: ws.now, db: ws.Database, user: ws.caller.Rights()}
+func (ws *workspace) newKeyFilter() *dataset.KeyFilter {
+	return &dataset.KeyFilter{
+		Commands: ws.runner.Commands,
+		Now:      ws.now,
+		Database: ws.Database,
+		User:     ws.caller.Rights(),
+	}
 }
 
 // reaches reports whether the job can use the keys of a partition.
 func (ws *workspace) reaches(p *node.Partition) bool { return ws.home == nil || p == ws.home }
 
-// walk implements keySource. The entries that jobs have created come at the end.
-func (ws *workspace) walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+// Walk implements keySource. The entries that jobs have created come at the end.
+func (ws *workspace) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	visitCopy := func(key []byte) {
 		if _, _, found := ws.Find(key, &ws.entry); found {
 			visit(&ws.entry)
 		}
 	}
-	next = ws.engine.scan(only, cursor, limit, ws.reaches, func(e *store.Entry) {
+	next = ws.runner.Scan(only, cursor, limit, ws.reaches, func(e *store.Entry) {
 		switch _, copied := ws.usedAt[string(e.Key)]; {
 		case command.Expired(e.ExpireAt, ws.now):
 		case copied:
@@ -84,8 +90,8 @@ func (ws *workspace) walk(only *store.Filter, cursor uint64, limit int, visit fu
 	return next
 }
 
-// failure implements keySource.
-func (ws *workspace) failure() error {
+// Failure implements keySource.
+func (ws *workspace) Failure() error {
 	if ws.partitions.expired.Load() {
 		return errReservedTooLong
 	}
@@ -97,7 +103,7 @@ func (ws *workspace) failure() error {
 func (ws *workspace) countKeys() (n int64) {
 	flushed := ws.flushed[ws.Database]
 	if !flushed {
-		n = ws.engine.CountKeys(ws.Database, ws.reaches)
+		n = ws.runner.CountKeys(ws.Database, ws.reaches)
 	}
 	for i := range ws.used {
 		k := &ws.used[i]
@@ -117,10 +123,10 @@ func (ws *workspace) countKeys() (n int64) {
 
 // flush deletes each key of a database, or of all. If they are too many, the whole job fails.
 func (ws *workspace) flush(w *resp.Writer, db int) error {
-	del := request.Command{Spec: ws.engine.specs.del}
+	del := request.Command{Spec: ws.runner.del}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
 		del.Args = append(del.Args[:0], []byte("del"))
-		cursor = ws.walk(&store.Filter{Database: db}, cursor, keyStep, func(e *store.Entry) {
+		cursor = ws.Walk(&store.Filter{Database: db}, cursor, dataset.KeyStep, func(e *store.Entry) {
 			if its, _ := database.Split(e.Key); its == db || db == database.All {
 				del.Args = append(del.Args, bytes.Clone(e.Key))
 			}
@@ -131,7 +137,7 @@ func (ws *workspace) flush(w *resp.Writer, db int) error {
 				return err
 			}
 		}
-		if err := ws.failure(); err != nil {
+		if err := ws.Failure(); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ var (
 // runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
 // script begins in the database of its keys.
 func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
-	e, args := ws.engine, cmd.Args
+	e, args := ws.runner, cmd.Args
 	run := &scriptRun{command: args}
 	db, keys, invalid := countScriptKeys(args)
 	var s *script.Script
@@ -34,7 +34,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	switch {
 	case strings.HasPrefix(cmd.Spec.Name, "fcall"): // the first error is that of a missing function
 		run.function = string(args[1])
-		s, err = e.functions.Find(e.ctx, args[1])
+		s, err = e.Functions.Find(e.Ctx, args[1])
 		if errors.Is(invalid, request.ErrNotInteger) {
 			invalid = errBadKeyNumber
 		}
@@ -98,15 +98,15 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 
 // checkScriptFlags returns an error if the flags in a script's first line do not allow this call.
 func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
-	e := ws.engine
+	e := ws.runner
 	switch {
 	case !flags.Declared:
 		return nil
 	case readOnly && !flags.NoWrites:
 		return errWritesInReadOnly
-	case !flags.NoWrites && !flags.AllowOOM && e.node.OverMemoryLimitIn(ws.home):
+	case !flags.NoWrites && !flags.AllowOOM && e.Node.OverMemoryLimitIn(ws.home):
 		return request.ErrOutOfMemory
-	case flags.NoCluster && e.node.Clustered():
+	case flags.NoCluster && e.Node.Clustered():
 		return errNoClusterFlag
 	}
 	return nil
@@ -117,8 +117,8 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 // So NOSCRIPT is only valid if the partition has not executed it: otherwise the script would run twice.
 func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 	j := ws.job
-	if j.session != nil && j.home == nil && ws.engine.node.Clustered() && j.request.Form == request.Single {
-		return ws.engine.answerFromAnyPartition(j) // without keys, each one could have executed it
+	if j.session != nil && j.home == nil && ws.runner.Node.Clustered() && j.request.Form == request.Single {
+		return ws.runner.answerFromAnyPartition(j) // without keys, each one could have executed it
 	}
 	w.Error(request.ErrNoScript)
 	ws.mustConfirm = j.session != nil
@@ -128,17 +128,17 @@ func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 
 // answerFromAnyPartition answers a job if one of the partitions that this node leads has executed it
 // before. Otherwise it returns NOSCRIPT.
-func (e *Engine) answerFromAnyPartition(j *job) error {
-	for _, p := range e.partitions {
-		if !e.node.Leads(p) {
+func (e *Runner) answerFromAnyPartition(j *job) error {
+	for _, p := range e.Partitions {
+		if !e.Node.Leads(p) {
 			continue
 		}
-		grant, err := e.awaitPermit(p)
+		grant, err := e.AwaitPermit(p)
 		if err == nil && e.answerFrom(p, j) {
 			return nil
 		}
 		if err == nil && grant.Recheck {
-			err = e.node.EndRead(p, grant)
+			err = e.Node.EndRead(p, grant)
 		}
 		if _, moved := errors.AsType[*node.NotLeaderError](err); err != nil && !moved {
 			return err
@@ -150,7 +150,7 @@ func (e *Engine) answerFromAnyPartition(j *job) error {
 // runLua runs a script once. A script that fails keeps its earlier writes, as in Redis. A script that
 // is killed does not.
 func (ws *workspace) runLua(w *resp.Writer, s *script.Script, in script.Input, run *scriptRun) error {
-	scripts, m := ws.engine.scripts, &ws.memory
+	scripts, m := ws.runner.scripts, &ws.memory
 	run.account = &m.account
 	control := scripts.begin(run)
 	defer scripts.end(control)
@@ -192,7 +192,7 @@ func (j *job) seed() int32 {
 
 // newScriptInput returns the part of a script's input that is the same for all scripts of a workspace.
 func (ws *workspace) newScriptInput() script.Input {
-	scripts := ws.engine.scripts
+	scripts := ws.runner.scripts
 	return script.Input{
 		Call: ws.callFromScript, Allowed: ws.allowed, Budget: &ws.memory, Elsewhere: ws.memory.outsideLua,
 		Elapsed: scripts.elapsed, Log: scripts.log,

@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/budget"
@@ -26,7 +26,7 @@ var errWorkspaceFull = &resp.Error{Code: "ERR", Text: "the values that the scrip
 // jobMemory counts the memory of a workspace and of its running script, in bytes. It implements
 // script.Budget.
 type jobMemory struct {
-	engine  *Engine
+	runner  *Runner
 	account budget.Account
 	bytes   int // of copies, keys, writes, messages and replies
 	charged int // the part of the account that covers bytes
@@ -39,11 +39,11 @@ type jobMemory struct {
 }
 
 // Take implements script.Budget.
-func (m *jobMemory) Take(n int) error { return m.engine.host.TakeBuffers(&m.account, n) }
+func (m *jobMemory) Take(n int) error { return m.runner.Host.TakeBuffers(&m.account, n) }
 
 // TakeSpare implements script.Budget.
 func (m *jobMemory) TakeSpare(n int) bool {
-	buffers := m.engine.buffers
+	buffers := m.runner.Buffers
 	return buffers.Used()+int64(n) < buffers.Limit()/4 && m.account.Take(n)
 }
 
@@ -66,7 +66,7 @@ func (m *jobMemory) reset() {
 // noteValue raises the limit of the running script for a value of n bytes.
 func (m *jobMemory) noteValue(n int) {
 	if n > m.largest {
-		m.largest = min(n, int(m.engine.live.Current().MaxValueBytes))
+		m.largest = min(n, int(m.runner.Live.Current().MaxValueBytes))
 	}
 }
 

@@ -1,4 +1,4 @@
-package engine
+package dataset
 
 import (
 	"context"
@@ -36,7 +36,6 @@ type tables interface {
 type writer interface {
 	SubmitAlone(ctx context.Context, parts []node.Part, loads []*node.Sideload) (pos uint64, err error)
 	Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (pos uint64, err error)
-	SubmitAll(now int64, parts []node.Part) (pos uint64, err error)
 	NewSideload(to *node.Partition, e *store.Entry) *node.Sideload
 	Flush(ctx context.Context, db int) error
 	SwapDatabases(ctx context.Context, a, b int, by *command.Session) error
@@ -72,8 +71,8 @@ type leadership interface {
 	Term(p *node.Partition) uint64
 }
 
-// errShuttingDown is request.ErrShutdown with a status. Never change it.
-var errShuttingDown = &wire.Error{Status: wire.ShuttingDown, Text: request.ErrShutdown.Text}
+// ErrShuttingDown is request.ErrShutdown with a status. Never change it.
+var ErrShuttingDown = &wire.Error{Status: wire.ShuttingDown, Text: request.ErrShutdown.Text}
 
 // ClientError converts an error of the node to one that package request can show to a client. slot
 // is that of the request's keys, or request.NoSlot. Other errors, and nil, stay as they are.
@@ -93,8 +92,8 @@ func ClientError(err error, slot uint16) error {
 	return err
 }
 
-// statusOf returns the native status of any error.
-func statusOf(err error) wire.Status {
+// StatusOf returns the native status of any error.
+func StatusOf(err error) wire.Status {
 	status, _ := request.StatusOf(ClientError(err, request.NoSlot))
 	return status
 }

@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -7,7 +7,7 @@ import (
 // reserveUsedKeys reserves the keys of the last attempt. If another job has one of them, it returns
 // that reservation.
 func (ws *workspace) reserveUsedKeys() (other *keyReservation, err error) {
-	e := ws.engine
+	e := ws.runner
 	ws.releaseKeys()
 	keys := make(map[string]struct{}, len(ws.used))
 	for i := range ws.used {
@@ -17,12 +17,12 @@ func (ws *workspace) reserveUsedKeys() (other *keyReservation, err error) {
 	if other != nil || ws.home == nil {
 		return other, nil
 	}
-	return nil, e.node.AwaitProposed(e.ctx, ws.home) // writes that are on their way
+	return nil, e.Node.AwaitProposed(e.Ctx, ws.home) // writes that are on their way
 }
 
 func (ws *workspace) releaseKeys() {
 	if ws.keys != nil {
-		ws.engine.reservations.releaseKeys(ws.keys)
+		ws.runner.reservations.releaseKeys(ws.keys)
 		ws.keys = nil
 	}
 }
@@ -33,7 +33,7 @@ func (ws *workspace) reservePartitions() (err error) {
 		return nil
 	}
 	ws.releasePartitions()
-	ws.partitions, err = ws.engine.reservations.reservePartitions(ws.home, ws.userMayWrite())
+	ws.partitions, err = ws.runner.reservations.reservePartitions(ws.home, ws.userMayWrite())
 	return err
 }
 
@@ -66,7 +66,7 @@ func (ws *workspace) hold() *node.Hold {
 // mayWriteKey returns errPostponed if another job has reserved a key. The present job then waits in
 // its lane for the end of that reservation.
 func (ws *workspace) mayWriteKey(key []byte) error {
-	other := ws.engine.reservations.ownerOf(key, ws.keys)
+	other := ws.runner.reservations.ownerOf(key, ws.keys)
 	if other == nil || ws.partitions != nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -24,7 +25,7 @@ var (
 func (ws *workspace) callFromScript(dst []byte, proto int, args [][]byte) []byte {
 	w := &ws.reply
 	w.Buf, w.Proto = dst, proto
-	spec, err := ws.engine.table.Resolve(args)
+	spec, err := ws.runner.Commands.Resolve(args)
 	switch {
 	case err == nil:
 		ws.StoreKeys(spec, args)
@@ -42,13 +43,13 @@ func (ws *workspace) callFromScript(dst []byte, proto int, args [][]byte) []byte
 
 // isCommand reports whether there is a command, or a subcommand, with the request's name.
 func (ws *workspace) isCommand(args [][]byte) bool {
-	spec := ws.engine.table.Lookup(args[0])
+	spec := ws.runner.Commands.Lookup(args[0])
 	return spec != nil && (len(spec.Subs) == 0 || len(args) < 2 || spec.Sub(args[1]) != nil)
 }
 
 // allowed answers redis.acl_check_cmd.
 func (ws *workspace) allowed(args [][]byte) (allowed, known bool) {
-	spec, err := ws.engine.table.Resolve(args)
+	spec, err := ws.runner.Commands.Resolve(args)
 	if err != nil {
 		return false, ws.isCommand(args)
 	}
@@ -60,7 +61,7 @@ func (ws *workspace) execute(w *resp.Writer, cmd request.Command) {
 	start := len(w.Buf)
 	if err := ws.dispatch(w, cmd); err != nil {
 		w.Buf = w.Buf[:start]
-		request.WriteError(w, ClientError(err, request.NoSlot))
+		request.WriteError(w, dataset.ClientError(err, request.NoSlot))
 	}
 	if len(ws.used) > 0 { // an element of a large collection is in no copy
 		ws.memory.noteValue(len(w.Buf) - start)
@@ -68,9 +69,9 @@ func (ws *workspace) execute(w *resp.Writer, cmd request.Command) {
 }
 
 func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
-	e := ws.engine
-	if cmd.Spec == e.specs.move {
-		rename, err := request.RewriteMove(e.table, cmd.Args)
+	e := ws.runner
+	if cmd.Spec == e.move {
+		rename, err := request.RewriteMove(e.Commands, cmd.Args)
 		if err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
 		j.conn.client.Audit(&ws.caller, cmd.Spec, cmd.Args)
 	}
 	if ws.inScript {
-		e.host.ScriptCalled(ws.Database, cmd)
+		e.Host.ScriptCalled(ws.Database, cmd)
 	}
 	switch cmd.Spec.Kind {
 	case command.KindRead:
@@ -98,7 +99,7 @@ func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
 
 // admit adds the rules of scripts to those of every command.
 func (ws *workspace) admit(cmd request.Command) error {
-	e, flags := ws.engine, cmd.Spec.Flags
+	e, flags := ws.runner, cmd.Spec.Flags
 	switch {
 	case flags&command.FlagNoScript != 0 && ws.inScript:
 		return errScriptRefused
@@ -107,15 +108,15 @@ func (ws *workspace) admit(cmd request.Command) error {
 	case flags&command.FlagDenyOOM != 0 && ws.inScript && !ws.allowOOM && ws.overMemoryLimit(cmd):
 		return request.ErrOutOfMemory
 	}
-	return ws.caller.Check(cmd.Spec, cmd.Args, e.live.Current().MaxValueBytes)
+	return ws.caller.Check(cmd.Spec, cmd.Args, e.Live.Current().MaxValueBytes)
 }
 
 // overMemoryLimit reports whether the partition of a command refuses more data. If another node leads
 // it, that node decides after the redirection.
 func (ws *workspace) overMemoryLimit(cmd request.Command) bool {
-	n, p := ws.engine.node, ws.home
+	n, p := ws.runner.Node, ws.home
 	if keys := cmd.Spec.KeysOf(cmd.Args); p == nil && keys.Len() > 0 && n.Clustered() {
-		p = ws.engine.partition(keys.At(0))
+		p = ws.runner.Partition(keys.At(0))
 		if !n.Leads(p) {
 			return false
 		}
@@ -125,14 +126,14 @@ func (ws *workspace) overMemoryLimit(cmd request.Command) bool {
 
 // executeWithoutKeys executes the commands that depend on the state of the job. The Host has the others.
 func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) error {
-	e, spec := ws.engine, cmd.Spec
+	e, spec := ws.runner, cmd.Spec
 	switch {
 	case request.AboutAllKeys(spec):
 		return ws.executeOnAllKeys(w, cmd)
-	case isPublish(spec):
+	case dataset.IsPublish(spec):
 		return ws.publish(w, cmd)
 	case spec.Name == "randomkey": // one that other clients see, too
-		return e.randomKey(w, ws.newKeyFilter(), e.newListing(e.node.Clustered(), false, false))
+		return e.RandomKey(w, ws.newKeyFilter(), e.NewListing(e.Node.Clustered(), false, false))
 	case spec.Name == "select": // for the rest of the script or transaction
 		db, err := request.ParseDatabase(cmd.Args[1])
 		if err != nil {
@@ -143,7 +144,7 @@ func (ws *workspace) executeWithoutKeys(w *resp.Writer, cmd request.Command) err
 		return nil
 	}
 	request.BeginLimit(w, &ws.limit, ws.replyRoom(w), jobAccount{&ws.memory})
-	known := e.host.Answer(w, &ws.caller, cmd, ws.time)
+	known := e.Host.Answer(w, &ws.caller, cmd, ws.time)
 	request.EndLimit(w, &ws.limit)
 	if !known {
 		return errScriptRefused
@@ -160,16 +161,16 @@ func (ws *workspace) publish(w *resp.Writer, cmd request.Command) error {
 	if err := ws.charge(messageBytes + len(cmd.Args[1]) + len(cmd.Args[2])); err != nil {
 		return err
 	}
-	m := newMessage(cmd.Spec, cmd.Args)
+	m := dataset.NewMessage(cmd.Spec, cmd.Args)
 	ws.messages = append(ws.messages, m)
-	w.Int(ws.engine.host.Receivers(ws.engine.ctx, m.sharded, m.channel))
+	w.Int(ws.runner.Host.Receivers(ws.runner.Ctx, m.Sharded, m.Channel))
 	return nil
 }
 
 // replyRoom returns the size that the reply of the next command may have. In a transaction, w has the
 // replies of the earlier commands.
 func (ws *workspace) replyRoom(w *resp.Writer) int64 {
-	c := ws.engine.live.Current()
+	c := ws.runner.Live.Current()
 	room := c.OutputLimit - int64(len(w.Buf))
 	if ws.inScript {
 		room = min(room, script.DefaultMaxMemory+c.MaxValueBytes)
@@ -204,7 +205,7 @@ func (ws *workspace) read(w *resp.Writer, cmd request.Command) error {
 	ws.finder = finder{ws: ws, counts: true}
 	ws.call.InScript = ws.inScript
 	ws.call.Account = jobAccount{&ws.memory}
-	ws.call.Limits = ws.engine.readLimits()
+	ws.call.Limits = ws.runner.ReadLimits()
 	ws.call.Limits.Reply = ws.replyRoom(w)
 	ws.call.Read(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, rand.Uint64()|1)
 	return ws.finder.err
@@ -232,7 +233,7 @@ func (f *finder) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, fo
 		statistics.hits++
 	default:
 		statistics.misses++
-		if ws.engine.host.ReportsMisses() && f.err == nil {
+		if ws.runner.Host.ReportsMisses() && f.err == nil {
 			f.err = ws.charge(messageBytes + len(key))
 			statistics.missed = append(statistics.missed, bytes.Clone(key))
 		}

@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -31,7 +32,7 @@ var (
 // commit makes the writes of the jobs take effect. It returns errConflict if another client has
 // changed any of the keys that they have used.
 func (ws *workspace) commit() (err error) {
-	e := ws.engine
+	e := ws.runner
 	ws.dropCopies(true)
 	// A job that is repeated must not send a message again.
 	logged := ws.writes > 0 || ws.storesReplies() || len(ws.messages) > 0 && ws.home != nil
@@ -57,7 +58,7 @@ func (ws *workspace) commit() (err error) {
 	ws.releaseKeys()
 	ws.releasePartitions()
 	for _, m := range ws.messages {
-		e.host.Publish(e.ctx, m.sharded, m.channel, m.payload, ws.position)
+		e.Host.Publish(e.Ctx, m.Sharded, m.Channel, m.Payload, ws.position)
 	}
 	return nil
 }
@@ -66,7 +67,7 @@ func (ws *workspace) commit() (err error) {
 // repeats a request may get its reply before the first attempt arrives, which must not write then: a
 // script that has answered "the lock is taken" would take it.
 func (ws *workspace) storesReplies() bool {
-	if ws.home == nil && ws.engine.node.Clustered() {
+	if ws.home == nil && ws.runner.Node.Clustered() {
 		return false
 	}
 	return slices.ContainsFunc(ws.jobs, func(j *job) bool { return j.fenced || ws.mayWrite && j.storesReply() })
@@ -83,7 +84,7 @@ func (ws *workspace) refuseWithoutRoom() (refused bool) {
 			continue
 		}
 		switch {
-		case ws.engine.node.HasRoom(j.recorder, *j.session, len(j.replyToStore())):
+		case ws.runner.Node.HasRoom(j.recorder, *j.session, len(j.replyToStore())):
 		case j.needsReply:
 			j.fail(request.ErrNoReplyRoom)
 			refused = true
@@ -96,35 +97,35 @@ func (ws *workspace) refuseWithoutRoom() (refused bool) {
 
 // writeEntries writes the entries of the jobs, and waits until they are applied.
 func (ws *workspace) writeEntries() error {
-	e := ws.engine
+	e := ws.runner
 	if ws.home != nil && len(ws.sideloads) > 0 {
 		return errJoinedMeanwhile
 	}
 	for {
-		s := submission{now: e.node.Now(), parts: ws.entries(), sideloads: ws.sideloads}
-		s.atomic = ws.home == nil
-		ws.outcomes = make([]commitOutcome, len(s.parts))
-		for i := range s.parts {
-			ws.outcomes[i].partition = s.parts[i].Partition
-			s.parts[i].Sink = &ws.outcomes[i]
+		s := dataset.Submission{Now: e.Node.Now(), Parts: ws.entries(), Sideloads: ws.sideloads}
+		s.ChecksFirst = ws.home == nil
+		ws.outcomes = make([]commitOutcome, len(s.Parts))
+		for i := range s.Parts {
+			ws.outcomes[i].partition = s.Parts[i].Partition
+			s.Parts[i].Sink = &ws.outcomes[i]
 		}
 		outcome := &ws.outcomes[0]
-		if !s.atomic { // there is only one part
+		if ws.home != nil { // there is only one part
 			outcome.done = make(chan error, 1)
 		}
-		position, err := e.commit(&s)
+		position, err := e.Commit(&s)
 		ws.position = max(ws.position, position)
 		switch {
-		case err == nil && !s.atomic:
+		case err == nil && ws.home != nil:
 			return <-outcome.done // the node always answers, also when it stops
 		case errors.Is(err, node.ErrCheckFailed):
 			return errConflict
 		case errors.Is(err, node.ErrClustered):
 			return errJoinedMeanwhile
-		case !errors.Is(err, wal.ErrBusy) || e.ctx.Err() != nil:
+		case !errors.Is(err, wal.ErrBusy) || e.Ctx.Err() != nil:
 			return err
 		}
-		time.Sleep(retryDelay)
+		time.Sleep(dataset.RetryDelay)
 	}
 }
 
@@ -139,7 +140,7 @@ func (ws *workspace) entries() []node.Part {
 	}
 	add(ws.home) // a job that only publishes has used no key
 	for i := range ws.used {
-		add(ws.used[i].partition)
+		add(ws.used[i].Partition)
 	}
 	for _, j := range ws.jobs {
 		if j.storesReply() {
@@ -151,9 +152,9 @@ func (ws *workspace) entries() []node.Part {
 	hold := ws.hold()
 	parts := make([]node.Part, len(partitions))
 	for n, p := range partitions {
-		c := command.NewCommit(ws.engine.live.Current().MaxValueBytes)
+		c := command.NewCommit(ws.runner.Live.Current().MaxValueBytes)
 		for i := range ws.used {
-			if k := &ws.used[i]; k.partition == p {
+			if k := &ws.used[i]; k.Partition == p {
 				c.Check([]byte(k.key), k.version)
 			}
 		}
@@ -192,7 +193,7 @@ func (ws *workspace) indexOfWrite(key []byte) uint64 {
 		return 0
 	}
 	for i := range ws.outcomes {
-		if o := &ws.outcomes[i]; o.partition == ws.engine.partition(key) {
+		if o := &ws.outcomes[i]; o.partition == ws.runner.Partition(key) {
 			return o.index
 		}
 	}
@@ -220,12 +221,12 @@ func (ws *workspace) confirmReads() error {
 	}
 	for _, j := range ws.jobs {
 		if ws.wasSplit(j) {
-			return errPermitEnded
+			return dataset.ErrPermitEnded
 		}
 		if !j.storesReply() {
 			continue
 		}
-		if _, isNew := ws.engine.node.Outcome(j.recorder, *j.session); !isNew {
+		if _, isNew := ws.runner.Node.Outcome(j.recorder, *j.session); !isNew {
 			return errConflict
 		}
 	}
@@ -235,10 +236,10 @@ func (ws *workspace) confirmReads() error {
 // confirmCopies checks that the used keys are still as they were copied, at a moment at which this
 // node leads their partition.
 func (ws *workspace) confirmCopies() (err error) {
-	e := ws.engine
+	e := ws.runner
 	var grant node.ReadGrant
 	if ws.home != nil && (len(ws.used) > 0 || ws.mustConfirm) {
-		grant, err = e.awaitPermit(ws.home)
+		grant, err = e.AwaitPermit(ws.home)
 		if err != nil {
 			return err
 		}
@@ -250,21 +251,21 @@ func (ws *workspace) confirmCopies() (err error) {
 		return errConflict
 	}
 	if grant.Recheck {
-		return e.node.EndRead(ws.home, grant)
+		return e.Node.EndRead(ws.home, grant)
 	}
 	return nil
 }
 
 func (ws *workspace) copiesAreCurrent() bool {
-	var locks stripeLocks
+	var locks dataset.StripeLocks
 	for i := range ws.used {
-		locks.add(ws.used[i].place)
+		locks.Add(ws.used[i].Place)
 	}
-	locks.lock()
-	defer locks.unlock()
+	locks.Lock()
+	defer locks.Unlock()
 	for i := range ws.used {
 		k := &ws.used[i]
-		if liveVersion(k.place, []byte(k.key), &ws.entry, ws.now) != k.version {
+		if dataset.LiveVersion(k.Place, []byte(k.key), &ws.entry, ws.now) != k.version {
 			return false
 		}
 	}
@@ -273,5 +274,5 @@ func (ws *workspace) copiesAreCurrent() bool {
 
 // wasSplit reports whether the partition has given slots away since a job was sent to it.
 func (ws *workspace) wasSplit(j *job) bool {
-	return ws.home != nil && !ring.Keeps(j.slots, ws.engine.slots.Load(), ws.home.Number)
+	return ws.home != nil && !ring.Keeps(j.slots, ws.runner.Slots.Load(), ws.home.Number)
 }

@@ -1,4 +1,4 @@
-package engine
+package optimistic
 
 import (
 	"slices"
@@ -30,7 +30,7 @@ type lane struct {
 
 // lanes runs the jobs of an engine. It is safe for concurrent use.
 type lanes struct {
-	engine *Engine
+	runner *Runner
 	all    [laneCount]lane
 	next   atomic.Uint64 // see anyLane
 	// workspaces bounds how many batches run at once. An element is nil until it is needed.
@@ -41,8 +41,8 @@ type lanes struct {
 	idleCount atomic.Int32
 }
 
-func newLanes(e *Engine) *lanes {
-	ls := &lanes{engine: e, idle: make(chan *lane), workspaces: make(chan *workspace, script.Concurrency())}
+func newLanes(e *Runner) *lanes {
+	ls := &lanes{runner: e, idle: make(chan *lane), workspaces: make(chan *workspace, script.Concurrency())}
 	for range cap(ls.workspaces) {
 		ls.workspaces <- nil
 	}
@@ -72,7 +72,7 @@ func (ls *lanes) wake(l *lane) {
 	select {
 	case ls.idle <- l:
 	default:
-		ls.engine.background.Go(func() { ls.work(l) })
+		ls.runner.Background.Go(func() { ls.work(l) })
 	}
 }
 
@@ -88,7 +88,7 @@ func (ls *lanes) work(l *lane) {
 		select {
 		case l = <-ls.idle:
 			ls.idleCount.Add(-1)
-		case <-ls.engine.ctx.Done():
+		case <-ls.runner.Ctx.Done():
 			return
 		}
 	}
@@ -239,10 +239,10 @@ func (ls *lanes) takeWorkspace() *workspace {
 	select {
 	case ws := <-ls.workspaces:
 		if ws == nil {
-			ws = newWorkspace(ls.engine)
+			ws = newWorkspace(ls.runner)
 		}
 		return ws
-	case <-ls.engine.ctx.Done():
+	case <-ls.runner.Ctx.Done():
 		return nil
 	}
 }

@@ -1,0 +1,45 @@
+package dataset
+
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Submission is the write of one request, or of one batch of jobs. All its parts take effect, or none.
+type Submission struct {
+	Now int64 // unix ms
+	// Parts has one log entry for each partition, in ascending order. In a cluster there is only one.
+	Parts []node.Part
+	// ChecksFirst lets a single node refuse a write whose checks do not hold, before it reaches the log.
+	// That also happens if there are several parts.
+	ChecksFirst bool
+	Sideloads   []*node.Sideload // large values that the parts take; only with ChecksFirst
+}
+
+// Commit passes a write to the node. It is the only way from the engine to the log.
+//
+// On a single node, the entries are applied before Commit returns, and replies must wait until the log
+// is safe up to position. In a cluster, the entry is proposed to its Raft group, and its sink gets the
+// results later.
+//
+// After an error nothing was written. With wal.ErrBusy the caller may try again: the log's queue is
+// full, or a partition is reserved. Other errors are node.ErrCheckFailed, and node.ErrClustered if the
+// node has joined a cluster since the write was planned.
+func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
+	const tries = 8 // other connections fill the queue, too
+	for try := 0; ; try++ {
+		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.Hold == nil {
+			position, err = d.Node.Submit(part.Partition, s.Now, part.Entry, part.Sink)
+		} else {
+			position, err = d.Node.SubmitAlone(d.Ctx, s.Parts, s.Sideloads)
+		}
+		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Node.Clustered() {
+			return position, err
+		}
+		// Unless every write is synced, the log's queue is only emptied on request. After an error of
+		// the log, the process ends.
+		_ = d.Node.Settle(d.LatestPosition())
+	}
+}

@@ -1,0 +1,108 @@
+package dataset
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Dataset is the data of one node, with the server around it. It is safe for concurrent use.
+type Dataset struct {
+	request.Environment
+	Node Node
+
+	// These are copied from the node, because calling it for each request would cost time.
+	Partitions []*node.Partition // with room for those that splits will make
+	Slots      *atomic.Pointer[ring.Table]
+	Memory     *store.Memory
+
+	// Ctx ends when the engine cancels its work. Background has the goroutines that do such work.
+	Ctx        context.Context
+	Background sync.WaitGroup
+
+	swaps atomic.Uint64 // calls of NoteSwap
+}
+
+// New returns the Dataset of a node.
+func New(ctx context.Context, n Node, env request.Environment) *Dataset {
+	return &Dataset{
+		Environment: env,
+		Node:        n,
+		Partitions:  n.Partitions(),
+		Slots:       n.Slots(),
+		Memory:      n.Memory(),
+		Ctx:         ctx,
+	}
+}
+
+// NoteSwap must be called after SWAPDB, so that a count of the keys begins again.
+func (d *Dataset) NoteSwap() { d.swaps.Add(1) }
+
+// Present returns the partitions that exist now.
+func (d *Dataset) Present() []*node.Partition {
+	return d.Partitions[:min(d.Slots.Load().Len(), len(d.Partitions))]
+}
+
+// Partition returns the partition of a key.
+func (d *Dataset) Partition(key []byte) *node.Partition {
+	return d.Partitions[d.Slots.Load().Of(key)]
+}
+
+// LatestPosition returns the log position of the newest write to any partition. A reply that shows
+// something about all keys depends on it.
+func (d *Dataset) LatestPosition() (position uint64) {
+	for _, p := range d.Partitions {
+		position = max(position, p.Latest())
+	}
+	return position
+}
+
+// ReadLimits returns the limits of a read. Its reply and its scratch memory are also charged to the
+// account of its connection.
+func (d *Dataset) ReadLimits() command.Limits {
+	c := d.Live.Current()
+	return command.Limits{Reply: c.OutputLimit, Scratch: c.BufferLimit, Work: int64(c.WorkLimit)}
+}
+
+// WriteLimits returns the limits of a write. Every replica executes it, and none may refuse it for
+// the state of its own buffers. So its scratch memory is a fixed part of buffer-limit.
+func (d *Dataset) WriteLimits() command.Limits {
+	l := d.ReadLimits()
+	l.Scratch /= 4
+	l.Growth = d.Node.GrowthLimit()
+	return l
+}
+
+// AwaitPermit blocks until a linearizable read of p is permitted.
+func (d *Dataset) AwaitPermit(p *node.Partition) (node.ReadGrant, error) {
+	answer := make(permitChannel, 1)
+	grant, err := d.Node.BeginRead(p, wire.Linearizable, 0, answer)
+	if err == nil && grant.Wait {
+		err = <-answer // the node always answers, also when it stops
+	}
+	return grant, err
+}
+
+// permitChannel implements node.ReadWaiter.
+type permitChannel chan error
+
+func (c permitChannel) Done()            { c <- nil }
+func (c permitChannel) Failed(err error) { c <- err }
+
+// RetryDelay is how long a request waits for a partition that is busy for a moment.
+const RetryDelay = time.Millisecond
+
+// ErrPermitEnded is the error if a permit has ended before the value could be returned, and the node
+// knows no other leader. Never change it.
+var ErrPermitEnded = &wire.Error{
+	Status: wire.Unavailable,
+	Text:   "the read could not be confirmed in time; try again",
+}

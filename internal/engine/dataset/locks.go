@@ -1,0 +1,102 @@
+package dataset
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Place is the location of a key: its partition, and its hash in the partition's table.
+type Place struct {
+	Partition *node.Partition
+	Hash      uint64
+}
+
+// Stripe returns the part of the table that has the key.
+func (at Place) Stripe() *store.Stripe { return at.Partition.Table.Stripe(at.Hash) }
+
+// Hint returns the place in the form of package request.
+func (at Place) Hint() request.Hint {
+	return request.Hint{Hash: at.Hash, Partition: int32(at.Partition.Number), Valid: true}
+}
+
+// PlaceIn returns the location that a key has by a table of slots.
+func (d *Dataset) PlaceIn(slots *ring.Table, key []byte) Place {
+	p := d.Partitions[slots.Of(key)]
+	return Place{p, p.Table.Hash(key)}
+}
+
+// PlaceOf is PlaceIn for a key that Prefetch may have located. home is its partition, if that is known.
+func (d *Dataset) PlaceOf(slots *ring.Table, home *node.Partition, key []byte, hint request.Hint) Place {
+	switch {
+	case hint.Valid && (home == nil || home.Number == int(hint.Partition)):
+		return Place{d.Partitions[hint.Partition], hint.Hash}
+	case home != nil:
+		return Place{home, home.Table.Hash(key)}
+	}
+	return d.PlaceIn(slots, key)
+}
+
+// StripeLocks is a set of stripes in several partitions. All are locked in the order in which
+// node.SubmitAll locks them, so there is no deadlock.
+type StripeLocks struct {
+	partitions []partitionLock // ascending
+}
+
+type partitionLock struct {
+	partition *node.Partition
+	stripes   uint64
+}
+
+// Add adds the stripe of a key.
+func (l *StripeLocks) Add(at Place) {
+	l.AddStripes(at.Partition, 1<<at.Partition.Table.StripeIndex(at.Hash))
+}
+
+// AddStripes adds stripes of one partition: one bit for each.
+func (l *StripeLocks) AddStripes(p *node.Partition, stripes uint64) {
+	i := 0
+	for i < len(l.partitions) && l.partitions[i].partition.Number < p.Number {
+		i++
+	}
+	if i == len(l.partitions) || l.partitions[i].partition != p {
+		l.partitions = slices.Insert(l.partitions, i, partitionLock{partition: p})
+	}
+	l.partitions[i].stripes |= stripes
+}
+
+// Only returns the partition of all stripes; nil if there are several.
+func (l *StripeLocks) Only() *node.Partition {
+	if len(l.partitions) != 1 {
+		return nil
+	}
+	return l.partitions[0].partition
+}
+
+// Lock locks all stripes.
+func (l *StripeLocks) Lock() {
+	for _, p := range l.partitions {
+		p.partition.Table.LockMask(p.stripes)
+	}
+}
+
+// Unlock unlocks all stripes, and empties the set.
+func (l *StripeLocks) Unlock() {
+	for _, p := range l.partitions {
+		p.partition.Table.UnlockMask(p.stripes)
+	}
+	l.partitions = l.partitions[:0]
+}
+
+// LiveVersion returns the version of a key, or 0 if it is absent or expired at now. The caller has
+// locked its stripe. e receives the entry.
+func LiveVersion(at Place, key []byte, e *store.Entry, now int64) uint64 {
+	if !at.Stripe().Find(at.Hash, key, e) || command.Expired(e.ExpireAt, now) {
+		return 0
+	}
+	return e.Version
+}

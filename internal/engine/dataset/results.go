@@ -1,0 +1,54 @@
+package dataset
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// Merged is the result of a command that has an op for each key, such as DEL.
+type Merged struct {
+	sum     int64
+	failure wire.Status
+}
+
+// Add adds the result for one key.
+func (m *Merged) Add(r *command.Result) {
+	if r.Kind == command.ResultInt {
+		m.sum += r.Int
+	}
+	if r.Status != wire.NotFound && m.failure == wire.OK {
+		m.failure = r.Status
+	}
+}
+
+// Write writes the reply of the command.
+func (m *Merged) Write(w *resp.Writer, spec *command.Spec) {
+	switch {
+	case m.failure != wire.OK:
+		request.WriteError(w, &wire.Error{Status: m.failure, Text: m.failure.Description()})
+	case spec.Merge == command.MergeSum:
+		w.Int(m.sum)
+	default:
+		w.OK()
+	}
+}
+
+// Message is a PUBLISH of a script or transaction. It is sent after the commit.
+type Message struct {
+	Sharded          bool
+	Channel, Payload []byte
+}
+
+// IsPublish reports whether a command is PUBLISH or SPUBLISH.
+func IsPublish(spec *command.Spec) bool {
+	return spec.Kind == command.KindServer && (spec.Name == "publish" || spec.Name == "spublish")
+}
+
+// NewMessage copies the arguments of a command for which IsPublish is true.
+func NewMessage(spec *command.Spec, args [][]byte) Message {
+	return Message{Sharded: spec.Name == "spublish", Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}
+}

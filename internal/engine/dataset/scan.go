@@ -1,0 +1,139 @@
+package dataset
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Layout of a scan cursor, see docs/protocol.md:
+//
+//	63     48 47 34 33            0
+//	partition | tag | place in table
+//
+// The place is the upper part of the table's own cursor. It is rounded down, so some entries may be
+// returned twice. Each table has its own order, and the tag says to which table a place belongs. If
+// the tag does not match, the scan starts the partition again, so that no entry is missed. This happens
+// after a restart, or if another node continues the scan. So clients can use a cursor on every node.
+//
+// At the start of a partition, tag and place are 0. Cursor 0 starts a scan, and as a result it means
+// the end. With many partitions, the last bits of a place are 0: see request.CursorSpare.
+const (
+	placeBits = 34
+	placeMask = 1<<placeBits - 1
+	tagBits   = request.CursorBits - placeBits
+	innerMask = 1<<request.CursorBits - 1
+)
+
+// tagOf returns the tag of a table. Two tables have the same tag with a probability of 1 in 8,192. It
+// is never 0.
+func tagOf(t *store.Table) uint64 { return t.Hash(nil)>>(64-tagBits) | 1 }
+
+// ScanPartition visits about limit entries of the cursor's partition, and returns the next cursor. At
+// the end of the partition, that is the start of the next one, or 0. visit is called with a stripe
+// locked, and also gets expired entries.
+func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+	number := request.CursorPartition(cursor)
+	table, spare := d.Partitions[number].Table, request.CursorSpare(len(d.Partitions))
+	own := func(entry *store.Entry) {
+		if d.belongs(entry, number) {
+			visit(entry)
+		}
+	}
+	from := uint64(0)
+	if cursor&innerMask>>placeBits == tagOf(table) {
+		from = cursor & placeMask
+	}
+	for at := from << tagBits; ; {
+		at = table.ScanOnly(only, at, max(limit, 1), own)
+		if at == 0 {
+			return d.cursorAfter(number)
+		}
+		if next := at >> tagBits >> spare << spare; next > from { // otherwise the scan would make no progress
+			return uint64(number)<<request.CursorBits | tagOf(table)<<placeBits | next
+		}
+	}
+}
+
+// cursorAfter returns the start of the partition after this one; 0 after the last.
+func (d *Dataset) cursorAfter(partition int) uint64 {
+	if partition+1 >= len(d.Present()) {
+		return 0
+	}
+	return uint64(partition+1) << request.CursorBits
+}
+
+// Scan is scanPartition for all partitions for which includes returns true. An entry that exists during
+// the whole scan is visited at least once.
+func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes func(*node.Partition) bool,
+	visit func(*store.Entry),
+) uint64 {
+	const mostPartitions = 256 // in one call, if they are empty
+	visited, mostSkipped := 0, only.Skipped+store.MaxSkipped
+	counted := func(entry *store.Entry) {
+		visited++
+		visit(entry)
+	}
+	for range mostPartitions {
+		number := request.CursorPartition(cursor)
+		switch {
+		case number >= len(d.Present()):
+			return 0
+		case includes(d.Partitions[number]):
+			cursor = d.ScanPartition(only, cursor, limit-visited, counted)
+		default:
+			cursor = d.cursorAfter(number)
+		}
+		if cursor == 0 || cursor&innerMask != 0 || visited >= limit || only.Skipped >= mostSkipped {
+			break
+		}
+	}
+	return cursor
+}
+
+// belongs reports whether an entry in a partition's table is still its own. After a split, the table
+// has copies of the moved entries until it has deleted them. A single node has no splits.
+func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
+	return !d.Node.Clustered() || d.Slots.Load().Of(entry.Key) == partition
+}
+
+// CountKeys returns the number of keys of one database, or of all (database.All), in the partitions for
+// which includes returns true. It counts expired keys that are not deleted yet.
+func (d *Dataset) CountKeys(db int, includes func(*node.Partition) bool) (n int64) {
+	if db != database.All {
+		return int64(d.countDatabases(includes)[db].Entries)
+	}
+	for _, p := range d.Present() {
+		if includes(p) {
+			n += int64(p.Table.Len())
+		}
+	}
+	return n
+}
+
+// Databases returns the number of entries in each database, of all partitions that this node has.
+func (d *Dataset) Databases() [database.Count]store.Count { return d.countDatabases(AllPartitions) }
+
+// countDatabases counts again if SWAPDB has exchanged two databases meanwhile.
+func (d *Dataset) countDatabases(includes func(*node.Partition) bool) (all [database.Count]store.Count) {
+	for {
+		swaps := d.swaps.Load()
+		for _, p := range d.Present() {
+			if !includes(p) {
+				continue
+			}
+			for db, n := range p.Table.Databases() {
+				all[db].Entries += n.Entries
+				all[db].Expiring += n.Expiring
+			}
+		}
+		if d.swaps.Load() == swaps {
+			return all
+		}
+		clear(all[:])
+	}
+}
+
+// AllPartitions includes every partition in a scan or a count.
+func AllPartitions(*node.Partition) bool { return true }

@@ -1,0 +1,18 @@
+// Package optimistic is the engine's strategy for requests whose writes are known only after they have
+// run: scripts, and commands or transactions that no single partition can execute. The comment of package
+// engine explains why it works. Read the files in this order:
+//
+//	job.go         a request, from its start to its reply
+//	lane.go        which jobs run together, and which wait
+//	batch.go       the loop: attempt, commit, and what follows a conflict
+//	workspace*.go  the copies of the keys, the commands on them, and the log entry that results
+//	reserve.go     reservations, which ensure that every job ends
+//	script*.go     Lua, and ending a script
+//
+// # Invariants
+//
+//   - A job changes nothing before its commit. So it can be ended, postponed or repeated at any time.
+//   - A commit checks every key that its jobs have used. Only progress depends on reservations, except for
+//     jobs that list keys.
+//   - All memory of a job is charged before it is allocated (workspace_memory.go).
+package optimistic

@@ -1,0 +1,72 @@
+package optimistic
+
+import (
+	"cmp"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/migrate"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// Migrate checks the arguments of MIGRATE, and returns a function that executes it. That function blocks,
+// because each of its steps is a job.
+func (c *Conn) Migrate(r *request.Request, at Location) (run func(out *request.Reply), err error) {
+	e := c.runner
+	template := c.newJob(r, at)
+	repeatable := template.session != nil
+	template.request.User = nil // the user may use the keys, but perhaps not DUMP and DEL
+	var position uint64
+	m, err := migrate.New(template.request.Commands[0], e.Network, func(step func(migrate.Keys) error) error {
+		j := &job{conn: c, home: template.home, slot: template.slot, slots: template.slots, lane: template.lane}
+		j.request.Request = template.request.Request
+		err := e.runStep(j, step)
+		position = max(position, j.position)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return func(out *request.Reply) {
+		if err := m.Run(e.Ctx, out.W); err != nil {
+			request.WriteError(out.W, dataset.ClientError(err, template.slot))
+		}
+		out.Position = position
+		if repeatable {
+			out.MarkUnrecorded()
+		}
+	}, nil
+}
+
+// runStep runs one step of MIGRATE as a job, and waits for its commit.
+func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
+	var failure error
+	answered := make(chan struct{})
+	j.w = &resp.Writer{Proto: 2}
+	j.done = func() { close(answered) }
+	j.run = func(ws *workspace, _ *job) error {
+		failure = step(migratingKeys{ws})
+		return failure
+	}
+	e.lanes.add(j)
+	<-answered // always, also when the engine stops
+	if !j.failed {
+		return nil
+	}
+	return cmp.Or(failure, j.err, migrate.ErrorOf(j.w.Buf))
+}
+
+// migratingKeys implements migrate.Keys.
+type migratingKeys struct{ ws *workspace }
+
+func (k migratingKeys) Version(key []byte) (uint64, error) { return k.ws.versionOf(key) }
+
+func (k migratingKeys) Unchanged(key []byte, version uint64) (bool, error) {
+	return k.ws.unchanged([]request.Check{{Key: key, Version: version}})
+}
+
+func (k migratingKeys) Execute(name string, key []byte) (reply []byte) {
+	w := resp.Writer{Proto: 2}
+	k.ws.execute(&w, request.Command{Spec: k.ws.runner.Commands.Find(name), Args: [][]byte{[]byte(name), key}})
+	return w.Buf
+}

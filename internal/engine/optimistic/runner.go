@@ -1,0 +1,88 @@
+package optimistic
+
+import (
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/functions"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// Runner executes the jobs of one engine. It is safe for concurrent use.
+type Runner struct {
+	*dataset.Dataset
+	// Functions are the libraries that FCALL uses.
+	Functions *functions.Libraries
+
+	reservations reservations
+	lanes        *lanes
+	scripts      *scripts
+	del, move    *command.Spec
+}
+
+// New returns a Runner. Its work ends with data.Ctx. Close frees its memory afterwards.
+func New(data *dataset.Dataset) *Runner {
+	e := &Runner{Dataset: data, del: data.Commands.Find("del"), move: data.Commands.Find("move")}
+	e.reservations.init(e)
+	e.lanes = newLanes(e)
+	e.scripts = newScripts(e, data.Scripts)
+	e.Functions = functions.New(functions.Options{
+		Store: data.Node, Scripts: data.Scripts, Buffers: data.Buffers, Logger: data.Logger,
+		Running: e.scripts.runningFunction,
+	})
+	return e
+}
+
+// Close frees the workspaces. No job may run.
+func (e *Runner) Close() { e.lanes.close() }
+
+// Reserves reports whether a job has reserved a key of a request. A direct write must wait then.
+func (e *Runner) Reserves(r *request.Request) bool {
+	return e.reservations.active.Load() > 0 && e.reservations.anyReserved(r)
+}
+
+// Location says where the keys of a request are.
+type Location struct {
+	// In a cluster, Home is the partition of all keys; nil: there are no keys, or it is a single node.
+	Home *node.Partition
+	Slot uint16 // of the first key, in a cluster; otherwise request.NoSlot
+	// Slots is the table by which the partitions were chosen.
+	Slots *ring.Table
+}
+
+// Conn starts the jobs of one connection. Only the connection's goroutine may use it.
+type Conn struct {
+	runner *Runner
+	client request.Client
+	// finished is called on the connection's goroutine for each reply, with the job's partition or nil.
+	finished func(home *node.Partition)
+
+	lastJob *job           // the newest script that is pending; nil: none
+	scripts request.Window // of pending scripts
+	gone    atomic.Bool    // the client has hung up, and a script was ended for that
+}
+
+// Connect returns the Conn of a client. For finished, see the field.
+func (e *Runner) Connect(client request.Client, finished func(home *node.Partition)) *Conn {
+	return &Conn{runner: e, client: client, finished: finished}
+}
+
+// A connection may have maxScripts pending, and fewer if their arguments or their recent replies would
+// exceed maxScriptBytes.
+const (
+	maxScripts     = 256
+	maxScriptBytes = 4 << 20
+)
+
+// MayFollow reports whether a script can join the lane of the connection's pending scripts, and so
+// run after them. On a single node, any script can. In a cluster, a lane belongs to a partition.
+func (c *Conn) MayFollow(r *request.Request, at Location, pending int) bool {
+	sameLane := !r.Clustered || at.Home != nil && c.lastJob != nil && at.Home == c.lastJob.home
+	return sameLane && pending < c.scripts.Size(maxScripts, maxScriptBytes)
+}
+
+// Close refuses the jobs of a closed connection that wait behind a slow script.
+func (c *Conn) Close() { c.runner.lanes.dropJobs(c) }

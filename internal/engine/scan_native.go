@@ -1,0 +1,153 @@
+package engine
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The errors of a native SCAN. They are shared, so never change them.
+var (
+	errScanFrame = &wire.Error{
+		Status: wire.TooLarge,
+		Text: "the entries at this cursor exceed the maximum frame size: raise max-value-bytes and " +
+			"output-limit of the server, or scan only the keys and get the values one by one",
+	}
+	// Without this error, a copy of the data would silently lack the entry.
+	errScanType = &wire.Error{
+		Status: wire.WrongType,
+		Text: "a value at this cursor is not a byte string: set the flag AllTypes, or scan only the keys " +
+			"and use the Redis commands of the value's type",
+	}
+)
+
+// page is the reply to a native SCAN while it is built.
+type page struct {
+	table   *command.Table
+	request *request.Request
+	prefix  []byte
+	buf     []byte
+	end     int // buf must not grow beyond it
+	entries int
+	visited int
+
+	full       bool
+	unreadable bool // the client cannot take a value
+}
+
+// scanPage executes a native SCAN. In a cluster, it reads only the partition of its permit.
+func (c *Conn) scanPage(r *request.Request, permits []permit, out *request.Reply) *node.Partition {
+	const maxVisits = 4096 // if few entries match, the page ends early, so that it blocks no event loop
+	e := c.engine
+	var scan wire.ScanBody
+	if err := scan.Decode(r.Frame.Body, e.Limits); err != nil {
+		out.Err = err
+		return nil
+	}
+	only := store.Filter{Database: database.All}
+	if r.Frame.OpFlags&wire.ScanOneDatabase != 0 {
+		only.Database, _ = database.Split(scan.Prefix)
+	}
+	start, frameRoom := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
+	p := page{table: e.Commands, request: r, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
+	p.end = start + min(request.ScanPageBytes, frameRoom)
+
+	// The scan takes small steps. A step that does not fit into the page is undone.
+	cursor := scan.Cursor
+	step := dataset.KeyStep
+	limit := int(scan.Limit)
+	for done := false; !done; {
+		size, entries := len(p.buf), p.entries
+		var next uint64
+		if permits != nil {
+			next = e.ScanPartition(&only, cursor, min(limit-entries, step), p.visit)
+		} else {
+			next = e.Scan(&only, cursor, min(limit-entries, step), dataset.AllPartitions, p.visit)
+		}
+		if p.unreadable {
+			out.Err = errScanType
+			return nil
+		}
+		if !p.full {
+			leftPartition := permits != nil && request.CursorPartition(next) != request.CursorPartition(cursor)
+			tooLong := p.visited >= max(limit, maxVisits) || only.Skipped > dataset.MaxSkippedInPage
+			large := len(p.buf)-start > request.ScanPageBytes
+			done = next == 0 || leftPartition || tooLong || large || p.entries >= limit
+			cursor = next
+			continue
+		}
+		p.buf, p.entries = p.buf[:size], entries
+		p.full = false
+		switch {
+		case entries > 0:
+			done = true
+		case step > 1:
+			step = 1
+		case p.end < start+frameRoom:
+			p.end = start + frameRoom // the result of one step may fill a whole frame
+		default:
+			out.Err = errScanFrame
+			return nil
+		}
+	}
+	wire.FinishScanPage(p.buf, start, cursor, p.entries)
+	out.W.Buf = p.buf
+	out.Position = e.LatestPosition()
+	return nil
+}
+
+// visit adds an entry to the page, if the client wants it.
+func (p *page) visit(e *store.Entry) {
+	const head = 24
+	flags := p.request.Frame.OpFlags
+	p.visited++
+	if p.full || !bytes.HasPrefix(e.Key, p.prefix) || !wire.ScanWants(flags, e.Kind) ||
+		command.Expired(e.ExpireAt, p.request.Now) || !p.request.MayUse(e.Key) {
+		return
+	}
+	keysOnly, isString := flags&wire.ScanKeysOnly != 0, e.Kind == command.KindString
+	var value []byte
+	switch {
+	case keysOnly:
+	case isString:
+		value = e.Value
+	case flags&wire.ScanAllTypes == 0:
+		p.unreadable = true
+		return
+	case flags&wire.ScanNoLarge == 0 || !isLarge(e):
+		value = p.table.Dump(e)
+	}
+	if len(p.buf)+head+len(e.Key)+len(value) > p.end {
+		p.full = true
+		return
+	}
+	switch {
+	case keysOnly:
+		p.buf = wire.AppendScanKey(p.buf, e.Key)
+	case isString:
+		p.buf = wire.AppendScanEntry(p.buf, e.Key, value, e.Version, uint64(e.ExpireAt))
+	default:
+		p.buf = wire.AppendScanTyped(p.buf, e.Key, value, e.Version, uint64(e.ExpireAt))
+	}
+	p.entries++
+}
+
+// isLarge reports whether a collection has more than 64 MiB, with 64 bytes for the work on each element.
+func isLarge(e *store.Entry) bool {
+	var c store.Collection
+	c.View(e)
+	room := 64<<20 - 64*int64(c.Len())
+	for _, element := range c.From(0) {
+		room -= int64(len(element.Key) + len(element.Value))
+		if room < 0 {
+			return true
+		}
+	}
+	return false
+}
