@@ -306,6 +306,7 @@ func (s *awaitSet) leaveAll() {
 
 // KeyChanged wakes the blocking commands that wait for a key. Its stripe is locked.
 func (e *Engine) KeyChanged(c *store.Change) {
+	e.absences.revoke(c)
 	if c.Class != command.ClassNew {
 		e.queues.Changed(c.Kind, c.Key, c.Len, c.Gone)
 	}

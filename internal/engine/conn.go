@@ -72,6 +72,9 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	if r.Tracker != nil {
 		r.TrackReads() // scripts report their own
 	}
+	if len(r.Checks) > 0 {
+		c.engine.absences.redeem(r.Checks)
+	}
 	switch strategy := c.plan.strategy; {
 	case c.plan.oneKey && strategy == strategyRead:
 		c.readOneKey(r, out)

@@ -24,6 +24,7 @@ type Engine struct {
 	queues   keyqueue.Queues // of blocking commands
 	awaiting atomic.Int64    // see AwaitingClients
 	feeds    feedCounters
+	absences absences
 	// longReads has one element for each long read that runs: see reader.Unlock.
 	longReads chan struct{}
 
@@ -53,6 +54,7 @@ func New(n dataset.Node, env request.Environment) *Engine {
 		longReads: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
 		cancel:    cancel,
 	}
+	e.absences.init(n.Observation())
 	e.runner = optimistic.New(e.Dataset)
 	e.draining, e.drain = context.WithCancel(ctx)
 	return e
@@ -81,6 +83,7 @@ func (e *Engine) Close() {
 	e.cancel()
 	e.Background.Wait()
 	e.runner.Close()
+	e.absences.stop()
 }
 
 // RestoreFunctions adds libraries of functions by their sources, and replaces those with the same name.

@@ -102,7 +102,11 @@ func (rd *reader) runCommand(r *request.Request, home *node.Partition) *node.Par
 	if !spec.ShortRead {
 		seed = rand.Uint64() | 1
 	}
-	call.Read(spec, cmd.Args, w, rd, rd.now, seed)
+	if spec == e.specs.version && isWatch(r) {
+		rd.watch(cmd.Args[2:])
+	} else {
+		call.Read(spec, cmd.Args, w, rd, rd.now, seed)
+	}
 	rd.release()
 	if r.Frame != nil {
 		if keys := spec.KeysOf(cmd.Args); keys.Len() == 1 {

@@ -94,7 +94,7 @@ type Caller struct {
 	LevelArg uint64
 	// FromReplicas is set after READONLY.
 	FromReplicas bool
-	// AtLeader sends a read to the leader whatever its level is, as WATCH needs it.
+	// AtLeader is set for the read of WATCH, which goes to the leader whatever its level is.
 	AtLeader bool
 	// Tracker learns which keys the request really uses, for client-side caching. It may be nil.
 	Tracker Tracker
@@ -108,6 +108,8 @@ type Caller struct {
 // Tracker is told the keys of a request before its reply is complete. It is safe for concurrent use.
 type Tracker interface {
 	Read(key []byte)
+	// ReadUnknown reports that the request may have read keys that are not known.
+	ReadUnknown()
 	// Wrote reports a write in the log entry with this index; 0: the index is not known.
 	Wrote(key []byte, index uint64)
 }

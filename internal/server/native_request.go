@@ -168,7 +168,7 @@ func (s *nativeSession) serveCommand(frame *wire.Request) error {
 	if err != nil {
 		return err
 	}
-	spec := cmd.Spec
+	spec, frameCalls := cmd.Spec, s.calls
 	if !s.state.FromNode { // otherwise the proxy port has counted the command
 		s.calls = &s.counts.Commands[spec.ID]
 	}
@@ -194,6 +194,7 @@ func (s *nativeSession) serveCommand(frame *wire.Request) error {
 	onlyReads := frame.OpFlags&(wire.CommandReads|wire.CommandAwait) == wire.CommandReads
 	switch {
 	case err != nil:
+		s.calls = frameCalls // as in RESP, a refused command is not a call
 		return err
 	case keys.Len() == 0 && spec.Kind != command.KindScript && spec.Kind != command.KindServer:
 		return errNotKeyed

@@ -116,6 +116,32 @@ var cachingCases = map[string]cachingCase{
 		writer.expect("SET beside 1", "OK")
 		c.next("invalidate beside")
 	},
+	"a script tracks the keys that it reads": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
+		c.expect(`EVAL "return redis.call('GET', '{s}' .. 'built')" 1 {s}declared`, "nil")
+		c.expect(`EVAL_RO "return redis.call('GET', '{s}keyless')" 0`, "nil")
+		c.expect("MULTI", "OK")
+		c.expect(`EVAL "return redis.call('GET', '{s}queued')" 0`, "QUEUED")
+		c.expect("EXEC", "nil")
+		writer.expect("SET {s}declared 1", "OK")
+		for _, key := range []string{"{s}built", "{s}keyless", "{s}queued"} {
+			writer.expect("SET "+key+" 1", "OK")
+			c.next("invalidate " + key)
+		}
+	},
+	"NOLOOP with scripts, transactions and pipelines": func(t *testing.T, addr string, writer *pushClient) {
+		c := dialRESP3(t, addr, "CLIENT TRACKING ON BCAST NOLOOP PREFIX {ns}")
+		c.expect(`EVAL "return redis.call('SET', KEYS[1], 1)" 1 {ns}declared`, "OK")
+		c.expect(`EVAL "return redis.call('SET', '{ns}undeclared', 1)" 0`, "OK")
+		c.expect("MULTI", "OK")
+		c.expect("INCR {ns}queued", "QUEUED")
+		c.expect("EXEC", "1")
+		c.expect("MSET {ns}1 1 elsewhere 1 {ns}2 1", "OK")
+		c.conn.Send("INCR {ns}n\r\nINCR {ns}n\r\nINCR {ns}n")
+		c.next("1", "2", "3")
+		writer.expect("SET {ns}last 1", "OK")
+		c.next("invalidate {ns}last")
+	},
 	"expiry": func(t *testing.T, addr string, writer *pushClient) {
 		c := dialRESP3(t, addr, "CLIENT TRACKING ON")
 		writer.expect("PSETEX brief 100 1", "OK")

@@ -39,7 +39,9 @@ func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
 			c.next("psubscribe __keyevent@0__:* 1")
 			for i := range 16 {
 				key := fmt.Sprint(name[:5], i)
+				c.expect("GET "+key, "nil")
 				c.expect("SET "+key+" 1", "OK")
+				c.next("pmessage __keyevent@0__:* __keyevent@0__:keymiss " + key)
 				c.next("pmessage __keyevent@0__:* __keyevent@0__:set "+key)
 			}
 			if got := c.ask("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got, "ERR CONFIG SET failed") {

@@ -37,30 +37,11 @@ var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference)
 	return d.way == native && d.aspect == trackedKeys
 }}
 
-// knownFaults are differences that VegaDB should not have.
-var knownFaults = []rule{
-	{"only the plain way counts all hits, misses and calls", func(d difference) bool {
-		return d.aspect == statistics
-	}},
-	{"only the plain way has all events keymiss", func(d difference) bool {
-		return d.aspect == events && strings.Contains(d.plain[events], "keymiss")
-	}},
-	{"the keys that a script reads are tracked only if it declares them", func(d difference) bool {
-		return d.way == lua && d.aspect == trackedKeys
-	}},
-	{"in MULTI, reads of bits are limited by max-value-bytes", func(d difference) bool {
-		return d.way == multi && d.aspect == reply && strings.HasPrefix(d.got[reply], "-ERR bit offset")
-	}},
-	{"SORT with patterns and STORE has other events beside a script", func(d difference) bool {
-		return d.aspect == events && d.args[0] == "SORT" && strings.HasPrefix(d.got[events], "rpush")
-	}},
-}
-
 func rules() []rule {
 	if *redisServer != "" {
 		return inRedis
 	}
-	return slices.Concat(inRedis, []rule{inNative}, knownFaults)
+	return append(slices.Clone(inRedis), inNative)
 }
 
 // explain returns the name of the first rule that accepts a difference, or "".

@@ -35,6 +35,7 @@ func isMarker(key string) bool { return key == marker }
 type observer struct {
 	t        *testing.T
 	control  *realredis.Conn // at the leader
+	proxy    *realredis.Conn // at the proxy port, which counts the calls of its clients; may be nil
 	listener *realredis.Conn // gets keyspace events and the invalidations of all keys
 	redirect *realredis.Conn // gets the invalidations of the keys that the client has read
 }
@@ -45,6 +46,9 @@ func newObserver(t *testing.T, s server, client *realredis.Conn) *observer {
 		control:  realredis.Dial(t, s.leader),
 		listener: realredis.Dial(t, s.addr, "HELLO 3"),
 		redirect: realredis.Dial(t, s.addr, "HELLO 3"),
+	}
+	if s.addr != s.leader {
+		o.proxy = realredis.Dial(t, s.addr)
 	}
 	o.expectOK(client, "CONFIG SET notify-keyspace-events EAmn")
 	o.expectOK(o.listener, "CLIENT TRACKING ON BCAST")
@@ -63,13 +67,15 @@ func (o *observer) expectOK(conn *realredis.Conn, line string) {
 
 // collect returns what has happened since its last call.
 func (o *observer) collect() outcome {
-	replies := o.control.Pipeline([][]string{
-		{"INFO", "stats", "commandstats"}, {"CONFIG", "RESETSTAT"}, {"SET", marker, "1"},
-	})
+	count := [][]string{{"INFO", "stats", "commandstats"}, {"CONFIG", "RESETSTAT"}}
+	info := o.control.Pipeline(append(count, []string{"SET", marker, "1"}))[0]
+	if o.proxy != nil {
+		info += o.proxy.Pipeline(count)[0]
+	}
 	published, invalidated := o.readPushes(o.listener, true)
 	_, tracked := o.readPushes(o.redirect, false)
 	return outcome{
-		statistics:  counters(replies[0]),
+		statistics:  counters(info),
 		events:      strings.Join(published, ", "),
 		broadcasts:  strings.Join(invalidated, ", "),
 		trackedKeys: strings.Join(tracked, ", "),
@@ -103,20 +109,20 @@ func (o *observer) readPushes(conn *realredis.Conn, awaitEvent bool) (published,
 // wrappers are the commands with which the ways and the observer do their work.
 var wrappers = []string{"multi", "exec", "eval", "info", "config|resetstat"}
 
-// counters returns the hits, the misses and the calls of each command in a reply to INFO.
+// counters returns the hits, the misses and the calls of each command in replies to INFO.
 func counters(info string) string {
-	var found []string
+	sums := map[string]int{"set": -1} // without the marker
 	for line := range strings.Lines(info) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		name, isCommand := strings.CutPrefix(name, "cmdstat_")
-		if !isCommand && name != "keyspace_hits" && name != "keyspace_misses" {
-			continue
+		if isCommand || name == "keyspace_hits" || name == "keyspace_misses" {
+			value, _, _ = strings.Cut(strings.TrimPrefix(value, "calls="), ",")
+			n, _ := strconv.Atoi(value)
+			sums[name] += n
 		}
-		value, _, _ = strings.Cut(strings.TrimPrefix(value, "calls="), ",")
-		n, _ := strconv.Atoi(value)
-		if name == "set" {
-			n-- // the marker
-		}
+	}
+	var found []string
+	for name, n := range sums {
 		if n != 0 && !slices.Contains(wrappers, name) && !strings.HasPrefix(name, "native") {
 			found = append(found, fmt.Sprint(name, "=", n))
 		}

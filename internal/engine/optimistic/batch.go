@@ -170,6 +170,9 @@ func (e *Runner) answerFrom(p *node.Partition, j *job) (found bool) {
 		j.fenced = false
 		j.stored = true
 		j.statistics = statistics{}
+		if j.request.Tracker != nil {
+			j.request.Tracker.ReadUnknown() // the first attempt may have read other keys
+		}
 	default:
 		j.fail(&wire.Error{Status: r.Status, Text: r.Status.Description()})
 	}

@@ -107,6 +107,9 @@ func (c *Conn) newJob(r *request.Request, at Location) *job {
 	if key, ok := r.IdempotencyKey(); ok {
 		j.session = new(key)
 	}
+	if r.Frame != nil && r.Frame.Op == wire.OpCommand && r.Frame.OpFlags&wire.CommandUsedKeys != 0 {
+		j.request.Tracker = request.NewUsedKeys()
+	}
 	if r.Frame != nil && r.Frame.Flags&wire.FlagDeadline != 0 {
 		j.deadline = time.Now().Add(time.Duration(r.Frame.DeadlineMs) * time.Millisecond)
 	}
@@ -191,6 +194,9 @@ func (j *job) Resume(out *request.Reply, _ int64) (complete bool) {
 	}
 	if j.session != nil && !j.decided() {
 		out.MarkUnrecorded()
+	}
+	if used, ok := j.request.Tracker.(*request.UsedKeys); ok {
+		used.AppendTo(out.W)
 	}
 	s := &j.statistics
 	out.Hits, out.Misses = s.hits, s.misses

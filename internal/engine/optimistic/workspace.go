@@ -82,6 +82,7 @@ type workspace struct {
 // jobState is the part of a workspace that each job begins anew.
 type jobState struct {
 	inScript bool // otherwise the command is the job itself, or part of its transaction
+	refused  bool // admit has refused the latest command
 	readOnly bool
 	allowOOM bool          // the command may run although the memory is full
 	spent    command.Usage // by the job's writes

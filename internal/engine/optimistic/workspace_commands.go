@@ -29,9 +29,12 @@ func (ws *workspace) callFromScript(dst []byte, proto int, args [][]byte) []byte
 	switch {
 	case err == nil:
 		ws.StoreKeys(spec, args)
+		ws.refused = false
 		ws.execute(w, request.Command{Spec: spec, Args: args})
 		ws.Release()
-		ws.job.statistics.countCall(spec, true, w.Buf[len(dst):])
+		if !ws.refused { // as outside of a script, a refused command is not a call
+			ws.job.statistics.countCall(spec, true, w.Buf[len(dst):])
+		}
 	case ws.isCommand(args):
 		w.Error(errScriptArity)
 	default:
@@ -78,6 +81,7 @@ func (ws *workspace) dispatch(w *resp.Writer, cmd request.Command) error {
 		cmd = rename
 	}
 	if err := ws.admit(cmd); err != nil {
+		ws.refused = true
 		return err
 	}
 	if j := ws.job; cmd.Spec.Access == command.AccessAdmin && !slices.Contains(j.audited, cmd.Spec) {

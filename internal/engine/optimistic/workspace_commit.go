@@ -189,7 +189,11 @@ func (o *commitOutcome) Result(_ int, r *command.Result) {
 // indexOfWrite returns the index of the log entry that has written a key. It returns 0 if the jobs of
 // several clients share that entry.
 func (ws *workspace) indexOfWrite(key []byte) uint64 {
-	if slices.ContainsFunc(ws.jobs, func(j *job) bool { return j.conn != ws.jobs[0].conn }) {
+	// A proxy sends the requests of all its clients through one connection.
+	ofAnother := func(j *job) bool {
+		return j != ws.jobs[0] && (j.conn != ws.jobs[0].conn || j.request.Frame != nil)
+	}
+	if slices.ContainsFunc(ws.jobs, ofAnother) {
 		return 0
 	}
 	for i := range ws.outcomes {

@@ -86,8 +86,8 @@ func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
 	return nil
 }
 
-// writeWithPatterns executes a write that finds keys by patterns. Another partition could not find
-// them, so the log gets the result.
+// writeWithPatterns executes a write that finds keys by patterns. If they may be in several
+// partitions, none of these could find them all, so the log gets the result instead of the command.
 func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) error {
 	if err := ws.copyKeys(cmd); err != nil {
 		return err
@@ -96,6 +96,7 @@ func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) erro
 	ws.finder = finder{ws: ws}
 	ws.call.Limits = ws.writeLimits(w)
 	maxValue := ws.runner.Live.Current().MaxValueBytes
+	start := len(w.Buf)
 	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, ws.writes)
 	ws.spend(ws.call.Used())
 	if err := ws.finder.err; err != nil {
@@ -103,7 +104,17 @@ func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) erro
 		return err
 	}
 	keys := cmd.Spec.KeysOf(cmd.Args)
-	return cmp.Or(ws.chargeGrowth(), ws.logValues(&keys))
+	onePartition := ws.home != nil || ws.runner.Slots.Load().Len() == 1
+	if !onePartition || w.Buf[start] == '-' {
+		return cmp.Or(ws.chargeGrowth(), ws.logValues(&keys))
+	}
+	entry, err := ws.encode(cmd.Spec, cmd.Args, w.Proto)
+	if err != nil {
+		ws.broken = err // the copy has changed
+		return err
+	}
+	ws.log(ws.runner.Partition(keys.At(0)), entry)
+	return cmp.Or(ws.chargeGrowth(), ws.charge(2*len(entry)))
 }
 
 // encode returns the entry of a write. It is valid until the next call.

@@ -145,6 +145,10 @@ const (
 	SnapshotWait uint8 = 1 << 0 // SNAPSHOT: reply when the snapshot is complete, not when it has started
 	CommandReads uint8 = 1 << 0 // COMMAND: the command only reads
 	CommandAwait uint8 = 1 << 1 // COMMAND: reply when the command would find something, and do not execute it
+	// COMMAND: the keys that scripts have used follow the reply. Proxies send it.
+	CommandUsedKeys uint8 = 1 << 2
+	// COMMAND: VEGA VERSION is for WATCH, and returns tickets for absent keys. Proxies send it.
+	CommandWatch uint8 = 1 << 3
 	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the token
 	PublishShard uint8 = 1 << 0 // PUBLISH: to a sharded channel (SSUBSCRIBE)
 	PublishCount uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
@@ -181,7 +185,7 @@ func (o Op) flagMask() int {
 	case OpSnapshot:
 		return int(SnapshotWait)
 	case OpCommand:
-		return int(CommandReads | CommandAwait)
+		return int(CommandReads | CommandAwait | CommandUsedKeys | CommandWatch)
 	case OpBackup:
 		return int(BackupEnd)
 	case OpPublish:

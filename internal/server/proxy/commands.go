@@ -31,7 +31,7 @@ func (c *Conn) forwardCommands(r *request.Request, slots *ring.Table) (pending b
 		return false, err
 	}
 	if r.Tracker != nil {
-		f.track(r)
+		f.track(r, slots)
 	}
 	for i := range f.parts {
 		askForLevel(r, &f.parts[i].req)
@@ -64,6 +64,9 @@ func (c *Conn) newCommand(r *request.Request, slots *ring.Table) (*forward, erro
 		p.req.Op = wire.OpCommand
 		if spec.Kind == command.KindRead {
 			p.req.OpFlags = wire.CommandReads
+		}
+		if r.AtLeader {
+			p.req.OpFlags |= wire.CommandWatch
 		}
 		p.req.Body = CommandBody(f.proto, pieces[i].Args)
 		pieces[i].Args = nil // they are views of the input
@@ -235,19 +238,18 @@ func (c *Conn) wrap(r *request.Request) [][]byte {
 	return request.WrapRights(r.User, &request.Origin{User: r.User.Name, Address: c.address}, args)
 }
 
-// track reports the declared keys of a request of a client with a cache.
-func (f *forward) track(r *request.Request) {
+// track reports the declared reads of a client with a cache. The node reports the keys of scripts.
+func (f *forward) track(r *request.Request, slots *ring.Table) {
 	r.TrackReads()
 	f.tracker = r.Tracker
+	if slices.ContainsFunc(r.Commands, func(c request.Command) bool { return request.IsScript(c.Spec) }) {
+		f.parts[0].req.OpFlags |= wire.CommandUsedKeys
+		return
+	}
 	for _, cmd := range r.Commands {
 		keys := cmd.Spec.KeysOf(cmd.Args)
-		for i := range keys.Len() {
-			switch {
-			case cmd.Spec.Kind == command.KindWrite:
-				f.written = append(f.written, bytes.Clone(keys.At(i)))
-			case request.IsScript(cmd.Spec):
-				r.Tracker.Read(keys.At(i))
-			}
+		for i := 0; i < keys.Len() && cmd.Spec.Kind == command.KindWrite; i++ {
+			f.written = append(f.written, writtenKey{bytes.Clone(keys.At(i)), slots.Of(keys.At(i))})
 		}
 	}
 }

@@ -39,11 +39,17 @@ type forward struct {
 	// may bring the source of its script. nil: the parts have their bodies.
 	program *request.Copy
 	// written are the keys that a client with a cache writes.
-	written [][]byte
+	written []writtenKey
 	tracker request.Tracker
 
 	joining
 	skipped bool // it must not be sent: see errSkipped
+}
+
+// writtenKey is a stored key with its partition.
+type writtenKey struct {
+	key       []byte
+	partition int
 }
 
 // part is the request to one partition. It implements Job.
@@ -52,8 +58,9 @@ type part struct {
 	partition int
 	req       wire.Request // with its own copy of the body
 	reply     wire.Response
-	err       error // why there is no reply
-	charged   int   // bytes of reply
+	usedKeys  []byte // what has followed the reply: see request.UsedKeys
+	err       error  // why there is no reply
+	charged   int    // bytes of reply
 }
 
 // workerBytes is the stack of the goroutine that sends one part.
@@ -154,6 +161,18 @@ func (p *part) send() {
 		return
 	}
 	p.err = f.conn.cluster.Forward(ctx, p.partition, &p.req, &p.reply)
+	const newFlags = wire.CommandUsedKeys | wire.CommandWatch
+	if p.err != nil || p.req.Op != wire.OpCommand || p.req.OpFlags&newFlags == 0 {
+		return
+	}
+	if p.reply.Status == wire.Unsupported { // a node of an older version has executed nothing
+		older := p.req
+		older.OpFlags &^= newFlags
+		p.err = f.conn.cluster.Forward(ctx, p.partition, &older, &p.reply)
+	}
+	if reply, rest, ok := resp.CutValue(p.reply.Body); ok && f.tracker != nil && p.failure() == nil {
+		p.reply.Body, p.usedKeys = reply, rest
+	}
 }
 
 // Resume implements request.Step. It makes the reply, and sends the requests that have waited for it.
@@ -169,7 +188,7 @@ func (f *forward) Resume(*request.Reply, int64) (complete bool) {
 		f.completeJoined()
 	} else {
 		f.complete(f)
-		f.reportWritten()
+		f.reportKeys(f.parts)
 	}
 	for _, twin := range f.twins {
 		twin.setReply(f.later.W.Buf)
@@ -212,13 +231,22 @@ func (f *forward) setReply(reply []byte) {
 	w.Buf = append(w.Buf[:0], reply...)
 }
 
-// reportWritten tells a client with a cache which changes are its own.
-func (f *forward) reportWritten() {
-	if len(f.parts) != 1 {
-		return
-	}
-	for _, key := range f.written {
-		f.tracker.Wrote(key, f.parts[0].reply.Version)
+// reportKeys passes the keys that a request has used to its client, if that has a cache. parts have the
+// replies, and belong to another forward if f was joined to it.
+func (f *forward) reportKeys(parts []part) {
+	for i := range parts {
+		p := &parts[i]
+		for _, w := range f.written {
+			if len(parts) == 1 || w.partition == p.partition {
+				f.tracker.Wrote(w.key, p.reply.Version)
+			}
+		}
+		if f.tracker == nil || p.req.OpFlags&wire.CommandUsedKeys == 0 {
+			continue
+		}
+		if refused := p.failure() != nil || request.ErrorCode(p.reply.Body) != ""; !refused || len(p.usedKeys) > 0 {
+			request.ReportUsedKeys(p.usedKeys, f.tracker)
+		}
 	}
 }
 

@@ -184,11 +184,10 @@ func (f *forward) completeJoined() {
 		replies = slices.Repeat([][]byte{reply}, 1+len(f.joined))
 	}
 	f.setReply(replies[0])
-	f.reportWritten()
+	f.reportKeys(f.parts)
 	for i, joined := range f.joined {
 		joined.setReply(replies[1+i])
-		joined.parts[0].reply.Version = f.parts[0].reply.Version
-		joined.reportWritten()
+		joined.reportKeys(f.parts)
 		joined.finishWith()
 	}
 }

@@ -50,6 +50,7 @@ type Request struct {
 	tracker *Tracker
 	number  uint64
 	caches  bool   // the keys that it reads are registered
+	unknown bool   // see ReadUnknown
 	since   uint64 // table.changes at its beginning
 	read    map[string]struct{}
 	written map[string]uint64
@@ -79,6 +80,10 @@ func (r *Request) Read(key []byte) {
 	}
 	r.read[string(key)] = struct{}{}
 }
+
+// ReadUnknown records that the request may have read other keys, too. They cannot be registered, so
+// all keys are invalidated after the reply.
+func (r *Request) ReadUnknown() { r.unknown = true }
 
 // Wrote records a stored key that the request has written, and the index of the log entry. NOLOOP
 // drops the changes of that key in that entry. So pass 0 if the index is unknown, or if the entry
@@ -115,6 +120,9 @@ func (r *Request) Finish(w *resp.Writer, start int) {
 	if r.caches {
 		if len(r.read) > 0 {
 			t.table.register(t, r.read, r.since)
+		}
+		if r.unknown {
+			t.invalidate(invalidation{all: true})
 		}
 		t.counted--
 		t.table.requests.Add(-1)

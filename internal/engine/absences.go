@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"hash/maphash"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	// firstTicket is above every version of a key, and below 2^63, so a ticket is an integer in RESP.
+	firstTicket = 1 << 62
+	// The engine has tickets for at most 65,536 keys, in about 2 MiB.
+	absenceShards    = 64
+	absencesPerShard = 1024
+	// absenceLifetime is how long tickets stay after the last WATCH of an absent key.
+	absenceLifetime = 10 * time.Minute
+)
+
+// absences lets WATCH notice an absent key that is created and deleted again. The version cannot show
+// that, because it is 0 before and after.
+//
+// So WATCH gets a ticket in place of the version 0, and the next change of the key revokes it. Before
+// EXEC runs, a ticket that was not revoked becomes 0 again. A revoked one stays in the check, where it
+// matches no version.
+//
+// Only the node that has executed WATCH knows its tickets. An unknown ticket, as after a failover,
+// becomes 0, too: the transaction then still fails if the key exists.
+type absences struct {
+	observation *store.Observation
+	seed        maphash.Seed
+	active      atomic.Bool // changes with mu held
+	shards      [absenceShards]absenceShard
+
+	mu     sync.Mutex // is taken before the mutex of a shard
+	expiry *time.Timer
+}
+
+// absenceShard has issued the tickets in the range (forgotten, last].
+type absenceShard struct {
+	mu        sync.Mutex
+	valid     map[uint64]uint64 // ticket by the hash of a key
+	forgotten uint64
+	last      uint64
+}
+
+func (a *absences) init(o *store.Observation) {
+	a.observation = o
+	a.seed = maphash.MakeSeed()
+	for i := range a.shards {
+		a.shards[i].last = firstTicket + rand.Uint64N(firstTicket/2)
+		a.shards[i].forget()
+	}
+}
+
+// lock returns the locked shard of a key.
+func (a *absences) lock(key []byte) (s *absenceShard, hash uint64) {
+	hash = maphash.Bytes(a.seed, key)
+	s = &a.shards[hash%absenceShards]
+	s.mu.Lock()
+	return s, hash
+}
+
+func (s *absenceShard) forget() {
+	s.valid = nil
+	s.forgotten = s.last
+}
+
+// issue returns the ticket of an absent key. The key's stripe is locked.
+func (a *absences) issue(key []byte) (ticket uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.active.Load() {
+		a.expiry.Reset(absenceLifetime)
+	} else {
+		a.active.Store(true)
+		a.observation.Interest(1)
+		a.expiry = time.AfterFunc(absenceLifetime, a.stop)
+	}
+	s, hash := a.lock(key)
+	defer s.mu.Unlock()
+	if ticket, ok := s.valid[hash]; ok {
+		return ticket
+	}
+	if len(s.valid) == absencesPerShard {
+		s.forget()
+	}
+	if s.valid == nil {
+		s.valid = map[uint64]uint64{}
+	}
+	s.last++
+	s.valid[hash] = s.last
+	return s.last
+}
+
+// revoke is called after each change of a key, with its stripe locked.
+func (a *absences) revoke(c *store.Change) {
+	// A key that had expired before WATCH may be removed only now.
+	if a.active.Load() && !c.Gone {
+		s, hash := a.lock(c.Key)
+		delete(s.valid, hash)
+		s.mu.Unlock()
+	}
+}
+
+// redeem replaces the tickets in checks by the version 0, unless they were revoked.
+func (a *absences) redeem(checks []request.Check) {
+	for i := range checks {
+		ticket := checks[i].Version
+		if ticket < firstTicket {
+			continue
+		}
+		s, hash := a.lock(checks[i].Key)
+		known := s.forgotten < ticket && ticket <= s.last
+		if !known || s.valid[hash] == ticket {
+			checks[i].Version = 0
+		}
+		s.mu.Unlock()
+	}
+}
+
+// stop forgets all tickets, so that writes need not report their keys any more.
+func (a *absences) stop() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.active.Load() {
+		return
+	}
+	for i := range a.shards {
+		s := &a.shards[i]
+		s.mu.Lock()
+		s.forget()
+		s.mu.Unlock()
+	}
+	a.expiry.Stop()
+	a.active.Store(false)
+	a.observation.Interest(-1)
+}
+
+// isWatch reports whether a VEGA VERSION is the read of a WATCH, here or at a proxy.
+func isWatch(r *request.Request) bool {
+	return r.AtLeader || r.Frame != nil && r.Frame.OpFlags&wire.CommandWatch != 0
+}
+
+// watch answers VEGA VERSION with tickets for the absent keys. Their stripes are locked.
+func (rd *reader) watch(keys [][]byte) {
+	w := rd.out.W
+	w.Array(len(keys))
+	for _, key := range keys {
+		_, _, found := rd.Find(key, &rd.entry)
+		version := rd.version
+		if !found {
+			version = rd.engine.absences.issue(key)
+		}
+		w.BulkString(strconv.FormatUint(version, 10))
+	}
+}
