@@ -166,8 +166,6 @@ func (w *write) commit(r *request.Request, parts []node.Part) (pending bool, err
 		position, err = e.Commit(&dataset.Submission{Now: r.Now, Parts: parts, ChecksFirst: checksFirst})
 	}
 	switch {
-	case errors.Is(err, node.ErrClustered):
-		return false, request.ErrBusy // the next attempt is planned for a cluster
 	case errors.Is(err, node.ErrCheckFailed):
 		w.checkFailed = true
 		return false, nil

@@ -83,7 +83,8 @@ func ClientError(err error, slot uint16) error {
 	if moved, ok := errors.AsType[*node.NotLeaderError](err); ok {
 		return &request.MovedError{Address: moved.Addr, Slot: slot, Text: err.Error()}
 	}
-	if errors.Is(err, wal.ErrBusy) {
+	// After ErrClustered, the next attempt is planned for a cluster.
+	if errors.Is(err, wal.ErrBusy) || errors.Is(err, node.ErrClustered) {
 		return request.ErrBusy
 	}
 	if status, text, ok := node.StatusOf(err); ok {

@@ -32,6 +32,8 @@ type queue struct {
 	name
 	first, last *place
 	trying      int // tickets that were woken for this key, and those that are removing elements
+	// elements is the length of the key after its last change, as far as it is known.
+	elements int
 	// turns has the woken tickets from the first Remote one on. Wake was called only for the first.
 	turns []*Ticket
 }
@@ -147,9 +149,15 @@ func (q *Queues) Leave(t *Ticket, left bool) {
 		q.remove(&t.places[i])
 	}
 	t.places = nil
-	if was != nil && left {
-		was.wake(was.trying + 1)
+	if was == nil {
+		return
 	}
+	// An element may have arrived after t has removed its own, while t still counted as trying.
+	most := was.elements
+	if left {
+		most = max(most, was.trying+1)
+	}
+	was.wake(most)
 }
 
 // Keep takes a ticket out of the queues, but keeps its element from other tickets until Leave is
@@ -191,10 +199,13 @@ func (q *Queues) Changed(kind uint8, key []byte, n int, gone bool) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if of := q.queues[name{kind, string(key)}]; of != nil && !gone && kind != store.KindStream {
-		if n == 0 {
+	if of := q.queues[name{kind, string(key)}]; of != nil && kind != store.KindStream {
+		if gone {
+			n = 0
+		} else if n == 0 {
 			n = of.trying + 1 // the next ticket will find out
 		}
+		of.elements = n
 		of.wake(n)
 	}
 	if of := q.queues[name{store.KindStream, string(key)}]; of != nil { // readers also learn that their group is gone

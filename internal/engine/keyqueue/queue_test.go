@@ -162,3 +162,20 @@ func BenchmarkChangedWithoutWaitingRequests(b *testing.B) {
 		q.Changed(store.KindString, key, 0, false)
 	}
 }
+
+func TestLeave_WakesForAnElementThatCameAfterThePop(t *testing.T) {
+	var q Queues
+	key := []byte("jobs")
+	woken := 0
+	first, second := &Ticket{Wake: func() {}}, &Ticket{Wake: func() { woken++ }}
+	q.Wait(first, store.KindList, [][]byte{key})
+	q.Wait(second, store.KindList, [][]byte{key})
+	q.Changed(store.KindList, key, 1, false)
+	q.Take(first, store.KindList, key, 1)
+	q.Changed(store.KindList, key, 0, true)  // the pop
+	q.Changed(store.KindList, key, 1, false) // another push, before the first request has its reply
+	q.Leave(first, false)
+	if woken != 1 {
+		t.Errorf("the second ticket was woken %d times", woken)
+	}
+}
