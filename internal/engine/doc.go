@@ -70,8 +70,9 @@
 // Repeating alone is not enough. A script of 30 ms never ends if another client changes one of its
 // keys every 2 ms. So after its second conflict a job reserves the keys that it has used, and after
 // the third their partitions (optimistic/reserve.go). Other writes to them wait, for at most five
-// seconds. Reservations only ensure progress; the checks still decide. A job that is slow or waits
-// for a reservation leaves its lane, so it delays only the requests on its own keys.
+// seconds. Jobs that want the same keys take turns. Reservations only ensure progress; the checks still
+// decide. A job that is slow or waits for a reservation leaves its lane, so it delays only the requests
+// on its own keys.
 //
 // # Commit
 //

@@ -86,6 +86,36 @@ func TestEval_EndsBesideAStreamOfWritesToItsKeys(t *testing.T) {
 	})
 }
 
+func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
+	t.Parallel()
+	forNodeAndCluster(t, func(t *testing.T, addr string) {
+		const clients, most = 3, 5
+		c := patientClient(t, addr)
+		writes := keepWriting(t, addr, "INCR", "count")
+		script := "redis.call('GET', 'count') " + spin + "redis.call('INCR', 'count') return redis.call('INCR', KEYS[1])"
+		// Each client goes on until all have had two turns, so none may get far ahead.
+		var turns [clients]atomic.Int64
+		least := func() int64 { return min(turns[0].Load(), turns[1].Load(), turns[2].Load()) }
+		var all sync.WaitGroup
+		for i := range clients {
+			all.Go(func() {
+				for least() < 2 && !t.Failed() {
+					n, err := c.Eval(t.Context(), script, []string{fmt.Sprint("turns:", i)}, 0.04).Int64()
+					if err != nil || n > most {
+						t.Errorf("turn %d of client %d, while another has had %d: %v", n, i, least(), err)
+					}
+					turns[i].Store(n)
+				}
+			})
+		}
+		before := writes.Load()
+		all.Wait()
+		if writes.Load() == before {
+			t.Error("the other writers have had no turn")
+		}
+	})
+}
+
 func TestEval_EndsIfItUsesOtherKeysInEachAttempt(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {

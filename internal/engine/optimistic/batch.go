@@ -2,6 +2,7 @@ package optimistic
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -34,6 +35,8 @@ const (
 var (
 	// errConflict means that another client has changed a key that the jobs have used.
 	errConflict = errors.New("a key has changed")
+	// errKeyReserved is the conflict of jobs that have written a key which another job has reserved.
+	errKeyReserved = fmt.Errorf("%w, or will change", errConflict)
 	// errPostponed ends the attempt of a job that goes back to its lane.
 	errPostponed = errors.New("the job runs later")
 
@@ -57,6 +60,9 @@ type batch struct {
 func (b *batch) execute() (ended int) {
 	ws := b.ws
 	ws.batch = b
+	if len(b.taken) > 0 {
+		ws.adoptReservation(b.taken[0])
+	}
 	for most := min(len(b.taken), batchJobs); most > 0; {
 		began := time.Now()
 		n, again := b.attempt(most)
@@ -79,6 +85,9 @@ func (b *batch) execute() (ended int) {
 		case errors.Is(err, errConflict):
 			if n == 1 && tookLong {
 				b.stepAside()
+			}
+			if j := jobs[0]; j.slow && errors.Is(err, errKeyReserved) { // another attempt would be wasted
+				j.conflicts = max(j.conflicts, reserveKeysAfter-1)
 			}
 			err = b.prepareRetry(jobs)
 			if errors.Is(err, errPostponed) {
@@ -148,12 +157,7 @@ func (b *batch) prepareRetry(jobs []*job) error {
 		ws.releaseKeys()
 		return ws.reservePartitions()
 	case conflicts >= reserveKeysAfter:
-		other, err := ws.reserveUsedKeys()
-		if other != nil {
-			jobs[0].waitsFor = other
-			return errPostponed
-		}
-		return err
+		return ws.reserveUsedKeys(jobs[0])
 	}
 	return nil
 }
@@ -225,7 +229,9 @@ func (b *batch) attempt(most int) (n int, again bool) {
 func (b *batch) mayJoin(n int) bool {
 	ws, j := b.ws, b.taken[n]
 	switch {
-	case j.slow, j.home != ws.home: // without declared keys, ws.home is known after the first job
+	case j.slow, j.reservation != nil:
+		return false
+	case j.home != ws.home: // without declared keys, ws.home is known after the first job
 		return false
 	case ws.memory.bytes > batchBytes:
 		return false

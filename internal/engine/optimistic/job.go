@@ -47,6 +47,9 @@ type job struct {
 	slow bool
 	// waitsFor is the reservation of a key that the job wants to write; nil: none.
 	waitsFor *keyReservation
+	// reservation is the job's own while it waits for its turn; nil: none. Its client pays for it.
+	reservation      *keyReservation
+	reservationBytes int
 	// audited are the commands that an earlier attempt has logged.
 	audited []*command.Spec
 

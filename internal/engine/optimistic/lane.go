@@ -174,7 +174,8 @@ func (l *lane) divide() (runnable, blocked []*job) {
 		ahead.add(j, true)
 	}
 	for _, j := range l.waiting {
-		if j.waitsForReservation() || ahead.precedes(j) {
+		// With its keys reserved, a job must not wait for one that can only conflict with it.
+		if j.waitsForReservation() || j.reservation == nil && ahead.precedes(j) {
 			blocked = append(blocked, j)
 			ahead.add(j, false)
 		} else {
@@ -184,7 +185,12 @@ func (l *lane) divide() (runnable, blocked []*job) {
 	return runnable, blocked
 }
 
-func (j *job) waitsForReservation() bool { return j.waitsFor != nil && !j.waitsFor.ended.Load() }
+func (j *job) waitsForReservation() bool {
+	if j.reservation != nil {
+		return !j.reservation.granted.Load()
+	}
+	return j.waitsFor != nil && !j.waitsFor.ended.Load()
+}
 
 // jobSet describes jobs that others must not overtake.
 type jobSet struct {
@@ -259,6 +265,9 @@ func (ls *lanes) close() {
 // refuse answers jobs that were not executed.
 func refuse(jobs []*job, err error) {
 	for _, j := range jobs {
+		if k := j.takeReservation(); k != nil {
+			j.conn.runner.reservations.releaseKeys(k)
+		}
 		j.fail(err)
 		j.done()
 	}

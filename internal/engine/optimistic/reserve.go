@@ -35,20 +35,40 @@ type reservations struct {
 	runner  *Runner
 	longest time.Duration // longestReservation; tests change it
 
-	active atomic.Int32 // len(keys) > 0, so that a write usually needs no lock
+	active atomic.Int32 // len(keys), so that a write usually needs no lock
 	mu     sync.Mutex
-	keys   []*keyReservation // guarded by mu; at most one for each workspace
+	keys   []*keyReservation // guarded by mu; in the order of their arrival
 
 	// partitionTurn has an element while a job reserves partitions.
 	partitionTurn chan struct{}
 }
 
-// keyReservation is a set of reserved keys.
+// keyReservation is a set of keys. It is granted when no earlier reservation has one of them. So there
+// is no deadlock, and no job is overtaken for ever.
 type keyReservation struct {
-	keys    map[string]struct{} // never changes
-	timer   *time.Timer
+	keys map[string]struct{} // never changes
+	home *node.Partition     // of the keys; nil on a single node
+
+	since time.Time   // when it was granted; guarded by reservations.mu
+	timer *time.Timer // nil until then; guarded by reservations.mu
+
+	granted atomic.Bool
+	wanted  atomic.Bool // a write has had to wait
 	ended   atomic.Bool
 	expired atomic.Bool
+}
+
+func (k *keyReservation) overlaps(other *keyReservation) bool {
+	few, many := k.keys, other.keys
+	if len(few) > len(many) {
+		few, many = many, few
+	}
+	for key := range few {
+		if _, common := many[key]; common {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *reservations) init(e *Runner) {
@@ -66,7 +86,7 @@ func (r *reservations) anyReserved(req *request.Request) bool {
 	return false
 }
 
-// ownerOf returns the reservation of a key, unless that is own; nil: there is none.
+// ownerOf returns the reservation for which a write of a key must wait, unless that is own; nil: none.
 func (r *reservations) ownerOf(key []byte, own *keyReservation) *keyReservation {
 	if r.active.Load() == 0 {
 		return nil
@@ -74,33 +94,38 @@ func (r *reservations) ownerOf(key []byte, own *keyReservation) *keyReservation 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, other := range r.keys {
-		if _, reserved := other.keys[string(key)]; reserved && other != own {
+		if other == own || !other.granted.Load() || other.ended.Load() {
+			continue
+		}
+		if _, reserved := other.keys[string(key)]; reserved {
+			other.wanted.Store(true)
 			return other
 		}
 	}
 	return nil
 }
 
-// reserveKeys reserves all keys or none, so there is no deadlock. If another reservation has one of
-// them, that one is returned as other.
-func (r *reservations) reserveKeys(keys map[string]struct{}) (own, other *keyReservation) {
+// reserveKeys adds a reservation. It may be granted at once.
+func (r *reservations) reserveKeys(own *keyReservation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, other := range r.keys {
-		for key := range keys {
-			if _, reserved := other.keys[key]; reserved {
-				return nil, other
-			}
-		}
-	}
-	own = &keyReservation{keys: keys}
-	own.timer = time.AfterFunc(r.longest, func() {
-		own.expired.Store(true)
-		r.releaseKeys(own)
-	})
 	r.keys = append(r.keys, own)
 	r.active.Add(1)
-	return own, nil
+	r.tryToGrant(len(r.keys) - 1)
+}
+
+// tryToGrant grants the reservation at index i, if it is its turn. r.mu is held.
+func (r *reservations) tryToGrant(i int) {
+	k := r.keys[i]
+	if k.granted.Load() || k.ended.Load() || slices.ContainsFunc(r.keys[:i], k.overlaps) {
+		return
+	}
+	k.since = time.Now()
+	k.timer = time.AfterFunc(r.longest, func() {
+		k.expired.Store(true)
+		r.releaseKeys(k)
+	})
+	k.granted.Store(true)
 }
 
 // releaseKeys ends a reservation, and continues the jobs that wait for it. Only the first call counts.
@@ -108,10 +133,39 @@ func (r *reservations) releaseKeys(own *keyReservation) {
 	if own.ended.Swap(true) {
 		return
 	}
+	if pause := r.pauseAfter(own); pause > 0 {
+		time.AfterFunc(pause, func() { r.remove(own) })
+		r.runner.lanes.wakeAll()
+		return
+	}
+	r.remove(own)
+}
+
+// pauseAfter returns how long the next reservation of the same keys must wait. The writes that have
+// waited get a fifth of the time, or a queue of slow jobs would keep them out for ever.
+func (r *reservations) pauseAfter(ended *keyReservation) time.Duration {
 	r.mu.Lock()
-	own.timer.Stop()
-	r.keys = slices.DeleteFunc(r.keys, func(other *keyReservation) bool { return other == own })
+	defer r.mu.Unlock()
+	if ended.timer == nil {
+		return 0
+	}
+	ended.timer.Stop()
+	follows := func(k *keyReservation) bool { return !k.granted.Load() && k.overlaps(ended) }
+	if !ended.wanted.Load() || !slices.ContainsFunc(r.keys, follows) {
+		return 0
+	}
+	return time.Since(ended.since)/4 + dataset.RetryDelay
+}
+
+// remove takes an ended reservation out of the queue, and grants those behind it.
+func (r *reservations) remove(ended *keyReservation) {
+	r.mu.Lock()
+	at := slices.Index(r.keys, ended)
+	r.keys = slices.Delete(r.keys, at, at+1)
 	r.active.Add(-1)
+	for i := at; i < len(r.keys); i++ {
+		r.tryToGrant(i)
+	}
 	r.mu.Unlock()
 	r.runner.lanes.wakeAll()
 }

@@ -97,6 +97,7 @@ type usedKey struct {
 	dataset.Place
 	version uint64 // 0: absent or expired
 	large   bool   // a collection with trees
+	written bool   // it is a key of a write
 }
 
 // partitionOps are the writes to one partition so far, without the header of an entry.

@@ -198,6 +198,9 @@ func (ws *workspace) copyKeys(cmd request.Command) error {
 		if err := ws.copy(key); err != nil {
 			return err
 		}
+		if cmd.Spec.Kind == command.KindWrite {
+			ws.used[ws.usedAt[string(key)]].written = true
+		}
 	}
 	return nil
 }

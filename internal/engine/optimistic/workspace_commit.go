@@ -33,6 +33,9 @@ var (
 // changed any of the keys that they have used.
 func (ws *workspace) commit() (err error) {
 	e := ws.runner
+	if ws.writesReservedKey() {
+		return errKeyReserved
+	}
 	ws.dropCopies(true)
 	// A job that is repeated must not send a message again.
 	logged := ws.writes > 0 || ws.storesReplies() || len(ws.messages) > 0 && ws.home != nil

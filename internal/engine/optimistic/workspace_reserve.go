@@ -1,23 +1,63 @@
 package optimistic
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// reserveUsedKeys reserves the keys of the last attempt. If another job has one of them, it returns
-// that reservation.
-func (ws *workspace) reserveUsedKeys() (other *keyReservation, err error) {
-	e := ws.runner
+// reserveUsedKeys reserves the keys of the last attempt. If another job has one of them, first must
+// wait in its lane for its turn, and the error is errPostponed.
+func (ws *workspace) reserveUsedKeys(first *job) error {
 	ws.releaseKeys()
-	keys := make(map[string]struct{}, len(ws.used))
+	ws.keys = &keyReservation{keys: make(map[string]struct{}, len(ws.used)), home: ws.home}
+	bytes := 0
 	for i := range ws.used {
-		keys[ws.used[i].key] = struct{}{}
+		ws.keys.keys[ws.used[i].key] = struct{}{}
+		bytes += reservedKeyBytes + len(ws.used[i].key)
 	}
-	ws.keys, other = e.reservations.reserveKeys(keys)
-	if other != nil || ws.home == nil {
-		return other, nil
+	ws.runner.reservations.reserveKeys(ws.keys)
+	if ws.keys.granted.Load() {
+		return ws.awaitEarlierWrites()
 	}
-	return nil, e.Node.AwaitProposed(e.Ctx, ws.home) // writes that are on their way
+	if !first.conn.client.Take(bytes) {
+		return request.ErrBuffersFull
+	}
+	first.reservation = ws.keys
+	first.reservationBytes = bytes
+	ws.keys = nil
+	return errPostponed
+}
+
+// reservedKeyBytes is the memory of a key in a reservation, beside its name.
+const reservedKeyBytes = 48
+
+// takeReservation removes the reservation for which a job has waited; nil: there is none.
+func (j *job) takeReservation() *keyReservation {
+	k := j.reservation
+	if k != nil {
+		j.conn.client.Give(j.reservationBytes)
+		j.reservation = nil
+	}
+	return k
+}
+
+// adoptReservation gives the workspace the reservation for which its first job has waited.
+func (ws *workspace) adoptReservation(first *job) {
+	// It may have expired while there was no workspace.
+	if k := first.takeReservation(); k != nil && !k.ended.Load() {
+		ws.keys = k
+		_ = ws.awaitEarlierWrites() // the commit meets the same error
+	}
+}
+
+// awaitEarlierWrites waits for the writes that were on their way when the keys were reserved.
+func (ws *workspace) awaitEarlierWrites() error {
+	if ws.keys.home == nil {
+		return nil
+	}
+	return ws.runner.Node.AwaitProposed(ws.runner.Ctx, ws.keys.home)
 }
 
 func (ws *workspace) releaseKeys() {
@@ -64,15 +104,30 @@ func (ws *workspace) hold() *node.Hold {
 }
 
 // mayWriteKey returns errPostponed if another job has reserved a key. The present job then waits in
-// its lane for the end of that reservation.
+// its lane for the end of that reservation. A slow job goes on until writesReservedKey stops it: it
+// needs a reservation of its own, and must know all its keys for that.
 func (ws *workspace) mayWriteKey(key []byte) error {
+	if ws.job.slow || ws.partitions != nil {
+		return nil
+	}
 	other := ws.runner.reservations.ownerOf(key, ws.keys)
-	if other == nil || ws.partitions != nil {
+	if other == nil {
 		return nil
 	}
 	ws.job.waitsFor = other
 	ws.abort(errPostponed)
 	return errPostponed
+}
+
+// writesReservedKey reports whether the commit would change a key that another job has reserved.
+func (ws *workspace) writesReservedKey() bool {
+	r := &ws.runner.reservations
+	if r.active.Load() == 0 || ws.writes == 0 || ws.partitions != nil {
+		return false
+	}
+	return slices.ContainsFunc(ws.used, func(k usedKey) bool {
+		return k.written && r.ownerOf([]byte(k.key), ws.keys) != nil
+	})
 }
 
 // takeSnapshotForReader lets the writers go on while a job runs that cannot write. It copies the
