@@ -122,10 +122,19 @@ type await struct {
 	waiter
 	later *request.Reply
 	timer *time.Timer
+	name  awaitName // zero: it has none
 
 	delivered atomic.Bool // later is on its way to the connection's goroutine
 	stopped   atomic.Bool // by the deadline or by Interrupt
 	ended     bool
+}
+
+// awaitName is the session and sequence number of an await. A later one that acknowledges this number
+// withdraws it. A proxy does that when its client has left or has timed out. Otherwise the next element
+// would be kept for each such client in turn.
+type awaitName struct {
+	session  [16]byte
+	sequence uint64
 }
 
 var errNoAwait = &wire.Error{
@@ -134,13 +143,21 @@ var errNoAwait = &wire.Error{
 }
 
 // keepElementFor is how long an element is kept for a client that was told of it.
-const keepElementFor = 20 * time.Millisecond
+const keepElementFor = 100 * time.Millisecond
 
 func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool) {
 	const margin = 10 * time.Millisecond // for the way back
 	cmd := &r.Commands[0]
 	if cmd.Spec.Wait == nil || r.Frame.Flags&wire.FlagDeadline == 0 {
 		out.Err = errNoAwait
+		return false
+	}
+	key, named := r.IdempotencyKey()
+	if named && key.Acked > 0 {
+		if earlier, ok := c.engine.namedAwaits.Load(awaitName{key.ID, key.Acked}); ok {
+			earlier.(*await).stop()
+		}
+		out.W.Int(0)
 		return false
 	}
 	a := &await{later: c.client.Defer()}
@@ -152,6 +169,10 @@ func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool)
 	limit := max(time.Duration(r.Frame.DeadlineMs)*time.Millisecond-margin, time.Millisecond)
 	a.timer = time.AfterFunc(limit, a.stop)
 	c.awaits.add(a)
+	if named {
+		a.name = awaitName{key.ID, key.Seq}
+		c.engine.namedAwaits.Store(a.name, a)
+	}
 	c.countAwaits(1)
 	if c.client.State().HungUp.Load() || c.engine.draining.Err() != nil {
 		a.stop()
@@ -243,6 +264,7 @@ func (a *await) end(keepsTicket bool) {
 	a.ended = true
 	a.timer.Stop()
 	a.conn.awaits.remove(a)
+	a.conn.engine.namedAwaits.CompareAndDelete(a.name, a)
 	a.conn.countAwaits(-1)
 	if keepsTicket {
 		a.stopObserving()

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"runtime"
+	"sync"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -25,6 +26,8 @@ type Engine struct {
 	awaiting atomic.Int64    // see AwaitingClients
 	feeds    feedCounters
 	absences absences
+	// namedAwaits has the *await for each awaitName. It may be withdrawn over any connection.
+	namedAwaits sync.Map
 	// longReads has one element for each long read that runs: see reader.Unlock.
 	longReads chan struct{}
 

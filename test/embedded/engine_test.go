@@ -206,6 +206,29 @@ func TestEvalSha_InMultiAtAProxyPortKnowsTheConnectionsScripts(t *testing.T) {
 	}
 }
 
+func TestBLPop_AtAProxyPortLeavesTheLeadersQueueWithItsClient(t *testing.T) {
+	t.Parallel()
+	nodes := startProxyClusterAt(t, 0, 1).Nodes()
+	control := patientClient(t, nodes[0].ProxyAddr())
+	waiting := patientClient(t, nodes[0].ProxyAddr()).Conn()
+	id := waiting.ClientID(t.Context()).Val()
+	go waiting.BLPop(t.Context(), 0, "jobs")
+	eventually(t, func() error { return someNodeAwaits(t, nodes, 1) })
+	began := time.Now()
+	if err := control.ClientUnblock(t.Context(), id).Err(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() error {
+		if someNodeAwaits(t, nodes, 1) == nil {
+			return fmt.Errorf("a node still has a place for the client")
+		}
+		return nil
+	})
+	if took := time.Since(began); took > 20*time.Second {
+		t.Errorf("the place has ended only with its deadline, after %v", took)
+	}
+}
+
 func TestBLPop_ServesTheClientsOfProxyPortsInOrderOfArrival(t *testing.T) {
 	t.Parallel()
 	nodes := startProxyClusterAt(t, 0, 1).Nodes()

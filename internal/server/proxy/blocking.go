@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ const (
 	awaitTime = 30 * time.Second
 	// awaitPause follows a request that could not wait at the leader.
 	awaitPause = 50 * time.Millisecond
+	// withdrawTime limits the request that ends the waiting at the leader.
+	withdrawTime = time.Second
 )
 
 // waiter is a blocking command at a proxy. It implements request.Waiter, and Job for its requests.
@@ -94,10 +97,25 @@ func (w *waiter) Run() {
 // await returns when the leader has something for the command, or after awaitTime.
 func (w *waiter) await() {
 	keys := w.cmd.Spec.KeysOf(w.cmd.Args)
-	_, err := w.send(awaitTime, keys.At(0), wire.CommandReads|wire.CommandAwait, w.cmd.Args)
-	if err != nil && w.ctx.Err() == nil {
+	req := newCommandRequest(wire.CommandReads|wire.CommandAwait, w.cmd.Args)
+	req.Flags = wire.FlagSession // only to name the request
+	req.Sequence = 1
+	rand.Read(req.Session[8:])
+	_, err := w.send(w.ctx, awaitTime, keys.At(0), req)
+	switch {
+	case err == nil:
+	case w.ctx.Err() == nil:
 		time.Sleep(awaitPause) // the partition may have no leader at present
+	default:
+		// The client no longer waits, so the leader must not keep an element for it. If this fails, the
+		// request ends at its deadline.
+		req.Sequence, req.Acknowledged = 2, 1
+		_, _ = w.send(w.conn.cluster.ctx, withdrawTime, keys.At(0), req)
 	}
+}
+
+func newCommandRequest(flags uint8, args [][]byte) wire.Request {
+	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: CommandBody(2, args)}
 }
 
 // resolveIDs replaces the IDs $ of an XREAD with the last IDs of the streams, so that later attempts find
@@ -111,7 +129,8 @@ func (w *waiter) resolveIDs() error {
 			continue
 		}
 		last := [][]byte{[]byte("XREVRANGE"), keys.At(i), []byte("+"), []byte("-"), []byte("COUNT"), []byte("1")}
-		reply, err := w.send(w.conn.cluster.RequestTimeout(), keys.At(i), wire.CommandReads, last)
+		req := newCommandRequest(wire.CommandReads, last)
+		reply, err := w.send(w.ctx, w.conn.cluster.RequestTimeout(), keys.At(i), req)
 		if err != nil {
 			return err
 		}
@@ -127,14 +146,14 @@ func (w *waiter) resolveIDs() error {
 }
 
 // send sends a command that changes nothing to the leader of a key.
-func (w *waiter) send(timeout time.Duration, key []byte, flags uint8, args [][]byte) (reply []byte, err error) {
-	ctx, cancel := context.WithTimeout(w.ctx, timeout)
+func (w *waiter) send(ctx context.Context, timeout time.Duration, key []byte, req wire.Request) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cluster := w.conn.cluster
 	if cluster.awaitView(ctx) == nil {
 		return nil, ErrNotConnected
 	}
-	p := part{req: wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: CommandBody(2, args)}}
+	p := part{req: req}
 	p.err = cluster.Forward(ctx, w.conn.Slots().Of(key), &p.req, &p.reply)
 	return p.reply.Body, p.failure()
 }
