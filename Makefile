@@ -26,7 +26,7 @@ VALKEY      ?= $(CURDIR)/dist/valkey
 PROGRAMS    ?= $(CURDIR)/dist/programs
 
 # Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
-RACE ?= ./client ./internal/server ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
+RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/vfs
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.

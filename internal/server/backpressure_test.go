@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 func (c *testConn) setLarge(key string, size int) {
@@ -29,7 +30,7 @@ func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 			c := h.connect()
 			c.setLarge("k", size)
 			for range 10 { // enough data for commands to be looked at ahead
-				c.setLarge(fmt.Sprint("more", c.ses.now), size)
+				c.setLarge(fmt.Sprint("more", c.ses.Now), size)
 			}
 			native := h.connectNative()
 			for protocol, conn := range map[string]*testConn{"resp": c, "native": native} {
@@ -48,14 +49,14 @@ func TestBackpressure_LittleInputCannotAskForUnboundedOutput(t *testing.T) {
 					if out == 0 {
 						t.Fatalf("%s: the session does not go on after %d bytes", protocol, taken)
 					}
-					if out > crowdedOutput+2*size {
+					if out > session.PauseOutput+2*size {
 						t.Fatalf("%s: %d bytes of output at once", protocol, out)
 					}
 					taken += out
 					conn.ses.Resume()
 				}
-				if conn.ses.parked || len(conn.ses.w.Buf) > 0 {
-					t.Errorf("%s: parked %v with %d bytes of output at the end", protocol, conn.ses.parked, len(conn.ses.w.Buf))
+				if conn.ses.Paused || len(conn.ses.Out.Buf) > 0 {
+					t.Errorf("%s: parked %v with %d bytes of output at the end", protocol, conn.ses.Paused, len(conn.ses.Out.Buf))
 				}
 			}
 		})
@@ -73,7 +74,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	if got := c.send("MGET" + strings.Repeat(" k", 20_000) + "\r\nPING\r\n"); got != "-ERR the values exceed output-limit: request fewer keys at once\r\n+PONG\r\n" {
 		t.Errorf("20,000 values: %.80q", got)
 	}
-	h.srv.limits.MaxFrame = 1 << 20
+	h.srv.shared.Limits.MaxFrame = 1 << 20
 	n := h.connectNative()
 	body := wire.BeginBatch(nil)
 	for range 11 {
@@ -100,11 +101,11 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	if values, refused := strings.Count(out, fmt.Sprintf("$%d\r\n", size)), strings.Count(out, "-"+wire.UnknownOutcome.RESPCode()+" "); values+refused != 20 || values > total/size || refused == 0 {
 		t.Errorf("%d values and %d refusals", values, refused)
 	}
-	if held := h.srv.unsent.Load(); held != 0 {
+	if held := h.srv.shared.Unsent.Load(); held != 0 {
 		t.Errorf("%d bytes stay counted", held)
 	}
 
-	h.srv.limits.MaxFrame = 1 << 20 // and in one reply
+	h.srv.shared.Limits.MaxFrame = 1 << 20 // and in one reply
 	batch := wire.BeginBatch(nil)
 	for range 10 {
 		start := len(batch)
@@ -122,7 +123,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	const keys, size = 60, 300 << 10
 	h := newHarness(t, harnessOptions{})
-	h.srv.limits.MaxFrame = 2 << 20
+	h.srv.shared.Limits.MaxFrame = 2 << 20
 	c := h.connect()
 	for i := range keys {
 		c.setLarge(fmt.Sprintf("large-%d", i), size)
@@ -137,7 +138,7 @@ func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	if n.largest > 2<<20 {
 		t.Errorf("a page of %d bytes", n.largest)
 	}
-	h.srv.limits.MaxFrame = 200 << 10
+	h.srv.shared.Limits.MaxFrame = 200 << 10
 	scan := wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 10, "large-")}
 	if r := n.roundTrip(scan); r.Status != wire.TooLarge {
 		t.Errorf("one entry larger than a frame: %v", r.Status)
@@ -177,15 +178,15 @@ func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 	c := h.connect()
 	c.input("SET a 1\r\nSET b 2\r\nSET c 3\r\n")
 	p.commit(3)
-	first := c.ses.queue.head
-	waits := map[*wait]bool{<-c.delivered: true, <-c.delivered: true, <-c.delivered: true}
+	first := c.ses.Queue.Head
+	waits := map[*session.PendingReply]bool{<-c.delivered: true, <-c.delivered: true, <-c.delivered: true}
 	for w := range waits {
 		if w != first {
 			c.ses.Complete(w)
 		}
 	}
-	if got := c.take(); got != "" || c.ses.queue.free != nil {
-		t.Fatalf("%q went out, and the first wait is free: %v", got, c.ses.queue.free != nil)
+	if got := c.take(); got != "" || c.ses.Queue.Free != nil {
+		t.Fatalf("%q went out, and the first wait is free: %v", got, c.ses.Queue.Free != nil)
 	}
 	c.ses.Complete(first)
 	if got := c.take(); got != "+OK\r\n+OK\r\n+OK\r\n" {
@@ -200,7 +201,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	if got := c.send("AUTH root root\r\n*1\r\nx"); got != "+OK\r\n-ERR Protocol error: expected '$', got 'x'\r\n" {
 		t.Errorf("%q", got)
 	}
-	if !(&connection{ses: c.ses}).State().Over() || c.ses.queue.open != 0 {
+	if !(&session.Connection{Ses: c.ses}).State().Over() || c.ses.Queue.Open != 0 {
 		t.Error("the session goes on")
 	}
 }

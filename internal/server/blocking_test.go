@@ -56,7 +56,7 @@ func (c *talker) asks(requests string, want ...string) {
 // awaitBlocked waits until n clients wait for keys.
 func (h *harness) awaitBlocked(n int64) {
 	h.t.Helper()
-	h.await(fmt.Sprint(n, " blocked clients"), func() bool { return h.srv.blockedClients.Load() == n })
+	h.await(fmt.Sprint(n, " blocked clients"), func() bool { return h.srv.shared.BlockedClients.Load() == n })
 }
 
 // onServers runs a test with both drivers and all fsync policies.
@@ -126,7 +126,7 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 		other := h.talker(t)
 		c := h.talker(t)
 		c.asks("CLIENT ID\r\n", ":")
-		id := h.srv.nextID.Load()
+		id := h.srv.shared.NextID.Load()
 		c.asks("BLPOP a 0.01\r\nHELLO 3\r\n", "*-1", "%")
 		c.hears("server", "redis", "version", "7", "proto", ":3", "id", ":", "mode", "", "role", "", "modules", "")
 		c.asks("BLPOP a 0.01\r\n", "_")
@@ -277,11 +277,11 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	if got := c.ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("%q", got)
 	}
-	p.Node.Submit(h.engine().partition([]byte("a")), h.srv.nowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
+	p.Node.Submit(h.engine().partition([]byte("a")), h.srv.shared.NowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
 	wait()
 	p.elsewhere("10.0.0.2:8342", h.engine().partition([]byte("a")).Number)
-	h.srv.checkLeaders()
+	h.srv.shared.CheckLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-MOVED ") {
 		t.Errorf("%q", got)
 	}
@@ -289,11 +289,11 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	delete(p.leaders, h.engine().partition([]byte("a")).Number)
 	wait()
 	p.leaderless(h.engine().partition([]byte("a")).Number)
-	h.srv.checkLeaders()
+	h.srv.shared.CheckLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-UNBLOCKED ") {
 		t.Errorf("%q", got)
 	}
-	if n := h.srv.blockedClients.Load(); n != 0 {
+	if n := h.srv.shared.BlockedClients.Load(); n != 0 {
 		t.Errorf("%d clients are still blocked", n)
 	}
 }

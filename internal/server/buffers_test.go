@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/redis"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 const testBufferLimit = 8 << 20
@@ -43,11 +45,11 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, smallBuffers())
 			hog, other := h.connect(), h.connect()
-			idle := h.srv.buffers.Used()
+			idle := h.srv.shared.Buffers.Used()
 			reply := hog.send(test.first)
 			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
 				reply = hog.send(test.again)
-				if used := h.srv.buffers.Used(); used > testBufferLimit {
+				if used := h.srv.shared.Buffers.Used(); used > testBufferLimit {
 					t.Fatalf("%d bytes are used", used)
 				}
 			}
@@ -66,7 +68,7 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 			}
 			hog.send("UNWATCH\r\nSCRIPT FLUSH\r\n")
 			other.send("SCRIPT FLUSH\r\n")
-			if used := h.srv.buffers.Used(); used != idle {
+			if used := h.srv.shared.Buffers.Used(); used != idle {
 				t.Errorf("%d bytes stay charged", used-idle)
 			}
 		})
@@ -76,7 +78,7 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	h := newHarness(t, smallBuffers())
 	c, n := h.connect(), h.connectNative()
-	h.srv.buffers.Add(testBufferLimit)
+	h.srv.shared.Buffers.Add(testBufferLimit)
 	large := strings.Repeat("x", 100<<10)
 	want := "-BUSY " + request.ErrBuffersFull.Text + "\r\n+OK\r\n:0\r\n"
 	if got := c.send(asRequest("SET", "large", large) + "SET small 1\r\nEXISTS large\r\n"); got != want {
@@ -109,19 +111,19 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				hog, other := h.dial(), h.dial()
 				write(t, hog, request)
 				h.await("the large request", func() bool {
-					queued := slices.ContainsFunc(h.srv.door.Open(), func(s *Session) bool {
-						return s.meta.work.queued.Load() == 61
+					queued := slices.ContainsFunc(h.srv.shared.Sessions.Open(), func(s *session.Session) bool {
+						return s.Status.Activity.Queued.Load() == 61
 					})
-					return queued || h.srv.blockedClients.Load() > 0 ||
-						h.runningScripts() > 0 && h.srv.buffers.Used() > 2<<20
+					return queued || h.srv.shared.BlockedClients.Load() > 0 ||
+						h.runningScripts() > 0 && h.srv.shared.Buffers.Used() > 2<<20
 				})
-				others := h.srv.buffers.Room() - 100<<10
-				h.srv.buffers.Add(int(others))
+				others := h.srv.shared.Buffers.Room() - 100<<10
+				h.srv.shared.Buffers.Add(int(others))
 				write(t, other, asRequest("SET", "k", strings.Repeat("x", 200<<10)))
 				if line, err := bufio.NewReader(other).ReadString('\n'); line != "+OK\r\n" {
 					t.Errorf("the other client gets %q, %v", line, err)
 				}
-				h.await("free memory", func() bool { return h.srv.buffers.Used() < others+1<<20 })
+				h.await("free memory", func() bool { return h.srv.shared.Buffers.Used() < others+1<<20 })
 			})
 		})
 	}
@@ -130,7 +132,7 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 }})
 	c := h.connect()
-	idle := h.srv.buffers.Used()
+	idle := h.srv.shared.Buffers.Used()
 	for _, call := range []string{
 		"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'",
 	} {
@@ -140,10 +142,10 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 		if !strings.HasPrefix(got, "-ERR not enough memory") || !strings.HasSuffix(got, ":0\r\n+OK\r\n") {
 			t.Errorf("%s: %.200q", call, got)
 		}
-		if used := h.srv.buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
+		if used := h.srv.shared.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
 			t.Errorf("%s: %d bytes stay charged", call, used-idle)
 		}
-		idle = h.srv.buffers.Used()
+		idle = h.srv.shared.Buffers.Used()
 	}
 }
 
@@ -158,20 +160,20 @@ func TestScript_CanUseTheLargestValue(t *testing.T) {
 func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	h := newHarness(t, smallBuffers())
 	c := h.connect()
-	name := strings.Repeat("n", maxNameBytes+1)
+	name := strings.Repeat("n", redis.MaxNameBytes+1)
 	for _, args := range [][]string{
 		{"CLIENT", "SETNAME", name}, {"CLIENT", "SETINFO", "lib-ver", name}, {"HELLO", "2", "SETNAME", name},
 	} {
-		if got := c.send(asRequest(args...)); got != "-ERR "+errLongName.Text+"\r\n" {
+		if got := c.send(asRequest(args...)); got != "-ERR "+redis.ErrLongName.Text+"\r\n" {
 			t.Errorf("%s: %.80q", args[1], got)
 		}
 	}
 	for i := range 100 {
 		c.send(asRequest("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 50<<10))))
 	}
-	_, bytes := h.srv.scripts.Cached()
-	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.buffers.Used() < int64(bytes) {
-		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.buffers.Used())
+	_, bytes := h.srv.shared.Scripts.Cached()
+	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.shared.Buffers.Used() < int64(bytes) {
+		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.shared.Buffers.Used())
 	}
 	library := "#!lua name=l\n" +
 		"redis.register_function{function_name='f', callback=function() end, description=('x'):rep(2e6)}"
@@ -183,16 +185,17 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	h := newHarness(t, smallBuffers())
 	n := h.connectNative()
-	large := n.ses.newWait()
-	large.keep(1 << 20)
-	n.ses.recount()
-	h.srv.buffers.Add(int(h.srv.buffers.Room()))
-	for n.ses.needed() < n.ses.memory.charged {
-		large.keep(1)
+	large := n.ses.NewPendingReply()
+	large.Charge(1 << 20)
+	n.ses.Memory.Recount()
+	h.srv.shared.Buffers.Add(int(h.srv.shared.Buffers.Room()))
+	for n.ses.Memory.Needed() < n.ses.Memory.Charged {
+		large.Charge(1)
 	}
-	for size, want := range map[int]error{100: nil, 10 << 10: request.ErrBuffersFull} {
-		if err := n.ses.native.makeRoomForRequest(&wire.Request{Op: wire.OpPing, Body: make([]byte, size)}); err != want {
-			t.Errorf("%d bytes: %v", size, err)
+	for size, refused := range map[int]bool{100: false, 10 << 10: true} {
+		n.ses.Input(frameOf(1, wire.OpPing, 0, make([]byte, size)))
+		if got := n.take(); got == "" || strings.Contains(got, request.ErrBuffersFull.Text) != refused {
+			t.Errorf("%d bytes: %.100q", size, got)
 		}
 	}
 }
@@ -202,7 +205,7 @@ func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
 	for range 20 {
 		h.connect().send("*30000\r\n" + strings.Repeat("$0\r\n\r\n", 10_000))
 	}
-	if used := h.srv.buffers.Used(); used > testBufferLimit {
+	if used := h.srv.shared.Buffers.Used(); used > testBufferLimit {
 		t.Errorf("%d bytes are used", used)
 	}
 }

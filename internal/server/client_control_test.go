@@ -33,7 +33,7 @@ func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
 		}
 	}
 	c.send("CLIENT KILL SKIPME no TYPE normal\r\n")
-	if !c.ses.Closing() {
+	if !c.ses.Closing {
 		t.Error("a client that kills itself stays")
 	}
 }
@@ -81,7 +81,7 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 		t.Errorf("a command of a script: %q", text)
 	}
 	watching.send("RESET\r\n")
-	if other.send("GET k\r\n"); h.srv.hooks.active.Load() {
+	if other.send("GET k\r\n"); h.srv.redis.Hooks.Active.Load() {
 		t.Error("after RESET, commands are still shown")
 	}
 }

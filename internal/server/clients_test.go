@@ -9,13 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
-
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
 )
 
 // fakeCluster is three servers on sockets that share one node's data, and of which
@@ -48,14 +47,14 @@ func newFakeCluster(t *testing.T) *fakeCluster {
 // beside is another server on the same data, for which p stands in.
 func (h *harness) beside(p *peer) *harness {
 	p.Node = h.engine().node.(*peer).Node
-	settings := *h.srv.live.Current()
+	settings := *h.srv.shared.Live.Current()
 	other := &harness{t: h.t, clock: h.clock, srv: New(Options{
 		Commands: types.Table(), NewEngine: engineOn(p), Local: local.New(p), Live: config.NewLive(settings), Clock: h.clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return nil },
 	})}
 	h.t.Cleanup(func() {
-		other.srv.cancel()
-		other.srv.background.Wait()
-		other.srv.engine.Close()
+		other.srv.shared.Cancel()
+		other.srv.shared.Background.Wait()
+		other.srv.shared.Engine.Close()
 	})
 	return other
 }

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+	"pgregory.net/rapid"
 )
 
 func TestCluster_PipelineOfReadsWaitsTogether(t *testing.T) {
@@ -34,8 +34,8 @@ func TestCluster_PipelineOfReadsWaitsTogether(t *testing.T) {
 	if got, want := c.ready(), "$-1\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:0\r\n-ERR wrong number of arguments for 'get' command\r\n:-2\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if !c.ses.idle() || c.readBytes() != 0 || h.srv.inFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.idle(), c.readBytes(), h.srv.inFlight.Load())
+	if !c.ses.Idle() || c.readBytes() != 0 || h.srv.shared.InFlight.Load() != 0 {
+		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.Idle(), c.readBytes(), h.srv.shared.InFlight.Load())
 	}
 }
 
@@ -86,7 +86,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 	tag := strings.NewReplacer("a", "{t}a", "b", "{t}b", "c", "{t}c", "d", "{t}d", "e", "{t}e", "{a}", "{t}x")
 	rapid.Check(t, func(rt *rapid.T) {
 		c := h.connect()
-		defer h.srv.forget(c.ses)
+		defer h.srv.shared.Remove(c.ses)
 		m := newModel(base.data)
 		var keys []string
 		for _, k := range modelKeys {
@@ -160,14 +160,14 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 				conn.ses.Complete(<-conn.delivered)
 			}
 			out := conn.sent()
-			if out == 0 || out > crowdedOutput+2*size {
+			if out == 0 || out > session.PauseOutput+2*size {
 				t.Fatalf("%s: %d bytes of output at once after %d", name, out, taken)
 			}
 			taken += out
 			conn.ses.Resume()
 		}
-		if !conn.ses.idle() || conn.ses.queue.head != nil || h.srv.inFlight.Load() != 0 {
-			t.Errorf("%s: %d waits, parked %v, %d in flight at the end", name, conn.ses.queue.open, conn.ses.parked, h.srv.inFlight.Load())
+		if !conn.ses.Idle() || conn.ses.Queue.Head != nil || h.srv.shared.InFlight.Load() != 0 {
+			t.Errorf("%s: %d waits, parked %v, %d in flight at the end", name, conn.ses.Queue.Open, conn.ses.Paused, h.srv.shared.InFlight.Load())
 		}
 	}
 }
@@ -188,7 +188,7 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 		if held := conn.readBytes(); held > maxReadBytes+len(key) || held < maxReadBytes {
 			t.Errorf("%s: %d bytes are held", name, held)
 		}
-		for conn.ses.queue.open > 0 || conn.ses.parked {
+		for conn.ses.Queue.Open > 0 || conn.ses.Paused {
 			for reads, _ := p.waiting(); reads > 0; reads, _ = p.waiting() {
 				p.grant(0, nil)
 			}
@@ -294,11 +294,11 @@ func TestCluster_WriteOfSeveralPartitionsThatMeetsTheFirstPeerIsRefusedWhole(t *
 	h.preload(a, 1)
 	for _, command := range []string{"MSET " + a + " 1 " + b + " 2", "DEL " + a + " " + b} {
 		p.setLone(true)
-		c.ses.refresh() // and then the peer comes
+		c.ses.Refresh() // and then the peer comes
 		p.setLone(false)
 		before := entriesOf(h)
-		c.ses.batch.Begin()
-		c.ses.resp.consume([]byte(command + "\r\n"))
+		c.ses.Meter.Batch.Begin()
+		c.ses.FrontEnd.Consume([]byte(command + "\r\n"))
 		if got := c.send(""); !strings.HasPrefix(got, "-CROSSSLOT") || len(p.entries) > 0 || entriesOf(h) != before {
 			t.Errorf("%s: %q, %d entries proposed, %d applied", command, got, len(p.entries), entriesOf(h)-before)
 		}
@@ -350,23 +350,23 @@ func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
 		t.Fatalf("%q", got)
 	}
 	turn := func() { // the sessions have looked, and then
-		c.ses.refresh()
-		n.ses.refresh()
+		c.ses.Refresh()
+		n.ses.Refresh()
 		p.setLone(false)
-		if c.ses.clustered || n.ses.clustered {
+		if c.ses.Clustered || n.ses.Clustered {
 			t.Fatal("the sessions know already")
 		}
 	}
 	turn()
-	c.ses.batch.Begin()
+	c.ses.Meter.Batch.Begin()
 	pipeline := []byte("SET a 2\r\nMSET {a}1 1 {a}2 2\r\nINCR a\r\n")
-	c.ses.Input(pipeline[c.ses.resp.consume(pipeline):])
+	c.ses.Input(pipeline[c.ses.FrontEnd.Consume(pipeline):])
 	frames := [][]byte{
 		frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "b", "1", 0, 0)),
 		frameOf(2, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "b", 1, 0)})),
 	}
 	for _, frame := range frames {
-		n.ses.native.consume(frame)
+		n.ses.FrontEnd.Consume(frame)
 		if r := n.one(n.frames()); r.Status != wire.Busy {
 			t.Errorf("planned for a single node: %+v", r)
 		}

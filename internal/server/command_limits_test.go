@@ -91,11 +91,11 @@ func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
 func TestWait_KeepsNoJobAfterItsReply(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connect()
 	c.send("EVAL \"return string.rep('x', 100000)\" 0\r\n")
-	if c.ses.queue.free == nil {
+	if c.ses.Queue.Free == nil {
 		t.Fatal("no wait is kept for reuse")
 	}
-	for w := c.ses.queue.free; w != nil; w = w.next {
-		if w.reply.Step != nil || w.then != nil {
+	for w := c.ses.Queue.Free; w != nil; w = w.Next {
+		if w.Reply.Step != nil || w.Then != nil {
 			t.Error("a free wait still refers to its job, whose memory buffer-limit does not count")
 		}
 	}

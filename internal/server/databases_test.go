@@ -79,7 +79,7 @@ func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
 
 func TestDatabases_WorkInACluster(t *testing.T) {
 	c := newForwardingHarness(t, func(*Options) {}).connect()
-	c.ses.serveCluster()
+	c.ses.AttachProxy()
 	for _, test := range []struct{ requests, want string }{
 		{"SET k zero\r\nSELECT 2\r\nGET k\r\nSET k two\r\nSET {k}1 x\r\nMGET k {k}1\r\n", "+OK\r\n+OK\r\n$-1\r\n+OK\r\n+OK\r\n*2\r\n$3\r\ntwo\r\n$1\r\nx\r\n"},
 		{"DBSIZE\r\nKEYS k*\r\nSCAN 0 COUNT 1000 MATCH k\r\nSELECT 0\r\nDBSIZE\r\nKEYS *\r\nGET k\r\n", ":2\r\n*1\r\n$1\r\nk\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n+OK\r\n:1\r\n*1\r\n$1\r\nk\r\n$4\r\nzero\r\n"},

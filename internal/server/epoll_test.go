@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"golang.org/x/sys/unix"
 )
 
 func openDescriptors(t *testing.T) (n int, what []string) {
@@ -104,11 +104,11 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	defer func() { t.Logf("%d of %d commands were served", h.srv.Stats().Calls, 102*n) }()
 	h.await("all has been served", func() bool { return h.srv.Stats().Calls == uint64(102*n) })
 	working := memoryInUse()
-	h.clock.Advance(2 * trimAfter)
-	h.srv.reapAll(h.srv.nowMs())
+	h.clock.Advance(2 * session.TrimAfter)
+	h.srv.shared.ReapAll(h.srv.shared.NowMs())
 	trimmed := make(chan struct{})
-	for _, ses := range h.srv.door.Open() { // behind what the reaper has posted
-		ses.link.(*connection).conn.Do(func() { trimmed <- struct{}{} })
+	for _, ses := range h.srv.shared.Sessions.Open() { // behind what the reaper has posted
+		ses.Link.(*session.Connection).Conn.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
 	idle := memoryInUse()
@@ -117,7 +117,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		unix.Close(fd)
 	}
 	fds = nil
-	h.await("all connections are closed", func() bool { return len(h.srv.door.Open()) == 0 })
+	h.await("all connections are closed", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
 	before := memoryInUse()
 	t.Logf("%d connections hold %d bytes each, %d right after work", n, (idle-before)/int64(n), (working-before)/int64(n))
 	if (idle-before)/int64(n) > each {

@@ -28,7 +28,7 @@ func (c *oneNodeCluster) Forward(_ context.Context, _ int, req *wire.Request, re
 	defer c.mu.Unlock()
 	numbered := *req
 	numbered.ID = 1
-	frame, n, err := wire.ParseFrame([]byte(c.node.send(string(numbered.Append(nil)))), c.node.h.srv.limits.MaxFrame)
+	frame, n, err := wire.ParseFrame([]byte(c.node.send(string(numbered.Append(nil)))), c.node.h.srv.shared.Limits.MaxFrame)
 	if err != nil || n == 0 {
 		return errors.Join(err, errShort)
 	}
@@ -46,11 +46,11 @@ func (c *oneNodeCluster) Flush(ctx context.Context, db int) error {
 }
 
 func (c *oneNodeCluster) View(context.Context) (*proxy.View, error) {
-	return &proxy.View{ClusterID: "fuzz", Slots: c.node.h.srv.slots.Load(), Epoch: 1, Nodes: 1, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
+	return &proxy.View{ClusterID: "fuzz", Slots: c.node.h.srv.shared.Slots.Load(), Epoch: 1, Nodes: 1, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
 }
 
 func (c *oneNodeCluster) Publish(_ context.Context, _ bool, channel string, message []byte) (int64, error) {
-	return int64(c.node.h.srv.hub.Publish(pubsub.Channel, []byte(channel), message, 0)), nil
+	return int64(c.node.h.srv.shared.Hub.Publish(pubsub.Channel, []byte(channel), message, 0)), nil
 }
 
 func (c *oneNodeCluster) ForwardToAll(ctx context.Context, req *wire.Request) ([][]byte, error) {
@@ -80,8 +80,8 @@ func newForwardingHarness(t testing.TB, change func(*Options)) *harness {
 	change(&o)
 	h := &harness{t: t, srv: New(o), clock: clock}
 	t.Cleanup(func() {
-		h.srv.cancel()
-		h.srv.background.Wait()
+		h.srv.shared.Cancel()
+		h.srv.shared.Background.Wait()
 		if err := cluster.Close(); err != nil {
 			t.Error(err)
 		}
@@ -107,11 +107,11 @@ func FuzzForwardingSession(f *testing.F) {
 			}
 		})
 		c := h.connect()
-		c.ses.serveCluster()
+		c.ses.AttachProxy()
 		input := bytes.Clone(data)
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var out []byte
-		for len(input) > 0 && !c.ses.Closing() {
+		for len(input) > 0 && !c.ses.Closing {
 			n := 1 + rng.IntN(len(input))
 			c.ses.Input(input[:n])
 			clear(input[:n]) // it is not the session's to keep
@@ -123,17 +123,17 @@ func FuzzForwardingSession(f *testing.F) {
 		}
 		c.settle()
 		out = append(out, c.take()...)
-		if err := wellFormed(c.ses.proto, out); err != nil {
+		if err := wellFormed(c.ses.Protocol, out); err != nil {
 			t.Errorf("%v in %.300q", err, out)
 		}
-		waits, requests := c.ses.queue.open, c.ses.state.Waiting.Load()
-		size, replies := fieldOf(c.ses.proxy, "pendingBytes").Int(), c.ses.queue.held
-		keys := fieldOf(c.ses.proxy, "order").FieldByName("last").Len()
+		waits, requests := c.ses.Queue.Open, c.ses.State.Waiting.Load()
+		size, replies := fieldOf(c.ses.Proxy, "pendingBytes").Int(), c.ses.Queue.QueuedBytes
+		keys := fieldOf(c.ses.Proxy, "order").FieldByName("last").Len()
 		if waits != 0 || requests != 0 || size != 0 || replies != 0 || keys != 0 {
 			t.Errorf("at the end: %d waits, %d requests with %d bytes, %d bytes of replies, %d keys",
 				waits, requests, size, replies, keys)
 		}
-		if n := h.srv.inFlight.Load(); n != 0 {
+		if n := h.srv.shared.InFlight.Load(); n != 0 {
 			t.Errorf("%d requests stay counted", n)
 		}
 	})

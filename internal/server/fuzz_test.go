@@ -59,7 +59,7 @@ func FuzzSession(f *testing.F) {
 		input := bytes.Clone(data)
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var out []byte
-		for len(input) > 0 && !c.ses.Closing() {
+		for len(input) > 0 && !c.ses.Closing {
 			n := 1 + rng.IntN(len(input))
 			c.ses.Input(input[:n])
 			clear(input[:n]) // it is not the session's to keep
@@ -71,7 +71,7 @@ func FuzzSession(f *testing.F) {
 		if got, most := after.TotalAlloc-before.TotalAlloc, fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > most {
 			t.Errorf("%d bytes of input and %d of output took %d bytes of memory, more than %d", len(data), len(out), got, most)
 		}
-		if err := wellFormed(c.ses.proto, out); err != nil {
+		if err := wellFormed(c.ses.Protocol, out); err != nil {
 			t.Errorf("%v in %.300q", err, out)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 // early returns what the session may send while the disk hangs, after all its work is done.
 func (c *testConn) early(input string) string {
 	c.ses.Input([]byte(input))
-	for c.ses.queue.open > 0 {
+	for c.ses.Queue.Open > 0 {
 		c.ses.Complete(<-c.delivered)
 	}
 	c.ses.Resume()
@@ -166,7 +166,7 @@ func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 	}
 	out := []byte(c.send(requests))
 	for len(out) > 0 {
-		frame, n, err := wire.ParseFrame(out, h.srv.limits.MaxFrame)
+		frame, n, err := wire.ParseFrame(out, h.srv.shared.Limits.MaxFrame)
 		var reply wire.Response
 		if err != nil || n == 0 || reply.Decode(frame) != nil {
 			t.Fatalf("not a reply: %.40q, %v", out, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -51,7 +52,7 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 func (h *harness) rewriteUsers(name, rest string) {
 	h.t.Helper()
 	writeUsers(h.t, h.users, [][2]string{{name, rest}})
-	if err := h.srv.users.Reload(); err != nil {
+	if err := h.srv.shared.Users.Reload(); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -91,10 +92,10 @@ func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 		if name == "a negative count" { // no arguments: Redis ignores it as well
 			continue
 		}
-		if !c.ses.Closing() {
+		if !c.ses.Closing {
 			t.Errorf("%s: the connection stays open, output %.80q", name, c.take())
 		}
-		if out := c.take(); len(out) > 2*unauthenticatedOutput {
+		if out := c.take(); len(out) > 2*redis.UnauthenticatedOutput {
 			t.Errorf("%s: %d bytes of output", name, len(out))
 		}
 	}
@@ -168,8 +169,8 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: password}
 		c := h.connect()
 		reply := parseServerHello(t, c.send(string(hello.Append(nil))))
-		if reply.Status != want || c.ses.Closing() != (want != wire.OK) {
-			t.Errorf("password %q: status %v, closing %v", password, reply.Status, c.ses.Closing())
+		if reply.Status != want || c.ses.Closing != (want != wire.OK) {
+			t.Errorf("password %q: status %v, closing %v", password, reply.Status, c.ses.Closing)
 		}
 	}
 	anonymous := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
@@ -198,7 +199,7 @@ func parseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
 func (h *harness) reaped(c *testConn, after time.Duration) string {
 	before := h.srv.Stats().Closed
 	h.clock.Advance(after)
-	h.srv.reap(c.ses, h.srv.nowMs())
+	h.srv.shared.Reap(c.ses, h.srv.shared.NowMs())
 	for reason, n := range h.srv.Stats().Closed {
 		if n > before[reason] {
 			return reason
@@ -223,7 +224,7 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 		dripping.send("*")
 		h.clock.Advance(2 * time.Second)
 	}
-	if got := h.reaped(dripping, 11*time.Second); got != "frame_timeout" && !dripping.ses.Closing() {
+	if got := h.reaped(dripping, 11*time.Second); got != "frame_timeout" && !dripping.ses.Closing {
 		t.Errorf("a command incomplete for 31 s: %q", got)
 	}
 
@@ -242,29 +243,29 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
 	a, b, small := h.connect(), h.connect(), h.connect()
 	var heldA, heldB, heldSmall int
-	a.ses.holdOutput(&heldA, 7*mib)
-	if a.ses.checkOutput(heldA, false); a.ses.Closing() {
+	a.ses.ChargeOutput(&heldA, 7*mib)
+	if a.ses.CheckOutput(heldA, false); a.ses.Closing {
 		t.Error("closed below the limit")
 	}
-	b.ses.holdOutput(&heldB, 9*mib)
-	small.ses.holdOutput(&heldSmall, 100)
-	if small.ses.checkOutput(heldSmall, false); small.ses.Closing() {
+	b.ses.ChargeOutput(&heldB, 9*mib)
+	small.ses.ChargeOutput(&heldSmall, 100)
+	if small.ses.CheckOutput(heldSmall, false); small.ses.Closing {
 		t.Error("closed for the replies of others")
 	}
-	if b.ses.checkOutput(heldB, false); !b.ses.Closing() {
+	if b.ses.CheckOutput(heldB, false); !b.ses.Closing {
 		t.Error("16 MiB in all are within a total of 15")
 	}
-	b.ses.holdOutput(&heldB, 0)
-	a.ses.holdOutput(&heldA, 10*mib+1)
-	if a.ses.checkOutput(heldA, true); !a.ses.Closing() {
+	b.ses.ChargeOutput(&heldB, 0)
+	a.ses.ChargeOutput(&heldA, 10*mib+1)
+	if a.ses.CheckOutput(heldA, true); !a.ses.Closing {
 		t.Error("one byte more is within output-limit")
 	}
-	a.ses.holdOutput(&heldA, 0)
+	a.ses.ChargeOutput(&heldA, 0)
 
 	slow := h.connect()
-	slow.ses.checkOutput(10, false)
+	slow.ses.CheckOutput(10, false)
 	h.clock.Advance(29 * time.Second)
-	slow.ses.checkOutput(10, true) // it has taken some: the deadline begins anew
+	slow.ses.CheckOutput(10, true) // it has taken some: the deadline begins anew
 	if got := h.reaped(slow, 29*time.Second); got != "" {
 		t.Errorf("cut off although it reads: %s", got)
 	}
@@ -279,12 +280,12 @@ func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 	for range 3 {
 		open = append(open, h.connect())
 	}
-	addr := open[0].ses.remote
-	if ses, why := h.srv.admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
+	addr := open[0].ses.RemoteAddr
+	if ses, why := h.srv.shared.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
 		t.Errorf("a fourth connection of one address: %v", why.String())
 	}
-	h.srv.forget(open[0].ses)
-	if ses, _ := h.srv.admit(addr, addr, open[0]); ses == nil {
+	h.srv.shared.Remove(open[0].ses)
+	if ses, _ := h.srv.shared.Admit(addr, addr, open[0]); ses == nil {
 		t.Error("a closed connection still counts")
 	}
 }
@@ -302,7 +303,7 @@ func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 	if err := reply.Decode(frame); err != nil || reply.ID != 0 || reply.Status != wire.TooLarge {
 		t.Errorf("last words: %+v, %v", reply, err)
 	}
-	if !c.ses.Closing() {
+	if !c.ses.Closing {
 		t.Error("the connection stays open")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/local"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -92,9 +93,9 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	}
 	h := &harness{t: t, srv: New(options), clock: clock}
 	t.Cleanup(func() {
-		h.srv.cancel()
-		h.srv.background.Wait()
-		h.srv.engine.Close()
+		h.srv.shared.Cancel()
+		h.srv.shared.Background.Wait()
+		h.srv.shared.Engine.Close()
 		if err := n.Close(); err != nil {
 			t.Error(err)
 		}
@@ -109,34 +110,34 @@ func (h *harness) beforeLoad() *node.Node {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { n.Close() })
-	h.srv.local = local.New(n)
+	h.srv.shared.Local = local.New(n)
 	return n
 }
 
 // testConn is one session with the test as its driver.
 type testConn struct {
 	h         *harness
-	ses       *Session
-	delivered chan *wait
+	ses       *session.Session
+	delivered chan *session.PendingReply
 	out       []byte // taken from the session already
 	lastID    uint32 // of roundTrip
 	largest   int    // reply that roundTrip has seen
 }
 
-func (c *testConn) deliver(w *wait) { c.delivered <- w }
-func (c *testConn) close()          {}
-func (c *testConn) trim()           { c.ses.trim() }
+func (c *testConn) Deliver(w *session.PendingReply) { c.delivered <- w }
+func (c *testConn) Disconnect()                     {}
+func (c *testConn) Trim()                           { c.ses.Trim() }
 
 func (h *harness) connect() *testConn {
 	h.t.Helper()
-	c := &testConn{h: h, delivered: make(chan *wait, 1<<16)}
+	c := &testConn{h: h, delivered: make(chan *session.PendingReply, 1<<16)}
 	addr := netip.MustParseAddrPort("127.0.0.1:4000")
-	ses, refused := h.srv.admit(addr, addr, c)
+	ses, refused := h.srv.shared.Admit(addr, addr, c)
 	if ses == nil {
 		h.t.Fatalf("connection refused: %s", refused.String())
 	}
 	c.ses = ses
-	h.t.Cleanup(func() { h.srv.forget(ses) })
+	h.t.Cleanup(func() { h.srv.shared.Remove(ses) })
 	return c
 }
 
@@ -163,13 +164,13 @@ func (c *testConn) settle() {
 	timeout := time.After(patience)
 	c.settleLog()
 	for {
-		for c.collect(); len(c.ses.gate.held) > 0; c.collect() {
+		for c.collect(); len(c.ses.Gate.Delayed) > 0; c.collect() {
 			c.awaitLog()
 		}
-		if c.ses.queue.open == 0 && (!c.ses.parked || c.ses.closing) {
+		if c.ses.Queue.Open == 0 && (!c.ses.Paused || c.ses.Closing) {
 			return
 		}
-		if c.ses.canResume() {
+		if c.ses.CanResume() {
 			c.ses.Resume()
 			c.settleLog()
 			continue
@@ -182,16 +183,16 @@ func (c *testConn) settle() {
 				c.settleLog()
 			}
 		case <-timeout:
-			c.h.t.Fatalf("%d requests still wait, parked=%v", c.ses.queue.open, c.ses.parked)
+			c.h.t.Fatalf("%d requests still wait, parked=%v", c.ses.Queue.Open, c.ses.Paused)
 		}
 	}
 }
 
 func (c *testConn) settleLog() {
-	if !c.h.srv.hasNode() {
+	if !c.h.srv.shared.HasNode() {
 		return
 	}
-	if err := c.h.srv.local.Log.Settle(c.ses.gate.until); err != nil {
+	if err := c.h.srv.shared.Local.Log.Settle(c.ses.Gate.Until); err != nil {
 		c.h.t.Error(err)
 	}
 }
@@ -199,7 +200,7 @@ func (c *testConn) settleLog() {
 // awaitLog waits until the oldest held replies may be sent.
 func (c *testConn) awaitLog() {
 	safe := make(chan struct{})
-	c.h.srv.local.Log.NotifyDurable(c.ses.gate.held[0].pos, func() { close(safe) })
+	c.h.srv.shared.Local.Log.NotifyDurable(c.ses.Gate.Delayed[0].Pos, func() { close(safe) })
 	select {
 	case <-safe:
 	case <-time.After(patience):
@@ -209,7 +210,7 @@ func (c *testConn) awaitLog() {
 
 // collect takes the session's output, as a driver does when it sends it.
 func (c *testConn) collect() {
-	for out := c.ses.next(); out != nil; out = c.ses.next() {
+	for out := c.ses.NextOutput(); out != nil; out = c.ses.NextOutput() {
 		c.out = append(c.out, out...)
 		c.reuse(out)
 	}
@@ -217,7 +218,7 @@ func (c *testConn) collect() {
 
 // sent takes the output, and returns its size.
 func (c *testConn) sent() (size int) {
-	for out := c.ses.next(); out != nil; out = c.ses.next() {
+	for out := c.ses.NextOutput(); out != nil; out = c.ses.NextOutput() {
 		size += len(out)
 		c.reuse(out)
 	}
@@ -226,8 +227,8 @@ func (c *testConn) sent() (size int) {
 
 // reuse gives the session a buffer again, as a loop does.
 func (c *testConn) reuse(buf []byte) {
-	if c.ses.w.Buf == nil {
-		c.ses.w.Buf = buf[:0]
+	if c.ses.Out.Buf == nil {
+		c.ses.Out.Buf = buf[:0]
 	}
 }
 
@@ -263,7 +264,7 @@ func engineOn(n dataset.Node) func(request.Environment) request.Engine {
 	return func(env request.Environment) request.Engine { return testEngine{engine.New(n, env), n} }
 }
 
-func engineOf(s *Server) testEngine { return s.engine.(testEngine) }
+func engineOf(s *Server) testEngine { return s.shared.Engine.(testEngine) }
 
 func (h *harness) engine() testEngine { return engineOf(h.srv) }
 
@@ -282,4 +283,4 @@ func fieldOf(b request.Backend, name string) reflect.Value {
 }
 
 // readBytes returns the size of the copies of the connection's waiting reads.
-func (c *testConn) readBytes() int { return int(fieldOf(c.ses.engine, "readBytes").Int()) }
+func (c *testConn) readBytes() int { return int(fieldOf(c.ses.Engine, "readBytes").Int()) }

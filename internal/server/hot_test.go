@@ -32,7 +32,7 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 
 	h.clock.Advance(31 * time.Second)
 	c.send(strings.Repeat("GET hot\r\n", 1000))
-	if h.srv.hot.Sampling() {
+	if h.srv.shared.HotKeySampler.Sampling() {
 		t.Error("commands are still counted after everybody has gone")
 	}
 	if found := h.srv.HotKeys(); len(found) != 0 {
@@ -43,9 +43,9 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
-	slowKept := h.srv.live.Current().SlowKept
+	slowKept := h.srv.shared.Live.Current().SlowKept
 	for i := range slowKept + 5 {
-		h.srv.noteSlow(c.ses, fmt.Sprint("command", i), nil, time.Second)
+		h.srv.shared.NoteSlow(c.ses, fmt.Sprint("command", i), nil, time.Second)
 	}
 	kept := h.srv.SlowCommands()
 	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) || kept[slowKept-1].Command != "command5" || kept[0].Seconds != 1 {

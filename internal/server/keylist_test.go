@@ -54,14 +54,14 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	if log.Len() > 0 {
 		t.Errorf("quick commands: %s", log.String())
 	}
-	c.ses.batch.Begin()
-	c.ses.batch.Began = time.Now().Add(-2 * metrics.SlowAfter)
-	c.ses.resp.consume([]byte("MGET secret-key\r\n"))
-	c.ses.endBatch()
+	c.ses.Meter.Batch.Begin()
+	c.ses.Meter.Batch.Began = time.Now().Add(-2 * metrics.SlowAfter)
+	c.ses.FrontEnd.Consume([]byte("MGET secret-key\r\n"))
+	c.ses.Meter.EndBatch()
 	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) || !strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
 		t.Errorf("%s", line)
 	}
-	h.srv.noteSlow(c.ses, "get", nil, time.Second)
+	h.srv.shared.NoteSlow(c.ses, "get", nil, time.Second)
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {
 		t.Errorf("%d lines within a second", lines)
 	}

@@ -288,7 +288,7 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 				}
 				rapid.Check(t, func(rt *rapid.T) {
 					c := h.connect()
-					defer h.srv.forget(c.ses)
+					defer h.srv.shared.Remove(c.ses)
 					m := newModel(base.data)
 					c.send("SELECT 1\r\nFLUSHDB\r\nSELECT 2\r\nFLUSHDB\r\nSELECT 0\r\nDEL " + strings.Join(modelKeys, " ") + "\r\n")
 					var input []byte
@@ -343,8 +343,8 @@ func (c *testConn) drive(rng *rand.Rand, input []byte) string {
 		}
 	}
 	c.settle()
-	if c.ses.queue.open != 0 || c.ses.parked || c.ses.queue.head != nil {
-		c.h.t.Fatalf("%d waits, parked %v at the end", c.ses.queue.open, c.ses.parked)
+	if c.ses.Queue.Open != 0 || c.ses.Paused || c.ses.Queue.Head != nil {
+		c.h.t.Fatalf("%d waits, parked %v at the end", c.ses.Queue.Open, c.ses.Paused)
 	}
 	return c.take()
 }

@@ -17,7 +17,7 @@ func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\nCLIENT SETNAME me\r\nSLOWLOG RESET\r\n")
 	c.send("SET k " + long + "\r\nRPUSH l" + strings.Repeat(" e", 40) + "\r\nCONFIG SET save secret\r\nCONFIG SET slowlog-log-slower-than -1\r\nGET k\r\n")
 	var got []string
-	for _, s := range c.ses.srv.SlowCommands() {
+	for _, s := range c.ses.Shared.SlowCommands() {
 		got = append(got, strings.Join(s.Args, " "))
 	}
 	want := []string{
@@ -35,8 +35,8 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
 	c.send("CONFIG SET slowlog-log-slower-than 0\r\n")
-	c.ses.batch.Began = time.Now().Add(-time.Hour) // the command before has taken so long
-	c.ses.resp.consume([]byte("SET k v\r\n"))
+	c.ses.Meter.Batch.Began = time.Now().Add(-time.Hour) // the command before has taken so long
+	c.ses.FrontEnd.Consume([]byte("SET k v\r\n"))
 	p.commit(1)
 	c.settle()
 	slow := h.srv.SlowCommands()
@@ -49,8 +49,8 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
-	h.srv.noteSlow(c.ses, "get set", nil, 150*time.Millisecond)
-	h.srv.noteSlow(c.ses, "keys", nil, 200*time.Millisecond)
+	h.srv.shared.NoteSlow(c.ses, "get set", nil, 150*time.Millisecond)
+	h.srv.shared.NoteSlow(c.ses, "keys", nil, 200*time.Millisecond)
 	for _, test := range []struct{ request, want string }{
 		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
 		{"WAIT 1 0", ":0\r\n"},
@@ -91,14 +91,6 @@ func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 	}
 	if got := c.send("MEMORY STATS\r\nMEMORY DOCTOR\r\nLATENCY DOCTOR\r\nINFO\r\n"); !strings.Contains(got, "keys.count\r\n:2\r\n") || strings.Contains(got, "-ERR") {
 		t.Errorf("%q", got)
-	}
-}
-
-func TestInfo_SizesForPeopleAreThoseOfRedis(t *testing.T) {
-	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 65992: "64.45K", 20424 << 10: "19.95M", 3 << 30: "3.00G", 1 << 50: "1.00P", 1 << 62: "4096.00P"} {
-		if got := humanSize(n); got != want {
-			t.Errorf("%d: %s, want %s", n, got, want)
-		}
 	}
 }
 

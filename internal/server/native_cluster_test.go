@@ -19,7 +19,7 @@ func (c *testConn) frames() (replies []wire.Response) {
 	c.h.t.Helper()
 	out := []byte(c.take())
 	for len(out) > 0 {
-		frame, n, err := wire.ParseFrame(out, c.h.srv.limits.MaxFrame)
+		frame, n, err := wire.ParseFrame(out, c.h.srv.shared.Limits.MaxFrame)
 		if err != nil || n == 0 {
 			c.h.t.Fatalf("%d bytes of output are no frame: %v", len(out), err)
 		}
@@ -87,8 +87,8 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 			t.Errorf("%s, too late: %+v", name, r)
 		}
 	}
-	if !c.ses.idle() || c.readBytes() != 0 || h.srv.inFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.idle(), c.readBytes(), h.srv.inFlight.Load())
+	if !c.ses.Idle() || c.readBytes() != 0 || h.srv.shared.InFlight.Load() != 0 {
+		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.Idle(), c.readBytes(), h.srv.shared.InFlight.Load())
 	}
 }
 
@@ -136,7 +136,7 @@ func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.change(threeNodes(8))
-	h.srv.lookAtTopology()
+	h.srv.native.RefreshEpoch()
 	c := h.connectNative()
 	here, there, nowhere := h.keyIn(0), h.keyIn(1), h.keyIn(2)
 	p.elsewhere("10.0.0.2:7000", 1)
@@ -321,7 +321,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	var id wire.SessionID
-	now := h.srv.nowMs()
+	now := h.srv.shared.NowMs()
 	for i := range 8 {
 		id[i] = byte(now >> (56 - 8*i))
 	}
@@ -463,7 +463,7 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	if r := ask(`{"op":"explode"}`); r.Status != wire.Unsupported {
 		t.Errorf("%+v", r)
 	}
-	p.admin = func([]byte) ([]byte, error) { return make([]byte, h.srv.limits.MaxFrame), nil }
+	p.admin = func([]byte) ([]byte, error) { return make([]byte, h.srv.shared.Limits.MaxFrame), nil }
 	if r := ask(`{"op":"pause"}`); r.Status != wire.TooLarge {
 		t.Errorf("a reply larger than a frame: %+v", r.Status)
 	}
@@ -486,9 +486,9 @@ func TestNative_ReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
 		"GET": {Op: wire.OpGet, Body: []byte(key)}, "GETBATCH": {Op: wire.OpGetBatch, Body: keysBody(key, key)},
 		"HLEN": commandOf(wire.CommandReads, 2, "HLEN", key), "SUNION": commandOf(wire.CommandReads, 2, "SUNION", key, key),
 	} {
-		h.srv.slots.Store(before)
+		h.srv.shared.Slots.Store(before)
 		c.ask(req)
-		h.srv.slots.Store(after)
+		h.srv.shared.Slots.Store(after)
 		p.grant(0, nil)
 		c.bring()
 		if r := c.one(c.frames()); r.Status != wire.Unavailable {

@@ -21,7 +21,7 @@ func (c *testConn) roundTrip(req wire.Request) (reply wire.Response) {
 	c.lastID++
 	req.ID = c.lastID
 	out := c.send(string(req.Append(nil)))
-	frame, n, err := wire.ParseFrame([]byte(out), c.h.srv.limits.MaxFrame)
+	frame, n, err := wire.ParseFrame([]byte(out), c.h.srv.shared.Limits.MaxFrame)
 	if err != nil || n != len(out) {
 		c.h.t.Fatalf("%v: %d bytes of output are not one frame: %v", req.Op, len(out), err)
 	}
@@ -287,7 +287,7 @@ func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.preload("ballast", 2*aheadFrom)
 	c := h.connectNative()
-	if !c.ses.backend.WantsPrefetch() {
+	if !c.ses.Backend.WantsPrefetch() {
 		t.Fatal("nothing is prefetched")
 	}
 	gets := wire.BeginBatch(nil)
@@ -355,11 +355,11 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 			t.Errorf("STATS: %v %s", r.Status, r.Body)
 		}
 		var topology wire.Topology
-		if err := topology.Decode(c.do(wire.OpTopology, 0, nil).Body); err != nil || len(topology.Nodes) != 1 || len(topology.Partitions) != 8 || topology.Nodes[0].Address != c.ses.local.String() {
+		if err := topology.Decode(c.do(wire.OpTopology, 0, nil).Body); err != nil || len(topology.Nodes) != 1 || len(topology.Partitions) != 8 || topology.Nodes[0].Address != c.ses.LocalAddr.String() {
 			t.Errorf("TOPOLOGY: %+v, %v", topology, err)
 		}
 		want := wire.OK
-		if !c.h.srv.local.Persistent() {
+		if !c.h.srv.shared.Local.Persistent() {
 			want = wire.Unsupported
 		}
 		expect(t, "SNAPSHOT, wait", c.do(wire.OpSnapshot, wire.SnapshotWait, nil), want, "")
@@ -460,15 +460,15 @@ func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 func TestNative_InFlightIsLimited(t *testing.T) {
 	const limit, sent = 10, 100
 	h, p := clustered(t, harnessOptions{})
-	h.srv.limits.MaxInFlight = limit
+	h.srv.shared.Limits.MaxInFlight = limit
 	c := h.connectNative()
 	var input []byte
 	for i := range sent {
 		input = append(input, frameOf(uint32(i), wire.OpIncrement, 0, wire.AppendIncrement(nil, 0, "n", 1, 0))...)
 	}
 	c.ses.Input(input)
-	if c.ses.queue.open != limit || !c.ses.parked {
-		t.Errorf("%d requests in flight, parked %v", c.ses.queue.open, c.ses.parked)
+	if c.ses.Queue.Open != limit || !c.ses.Paused {
+		t.Errorf("%d requests in flight, parked %v", c.ses.Queue.Open, c.ses.Paused)
 	}
 	p.work(t, rand.New(rand.NewPCG(1, 1)))
 	out := c.send("")

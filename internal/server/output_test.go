@@ -49,7 +49,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
-				h.await("the refusal", func() bool { return h.srv.stats.Closed[test.reason].Load() > 0 })
+				h.await("the refusal", func() bool { return h.srv.shared.Counters.Closed[test.reason].Load() > 0 })
 				if held := h.srv.Stats().OutputHeld; held < 3<<20 || held > 12<<20 {
 					t.Errorf("%d bytes count as held", held)
 				}
@@ -60,7 +60,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") || !strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
 					t.Errorf("%d replies, then %q, %v", whole, last, err)
 				}
-				if n := h.srv.stats.Closed[test.reason].Load(); n != 1 {
+				if n := h.srv.shared.Counters.Closed[test.reason].Load(); n != 1 {
 					t.Errorf("%d connections are counted as closed for %s", n, test.reason)
 				}
 			})

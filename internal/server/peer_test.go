@@ -337,7 +337,7 @@ func (c *testConn) bring() {
 			continue
 		default:
 		}
-		if !c.ses.canResume() {
+		if !c.ses.CanResume() {
 			return
 		}
 		c.ses.Resume()

@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -22,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/redis/go-redis/v9"
 )
 
 // realCluster is three nodes with peers, with disks in memory and sockets on the
@@ -79,7 +78,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 // settled reports whether a node expects no more moves and leader transfers.
 func settled(t *testing.T, s *Server) bool {
 	var status wire.ClusterStatus
-	reply, err := s.local.Admin.Execute(t.Context(), []byte(`{"op":"status"}`))
+	reply, err := s.shared.Local.Admin.Execute(t.Context(), []byte(`{"op":"status"}`))
 	if err != nil || json.Unmarshal(reply, &status) != nil || len(status.Partitions) == 0 {
 		return false
 	}
@@ -199,7 +198,7 @@ func terms(servers [3]*Server) (sum uint64) {
 // preferred leader before anybody has noticed: no reply is waited for.
 func transfer(t *testing.T, servers [3]*Server, partition int) {
 	h := &harness{t: t, srv: servers[0]}
-	topology, _ := servers[0].local.Topology()
+	topology, _ := servers[0].shared.Local.Topology()
 	to := topology.Nodes[(topology.Partitions[partition].Leader+1)%3].ID
 	conn := h.dial()
 	in := bufio.NewReader(conn)

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/redis"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 func encoded(args ...string) string {
@@ -37,10 +39,10 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				absent, sender := h.talker(t), h.connect()
 				absent.conn.SetReadBuffer(64 << 10)
 				absent.say("HELLO 3\r\n" + test.listen + "\r\n")
-				var ses *Session
+				var ses *session.Session
 				h.await("the client listens", func() bool {
-					for _, ses = range h.srv.door.Open() {
-						if c := ses.describe(); c.Listening || c.Monitor || c.Tracking {
+					for _, ses = range h.srv.shared.Sessions.Open() {
+						if c := redis.Describe(ses); c.Listening || c.Monitor || c.Tracking {
 							return c.Blocked || !strings.Contains(test.listen, "BLPOP")
 						}
 					}
@@ -48,23 +50,23 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				})
 				const kernel = 8 << 20 // at most in the buffers of the two sockets
 				sent := 0
-				for ; !ses.cut.Load() && sent <= maxUnreadMessages+kernel; sent += len(large) {
+				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernel; sent += len(large) {
 					sender.send(test.cause)
 					if driver == "loops" { // a full queue of invalidations would shrink
 						h.await("the queue is empty", func() bool {
-							return ses.meta.unread.queued.Load() == 0 || ses.cut.Load()
+							return ses.Messages.Queued.Load() == 0 || ses.Disconnecting.Load()
 						})
 					}
 				}
 				// Invalidations that wait for a blocked writer become one message about all keys.
 				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
-				cut, used := ses.cut.Load(), h.srv.buffers.Used()
-				if !cut && (!shrinks || used > maxUnreadMessages+1<<20) || sent < maxUnreadMessages*9/10 {
+				cut, used := ses.Disconnecting.Load(), h.srv.shared.Buffers.Used()
+				if !cut && (!shrinks || used > session.MaxUnreadMessages+1<<20) || sent < session.MaxUnreadMessages*9/10 {
 					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
 				}
 				absent.conn.Close()
-				h.srv.cutOff(ses, metrics.ClosedKilled, "the test is over")
-				h.await("the memory is returned", func() bool { return h.srv.buffers.Used() < 1<<20 })
+				h.srv.shared.Disconnect(ses, metrics.ClosedKilled, "the test is over")
+				h.await("the memory is returned", func() bool { return h.srv.shared.Buffers.Used() < 1<<20 })
 			})
 		}
 	})
@@ -110,15 +112,15 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		for accepted < 100 && c.send(request(accepted))[0] != '-' {
 			accepted++
 		}
-		used := h.srv.buffers.Used()
+		used := h.srv.shared.Buffers.Used()
 		if accepted == 0 || accepted*len(long) > limit/4 || used < int64(accepted*len(long)) {
 			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
 		}
 		if got := words(h.connect().send("SUBSCRIBE news\r\n")); got != "*3 subscribe news :1" {
 			t.Errorf("%s: another client gets %s", name, got)
 		}
-		if c.send("RESET\r\n"); h.srv.buffers.Used() >= int64(len(long)) {
-			t.Errorf("%s: %d bytes stay charged", name, h.srv.buffers.Used())
+		if c.send("RESET\r\n"); h.srv.shared.Buffers.Used() >= int64(len(long)) {
+			t.Errorf("%s: %d bytes stay charged", name, h.srv.shared.Buffers.Used())
 		}
 	}
 	c := newHarness(t, harnessOptions{}).connect()
@@ -140,8 +142,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 	}
 	kept := keys - told
 	if kept == 0 || kept*keyBytes > limit/8 ||
-		h.srv.buffers.Used() < int64(kept*keyBytes) {
-		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.buffers.Used())
+		h.srv.shared.Buffers.Used() < int64(kept*keyBytes) {
+		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.shared.Buffers.Used())
 	}
 	for i := range keys {
 		reply := c.send(encoded("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
@@ -151,8 +153,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 		t.Errorf("%d of %d keys were invalidated", told, keys)
 	}
 	c.send(encoded("GET", strings.Repeat("x", keyBytes)))
-	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.buffers.Used() >= keyBytes {
-		t.Errorf("%d bytes stay charged", h.srv.buffers.Used())
+	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.shared.Buffers.Used() >= keyBytes {
+		t.Errorf("%d bytes stay charged", h.srv.shared.Buffers.Used())
 	}
 }
 

@@ -39,7 +39,7 @@ func (c *testConn) pushed() string {
 func (h *harness) setUsers(users ...[2]string) {
 	h.t.Helper()
 	writeUsers(h.t, h.users, append(users, [2]string{"root", `role = "admin"`}))
-	if err := h.srv.users.Reload(); err != nil {
+	if err := h.srv.shared.Users.Reload(); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -107,9 +107,9 @@ func TestTracking_RedirectsOnlyToTheSameUser(t *testing.T) {
 		{"shop", h.as("shop"), "+OK"}, {"root", h.as("shop"), "+OK"},
 		{"shop", h.as("root"), "-ERR"}, {"shop", h.connect(), "-ERR"}, {"root", h.nativeAs("root"), "-ERR"},
 	} {
-		got := h.as(test.user).send(fmt.Sprintf("CLIENT TRACKING ON BCAST REDIRECT %d\r\n", test.target.ses.id))
+		got := h.as(test.user).send(fmt.Sprintf("CLIENT TRACKING ON BCAST REDIRECT %d\r\n", test.target.ses.ID))
 		if !strings.HasPrefix(got, test.want) {
-			t.Errorf("%s to connection %d: %q", test.user, test.target.ses.id, got)
+			t.Errorf("%s to connection %d: %q", test.user, test.target.ses.ID, got)
 		}
 	}
 }
@@ -214,7 +214,7 @@ func TestSetUser_HonoursOrRefusesEachRule(t *testing.T) {
 		}
 		for id := range types.Table().MaxID() + 1 {
 			spec := types.Table().ByID(uint16(id))
-			if spec.InCategory(category) && request.Grants(h.srv.userNamed("default"), spec.Access) {
+			if spec.InCategory(category) && request.Grants(h.srv.redis.UserNamed("default"), spec.Access) {
 				t.Errorf("-@%s allows %s", category, spec.FullName())
 			}
 		}

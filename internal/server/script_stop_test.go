@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 const endless = `EVAL "while true do end" 0` + "\r\n"
@@ -32,7 +33,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 				write(t, conn, requests)
 				h.await("a running script", func() bool { return h.runningScripts() > 0 })
 				conn.CloseWrite()
-				h.await("the end", func() bool { return len(h.srv.door.Open()) == 0 && h.runningScripts() == 0 })
+				h.await("the end", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 && h.runningScripts() == 0 })
 			})
 		})
 	}
@@ -41,7 +42,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 func TestScript_EndsWhenTheServerCannotSeeThatItsClientHasLeft(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.engine().Runner().SetPatience(10*time.Millisecond, 0)
-	large := asRequest("SET", "k", strings.Repeat("x", pauseInput+1))
+	large := asRequest("SET", "k", strings.Repeat("x", session.PauseInput+1))
 	got := h.connect().send(endless + asRequest("EXISTS", "k") + large)
 	if !strings.Contains(got, tooSlow) || !strings.HasSuffix(got, "+OK\r\n") {
 		t.Errorf("got %q", got)
@@ -53,7 +54,7 @@ func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
 	c := h.connectNative()
 	c.ask(commandOf(0, 2, "eval", "while true do end", "0"))
 	h.await("a running script", func() bool { return h.runningScripts() > 0 })
-	h.srv.forget(c.ses)
+	h.srv.shared.Remove(c.ses)
 	h.await("its end", func() bool { return h.runningScripts() == 0 })
 }
 

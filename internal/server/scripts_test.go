@@ -311,7 +311,7 @@ func TestEval_FewScriptsWithLargeRepliesRunAtOnce(t *testing.T) {
 	c := h.connect()
 	c.ses.Input([]byte(strings.Repeat("EVAL \"return redis.call('GET', KEYS[1])\" 1 k\r\n", 40)))
 	for sent := 0; sent < 40<<20; c.ses.Resume() {
-		if open := c.ses.queue.open; open > 4 { // their replies may have 4 MiB
+		if open := c.ses.Queue.Open; open > 4 { // their replies may have 4 MiB
 			t.Fatalf("%d scripts are in progress", open)
 		} else if open > 0 {
 			c.ses.Complete(<-c.delivered)

@@ -35,7 +35,7 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 		h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 		h.listen(driver)
 		conn, idle := h.dial(), h.dial()
-		h.await("both connections are accepted", func() bool { return len(h.srv.door.Open()) == 2 })
+		h.await("both connections are accepted", func() bool { return len(h.srv.shared.Sessions.Open()) == 2 })
 		release := disk.stall()
 		defer release()
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
@@ -171,15 +171,15 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				}
 				if leave {
 					grant()
-					h.await("the output is full", func() bool { return h.srv.inFlight.Load() < gets && h.srv.inFlight.Load() > 0 })
+					h.await("the output is full", func() bool { return h.srv.shared.InFlight.Load() < gets && h.srv.shared.InFlight.Load() > 0 })
 				}
 				conn.SetLinger(0)
 				conn.Close()
-				h.await("the connection has gone", func() bool { return len(h.srv.door.Open()) == 0 })
+				h.await("the connection has gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
 				if !leave {
 					grant()
 				}
-				h.await(name+": nothing is in flight", func() bool { return h.srv.inFlight.Load() == 0 })
+				h.await(name+": nothing is in flight", func() bool { return h.srv.shared.InFlight.Load() == 0 })
 			}
 		}
 	})
@@ -204,7 +204,7 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			conn.SetLinger(0)
 			conn.Close()
 		}
-		h.await("the connections have gone", func() bool { return len(h.srv.door.Open()) == 0 })
+		h.await("the connections have gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
 		release()
 		h.await("no output is counted", func() bool { return h.srv.Stats().OutputHeld == 0 })
 		if got := h.connect().send("GET n\r\n"); got != "$2\r\n50\r\n" {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -111,13 +112,13 @@ func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
 	sub, pub := h.connect(), h.connect()
 	sub.send("SUBSCRIBE news\r\n")
 	message := strings.Repeat("x", 1<<20)
-	for range maxUnreadMessages>>20 + 1 {
+	for range session.MaxUnreadMessages>>20 + 1 {
 		pub.send("*3\r\n$7\r\nPUBLISH\r\n$4\r\nnews\r\n$1048576\r\n" + message + "\r\n")
 	}
-	if !sub.ses.cut.Load() {
+	if !sub.ses.Disconnecting.Load() {
 		t.Error("the messages of a client that does not read take more and more memory")
 	}
-	if n := sub.ses.meta.unread.queued.Load() >> 20; n > maxUnreadMessages>>20 {
+	if n := sub.ses.Messages.Queued.Load() >> 20; n > session.MaxUnreadMessages>>20 {
 		t.Errorf("%d MiB wait", n)
 	}
 }
@@ -163,11 +164,11 @@ func TestPublish_ClientMayFloodItself(t *testing.T) {
 	h.listen("streams")
 	conn := h.dial()
 	write(t, conn, "HELLO 3\r\nSUBSCRIBE news\r\n")
-	n := maxUnreadMessages + 1
+	n := session.MaxUnreadMessages + 1
 	go fmt.Fprintf(conn, "*3\r\n$7\r\nPUBLISH\r\n$4\r\nnews\r\n$%d\r\n%s\r\n", n, strings.Repeat("x", n))
 	conn.SetReadDeadline(time.Now().Add(patience))
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the connection hangs")
 	}
-	h.await("the connection has ended", func() bool { return len(h.srv.door.Open()) == 0 })
+	h.await("the connection has ended", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
 }

@@ -18,8 +18,8 @@ import (
 func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-	log := &countingLog{Log: h.srv.local.Log}
-	o := h.srv.driverOptions(false)
+	log := &countingLog{Log: h.srv.shared.Local.Log}
+	o := h.srv.shared.DriverOptions(false)
 	o.Log = log
 	h.srv.driver = netloop.New(o, 1)
 	h.listen("loops")

@@ -82,7 +82,7 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 	write(t, killed, "EXISTS slow\r\n")
 	h.await("both commands wait for the lock", func() bool {
 		stacks := make([]byte, 4<<20)
-		return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "(*connection).Input") == 2
+		return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "(*Connection).Input") == 2
 	})
 	write(t, other, "PUBLISH news a\r\nPUBLISH news b\r\nCLIENT KILL ADDR "+killed.LocalAddr().String()+"\r\n")
 	expectLines(t, otherReplies, ":1", ":1", ":1")

@@ -3,14 +3,10 @@ package server
 import (
 	"bufio"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -84,8 +80,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		"CLUSTER SLAVES " + e:                         "*0\r\n",
 		"CLUSTER REPLICAS " + d:                       "-ERR The specified node is not a master\r\n",
 		"CLUSTER REPLICAS " + strings.Repeat("0", 40): "-ERR Unknown node " + strings.Repeat("0", 40) + "\r\n",
-		"CLUSTER MYID":                                bulk(h.srv.myRedisID()),
-		"CLUSTER MYSHARDID":                           bulk(h.srv.myRedisID()),
+		"CLUSTER MYID":                                bulk(h.srv.redis.MyRedisID()),
+		"CLUSTER MYSHARDID":                           bulk(h.srv.redis.MyRedisID()),
 		"CLUSTER KEYSLOT foo":                         ":12182\r\n",
 	} {
 		if got := c.input(command + "\r\n"); got != want {
@@ -139,52 +135,6 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	}
 }
 
-// Whatever the topology, every slot belongs to the shard of its leader, and no node to two shards.
-func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")
-		node := rapid.Uint16Range(0, uint16(nodes-1))
-		topology := wire.Topology{Nodes: make([]wire.TopologyNode, nodes), Partitions: make([]wire.TopologyPartition, rapid.IntRange(1, 100).Draw(t, "partitions"))}
-		for i := range topology.Partitions {
-			p := &topology.Partitions[i]
-			p.Replicas = rapid.SliceOfNDistinct(node, 1, min(nodes, 3), rapid.ID).Draw(t, "replicas")
-			p.Leader = rapid.SampledFrom(append(slices.Clone(p.Replicas), wire.NoLeader)).Draw(t, "leader")
-		}
-		for first := range len(topology.Partitions) {
-			topology.Firsts = append(topology.Firsts, uint16(first*100))
-		}
-		topology.Firsts = rapid.Permutation(topology.Firsts).Draw(t, "firsts")
-		var covered [ring.Slots]bool
-		in := map[uint16]bool{}
-		slots := slotsOf(&topology)
-		for _, s := range shardsOf(&topology).shards {
-			for _, n := range s.nodes() {
-				if in[n] {
-					t.Fatalf("node %d is in two shards", n)
-				}
-				in[n] = true
-			}
-			for _, r := range s.ranges {
-				for slot := int(r.first); slot <= int(r.last); slot++ {
-					p := &topology.Partitions[slots.OfSlot(uint16(slot))]
-					if covered[slot] || p.Leader != s.master && (p.Leader != wire.NoLeader || p.Replicas[0] != s.master) {
-						t.Fatalf("slot %d of %+v: master %d, covered before: %v", slot, p, s.master, covered[slot])
-					}
-					for _, n := range s.replicas {
-						if !slices.Contains(p.Replicas, n) {
-							t.Fatalf("slot %d of %+v: node %d has no copy", slot, p, n)
-						}
-					}
-					covered[slot] = true
-				}
-			}
-		}
-		if slot := slices.Index(covered[:], false); slot >= 0 {
-			t.Fatalf("slot %d is in no shard", slot)
-		}
-	})
-}
-
 func TestTopology_ClientsThatComputePartitionsAreRefusedAfterASplit(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	topology := threeNodes(8)
@@ -202,8 +152,8 @@ func TestTopology_ClientsThatComputePartitionsAreRefusedAfterASplit(t *testing.T
 	p.change(whole)
 	c, _ := h.connectPushed()
 	p.change(topology)
-	h.srv.pushToAll()
-	if c.bring(); !c.ses.closing {
+	h.srv.native.PushToAll()
+	if c.bring(); !c.ses.Closing {
 		t.Error("a client that cannot read the new topology stays connected")
 	}
 }
@@ -220,7 +170,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	topology := threeNodes(8)
 	p.change(topology)
 	c, hello := h.connectPushed()
-	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 || hello.TimeMs != uint64(h.srv.nowMs()) {
+	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 || hello.TimeMs != uint64(h.srv.shared.NowMs()) {
 		t.Errorf("%+v", hello)
 	}
 	quiet, resp := h.connectNative(), h.connect()
@@ -236,30 +186,30 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 		}
 		return all
 	}
-	if h.srv.pushToAll() || len(pushed()) != 0 {
+	if h.srv.native.PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed what the client has been told of")
 	}
 	for range 3 { // several changes in a row: the newest is pushed, once
 		topology.Epoch++
 		p.change(topology)
 	}
-	h.srv.pushToAll()
-	h.srv.pushToAll()
+	h.srv.native.PushToAll()
+	h.srv.native.PushToAll()
 	if got := pushed(); len(got) != 1 || got[0].Epoch != 10 || got[0].Nodes[2].Address != "10.0.0.3:7000" || got[0].Partitions[4].Term != 5 {
 		t.Errorf("%+v", got)
 	}
-	if h.srv.pushToAll() || len(pushed()) != 0 {
+	if h.srv.native.PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed twice")
 	}
 	// A client that does not take what it is sent gets nothing for now.
 	topology.Epoch++
 	p.change(topology)
-	c.ses.meta.outSince.Store(1)
-	if !h.srv.pushToAll() || len(pushed()) != 0 {
+	c.ses.Status.OutSince.Store(1)
+	if !h.srv.native.PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed to a client that does not read, or forgot about it")
 	}
-	c.ses.meta.outSince.Store(0)
-	h.srv.pushToAll()
+	c.ses.Status.OutSince.Store(0)
+	h.srv.native.PushToAll()
 	if got := pushed(); len(got) != 1 || got[0].Epoch != 11 {
 		t.Errorf("after it has read: %+v", got)
 	}
@@ -269,7 +219,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	if r := c.one(c.ask(wire.Request{Op: wire.OpTopology})); r.Status != wire.OK {
 		t.Errorf("%+v", r)
 	}
-	if h.srv.pushToAll() || len(pushed()) != 0 {
+	if h.srv.native.PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed what was asked for")
 	}
 	if len(quiet.delivered) != 0 || len(resp.delivered) != 0 {

@@ -47,7 +47,7 @@ func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) 
 		invalidated("user:2")
 		c.asks("CLIENT TRACKING on bcast prefix us\r\n", "-ERR Prefix 'us' overlaps with an existing prefix 'user:'")
 		c.asks("RESET\r\nCLIENT GETREDIR\r\n", "+RESET", ":-1")
-		if n := h.srv.hub.TrackingClients(); n != 0 {
+		if n := h.srv.shared.Hub.TrackingClients(); n != 0 {
 			t.Errorf("%d clients are tracked", n)
 		}
 	})
@@ -58,9 +58,9 @@ func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 		c, listener, other := h.talker(t), h.talker(t), h.talker(t)
 		listener.asks("SUBSCRIBE __redis__:invalidate\r\n", "*3", "subscribe", "__redis__", ":1")
 		id := uint64(0)
-		for _, ses := range h.srv.door.Open() {
-			if ses.meta.listening.Load() {
-				id = ses.id
+		for _, ses := range h.srv.shared.Sessions.Open() {
+			if ses.Status.Subscribed.Load() {
+				id = ses.ID
 			}
 		}
 		c.asks(fmt.Sprintf("CLIENT TRACKING on REDIRECT %d\r\nGET a\r\n", id), "+OK", "$-1")

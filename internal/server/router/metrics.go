@@ -5,7 +5,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 )
 
@@ -46,7 +45,10 @@ func newCollector(r *Router) *collector {
 	}
 	gauge, counter := prometheus.GaugeValue, prometheus.CounterValue
 	add(gauge, "ready", "1 while the cluster answers.", func(f *Facts) float64 {
-		return float64(server.BoolInt(f.State.Ready))
+		if f.State.Ready {
+			return 1
+		}
+		return 0
 	})
 	add(counter, "connections_accepted_total", "Connections accepted.",
 		func(f *Facts) float64 { return float64(f.Server.Accepted) })

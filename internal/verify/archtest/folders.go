@@ -33,18 +33,17 @@ var mayImport = map[string]string{
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
 		"types verify/faultfs",
 
-	// Front ends. They reach the data through a command.Backend.
-	"server": "server/... auth client cluster/nodeapi cluster/ring command/... engine/... node " +
-		"request script storage/... types",
+	// Front ends. They reach the data through a request.Backend.
+	"server": "auth request server/metrics server/native server/netloop server/redis server/session",
 
 	"server/...":     "command/...",
 	"server/local":   "cluster/nodeapi node",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",
-	"server/session": "command/... auth server/metrics server/netloop",
-	"server/redis":   frontEnd,
-	"server/native":  frontEnd,
+	"server/session": belowSessions + "server/netloop",
+	"server/redis":   belowSessions + "server/session",
+	"server/native":  belowSessions + "server/session",
 	"server/proxy":   "auth request script client cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
@@ -85,9 +84,9 @@ var mayImport = map[string]string{
 	"packaging/...": "",
 }
 
-// frontEnd is what the packages that speak a protocol to clients may import.
-const frontEnd = "cluster/nodeapi cluster/ring command/... auth request script server/metrics " +
-	"server/pubsub server/session"
+// belowSessions is what a session and the front ends of both protocols may import.
+const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +
+	"server/otlp server/proxy server/pubsub storage/store "
 
 const (
 	sockets    = "net "

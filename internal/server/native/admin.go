@@ -1,0 +1,55 @@
+package native
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// serveAdmin handles an ADMIN request. It can take long, but other requests of the connection continue.
+func serveAdmin(s *frontEnd, req *wire.Request) error {
+	if len(req.Body) > wire.MaxAdminRequest {
+		return wire.ErrAdminTooLarge
+	}
+	body := bytes.Clone(req.Body)
+	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
+		w.Buf, err = s.shared.Local.Admin.Execute(ctx, body)
+		if err == nil && len(w.Buf) > int(s.shared.Limits.MaxFrame)/2 {
+			return request.ErrFrameSize
+		}
+		return err
+	})
+	return nil
+}
+
+func serveStats(s *frontEnd, req *wire.Request) error {
+	if err := wire.CheckEmpty(req.Body); err != nil {
+		return err
+	}
+	body, err := json.Marshal(s.shared.Options.Facts())
+	if err != nil {
+		return err
+	}
+	s.writeReply(body)
+	return nil
+}
+
+func serveSnapshot(s *frontEnd, req *wire.Request) error {
+	if err := wire.CheckEmpty(req.Body); err != nil {
+		return err
+	}
+	finish, err := s.shared.Local.Snapshots.Start()
+	if err != nil {
+		return err
+	}
+	if req.OpFlags&wire.SnapshotWait == 0 {
+		s.writeReply(nil)
+		return nil
+	}
+	s.async(func(ctx context.Context, _ *resp.Writer) error { return finish(ctx) })
+	return nil
+}

@@ -1,0 +1,105 @@
+package native
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+const (
+	// backupPiece is the maximum number of bytes in one reply.
+	backupPiece = 1 << 20
+	// backupsPerSession is how many BACKUP requests a session may have in progress. Each needs memory for
+	// one piece.
+	backupsPerSession = 4
+)
+
+var errNoPartition = &wire.Error{Status: wire.InvalidArgument, Text: "there is no partition with this number"}
+
+// errNotHereYet lets the client try again, because a recent split may have created the partition.
+var errNotHereYet = &wire.Error{Status: wire.Unavailable, Text: "this node does not know the partition yet"}
+
+// serveBackup handles a BACKUP request on its own goroutine, because it writes a partition to disk and
+// limits the speed of reading.
+func serveBackup(s *frontEnd, req *wire.Request) error {
+	var body wire.BackupBody
+	if err := body.Decode(req.OpFlags, req.Body); err != nil {
+		return err
+	}
+	switch {
+	case int(body.Partition) >= s.shared.PartitionCount():
+		if s.conn.Clustered && int(body.Partition) < s.shared.PartitionCount()+2 {
+			return errNotHereYet
+		}
+		return errNoPartition
+	case s.backups >= backupsPerSession:
+		return nodeapi.ErrBackupBusy
+	}
+	end, deadline := req.OpFlags&wire.BackupEnd != 0, time.Duration(0)
+	if req.Flags&wire.FlagDeadline != 0 {
+		deadline = time.Duration(req.DeadlineMs) * time.Millisecond
+	}
+	s.backups++
+	gone := false
+	pending := s.async(func(ctx context.Context, w *resp.Writer) error {
+		if deadline > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, deadline)
+			defer cancel()
+		}
+		err := s.service.backUp(ctx, w, &body, end)
+		gone = errors.Is(err, nodeapi.ErrBackupGone)
+		switch {
+		case gone:
+			return nil
+		case errors.Is(err, context.DeadlineExceeded):
+			return request.ErrDeadline
+		}
+		return err
+	})
+	pending.Then = func() {
+		s.backups--
+		if gone { // this is a normal answer, so it has no error message
+			pending.Reply.Head.Status = wire.NotFound
+		}
+	}
+	return nil
+}
+
+// backUp writes the reply to one request into w, or returns an error.
+func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupBody, end bool) error {
+	if end {
+		s.Local.Backups.End(body.Token)
+		piece := wire.BackupPiece{Token: body.Token}
+		w.Buf = piece.AppendHeader(w.Buf)
+		return nil
+	}
+	token, begun := body.Token, false
+	if token == 0 {
+		info, err := s.Local.Backups.Begin(ctx, int(body.Partition))
+		if err != nil {
+			return err
+		}
+		token, begun = info.Token, true
+	}
+	most := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, backupPiece))
+	if body.Most > 0 {
+		most = int(min(uint32(most), body.Most))
+	}
+	buf := make([]byte, most)
+	info, n, err := s.Local.Backups.Read(ctx, token, int64(body.Offset), buf)
+	if err != nil {
+		if begun {
+			s.Local.Backups.End(token) // the client does not know about this backup
+		}
+		return err
+	}
+	piece := wire.BackupPiece{Token: token, Size: uint64(info.Size), Index: info.Index, Entries: info.Entries}
+	w.Buf = append(piece.AppendHeader(w.Buf), buf[:n]...)
+	return nil
+}

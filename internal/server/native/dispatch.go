@@ -1,0 +1,213 @@
+package native
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// Consume executes the complete frames in data and returns their size.
+func (s *frontEnd) Consume(data []byte) int {
+	n := 0
+	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
+		if !s.handshakeDone {
+			took := s.readHello(data[n:])
+			if took == 0 {
+				break
+			}
+			n += took
+			continue
+		}
+		if s.MustWait() {
+			s.conn.Paused = true
+			break
+		}
+		if took := s.runPrefetched(data[n:]); took > 0 {
+			n += took
+			continue
+		}
+		frame, took, err := wire.ParseFrame(data[n:], s.shared.Limits.MaxFrame)
+		if err != nil {
+			s.WriteFinalError(err)
+			s.conn.Fail(metrics.ClosedProtocolError, err)
+			return len(data)
+		}
+		if took == 0 {
+			break
+		}
+		n += took
+		s.executeFrame(frame)
+	}
+	return n
+}
+
+// MustWait reports whether the client has too many requests in progress, or its waiting reads use too
+// much memory.
+func (s *frontEnd) MustWait() bool {
+	return s.conn.Queue.Open > 0 && (s.conn.Queue.Open >= int(s.shared.Limits.MaxInFlight) || s.conn.Backend.Full())
+}
+
+// executeFrame executes one request.
+func (s *frontEnd) executeFrame(frame []byte) {
+	req := &s.req
+	err := req.Decode(frame)
+	if err != nil {
+		req.Flags = 0 // the request could not be decoded, so its flags are unknown
+	}
+	s.id = s.identify(req)
+	s.calls = &s.conn.Meter.Counts.Native[req.Op]
+	pending := s.conn.Queue.Open
+	start, until := s.conn.BeginUnorderedReply()
+	if err == nil {
+		err = s.admitHeader(req)
+	}
+	if err == nil {
+		err = s.makeRoomForRequest(req)
+	}
+	if err == nil {
+		err = s.serveOp(req)
+	}
+	if s.conn.Queue.Open == pending {
+		s.conn.Meter.Batch.Count(s.calls) // otherwise emit counts it
+	}
+	if err != nil {
+		s.conn.Meter.Batch.Fail(s.calls)
+		s.writeFailure(&s.id, err)
+	}
+	if waits := s.conn.EndUnorderedReply(start, until); waits {
+		s.conn.Meter.Batch.MarkLate()
+	}
+	req.Body = nil
+}
+
+// Errors of requests. They are shared, so never change them.
+var (
+	errNotReady   = &wire.Error{Status: wire.Loading, Text: "the node is loading its data"}
+	errRoleDenied = &wire.Error{Status: wire.PermissionDenied, Text: "the user's role does not allow this operation"}
+)
+
+// admitHeader checks the header of a request before its body is decoded.
+func (s *frontEnd) admitHeader(req *wire.Request) error {
+	switch {
+	case req.Flags&wire.FlagDeadline != 0 && req.DeadlineMs == 0:
+		return request.ErrDeadline
+	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
+		return errNotReady
+	case s.conn.Login.Required:
+		return s.permitOp(req.Op)
+	}
+	return nil
+}
+
+func (s *frontEnd) serveOp(req *wire.Request) error {
+	if s.shared.HotKeySampler.Sampling() {
+		s.shared.HotKeySampler.NoteRequest(req, s.conn.Now)
+	}
+	s.auditOp(req)
+	switch req.Op {
+	case wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement, wire.OpExpire, wire.OpPersist:
+		return s.serveKey(req)
+	case wire.OpGetBatch, wire.OpWriteBatch:
+		return s.serveBatch(req)
+	case wire.OpCommand:
+		return s.serveCommand(req)
+	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch:
+		return s.submit(s.newRequest(request.FrameOnly, req))
+	case wire.OpPing:
+		s.writeReply(req.Body)
+		return nil
+	case wire.OpStats:
+		return serveStats(s, req)
+	case wire.OpTopology:
+		return serveTopology(s, req)
+	case wire.OpPublish:
+		return s.publish(req)
+	}
+	if s.conn.UsesProxy() {
+		return s.service.errAskANode()
+	}
+	switch req.Op {
+	case wire.OpSnapshot:
+		return serveSnapshot(s, req)
+	case wire.OpBackup:
+		return serveBackup(s, req)
+	case wire.OpAdmin:
+		return serveAdmin(s, req)
+	}
+	return wire.ErrUnknownOp
+}
+
+// errAskANode refuses operations on a single node. At a proxy port, it names the data port of the same node.
+func (s *Service) errAskANode() error {
+	text := "this operation is about a single node: connect to that node, not to the router"
+	if s.HasNode() {
+		text = fmt.Sprintf("this operation is about a single node: connect to the node's data port %d, not to its proxy port", s.Addr.Port())
+	}
+	return &wire.Error{Status: wire.Unsupported, Text: text}
+}
+
+// async answers the present request on a goroutine of its own. work appends the body of the reply.
+func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *session.PendingReply {
+	w := s.conn.InBackground(work)
+	*frameIDOf(w) = s.id
+	w.Counts = s.calls
+	return w
+}
+
+// prefetched holds the ops whose keys are prefetched together.
+type prefetched struct {
+	ops  [request.PrefetchCommands]request.Op
+	ends [request.PrefetchCommands]int // of each in the input
+}
+
+var prefetchPool = sync.Pool{New: func() any { return new(prefetched) }}
+
+// runPrefetched prefetches the keys of the first frames in data, and executes these. It returns how many
+// bytes they had, or 0 if there are not at least two complete frames.
+func (s *frontEnd) runPrefetched(data []byte) (took int) {
+	if !s.conn.Ready || !s.conn.Backend.WantsPrefetch() {
+		return 0
+	}
+	a := prefetchPool.Get().(*prefetched)
+	defer prefetchPool.Put(a)
+	var frames [request.PrefetchCommands][]byte
+	n := 0
+	for off := 0; n < len(frames) && off < len(data); n++ {
+		frame, size, err := wire.ParseFrame(data[off:], s.shared.Limits.MaxFrame)
+		if err != nil || size == 0 {
+			break
+		}
+		off += size
+		frames[n], a.ends[n] = frame, off
+		s.decodeForPrefetch(&a.ops[n], frame)
+	}
+	if n < 2 {
+		return 0
+	}
+	s.conn.Backend.Prefetch(nil, a.ops[:n])
+	for i := range n {
+		if s.conn.Paused || s.conn.Closing || s.MustWait() || s.conn.PauseIfOutputFull() {
+			break
+		}
+		s.conn.Hint = a.ops[i].Hint
+		s.executeFrame(frames[i])
+		took = a.ends[i]
+	}
+	s.conn.Hint = request.Hint{}
+	return took
+}
+
+// decodeForPrefetch decodes a GET or PUT for prefetching. For any other request, op has no code.
+func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
+	var req wire.Request
+	if req.Decode(frame) != nil || req.Op != wire.OpGet && req.Op != wire.OpPut ||
+		decodeOp(op, req.Op, req.OpFlags, req.Body, &s.shared.Limits) != nil {
+		*op = request.Op{}
+	}
+}

@@ -1,0 +1,49 @@
+package native
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// frontEnd parses and executes the native requests of one connection. It implements session.FrontEnd.
+type frontEnd struct {
+	conn    *session.Session
+	shared  *session.Shared
+	service *Service
+
+	push          atomic.Pointer[push] // nil: the client wants no topologies
+	handshakeDone bool                 // the handshake is complete
+	readsSlots    bool                 // the client has wire.FeatureSlots
+	backups       int                  // BACKUP requests in progress
+
+	// Of the present request.
+	req   wire.Request
+	id    frameID
+	calls *metrics.Calls
+	op    [1]request.Op
+}
+
+func (s *frontEnd) WriteFinalError(err error) {
+	status, text := request.StatusOf(err)
+	if unread, ok := errors.AsType[*session.OutputError](err); ok {
+		status, text = wire.TooLarge, unread.Error()
+	}
+	s.conn.Out.Buf = wire.AppendErrorReply(s.conn.Out.Buf, 0, status, 0, text)
+}
+
+// The native protocol keeps nothing between frames, and its requests wait for keys in the backend. So
+// the rest of session.FrontEnd has nothing to do.
+
+func (s *frontEnd) RunPostponed() bool                { return true }
+func (s *frontEnd) Memory() (parser, transaction int) { return 0, 0 }
+func (s *frontEnd) DropReply(*session.PendingReply)   {}
+func (s *frontEnd) DropInput()                        {}
+func (s *frontEnd) Trim()                             {}
+func (s *frontEnd) UserChanged()                      {}
+func (s *frontEnd) Interrupt(session.Interruption)    {}
+func (s *frontEnd) Close()                            {}

@@ -1,0 +1,159 @@
+package native
+
+import (
+	"context"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// readHello processes the client's hello. The session waits while the password is checked.
+func (s *frontEnd) readHello(data []byte) int {
+	if s.conn.UsesProxy() && s.shared.Options.Cluster.Connecting() {
+		s.conn.ResumeAfter(session.RetryDelay)
+		return 0
+	}
+	payload, took, err := wire.ParseHello(data)
+	var hello wire.ClientHello
+	if err == nil && took > 0 {
+		err = hello.Decode(payload)
+	}
+	if err != nil {
+		s.refuseHello(err)
+		s.conn.Fail(metrics.ClosedProtocolError, err)
+		return len(data)
+	}
+	if took == 0 {
+		return 0
+	}
+	if hello.Negotiate() == 0 {
+		s.refuseHello(&wire.Error{Status: wire.UnsupportedVersion, Text: "this server speaks protocol version 1"})
+		s.conn.Fail(metrics.ClosedProtocolError, errors.New("unknown protocol version"))
+		return took
+	}
+	s.conn.PublishInfo(session.ClientInfo{Name: hello.ClientName, Redirect: -1})
+	if !s.conn.Login.Required {
+		s.acceptHello(&hello)
+		return took
+	}
+	s.checkPassword(&hello)
+	return took
+}
+
+// connectRetryMs is the suggested retry delay for a client that connects before the cluster is reachable.
+const connectRetryMs = 500
+
+func (s *frontEnd) refuseHello(err error) {
+	status, text := request.StatusOf(err)
+	reply := wire.ServerHello{Status: status, Message: text}
+	var limited *auth.LimitedError
+	switch {
+	case errors.As(err, &limited):
+		reply.RetryAfterMs = uint32(limited.RetryAfter.Milliseconds())
+	case status == wire.Unavailable:
+		reply.RetryAfterMs = connectRetryMs
+	}
+	s.sendHello(&reply)
+}
+
+// sendHello sends the server's hello. It depends on no data, and must come before the replies to requests that the client has sent with its
+// own hello, of which some may depend on nothing too.
+func (s *frontEnd) sendHello(reply *wire.ServerHello) {
+	start, until := s.conn.BeginUnorderedReply()
+	s.conn.Out.Buf = reply.Append(s.conn.Out.Buf)
+	s.conn.EndUnorderedReply(start, until)
+}
+
+// checkPassword checks the password on its own goroutine, because that takes too long for an event loop.
+func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
+	if hello.Auth != wire.AuthPassword {
+		err := &wire.Error{Status: wire.Unauthenticated, Text: "this server requires a user name and a password"}
+		s.refuseHello(err)
+		s.conn.Fail(metrics.ClosedRefused, err)
+		return
+	}
+	name, password := hello.Username, hello.Password
+	hello.Password = ""
+	if name == "" {
+		name = auth.DefaultName
+	}
+	var user *auth.User
+	var loginErr error
+	s.conn.Paused, s.conn.Barrier = true, true
+	pending := s.conn.InBackground(func(context.Context, *resp.Writer) error {
+		user, loginErr = s.shared.Users.Login(s.shared.LoginLimiter, s.conn.RemoteAddr.Addr(), name, password)
+		return nil
+	})
+	pending.Detached = true
+	pending.Then = func() {
+		s.conn.Barrier = false // Resume processes the input after the hello
+		if loginErr != nil {
+			s.shared.Counters.AuthFailures.Add(1)
+			s.refuseHello(loginErr)
+			s.conn.Fail(metrics.ClosedRefused, loginErr)
+			return
+		}
+		s.conn.Login.LogIn(user)
+		s.acceptHello(hello)
+	}
+}
+
+// serverFeatures are the optional features of this server.
+const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureSlots
+
+// errOldClient is for clients that compute the partition of a key. They would send keys to the wrong nodes, and mix up the log indexes of partitions.
+var errOldClient = &wire.Error{Status: wire.UnsupportedVersion, Text: "partitions of this cluster were split, which this client does not understand: " +
+	"upgrade it, or connect to a proxy port"}
+
+// understands reports whether the client finds the right partitions with a topology. With a single node, it does not matter.
+func (s *frontEnd) understands(t *wire.Topology) bool {
+	return s.readsSlots || len(t.Firsts) == 0 || len(t.Nodes) == 1
+}
+
+// acceptHello completes the handshake.
+func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
+	if s.conn.UsesProxy() && s.shared.Options.Cluster.View() == nil {
+		s.refuseHello(proxy.ErrNotConnected)
+		s.conn.Fail(metrics.ClosedRefused, proxy.ErrNotConnected)
+		return
+	}
+	nodeID, clusterID := s.shared.Identity()
+	topology, version := s.conn.Topology()
+	if s.readsSlots = hello.Features&wire.FeatureSlots != 0; !s.understands(topology) {
+		s.refuseHello(errOldClient)
+		s.conn.Fail(metrics.ClosedRefused, errOldClient)
+		return
+	}
+	s.handshakeDone = true
+	s.conn.Status.LoggedIn.Store(true)
+	reply := wire.ServerHello{
+		Status: wire.OK, Version: hello.Negotiate(), Features: hello.Features & serverFeatures, Limits: s.shared.Limits, Epoch: topology.Epoch,
+		NodeID: nodeID, ClusterID: clusterID, ServerVersion: s.shared.Options.Version, TimeMs: uint64(s.shared.NowMs()),
+	}
+	if s.conn.UsesProxy() {
+		s.addClusterOffer(&reply)
+	}
+	if reply.Features&wire.FeaturePush != 0 {
+		s.wantPushes(version)
+	}
+	s.sendHello(&reply)
+}
+
+// addClusterOffer adds the features and limits of the cluster to the hello of a proxy port.
+func (s *frontEnd) addClusterOffer(reply *wire.ServerHello) {
+	v := s.shared.Options.Cluster.View()
+	reply.ClusterID = v.ClusterID
+	reply.Features &= v.Features & wire.FeatureSessions
+	reply.TimeMs += uint64(v.ClockAheadMs) // session ids use the cluster's clock
+	l := &reply.Limits
+	l.MaxValue = min(l.MaxValue, v.Limits.MaxValue)
+	l.MaxKey = min(l.MaxKey, v.Limits.MaxKey)
+	l.MaxFrame = min(l.MaxFrame, v.Limits.MaxFrame)
+	l.MaxInFlight = min(l.MaxInFlight, proxy.MaxNativeForwards)
+}

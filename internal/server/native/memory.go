@@ -1,0 +1,47 @@
+package native
+
+import (
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// RequestCost is RequestCost for a native request.
+func (s *frontEnd) requestCost(req *wire.Request) int {
+	cost := session.RequestCost(len(req.Body), 1)
+	switch req.Op { // a malformed body has no items, and is refused later
+	case wire.OpCommand:
+		var args wire.CommandArgs
+		if args.Decode(req.Body) == nil {
+			cost += args.Len() * session.ArgBytes
+		}
+		if req.OpFlags&wire.CommandAwait != 0 { // see block
+			cost *= 2
+		}
+	case wire.OpGetBatch:
+		var keys wire.Keys
+		if keys.Decode(req.Body, &s.shared.Limits) == nil {
+			cost += keys.Len() * session.ArgBytes
+		}
+	case wire.OpWriteBatch:
+		var items wire.WriteItems
+		if items.Decode(req.Body, &s.shared.Limits) == nil {
+			cost += items.Len() * session.ItemBytes
+		}
+	}
+	return cost
+}
+
+// makeRoomForRequest charges a native request.
+func (s *frontEnd) makeRoomForRequest(req *wire.Request) error {
+	s.conn.Memory.Request = s.requestCost(req)
+	if s.conn.Memory.Covers(0) || s.conn.Memory.Request <= session.SmallRequest && s.conn.Queue.Open == 0 {
+		return nil
+	}
+	err := s.conn.Memory.Charge(0)
+	// A proxy port or router sends the small requests of some clients beside the large ones of others.
+	if err != nil && s.conn.Memory.Request <= session.SmallRequest && s.conn.Account.TakeReserve(s.conn.Memory.Request) {
+		s.conn.Memory.Charged += s.conn.Memory.Request
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,53 @@
+package native
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+var errChannelDenied = &wire.Error{Status: wire.PermissionDenied, Text: request.ErrChannel.Text}
+
+// publish sends a message to the subscribers of this node, and at a proxy port to those of all nodes.
+func (s *frontEnd) publish(req *wire.Request) error {
+	var body wire.PublishBody
+	if err := body.Decode(req.Body, &s.shared.Limits); err != nil {
+		return err
+	}
+	if !s.conn.Login.User.AllowsName(body.Channel) {
+		return errChannelDenied
+	}
+	hub, sharded := s.shared.Hub, req.OpFlags&wire.PublishShard != 0
+	kind, onlyCount := session.ChannelKind(sharded), req.OpFlags&wire.PublishCount != 0
+	if !s.conn.UsesProxy() {
+		var receivers int
+		if onlyCount {
+			receivers = hub.Receivers(kind, body.Channel)
+		} else {
+			receivers = hub.Publish(kind, body.Channel, body.Message, 0)
+		}
+		s.writeReply(wire.AppendInt(nil, int64(receivers)))
+		return nil
+	}
+
+	cluster := s.shared.Options.Cluster
+	timeout := cluster.Timeout(req)
+	channel, message := bytes.Clone(body.Channel), bytes.Clone(body.Message)
+	s.async(func(ctx context.Context, w *resp.Writer) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if onlyCount {
+			w.Buf = wire.AppendInt(w.Buf, hub.ClusterReceivers(ctx, kind, channel))
+			return nil
+		}
+		receivers, err := cluster.Publish(ctx, sharded, string(channel), message)
+		w.Buf = wire.AppendInt(w.Buf, receivers)
+		return proxy.NativeError(err)
+	})
+	return nil
+}

@@ -1,0 +1,126 @@
+package native
+
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// frameID is what a reply needs to know of its request.
+type frameID struct {
+	id    uint32
+	epoch uint64 // the server's, if the client's topology is older; otherwise 0
+	// command is set for a COMMAND, reads if it only reads, and repeatable if it has an idempotency key.
+	command, reads, repeatable bool
+}
+
+// frameIDOf returns the frameID of a pending reply.
+func frameIDOf(w *session.PendingReply) *frameID {
+	id, ok := w.Note.(*frameID)
+	if !ok {
+		id = new(frameID)
+		w.Note = id
+	}
+	return id
+}
+
+// identify returns the frameID of a request.
+func (s *frontEnd) identify(frame *wire.Request) frameID {
+	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, repeatable: frame.Flags&wire.FlagSession != 0}
+	if frame.Flags&wire.FlagEpoch != 0 {
+		// The clients of the proxy port know only one node.
+		if epoch := s.service.epoch.Load(); frame.Epoch < epoch && s.conn.Proxy == nil {
+			id.epoch = epoch
+		}
+		frame.Flags &^= wire.FlagEpoch
+	}
+	return id
+}
+
+// finishFrame puts a header in front of the body that begins at start in the output. It reports whether
+// the reply is a failure.
+func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (failed bool) {
+	size := len(s.conn.Out.Buf) - start
+	if id.reads && size+wire.MaxReplyHeader > int(s.shared.Limits.MaxFrame) {
+		s.conn.Out.Buf = s.conn.Out.Buf[:start]
+		s.writeFailure(id, request.ErrFrameSize)
+		return true
+	}
+	var room [wire.MaxReplyHeader]byte
+	var header []byte
+	if head.Flags == 0 && id.epoch == 0 {
+		header = wire.BeginReply(room[:0], id.id, head.Status, head.Version)
+	} else {
+		head.Kind, head.ID = wire.KindReply, id.id
+		if head.Version > 0 {
+			head.Flags |= wire.ReplyVersion
+		}
+		if id.epoch > 0 {
+			head.Flags |= wire.ReplyEpoch
+			head.Epoch = id.epoch
+		}
+		header = head.AppendHeader(room[:0])
+	}
+	failed = head.Status > wire.VersionMismatch || id.command && request.CountError(s.conn.Out.Buf[start:]) > 0
+	buf := append(s.conn.Out.Buf, header...)
+	copy(buf[start+len(header):], buf[start:start+size])
+	copy(buf[start:], header)
+	wire.FinishFrame(buf, start)
+	s.conn.Out.Buf = buf
+	return failed
+}
+
+// writeReply appends a complete reply to the present request.
+func (s *frontEnd) writeReply(body []byte) {
+	start := len(s.conn.Out.Buf)
+	s.conn.Out.Buf = append(s.conn.Out.Buf, body...)
+	s.finishFrame(&s.id, &wire.Response{}, start)
+}
+
+// FinishReply completes a deferred reply whose body begins at start in the output. It reports whether the
+// reply is a failure.
+func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool) {
+	if w.Reply.Err != nil {
+		s.writeFailure(frameIDOf(w), w.Reply.Err)
+		return true
+	}
+	return s.finishFrame(frameIDOf(w), &w.Reply.Head, start)
+}
+
+// busyRetryMs is the suggested delay in a BUSY reply. By then, the log has written much of its queue.
+const busyRetryMs = 5
+
+// writeFailure appends the reply to a request that has failed.
+func (s *frontEnd) writeFailure(id *frameID, err error) {
+	switch err {
+	case request.ErrNoPermission:
+		err = errRoleDenied
+	case request.ErrKeyDenied:
+		err = request.ErrOutsidePrefix
+	case request.ErrChannel:
+		err = errChannelDenied
+	}
+	if own, ok := errors.AsType[*resp.Error](err); ok && id.command { // it is the command's reply
+		var reply request.Reply
+		if id.repeatable {
+			reply.MarkUnrecorded()
+		}
+		start := len(s.conn.Out.Buf)
+		s.conn.Out.Error(own)
+		s.finishFrame(id, &reply.Head, start)
+		return
+	}
+	status, text := request.StatusOf(err)
+	if moved, ok := errors.AsType[*request.MovedError](err); ok {
+		s.conn.Out.Buf = wire.AppendNotLeader(s.conn.Out.Buf, id.id, moved.Address, id.epoch, text)
+		return
+	}
+	var retry uint32
+	if status == wire.Busy && !errors.Is(err, request.ErrNoReplyRoom) {
+		retry = busyRetryMs
+	}
+	s.conn.Out.Buf = wire.AppendErrorReply(s.conn.Out.Buf, id.id, status, retry, text)
+}

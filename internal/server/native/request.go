@@ -1,0 +1,248 @@
+package native
+
+import (
+	"context"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// Errors of COMMAND. They are shared, so never change them.
+var (
+	errNotKeyed = &wire.Error{Status: wire.Unsupported, Text: "only commands with keys can be sent this way"}
+	errNotRead  = &wire.Error{
+		Status: wire.InvalidArgument,
+		Text:   "the command can write, but the request says that it only reads",
+	}
+)
+
+// NewRequest returns the Request of a frame, without contents.
+func (s *frontEnd) newRequest(form request.Form, frame *wire.Request) *request.Request {
+	r := s.conn.NewRequest(form)
+	r.Frame = frame
+	r.Level, r.LevelArg = wire.ConsistencyDefault, 0
+	if frame.Flags&wire.FlagConsistency != 0 {
+		r.Level, r.LevelArg = frame.Consistency, frame.ConsistencyArg
+	}
+	return r
+}
+
+// submit lets the backend admit and execute a request.
+func (s *frontEnd) submit(r *request.Request) error {
+	if err := s.conn.Backend.Admit(r); err != nil {
+		return err
+	}
+	return s.submitAdmitted(r)
+}
+
+func (s *frontEnd) submitAdmitted(r *request.Request) error {
+	start := len(s.conn.Out.Buf)
+	s.conn.Reply.Head = wire.Response{}
+	if w := s.conn.Execute(r, &s.conn.Out); w != nil {
+		*frameIDOf(w) = s.id
+		w.Counts = s.calls
+		return nil
+	}
+	if s.conn.Reply.Err != nil {
+		return s.conn.Reply.Err
+	}
+	if s.finishFrame(&s.id, &s.conn.Reply.Head, start) {
+		s.conn.Meter.Batch.Fail(s.calls)
+	}
+	return nil
+}
+
+// serveKey executes an operation on one key, such as GET or PUT.
+func (s *frontEnd) serveKey(frame *wire.Request) error {
+	op := &s.op[0]
+	if err := decodeOp(op, frame.Op, frame.OpFlags, frame.Body, &s.shared.Limits); err != nil {
+		return err
+	}
+	op.Hint = s.conn.Hint
+	r := s.newRequest(request.SingleOp, frame)
+	r.Ops = s.op[:]
+	err := s.submit(r)
+	op.Key, op.Value = nil, nil // they are views of the input
+	op.Body = nil
+	return err
+}
+
+// decodeOp checks and decodes the body of an operation on one key.
+func decodeOp(op *request.Op, code wire.Op, flags uint8, body []byte, limits *wire.Limits) (err error) {
+	*op = request.Op{Code: code, Flags: flags, Body: body}
+	switch code {
+	case wire.OpGet, wire.OpPersist:
+		op.Key = body
+		return wire.CheckKey(body, limits)
+	case wire.OpPut:
+		var b wire.PutBody
+		err = b.Decode(flags, body, limits)
+		op.Key, op.Value = b.Key, b.Value
+		op.Expiry, op.IfVersion = b.Expiry, b.IfVersion
+	case wire.OpDelete:
+		var b wire.DeleteBody
+		err = b.Decode(flags, body, limits)
+		op.Key, op.IfVersion = b.Key, b.IfVersion
+	case wire.OpIncrement:
+		var b wire.IncrementBody
+		err = b.Decode(flags, body, limits)
+		op.Key = b.Key
+		op.Delta, op.Expiry = b.Delta, b.Expiry
+	case wire.OpExpire:
+		var b wire.ExpireBody
+		err = b.Decode(flags, body, limits)
+		op.Key, op.Expiry = b.Key, b.Expiry
+	default:
+		return wire.ErrNotAWrite
+	}
+	return err
+}
+
+// opLists has the ops of batches. A bulk load would otherwise allocate them again for each request.
+var opLists = sync.Pool{New: func() any { return new([]request.Op) }}
+
+// serveBatch executes a GETBATCH or WRITEBATCH. A malformed item refuses the whole batch.
+func (s *frontEnd) serveBatch(frame *wire.Request) (err error) {
+	const keepOps = 16 << 10
+	list := opLists.Get().(*[]request.Op)
+	if frame.Op == wire.OpGetBatch {
+		*list, err = decodeKeys((*list)[:0], frame.Body, &s.shared.Limits)
+	} else {
+		*list, err = decodeWrites((*list)[:0], frame.Body, &s.shared.Limits)
+	}
+	if err == nil {
+		r := s.newRequest(request.Batch, frame)
+		r.Ops = *list
+		err = s.submit(r)
+		r.Ops = nil
+	}
+	if cap(*list) <= keepOps {
+		opLists.Put(list) // its views of the input are freed with it, by the garbage collector
+	}
+	return err
+}
+
+func decodeKeys(ops []request.Op, body []byte, limits *wire.Limits) ([]request.Op, error) {
+	var keys wire.Keys
+	if err := keys.Decode(body, limits); err != nil {
+		return ops, err
+	}
+	for {
+		key, ok, err := keys.Next(limits)
+		if err != nil || !ok {
+			return ops, err
+		}
+		ops = append(ops, request.Op{Code: wire.OpGet, Key: key})
+	}
+}
+
+func decodeWrites(ops []request.Op, body []byte, limits *wire.Limits) ([]request.Op, error) {
+	var items wire.WriteItems
+	if err := items.Decode(body, limits); err != nil {
+		return ops, err
+	}
+	for {
+		var item wire.WriteItem
+		ok, err := items.Next(&item)
+		switch {
+		case err != nil || !ok:
+			return ops, err
+		case item.Op == wire.OpGet:
+			return ops, wire.ErrNotAWrite
+		}
+		ops = append(ops, request.Op{})
+		if err := decodeOp(&ops[len(ops)-1], item.Op, item.OpFlags, item.Body, limits); err != nil {
+			return ops, err
+		}
+	}
+}
+
+// serveCommand executes a COMMAND: a Redis command with sessions, consistency levels and receipts. The
+// body of the reply is the command's reply in RESP, including its errors.
+func (s *frontEnd) serveCommand(frame *wire.Request) error {
+	defer s.conn.DropArgs()
+	cmd, err := s.decodeCommand(frame)
+	if err != nil {
+		return err
+	}
+	spec, frameCalls := cmd.Spec, s.calls
+	if !s.conn.State.FromNode { // otherwise the proxy port has counted the command
+		s.calls = &s.conn.Meter.Counts.Commands[spec.ID]
+	}
+	r := s.newRequest(request.Single, frame)
+	s.conn.Command[0] = cmd
+	r.Commands = s.conn.Command[:]
+	if spec.Kind == command.KindServer && (spec.Name != "swapdb" || frame.OpFlags != 0) {
+		return s.serveKeyless(r)
+	}
+	keys := spec.KeysOf(cmd.Args)
+	for i := range keys.Len() {
+		if err := wire.CheckKey(keys.At(i), &s.shared.Limits); err != nil {
+			return err
+		}
+	}
+	if request.IsEnvelope(spec) {
+		if err := r.Unwrap(s.shared.Table); err != nil {
+			return err
+		}
+	}
+	s.id.reads = spec.Kind == command.KindRead
+	err = s.conn.Backend.Admit(r)
+	onlyReads := frame.OpFlags&(wire.CommandReads|wire.CommandAwait) == wire.CommandReads
+	switch {
+	case err != nil:
+		s.calls = frameCalls // as in RESP, a refused command is not a call
+		return err
+	case keys.Len() == 0 && spec.Kind != command.KindScript && spec.Kind != command.KindServer:
+		return errNotKeyed
+	case onlyReads && !s.id.reads:
+		return errNotRead
+	}
+	s.conn.Login.Audit(spec, cmd.Args)
+	return s.submitAdmitted(r)
+}
+
+// serveKeyless executes a COMMAND that is not about data.
+func (s *frontEnd) serveKeyless(r *request.Request) error {
+	cmd := r.Commands[0]
+	if err := r.Check(cmd.Spec, cmd.Args, s.shared.Live.Current().MaxValueBytes); err != nil {
+		return err
+	}
+	if !s.service.broadcaster.IsBroadcast(cmd.Spec) || r.Frame.OpFlags != 0 {
+		return errNotKeyed
+	}
+	s.conn.Login.Audit(cmd.Spec, cmd.Args)
+	// At a data port it is about this node, because that is where the others send it.
+	args, user, toAll := request.CloneArgs(cmd.Args), s.conn.Login.User, s.conn.UsesProxy()
+	s.async(func(ctx context.Context, w *resp.Writer) error {
+		s.service.broadcaster.Broadcast(ctx, w, user, cmd.Spec, args, toAll)
+		return nil
+	})
+	return nil
+}
+
+// decodeCommand decodes the body of a COMMAND, and sets the version of RESP for its reply.
+func (s *frontEnd) decodeCommand(frame *wire.Request) (cmd request.Command, err error) {
+	var in wire.CommandArgs
+	if err := in.Decode(frame.Body); err != nil {
+		return cmd, err
+	}
+	s.conn.Out.Proto = int(in.RESPVersion)
+	s.conn.Args = s.conn.Args[:0]
+	for {
+		arg, ok, err := in.Next()
+		if err != nil {
+			return cmd, err
+		}
+		if !ok {
+			break
+		}
+		s.conn.Args = append(s.conn.Args, arg)
+	}
+	cmd.Args = s.conn.Args
+	cmd.Spec, err = s.shared.Table.Resolve(s.conn.Args)
+	return cmd, err
+}

@@ -1,0 +1,49 @@
+package native
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// Broadcaster executes the Redis commands that are about all nodes, such as SCRIPT KILL. They arrive here
+// in a COMMAND.
+type Broadcaster interface {
+	IsBroadcast(spec *command.Spec) bool
+	// Broadcast executes a command on this node, or on all that answer.
+	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
+}
+
+// Service is what the native connections of a server have in common, beside session.Shared. It is safe
+// for concurrent use.
+type Service struct {
+	*session.Shared
+
+	broadcaster Broadcaster
+	onTopology  func()
+
+	epoch           atomic.Uint64 // of the topology that the pusher has last seen
+	topologyChanged chan struct{} // is signalled when the topology may have changed
+}
+
+// NewService returns a service whose pusher also calls onTopology when the topology may have changed.
+func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func()) *Service {
+	s := &Service{
+		Shared: shared, broadcaster: broadcaster, onTopology: onTopology,
+		topologyChanged: make(chan struct{}, 1),
+	}
+	s.RefreshEpoch()
+	if shared.HasNode() {
+		shared.Local.State.OnTopology(s.noteTopology)
+	}
+	return s
+}
+
+// NewFrontEnd returns the front end for a session whose client has begun a native hello.
+func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
+	return &frontEnd{conn: conn, shared: s.Shared, service: s}
+}

@@ -1,0 +1,124 @@
+package native
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// noteTopology wakes the pusher after a change of the topology. The node calls it, so it must return
+// quickly.
+func (s *Service) noteTopology() {
+	select {
+	case s.topologyChanged <- struct{}{}:
+	default: // the pusher will run anyway
+	}
+}
+
+func serveTopology(s *frontEnd, req *wire.Request) error {
+	if err := wire.CheckEmpty(req.Body); err != nil {
+		return err
+	}
+	t, version := s.conn.Topology()
+	if !s.understands(t) {
+		return errOldClient
+	}
+	if p := s.push.Load(); p != nil {
+		p.version.Store(version)
+	}
+	s.writeReply(t.Append(nil))
+	return nil
+}
+
+// push is the state of a native session whose client wants new topologies without a request.
+type push struct {
+	w       session.PendingReply // runs pushTopology on the session's goroutine
+	queued  atomic.Bool          // w was submitted and has not run yet
+	version atomic.Uint64        // version of the last topology that was sent to the client
+}
+
+// wantPushes enables sending of all topologies newer than version.
+func (s *frontEnd) wantPushes(version uint64) {
+	p := &push{}
+	p.w = s.conn.NewSignal(func() { s.pushTopology(p) })
+	p.version.Store(version)
+	s.push.Store(p)
+}
+
+// pushEvery is the minimum time between two topologies to the same client.
+const pushEvery = 100 * time.Millisecond
+
+// RunPusher sends new topologies to clients.
+func (s *Service) RunPusher() {
+	pause := time.NewTicker(pushEvery)
+	defer pause.Stop()
+	for behind := false; ; {
+		if !behind {
+			select {
+			case <-s.Ctx.Done():
+				return
+			case <-s.topologyChanged:
+			}
+		}
+		behind = s.PushToAll()
+		pause.Reset(pushEvery)
+		select {
+		case <-s.Ctx.Done():
+			return
+		case <-pause.C:
+		}
+	}
+}
+
+// RefreshEpoch returns the version of the topology and updates Server.epoch.
+func (s *Service) RefreshEpoch() (version uint64) {
+	t, version := s.Local.Topology()
+	s.epoch.Store(t.Epoch)
+	return version
+}
+
+// PushToAll lets every session send the topology if its client wants it and does not have it yet. It
+// reports whether there were any such sessions; then call it again. A client that does not read its output
+// gets no more topologies until it reads again, and then only the newest.
+func (s *Service) PushToAll() (behind bool) {
+	version := s.RefreshEpoch()
+	s.onTopology()
+	for _, ses := range s.Sessions.Open() {
+		front, ok := ses.LoadFrontEnd().(*frontEnd)
+		if !ok {
+			continue
+		}
+		p := front.push.Load()
+		if p == nil || p.version.Load() >= version {
+			continue
+		}
+		behind = true
+		if ses.Status.OutSince.Load() == 0 && !p.queued.Swap(true) {
+			p.w.Deliver()
+		}
+	}
+	return behind
+}
+
+// pushTopology sends the present topology. It runs on the session's goroutine.
+func (s *frontEnd) pushTopology(p *push) {
+	p.queued.Store(false)
+	t, version := s.conn.Topology()
+	if s.conn.Closing || len(s.conn.Out.Buf) >= session.PauseOutput || version <= p.version.Load() {
+		return
+	}
+	if s.conn.Login.CurrentUser() == nil {
+		s.conn.Fail(metrics.ClosedRefused, request.ErrUserRemoved)
+		return
+	}
+	if !s.understands(t) {
+		s.conn.Fail(metrics.ClosedRefused, errOldClient) // when it connects again, it learns why
+		return
+	}
+	p.version.Store(version)
+	s.conn.Out.Buf = wire.AppendTopologyPush(s.conn.Out.Buf, t)
+}

@@ -1,0 +1,79 @@
+package redis
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/catalog"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// question is a command that needs neither data nor a connection. So a client, a transaction and a
+// script get its reply from the same function.
+type question struct {
+	request.Command
+	user *auth.User
+	now  time.Time // it stands still while a script runs
+}
+
+// answer writes the reply to a question.
+type answer func(s *Service, w *resp.Writer, q question)
+
+// newAnswers returns the answers by Spec.ID; nil for other commands. Some of these commands also have a
+// handler, because they can wait or say more if a connection sends them. Example: WAIT.
+func newAnswers(table *command.Table) []answer {
+	named := map[string]answer{
+		"ping":     func(_ *Service, w *resp.Writer, q question) { writePing(w, q.Spec, q.Args) },
+		"echo":     func(_ *Service, w *resp.Writer, q question) { w.Bulk(q.Args[1]) },
+		"time":     func(_ *Service, w *resp.Writer, q question) { writeTime(w, q.now) },
+		"unwatch":  func(_ *Service, w *resp.Writer, _ question) { w.OK() },
+		"lastsave": func(s *Service, w *resp.Writer, _ question) { w.Int(s.lastSaveUnix()) },
+		"wait":     func(s *Service, w *resp.Writer, _ question) { w.Int(s.acknowledgedReplicas()) },
+		"waitaof": func(s *Service, w *resp.Writer, _ question) {
+			synced := int64(boolToInt(s.Durability == wire.DurabilityAlways))
+			writeOnDisk(w, synced, synced*s.acknowledgedReplicas())
+		},
+		"info": func(s *Service, w *resp.Writer, q question) {
+			writeInfo(w, q.Args, infoView{s, s.clusterMode()}, infoSections(s))
+		},
+		"cluster|keyslot": func(_ *Service, w *resp.Writer, q question) {
+			w.Int(int64(request.SlotOfKey(q.Args[2])))
+		},
+		"script|load":   func(s *Service, w *resp.Writer, q question) { s.loadScript(w, string(q.Args[2])) },
+		"script|exists": answerScriptExists,
+	}
+	for name, c := range broadcastCommands {
+		if !c.ownHandler {
+			named[name] = func(s *Service, w *resp.Writer, q question) {
+				s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.Local.Clustered())
+			}
+		}
+	}
+	all := make([]answer, table.MaxID()+1)
+	for name, a := range named {
+		all[table.Find(name).ID] = a
+	}
+	introspection := table.Find("command")
+	for _, spec := range append([]*command.Spec{introspection}, introspection.Subs...) {
+		if spec.Name != "help" {
+			all[spec.ID] = answerCommand
+		}
+	}
+	return all
+}
+
+// handleQuestion is the handler of the commands that have only an answer.
+func handleQuestion(s *frontEnd, spec *command.Spec, args [][]byte) {
+	// The reply to COMMAND grows by kilobytes with each name in the request.
+	request.BeginLimit(&s.conn.Out, &s.limit, s.shared.Live.Current().OutputLimit, s.conn.Client())
+	q := question{Command: request.Command{Spec: spec, Args: args}, user: s.conn.Login.User, now: s.shared.Options.Clock()}
+	s.service.answers[spec.ID](s.service, &s.conn.Out, q)
+	request.EndLimit(&s.conn.Out, &s.limit)
+}
+
+func answerCommand(s *Service, w *resp.Writer, q question) {
+	catalog.WriteCommand(s.Table, w, q.Args)
+}

@@ -1,0 +1,250 @@
+package redis
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// blocked is a command such as BLPOP that waits until one of its keys has something for it. The steps
+// are the same with both backends: see request.Waiter. Only the session's goroutine uses the fields,
+// except events.
+type blocked struct {
+	s       *frontEnd
+	spec    *command.Spec
+	args    [][]byte
+	pending *session.PendingReply // takes the reply
+	backend request.Backend
+	waiter  request.Waiter
+
+	deadline time.Time   // zero: none
+	timer    *time.Timer // nil: it has not waited yet, or has no deadline
+	waits    bool        // it counts as a blocked client
+	over     bool
+
+	attempting bool   // the reply of an attempt is pending
+	postponed  uint32 // events that have to wait for it
+
+	events atomic.Uint32        // events that the session has not handled yet
+	event  session.PendingReply // passes them to the session's goroutine
+}
+
+// Events of a blocked command.
+const (
+	eventWoken     = 1 << iota // one of its keys may have something for it
+	eventLate                  // it has waited as long as it may
+	eventUnblocked             // CLIENT UNBLOCK with ERROR
+	eventHungUp                // the client sends nothing more, so it has probably disconnected
+	eventStopped               // the server stops
+)
+
+var (
+	errUnblocked    = &resp.Error{Code: "UNBLOCKED", Text: "client unblocked via CLIENT UNBLOCK"}
+	errNoLongerHere = &resp.Error{
+		Code: "UNBLOCKED",
+		Text: "force unblock from blocking operation, instance state changed (master -> replica?)",
+	}
+	errStopsBlocking = &resp.Error{
+		Code: "UNBLOCKED",
+		Text: "force unblock from blocking operation, the server is shutting down",
+	}
+)
+
+// block executes an admitted command that can wait. It returns false if this request must not wait.
+func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
+	limit, waits, err := spec.Wait.Limit(args)
+	if err != nil || !waits {
+		return false // an error is also the command's reply
+	}
+	b := &blocked{s: s, spec: spec, args: request.CloneArgs(args), pending: s.conn.NewPendingReply()}
+	if limit > 0 {
+		b.deadline = time.Now().Add(limit)
+	}
+	b.event = s.conn.NewSignal(b.handleEvents)
+	b.pending.Charge(s.conn.Memory.Request) // once more, for its place in the queue of each key
+	if s.tracked != nil {
+		s.tracked.Blocks()
+	}
+	s.enqueue(b.pending, spec)
+	s.stopUntil(b.pending, nil)
+	s.blocked.Store(b)
+	b.join()
+	b.try()
+	s.conn.Drain()
+	return true
+}
+
+// join asks the session's backend for a place among the waiters. The command was just admitted.
+func (b *blocked) join() {
+	b.backend = b.s.conn.Backend
+	b.waiter = b.backend.Await(&b.s.conn.Request, func() { b.signal(eventWoken) })
+}
+
+// signal passes an event to the session's goroutine. It is safe for concurrent use.
+func (b *blocked) signal(event uint32) {
+	if b.events.Or(event) == 0 {
+		b.event.Deliver()
+	}
+}
+
+// signalBlocked passes an event to the session's blocked command. It returns false if there is none. It
+// is safe for concurrent use.
+func (s *frontEnd) signalBlocked(event uint32) bool {
+	b := s.blocked.Load()
+	if b != nil {
+		b.signal(event)
+	}
+	return b != nil
+}
+
+func (b *blocked) handleEvents() {
+	events := b.events.Swap(0) | b.postponed
+	b.postponed = 0
+	s := b.s
+	b.pending.Began = time.Now() // the time of waiting is not the command's
+	switch {
+	case b.over:
+	case b.attempting:
+		b.postponed = events
+	case events&eventUnblocked != 0:
+		b.fail(errUnblocked)
+	case events&eventHungUp != 0: // as in Redis, there is no reply, and later input is not executed
+		s.conn.Closing = true
+		b.end(false)
+	case events&eventStopped != 0:
+		b.fail(errStopsBlocking)
+	case events&eventLate != 0:
+		b.pending.Buf.NullArray()
+		b.end(false)
+	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
+	default:
+		if b.backend != s.conn.Backend { // the node has joined a cluster
+			b.waiter.Leave(false)
+			b.join()
+		}
+		b.try()
+	}
+}
+
+// admit makes the Request of an attempt. If that is refused, it ends the command and returns false.
+func (b *blocked) admit(args [][]byte) bool {
+	s := b.s
+	s.conn.Hint = request.Hint{}
+	err := s.refuse(b.spec)
+	if err == nil {
+		err = s.admitCommand(b.spec, args)
+	}
+	if err == nil {
+		return true
+	}
+	if refusal := request.RESPError(err); refusal == request.ErrClusterDown || refusal == request.ErrTryAgain {
+		err = errNoLongerHere
+	}
+	b.fail(err)
+	return false
+}
+
+// try makes attempts while the waiter finds something. Then the command waits.
+func (b *blocked) try() {
+	for !b.over && !b.attempting {
+		args, refusal := b.waiter.Next(b.s.conn.Now)
+		switch {
+		case refusal != nil:
+			b.pending.Buf.Buf = append(b.pending.Buf.Buf, refusal...)
+			b.end(false)
+		case args == nil:
+			b.beginWaiting()
+			return
+		case !b.admit(args) || !b.attempt():
+			return
+		}
+	}
+}
+
+// attempt executes the admitted request. It returns true if it has found nothing, and may be repeated
+// at once.
+func (b *blocked) attempt() (again bool) {
+	s := b.s
+	if tracked := noteOf(b.pending).tracked; tracked != nil {
+		s.conn.Request.Tracker = tracked
+		s.conn.SamePipeline = false
+	}
+	s.scratch = resp.Writer{Proto: s.conn.Out.Proto}
+	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
+	if pending == nil {
+		return b.takeReply(&s.conn.Reply)
+	}
+	b.attempting = true
+	pending.Detached = true
+	pending.Then = func() {
+		b.attempting = false
+		s.conn.NoteReply(&pending.Reply)
+		if b.takeReply(&pending.Reply) || b.postponed != 0 {
+			b.signal(eventWoken)
+		}
+	}
+	return false
+}
+
+// takeReply ends the command with the reply of an attempt. It returns true if that has found nothing.
+func (b *blocked) takeReply(reply *request.Reply) (again bool) {
+	switch {
+	case b.over:
+	case reply.Err == request.ErrBusy:
+		b.beginWaiting()
+		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })
+	case reply.Err != nil:
+		b.fail(reply.Err)
+	case request.IsNull(reply.W.Buf):
+		return true
+	default:
+		b.pending.Buf.Buf = append(b.pending.Buf.Buf, reply.W.Buf...)
+		b.end(request.CountError(reply.W.Buf) == 0)
+	}
+	return false
+}
+
+// beginWaiting starts the timeout, when the command has found nothing for the first time.
+func (b *blocked) beginWaiting() {
+	s := b.s
+	if b.waits || !b.waiter.Waits() {
+		return
+	}
+	b.waits = true
+	s.conn.State.Waiting.Add(1)
+	s.shared.BlockedClients.Add(1)
+	if !b.deadline.IsZero() {
+		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventLate) })
+	}
+	switch {
+	case s.conn.State.HungUp.Load():
+		b.signal(eventHungUp)
+	case s.shared.Draining():
+		b.signal(eventStopped)
+	}
+}
+
+func (b *blocked) fail(err error) {
+	b.pending.Reply.Err = err
+	b.end(false)
+}
+
+// end completes the reply. served says that the client has got an element.
+func (b *blocked) end(served bool) {
+	s := b.s
+	b.over = true
+	b.waiter.Leave(served)
+	s.blocked.Store(nil)
+	if b.timer != nil {
+		b.timer.Stop()
+	}
+	if b.waits {
+		s.conn.State.Waiting.Add(-1)
+		s.shared.BlockedClients.Add(-1)
+	}
+	s.conn.MarkDone(b.pending)
+}

@@ -1,0 +1,98 @@
+package redis
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+)
+
+// Each node has its own subscribers, running scripts and script cache. The proxy port and the router look like one server, so they send a command
+// about these to all nodes, and join the replies.
+
+// broadcastCommand is such a command.
+type broadcastCommand struct {
+	here func(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte) // executes it for this process; may wait in a cluster, if kills is set
+	join func(replies [][]byte) []byte
+	// kills is set for commands that reach all nodes from a data port, too. For the others, clients of Redis Cluster ask each node themselves.
+	kills bool
+	// lists is set if the reply is a list of channels, of which a user sees only its own.
+	lists bool
+	// ownHandler is set if RESP clients have another handler, which sends only some forms of the command.
+	ownHandler bool
+}
+
+var broadcastCommands = map[string]*broadcastCommand{
+	"script|kill":          {here: killScript, join: proxy.AnyOK, kills: true},
+	"function|kill":        {here: killScript, join: proxy.AnyOK, kills: true},
+	"script|flush":         {here: flushScripts, join: proxy.AnyOK},
+	"config|set":           {here: setEventsHere, join: proxy.AllOK, ownHandler: true},
+	"config|get":           {here: getEventsHere, join: proxy.First, ownHandler: true},
+	"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true},
+	"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true},
+	"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum},
+	"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum},
+	"pubsub|numpat":        {here: countPatterns, join: proxy.Sum},
+}
+
+// broadcastOf returns nil for other commands.
+func broadcastOf(spec *command.Spec) *broadcastCommand {
+	if spec.Kind != command.KindServer {
+		return nil
+	}
+	return broadcastCommands[spec.FullName()]
+}
+
+func broadcastHandlers() map[string]handler {
+	all := map[string]handler{}
+	for name, c := range broadcastCommands {
+		if !c.ownHandler {
+			all[name] = handleBroadcast
+		}
+	}
+	return all
+}
+
+func handleBroadcast(s *frontEnd, spec *command.Spec, args [][]byte) {
+	if c := broadcastOf(spec); !s.conn.UsesProxy() && !(c.kills && s.conn.Clustered) {
+		s.service.Broadcast(s.shared.Ctx, &s.conn.Out, s.conn.Login.User, spec, args, false)
+		return
+	}
+	own, user := request.CloneArgs(args), s.conn.Login.User
+	s.async(spec, func(ctx context.Context, w *resp.Writer) { s.service.Broadcast(ctx, w, user, spec, own, true) }, nil)
+}
+
+// Broadcast executes a broadcastCommand on this node, or on all that answer.
+func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
+	spec *command.Spec, args [][]byte, toAll bool,
+) {
+	c := broadcastOf(spec)
+	if c.lists && !user.AllKeys() {
+		all := resp.Writer{Proto: w.Proto}
+		s.Broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
+		w.Buf = append(w.Buf, proxy.Filter(all.Buf, user.AllowsName)...)
+		return
+	}
+	if !toAll || s.Options.Cluster == nil {
+		c.here(s, w, spec, args)
+		return
+	}
+	if !s.HasNode() && !c.ownHandler {
+		c.here(s, &resp.Writer{}, spec, args) // a router has a script cache, too
+	}
+	s.forwardToAll(ctx, w, spec, args)
+}
+
+// forwardToAll sends a broadcastCommand to all nodes, and writes their joined reply.
+func (s *Service) forwardToAll(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	replies, err := s.Options.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(w.Proto, args)})
+	if err != nil {
+		proxy.WriteError(w, err)
+		return
+	}
+	w.Buf = append(w.Buf, broadcastOf(spec).join(replies)...)
+}

@@ -1,0 +1,97 @@
+package redis
+
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// Commands that change what other connections, or this one, may do.
+
+func clientControlHandlers() map[string]handler {
+	return map[string]handler{
+		"client|kill": handleClientKill, "client|pause": handleClientPause, "client|reply": handleClientReply,
+		"client|unpause":  func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.service.Hooks.unpause(); s.conn.Out.OK() },
+		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientSwitch,
+		"monitor": handleMonitor,
+	}
+}
+
+// handleClientSwitch checks the argument of a command that needs no action: VegaDB disconnects no clients to free memory, and reads change nothing
+// but one bit for each key.
+func handleClientSwitch(s *frontEnd, _ *command.Spec, args [][]byte) {
+	if !resp.EqualFold(args[2], "on") && !resp.EqualFold(args[2], "off") {
+		s.conn.Out.Error(request.ErrSyntax)
+		return
+	}
+	s.conn.Out.OK()
+}
+
+func handleClientPause(s *frontEnd, _ *command.Spec, args [][]byte) {
+	d, err := parseTimeout(args[2])
+	all := len(args) == 3 || resp.EqualFold(args[3], "all")
+	switch {
+	case len(args) > 4:
+		s.conn.Out.Error(request.ErrSyntax)
+	case !all && !resp.EqualFold(args[3], "write"):
+		s.conn.Out.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
+	case err != nil:
+		s.conn.Out.Error(err)
+	default:
+		s.service.Hooks.pause(d, all)
+		s.conn.Out.OK()
+	}
+}
+
+// hasUser reports whether there is a user with this name.
+func (s *Service) hasUser(name string) bool {
+	if s.Users == nil {
+		return name == auth.DefaultName
+	}
+	return s.Users.Has(name)
+}
+
+func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
+	old := len(args) == 3 // CLIENT KILL 127.0.0.1:4000
+	var filter clientFilter
+	if old {
+		filter.add(func(c *clientEntry) bool { return session.FormatAddr(c.Remote) == string(args[2]) })
+	} else {
+		var err *resp.Error
+		x := s.clientFilterContext()
+		x.badID = errKilledID
+		if filter, err = x.parse(args[2:]); err != nil {
+			s.conn.Out.Error(err)
+			return
+		}
+	}
+	killed, suicide := int64(0), false
+	for _, other := range s.shared.Sessions.Open() {
+		c := Describe(other)
+		skipped := other == s.conn && !old && filter.skipMe != "no"
+		if skipped || other.Disconnecting.Load() || !filter.matches(&c) {
+			continue
+		}
+		if killed++; other == s.conn {
+			suicide = true
+		} else {
+			s.shared.Disconnect(other, metrics.ClosedKilled, "CLIENT KILL")
+		}
+	}
+	switch {
+	case !old:
+		s.conn.Out.Int(killed)
+	case killed == 0:
+		s.conn.Out.Errorf("ERR", "No such client")
+	default:
+		s.conn.Out.OK()
+	}
+	if suicide {
+		s.conn.Fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
+	}
+}

@@ -1,0 +1,276 @@
+package redis
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// argsOf splits a command into arguments.
+func argsOf(line string) (args [][]byte) {
+	for _, word := range strings.Fields(line) {
+		args = append(args, []byte(word))
+	}
+	return args
+}
+
+// reply is what write writes, in RESP2.
+func reply(write func(w *resp.Writer)) string {
+	w := resp.Writer{Proto: 2}
+	write(&w)
+	return string(w.Buf)
+}
+
+func TestHello_SaysWhatItAsksFor(t *testing.T) {
+	for line, want := range map[string]string{
+		"HELLO":                         "2 user= name=",
+		"HELLO 3":                       "3 user= name=",
+		"HELLO 2 AUTH ann pw SETNAME x": "2 user=ann name=x",
+		"hello 3 setname y auth ann pw": "3 user=ann name=y",
+		"HELLO three":                   "ERR Protocol version is not an integer or out of range",
+		"HELLO 4":                       "NOPROTO unsupported protocol version",
+		"HELLO 3 AUTH ann":              "ERR Syntax error in HELLO option 'AUTH'",
+		"HELLO 3 SETNAME":               "ERR Syntax error in HELLO option 'SETNAME'",
+		"HELLO 3 SETNAME a\x01":         errClientName.Error(),
+	} {
+		h, err := parseHello(argsOf(line), 2)
+		got := fmt.Sprintf("%d user=%s name=%s", h.Proto, h.User, h.Name)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestAuth_IsAnsweredWithoutUsersAsByRedis(t *testing.T) {
+	for line, want := range map[string]string{
+		"AUTH pw":         "-" + errNoPassword.Error() + "\r\n",
+		"AUTH default pw": "+OK\r\n",
+		"AUTH ann pw":     "-" + errWrongPassword.Error() + "\r\n",
+	} {
+		if got := reply(func(w *resp.Writer) { writeAuthOpen(w, argsOf(line)) }); got != want {
+			t.Errorf("%q: got %q, want %q", line, got, want)
+		}
+	}
+	for line, want := range map[string]string{"AUTH pw": "default pw", "AUTH ann pw": "ann pw"} {
+		if name, password, err := parseAuth(argsOf(line)); err != nil || name+" "+password != want {
+			t.Errorf("%q: got %s %s %v, want %s", line, name, password, err, want)
+		}
+	}
+	if _, _, err := parseAuth(argsOf("AUTH a b c")); err != request.ErrSyntax {
+		t.Errorf("too many arguments: got %v", err)
+	}
+}
+
+func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
+	limited := fmt.Errorf("login: %w", &auth.LimitedError{RetryAfter: 1500 * time.Millisecond})
+	if got := loginError(limited).Error(); !strings.HasSuffix(got, "try again in 2 s") {
+		t.Errorf("got %q", got)
+	}
+	if got := loginError(errors.New("any other")); got != errWrongPassword {
+		t.Errorf("got %v, want that of a wrong password", got)
+	}
+}
+
+func TestClientList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
+	at := netip.MustParseAddrPort("127.0.0.1:9")
+	var names clientNames
+	if err := names.SetName(argsOf("CLIENT SETNAME me")); err != nil {
+		t.Fatal(err)
+	}
+	if err := names.SetInfo(argsOf("CLIENT SETINFO LIB-NAME lib")); err != nil {
+		t.Fatal(err)
+	}
+	if err := names.SetInfo(argsOf("CLIENT SETINFO lib-ver 1")); err != nil {
+		t.Fatal(err)
+	}
+	if got := reply(names.WriteName); got != "$2\r\nme\r\n" {
+		t.Errorf("CLIENT GETNAME: %q", got)
+	}
+	all := func() []clientEntry {
+		info := &session.ClientInfo{Name: names.Name, LibName: names.LibName, LibVersion: names.LibVersion, User: "ann", RESP: 3, Redirect: -1}
+		var list []clientEntry
+		for _, id := range []uint64{7, 3, 11} {
+			work := &session.ClientActivity{}
+			work.Queued.Store(-1)
+			work.Unsent.Store(5)
+			list = append(list, clientEntry{ID: id, Remote: at, Local: at, OpenedAt: 1000, LastActive: 3000, Protocol: metrics.ProtocolRESP, ClientInfo: info, ClientActivity: work})
+		}
+		return list
+	}
+	line := func(id int) string {
+		return fmt.Sprintf("id=%d addr=127.0.0.1:9 laddr=127.0.0.1:9 fd=-1 name=me age=4 idle=2 flags=N capa= db=0 sub=0 psub=0 ssub=0 multi=-1 watch=0 "+
+			"qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=1 omem=5 tot-mem=5 events=r cmd=NULL user=ann redir=-1 resp=3 "+
+			"lib-name=lib lib-ver=1 tot-net-in=0 tot-net-out=0 tot-cmds=0 protocol=resp\n", id)
+	}
+	bulk := func(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
+	for args, want := range map[string]string{
+		"CLIENT LIST":             bulk(line(3) + line(7) + line(11)),
+		"CLIENT LIST TYPE normal": bulk(line(3) + line(7) + line(11)),
+		"CLIENT LIST TYPE pubsub": bulk(""),
+		"CLIENT LIST ID 11 3 4":   bulk(line(3) + line(11)),
+		"CLIENT LIST ID 0":        "-ERR Invalid client ID\r\n",
+		"CLIENT LIST TYPE odd":    "-ERR Unknown client type 'odd'\r\n",
+		"CLIENT LIST ID":          "-ERR syntax error\r\n",
+
+		"CLIENT LIST ID 7 11 SKIPME yes":                bulk(line(11)),
+		"CLIENT LIST USER ann MAXAGE 4":                 bulk(line(3) + line(7) + line(11)),
+		"CLIENT LIST MAXAGE 5":                          bulk(""),
+		"CLIENT LIST ADDR 127.0.0.1:9 LADDR 10.0.0.1:9": bulk(""),
+		"CLIENT LIST USER bob":                          "-ERR No such user 'bob'\r\n",
+		"CLIENT LIST MAXAGE 0":                          "-ERR maxage should be greater than 0\r\n",
+		"CLIENT LIST SKIPME perhaps":                    "-ERR syntax error\r\n",
+	} {
+		x := clientFilterContext{now: 5000, self: 7, hasUser: func(name string) bool { return name == "ann" }, badID: errListedID}
+		if got := reply(func(w *resp.Writer) { writeClientList(w, argsOf(args), x, all) }); got != want {
+			t.Errorf("%q:\ngot  %q\nwant %q", args, got, want)
+		}
+	}
+}
+
+func TestClientSetName_NamesAreVisibleASCII(t *testing.T) {
+	var n clientNames
+	for _, name := range []string{"a b", "a\n", "é", "\x7f"} {
+		if err := n.SetName([][]byte{nil, nil, []byte(name)}); err != errClientName {
+			t.Errorf("SETNAME %q: %v", name, err)
+		}
+		if err := n.SetInfo([][]byte{nil, nil, []byte("lib-ver"), []byte(name)}); err == nil {
+			t.Errorf("SETINFO %q is taken", name)
+		}
+	}
+	if err := n.SetInfo(argsOf("CLIENT SETINFO lib-age 3")); err == nil || n != (clientNames{}) {
+		t.Errorf("an unknown attribute: %v, %+v", err, n)
+	}
+}
+
+func TestScan_ChecksItsArguments(t *testing.T) {
+	for line, want := range map[string]string{
+		"SCAN 0":                               "0 10  ",
+		"SCAN 9007199254740991 COUNT 1":        "18014398509481982 1  ",
+		"SCAN 9007199254740992":                "ERR invalid cursor",
+		"scan 5 match a* count 99999 type set": "10 10000 a* set",
+		"SCAN -1":                              "ERR invalid cursor",
+		"SCAN 0 COUNT":                         "ERR syntax error",
+		"SCAN 0 COUNT 0":                       "ERR syntax error",
+		"SCAN 0 COUNT x":                       request.ErrNotInteger.Error(),
+		"SCAN 0 LIMIT 3":                       "ERR syntax error",
+	} {
+		o, err := request.ParseScan(argsOf(line), 64)
+		got := fmt.Sprintf("%d %d %s %s", o.Cursor, o.Count, o.Pattern, o.Type)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%q: got %q, want %q", line, got, want)
+		}
+	}
+	for line, good := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
+		if err := request.CheckFlush(argsOf(line)); (err == nil) != good {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
+
+func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
+	for level := wire.ConsistencyDefault; level <= wire.Local; level++ {
+		line := "VEGA CONSISTENCY " + request.LevelName(level)
+		if level == wire.Bounded {
+			line += " 250"
+		}
+		r, err := parseReadLevel(argsOf(line))
+		if err != nil || r.Level != level || "VEGA CONSISTENCY "+r.String() != line {
+			t.Errorf("%q: got %v, %v", line, r, err)
+		}
+	}
+	for _, line := range []string{
+		"VEGA CONSISTENCY strong", "VEGA CONSISTENCY bounded", "VEGA CONSISTENCY local 3", "VEGA CONSISTENCY bounded -1",
+		"VEGA CONSISTENCY bounded 3600001", "VEGA CONSISTENCY bounded x",
+	} {
+		if r, err := parseReadLevel(argsOf(line)); err == nil {
+			t.Errorf("%q is taken as %v", line, r)
+		}
+	}
+}
+
+func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
+	write := func(of string, b *infoText) { b.Field("of", of) }
+	sections := []infoSection[string]{{Name: "One", Write: write}, {Name: "Two", Write: write}, {Name: "More", Write: write, Extra: true}}
+	text := func(names ...string) string {
+		var parts []string
+		for _, name := range names {
+			parts = append(parts, "# "+name+"\r\nof:x\r\n")
+		}
+		joined := strings.Join(parts, "\r\n")
+		return fmt.Sprintf("$%d\r\n%s\r\n", len(joined), joined)
+	}
+	for line, want := range map[string]string{
+		"INFO": text("One", "Two"), "INFO default": text("One", "Two"), "INFO TWO": text("Two"), "INFO more one": text("One", "More"),
+		"INFO all": text("One", "Two", "More"), "INFO everything": text("One", "Two", "More"), "INFO none": text(),
+		"INFO default more": text("One", "Two", "More"),
+	} {
+		if got := reply(func(w *resp.Writer) { writeInfo(w, argsOf(line), "x", sections) }); got != want {
+			t.Errorf("%q: got %q, want %q", line, got, want)
+		}
+	}
+	var b infoText
+	b.Flag("on", true)
+	b.CommandStats("get", 4, 1, 10*time.Microsecond)
+	if got, want := b.String(), "on:1\r\ncmdstat_get:calls=4,usec=10,usec_per_call=2.50,rejected_calls=0,failed_calls=1\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestConfigGet_MatchesInAnyCase(t *testing.T) {
+	parameters := func(match func(string) bool) (pairs []config.Pair) {
+		for _, name := range []string{"addr", "admin-addr", "fsync"} {
+			if match(name) {
+				pairs = append(pairs, config.Pair{Name: name, Value: "v"})
+			}
+		}
+		return pairs
+	}
+	got := reply(func(w *resp.Writer) { writeConfig(w, argsOf("CONFIG GET ADDR fs*"), parameters) })
+	if want := "*4\r\n$4\r\naddr\r\n$1\r\nv\r\n$5\r\nfsync\r\n$1\r\nv\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRights_EveryKeyOfACommandMustBePermitted(t *testing.T) {
+	spec := func(line string) (*command.Spec, [][]byte) {
+		args := argsOf(line)
+		spec, err := types.Table().Resolve(args)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return spec, args
+	}
+	users := map[string]*auth.User{
+		"writer": {Name: "writer", Role: auth.Write, Prefixes: [][]byte{[]byte("a:")}}, "reader": {Name: "reader", Role: auth.Read},
+	}
+	for line, want := range map[string]error{
+		"writer GET a:1": nil, "writer MGET a:1 a:2": nil, "writer MGET a:1 b:2": request.ErrKeyDenied, "writer SET a:1 v": nil,
+		"writer MSET a:1 v b:2 v": request.ErrKeyDenied, "writer FLUSHALL": request.ErrNoPermission, "writer CONFIG SET x y": request.ErrNoPermission, "writer PING": nil,
+		"reader GET z": nil, "reader SET z v": request.ErrNoPermission,
+	} {
+		name, rest, _ := strings.Cut(line, " ")
+		s, args := spec(rest)
+		if got := request.Permit(users[name], s, args); got != want {
+			t.Errorf("%s: got %v, want %v", line, got, want)
+		}
+	}
+}

@@ -1,0 +1,247 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+func connectionHandlers() map[string]handler {
+	return map[string]handler{
+		"ping": handlePing,
+		"auth": handleAuth, "hello": handleHello, "quit": handleQuit, "reset": handleReset,
+	}
+}
+
+// handlePing answers in the form of a message while a RESP2 client listens to channels, because it expects nothing else then.
+func handlePing(s *frontEnd, spec *command.Spec, args [][]byte) {
+	if !s.subscribed() || s.conn.Out.Proto > 2 {
+		writePing(&s.conn.Out, spec, args)
+		return
+	}
+	s.conn.Out.Array(2)
+	s.conn.Out.BulkString("pong")
+	if len(args) > 1 {
+		s.conn.Out.Bulk(args[1])
+	} else {
+		s.conn.Out.BulkString("")
+	}
+}
+
+func handleQuit(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	s.conn.Out.OK()
+	s.conn.Fail(metrics.ClosedByPeer, nil)
+}
+
+// handleReset sets the connection back to its initial state.
+func handleReset(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	resetPubSub(s)
+	s.conn.Out.Proto = 2
+	s.names.Name = "" // the library's name stays, as in Redis
+	s.Database = 0
+	s.reads = readLevel{}
+	s.fromReplicas = false
+	s.transaction.reset()
+	stopMonitor(s)
+	if s.conn.Login.Required {
+		s.conn.Login.SetUser(nil)
+	}
+	s.publishInfo()
+	s.conn.Out.Simple("RESET")
+}
+
+func handleAuth(s *frontEnd, spec *command.Spec, args [][]byte) {
+	name, password, err := parseAuth(args)
+	switch {
+	case err != nil:
+		s.conn.Out.Error(err)
+	case !s.conn.Login.Required:
+		writeAuthOpen(&s.conn.Out, args)
+	default:
+		authenticate(s, spec, name, password, (*resp.Writer).OK)
+	}
+}
+
+// authenticate checks a password on its own goroutine and then replies. The check takes too long for an
+// event loop.
+func authenticate(s *frontEnd, spec *command.Spec, name, password string, success func(*resp.Writer)) {
+	var user *auth.User
+	w := s.async(spec, func(_ context.Context, w *resp.Writer) {
+		var err error
+		if user, err = s.shared.Users.Login(s.shared.LoginLimiter, s.conn.RemoteAddr.Addr(), name, password); err != nil {
+			w.Error(loginError(err))
+		}
+	}, nil)
+	w.Then = func() {
+		s.conn.Barrier = false
+		if user == nil {
+			s.shared.Counters.AuthFailures.Add(1)
+			s.service.refusals.add(s.conn, "auth", strings.ToUpper(spec.Name), name)
+			return
+		}
+		s.conn.Login.LogIn(user)
+		success(&w.Buf)
+	}
+}
+
+// handleHello sets the protocol version. It can also log the user in and set the connection's name.
+func handleHello(s *frontEnd, spec *command.Spec, args [][]byte) {
+	h, err := parseHello(args, s.conn.Out.Proto)
+	if err != nil {
+		s.conn.Out.Error(err)
+		return
+	}
+	newName := string(h.Name) // the arguments are no longer valid after the login
+	finish := func(w *resp.Writer) {
+		s.conn.Out.Proto, w.Proto = h.Proto, h.Proto
+		if h.Name != nil {
+			s.names.Name = newName
+		}
+		s.publishInfo()
+		writeHello(w, s.conn.ID, redisMode(s.clusterMode()))
+	}
+	switch {
+	case h.User != nil && s.conn.Login.Required:
+		authenticate(s, spec, string(h.User), string(h.Password), finish)
+	case h.User != nil && string(h.User) != auth.DefaultName:
+		s.conn.Out.Error(errWrongPassword)
+	case s.conn.Login.User == nil:
+		s.conn.Out.Error(errHelloNoAuth)
+	default:
+		finish(&s.conn.Out)
+	}
+}
+
+// clusterMode reports whether the node is a Redis Cluster to its clients. It is one when it
+// has peers, and from the start when its settings say that it may get some, so that cluster
+// clients keep working when the first peer joins. Any other node is a single Redis server:
+// clients may then use keys of several slots in one command. HELLO, INFO and CLUSTER go by
+// this, because clients such as rueidis take any server that answers CLUSTER SLOTS for a cluster.
+//
+// A router is a cluster of one node, so that cluster clients work through it too.
+func (s *Service) clusterMode() bool {
+	return !s.HasNode() || s.Local.Clustered() || s.Live.Current().HasPeers()
+}
+
+// clusterMode is the server's mode as the session's client is shown it. The proxy port is a single Redis server.
+func (s *frontEnd) clusterMode() bool { return s.conn.Proxy == nil && s.service.clusterMode() }
+
+// redisMode is the mode's name in HELLO and INFO.
+func redisMode(cluster bool) string {
+	if cluster {
+		return "cluster"
+	}
+	return "standalone"
+}
+
+// Version is the Redis version whose commands and replies are supported. Some clients use it to decide
+// which commands they can send.
+const Version = "7.2.0"
+
+// helloArgs holds the arguments of a HELLO. Missing arguments are nil.
+type helloArgs struct {
+	Proto          int
+	User, Password []byte
+	Name           []byte
+}
+
+// parseHello parses the arguments of HELLO. proto is the connection's present RESP version.
+func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
+	h.Proto = proto
+	if len(args) > 1 {
+		v, ok := resp.ParseInt(args[1])
+		if !ok {
+			return h, resp.Errorf("ERR", "Protocol version is not an integer or out of range")
+		}
+		if v != 2 && v != 3 {
+			return h, resp.Errorf("NOPROTO", "unsupported protocol version")
+		}
+		h.Proto = int(v)
+	}
+	for rest := args[min(len(args), 2):]; len(rest) > 0; {
+		switch option := strings.ToLower(string(rest[0])); {
+		case option == "auth" && len(rest) >= 3:
+			h.User, h.Password, rest = rest[1], rest[2], rest[3:]
+		case option == "setname" && len(rest) >= 2:
+			h.Name, rest = rest[1], rest[2:]
+			if !validName(h.Name) {
+				return h, errClientName
+			}
+			if len(h.Name) > MaxNameBytes {
+				return h, ErrLongName
+			}
+		default:
+			return h, resp.Errorf("ERR", "Syntax error in HELLO option '%s'", rest[0])
+		}
+	}
+	return h, nil
+}
+
+// writeHello writes HELLO's reply. mode is "standalone" or "cluster".
+func writeHello(w *resp.Writer, id uint64, mode string) {
+	w.Map(7)
+	w.BulkString("server")
+	w.BulkString("redis")
+	w.BulkString("version")
+	w.BulkString(Version)
+	w.BulkString("proto")
+	w.Int(int64(w.Proto))
+	w.BulkString("id")
+	w.Int(int64(id))
+	w.BulkString("mode")
+	w.BulkString(mode)
+	w.BulkString("role")
+	w.BulkString("master")
+	w.BulkString("modules")
+	w.Array(0)
+}
+
+// writePing answers PING [message].
+func writePing(w *resp.Writer, spec *command.Spec, args [][]byte) {
+	switch len(args) {
+	case 1:
+		w.Simple("PONG")
+	case 2:
+		w.Bulk(args[1])
+	default:
+		w.Errorf("ERR", "wrong number of arguments for '%s' command", spec.FullName())
+	}
+}
+
+// parseAuth parses the arguments of AUTH [user] password.
+func parseAuth(args [][]byte) (name, password string, err *resp.Error) {
+	switch len(args) {
+	case 2:
+		return auth.DefaultName, string(args[1]), nil
+	case 3:
+		return string(args[1]), string(args[2]), nil
+	}
+	return "", "", request.ErrSyntax
+}
+
+// writeAuthOpen answers AUTH on a server without users.
+func writeAuthOpen(w *resp.Writer, args [][]byte) {
+	switch {
+	case len(args) == 2:
+		w.Error(errNoPassword)
+	case string(args[1]) == auth.DefaultName: // as in Redis, the default user without a password accepts any password
+		w.OK()
+	default:
+		w.Error(errWrongPassword)
+	}
+}
+
+// loginError returns the reply for an error of auth.Users.Login.
+func loginError(err error) *resp.Error {
+	var limited *auth.LimitedError
+	if errors.As(err, &limited) {
+		return resp.Errorf("ERR", "too many failed logins from this address, try again in %d s", int(limited.RetryAfter.Seconds())+1)
+	}
+	return errWrongPassword
+}

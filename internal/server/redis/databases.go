@@ -1,0 +1,66 @@
+package redis
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+var (
+	errClusteredDatabase = &resp.Error{Code: "ERR", Text: "SELECT is not allowed in cluster mode"}
+)
+
+func databaseHandlers() map[string]handler {
+	return map[string]handler{
+		"select": handleSelect,
+		"move":   handleMove,
+		"swapdb": handleSwap,
+	}
+}
+
+func handleMove(s *frontEnd, _ *command.Spec, args [][]byte) {
+	if s.clusterMode() {
+		s.conn.Out.Errorf("ERR", "MOVE is not allowed in cluster mode")
+		return
+	}
+	_, invalid := request.RewriteMove(s.shared.Table, args) // dispatch has rewritten every valid MOVE
+	s.conn.Out.Error(invalid)
+}
+
+func handleSwap(s *frontEnd, spec *command.Spec, args [][]byte) {
+	if s.clusterMode() {
+		s.conn.Out.Errorf("ERR", "SWAPDB is not allowed in cluster mode")
+		return
+	}
+	handleOnBackend(s, spec, args)
+}
+
+func handleSelect(s *frontEnd, _ *command.Spec, args [][]byte) {
+	db, err := parseSelect(s, args)
+	if err != nil {
+		s.conn.Out.Error(err)
+		return
+	}
+	s.selectDatabase(db)
+	s.conn.Out.OK()
+}
+
+// parseSelect parses the arguments of SELECT.
+func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
+	db, err = request.ParseDatabase(args[1])
+	if err != request.ErrNotInteger && (err != nil || db > 0) && s.clusterMode() {
+		err = errClusteredDatabase
+	}
+	return db, err
+}
+
+// selectDatabase sets the database of the next commands.
+func (s *frontEnd) selectDatabase(db int) {
+	if s.Database != db {
+		s.Database = db
+		s.publishInfo()
+	}
+}
+
+// isMove reports whether spec, which may be nil, is MOVE.
+func isMove(spec *command.Spec) bool { return spec != nil && spec.Name == "move" && spec.Parent == nil }

@@ -1,0 +1,280 @@
+package redis
+
+import (
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// maxPendingReplies is how many writes of one RESP connection may wait for the disk before the session reads no more
+// commands.
+const maxPendingReplies = 4096
+
+// UnauthenticatedOutput limits the output of a connection before the login.
+const UnauthenticatedOutput = 1 << 10
+
+// Consume executes the complete commands in data and returns their size.
+func (s *frontEnd) Consume(data []byte) int {
+	n, told := 0, 0
+	ahead := s.worthPrefetching()
+	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
+		if s.conn.Barrier {
+			s.conn.Paused = true
+			break
+		}
+		if ahead && !s.parser.Pending() {
+			if took := s.runPrefetched(data[n:]); took > 0 {
+				n += took
+				continue
+			}
+		}
+		args, took, err := s.parser.Next(data[n:], s.conn.Args[:0])
+		if err != nil {
+			s.protocolError(err)
+			return len(data)
+		}
+		if took == 0 {
+			break
+		}
+		n += took
+		s.conn.Args, s.conn.Memory.Request = args, session.RequestCost(took, len(args))
+		mark := len(s.conn.Out.Buf)
+		if len(args) > 0 {
+			spec, err := s.shared.Table.Resolve(args)
+			if err == nil {
+				s.StoreKeys(spec, args)
+			}
+			s.executeAs(spec, args, err)
+			s.Release()
+		}
+		if s.conn.Login.User == nil {
+			if told += len(s.conn.Out.Buf) - mark; told > UnauthenticatedOutput {
+				s.conn.Fail(metrics.ClosedOutputLimit, errors.New("too many requests before authentication"))
+			}
+		}
+	}
+	s.conn.DropArgs()
+	s.publishWork()
+	return n
+}
+
+func (s *frontEnd) protocolError(err error) {
+	if errors.Is(err, resp.ErrHTTP) {
+		s.conn.Fail(metrics.ClosedHTTP, err)
+		return
+	}
+	var e *resp.Error
+	if errors.As(err, &e) {
+		s.writer().Error(e)
+		s.conn.Drain()
+	}
+	s.conn.Fail(metrics.ClosedProtocolError, err)
+}
+
+// writer returns the writer for an immediate reply: the output, or a pending reply at the end of the queue if
+// earlier replies are missing.
+func (s *frontEnd) writer() *resp.Writer {
+	if s.conn.Queue.Head == nil {
+		return &s.conn.Out
+	}
+	w := s.conn.NewPendingReply()
+	w.Done = true // no other goroutine has it
+	s.conn.Queue.Push(w)
+	return &w.Buf
+}
+
+// executeAs executes a command with stored keys, or holds it until the session may continue. err is the
+// error of its name or arity.
+func (s *frontEnd) executeAs(spec *command.Spec, args [][]byte, err error) {
+	if s.silence != silenceNone {
+		s.executeSilently(spec, args, err)
+		return
+	}
+	s.dispatch(spec, args, err)
+}
+
+// dispatch checks a command, and passes it to the transaction, the backend or its handler.
+func (s *frontEnd) dispatch(spec *command.Spec, args [][]byte, err error) {
+	if err == nil && spec.Kind == command.KindServer && isMove(spec) && !s.clusterMode() {
+		if rename, invalid := request.RewriteMove(s.shared.Table, args); invalid == nil {
+			spec, args = rename.Spec, rename.Args
+			s.conn.Hint = request.Hint{}
+		}
+	}
+	if err == nil && !s.conn.Memory.Covers(s.transaction.cost()) && !s.makeRoomForCommand(spec, args) {
+		return
+	}
+	if s.transaction.open && (err != nil || !endsQueueing(spec)) {
+		s.queueCommand(spec, args, err)
+		return
+	}
+	if err == nil {
+		err = s.admit(spec, args)
+	}
+	if err != nil {
+		s.refuseCommand(spec, args, err)
+		return
+	}
+	if s.service.Hooks.Active.Load() {
+		if s.service.Hooks.paused(spec) {
+			s.postpone(args)
+			s.conn.ResumeAfter(pauseStep)
+			return
+		}
+		s.service.Hooks.show(s, spec, args)
+		if s.conn.Meter.TimesEach() {
+			s.serveTimed(spec, args)
+			return
+		}
+	}
+	s.serve(spec, args)
+}
+
+// admit returns an error if a command may not run now. For a command on data, it makes the Request.
+func (s *frontEnd) admit(spec *command.Spec, args [][]byte) error {
+	if s.mayRefuse() {
+		if err := s.refuse(spec); err != nil {
+			return err
+		}
+	}
+	// The replies of all earlier requests must have arrived, unless the backend keeps the order.
+	pending := s.conn.Queue.Head != nil
+	if spec.Kind == command.KindServer {
+		r := s.newRequest(request.Single)
+		if s.conn.Login.User == nil { // refuse has let only the commands for the login pass
+			r.User = nil
+		}
+		err := r.Check(spec, args, s.shared.Live.Current().MaxValueBytes)
+		if err == nil && pending {
+			return request.ErrNotYet
+		}
+		return err
+	}
+	err := s.admitCommand(spec, args)
+	if err == nil && pending && (s.conn.Switched || spec.Wait != nil || s.conn.Queue.Open >= maxPendingReplies) {
+		return request.ErrNotYet
+	}
+	return err
+}
+
+// refuseCommand handles an error of admit, or of a command's name or arity.
+func (s *frontEnd) refuseCommand(spec *command.Spec, args [][]byte, err error) {
+	switch {
+	case err == request.ErrNotYet:
+		s.postpone(args)
+	case spec != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code):
+		s.replyError(spec, errWatchLost)
+	default:
+		noteDenied(s, err, spec, args)
+		s.replyError(spec, err)
+	}
+}
+
+func (s *frontEnd) serve(spec *command.Spec, args [][]byte) {
+	if s.tracker != nil {
+		s.serveTracked(spec, args)
+		return
+	}
+	s.serveNow(spec, args)
+}
+
+func (s *frontEnd) serveNow(spec *command.Spec, args [][]byte) {
+	s.last = spec.ID + 1
+	s.calls++
+	if s.shared.HotKeySampler.Sampling() {
+		s.shared.HotKeySampler.NoteCommand(spec, args, s.conn.Now)
+	}
+	s.conn.Login.Audit(spec, args)
+	if spec.Wait != nil && s.block(spec, args) {
+		return
+	}
+	mark, waits := len(s.conn.Out.Buf), s.conn.Queue.Open
+	switch {
+	case spec.Kind == command.KindServer:
+		s.service.commands.serve(s, spec, args)
+	case len(s.transaction.watched) > 0 && s.nearWatchedKeys(spec, args):
+		s.submit(spec, args, s.replaceRedirection)
+	default:
+		s.submit(spec, args, nil)
+	}
+	if s.conn.Queue.Open != waits || s.conn.Postponed {
+		return // emit counts it when it is answered
+	}
+	st := &s.conn.Meter.Counts.Commands[spec.ID]
+	s.conn.Meter.Batch.Count(st)
+	if len(s.conn.Out.Buf) > mark && s.conn.Out.Buf[mark] == '-' {
+		s.conn.Meter.Batch.Fail(st)
+		s.conn.Meter.Counts.ErrorCodes.Count(s.conn.Out.Buf[mark:])
+	}
+}
+
+// errLoading refuses commands until the node has its data. Never change it.
+var errLoading = &resp.Error{Code: "LOADING", Text: "VegaDB is loading the dataset in memory"}
+
+// mayRefuse reports whether refuse can return an error at all.
+func (s *frontEnd) mayRefuse() bool {
+	return s.conn.Login.Required || !s.conn.Ready || s.conn.Busy || s.subscribed()
+}
+
+// refuse returns an error if the state of the connection or of the server does not allow a command.
+func (s *frontEnd) refuse(spec *command.Spec) error {
+	if s.conn.Login.Required {
+		s.conn.Login.CurrentUser()
+	}
+	switch {
+	case s.conn.Login.User == nil && spec.Flags&command.FlagNoAuth == 0:
+		return errNoAuth
+	case !s.conn.Ready && !s.mayRunWhileLoading(spec):
+		return errLoading
+	case s.conn.Busy && spec.Flags&command.FlagAllowBusy == 0:
+		return request.ErrBusyScript
+	case s.subscribed() && s.conn.Out.Proto == 2:
+		return refuseWhileSubscribed(spec)
+	}
+	return nil
+}
+
+// mayRunWhileLoading reports whether a command works before the node has loaded its data. With users,
+// the commands of administrators do not: the stored users may have lost rights that the file shows.
+func (s *frontEnd) mayRunWhileLoading(spec *command.Spec) bool {
+	forAdmins := spec.Access == command.AccessAdmin || spec.Access == command.AccessInspect
+	return spec.Flags&command.FlagLoading != 0 && !(forAdmins && s.conn.Login.Required)
+}
+
+func (s *frontEnd) replyError(spec *command.Spec, err error) {
+	if spec != nil {
+		s.conn.Meter.Counts.Commands[spec.ID].Fail(1)
+		if s.transaction.open && spec.FullName() == "exec" {
+			s.dropTransaction()
+			err = request.Aborted(err)
+		}
+	}
+	w := s.writer()
+	mark := len(w.Buf)
+	request.WriteError(w, err)
+	s.conn.Meter.Counts.ErrorCodes.Count(w.Buf[mark:])
+	s.conn.Drain()
+}
+
+// worthPrefetching reports whether prefetching is possible and useful: the session executes its commands
+// directly one after another, and there is enough data.
+func (s *frontEnd) worthPrefetching() bool {
+	return s.conn.Login.User != nil && s.conn.Queue.Head == nil && s.silence == silenceNone && s.conn.Ready && s.conn.Backend.WantsPrefetch()
+}
+
+// serveTimed is serve with a clock.
+func (s *frontEnd) serveTimed(spec *command.Spec, args [][]byte) {
+	began, last := time.Now(), s.conn.Queue.Tail
+	s.serve(spec, args)
+	switch w := s.conn.Queue.Tail; {
+	case w != nil && w != last: // the reply comes later: see emit
+		w.SlowArgs, w.Began = metrics.SlowWords(spec, args), began
+	case time.Since(began) >= s.shared.SlowLimit():
+		s.shared.NoteSlow(s.conn, spec.FullName(), metrics.SlowWords(spec, args), time.Since(began))
+	}
+}

@@ -1,0 +1,111 @@
+package redis
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// frontEnd parses and executes the RESP commands of one connection. It implements session.FrontEnd.
+type frontEnd struct {
+	conn    *session.Session
+	shared  *session.Shared
+	service *Service
+	parser  resp.Parser
+	request.Keyspace
+	names        clientNames
+	reads        readLevel // set by VEGA CONSISTENCY
+	fromReplicas bool      // the client has sent READONLY
+	transaction  transaction
+	postponed    argsCopy // a parsed command, with stored keys, that waits for earlier ones
+	silence      silence
+	withinExec   bool            // the present command is part of a transaction, so it cannot wait
+	tracker      *pubsub.Tracker // nil: CLIENT TRACKING is off
+	tracked      *pubsub.Request // the present command of a client with a cache
+	programs     int             // scripts and transactions without a reply
+	last         uint16          // ID of the last command, and 1
+	calls        int64           // commands executed
+	monitor      *monitor        // nil: the client does not see the commands of others
+
+	scratch resp.Writer // for a reply that cannot go to the output yet
+	limit   resp.Limit  // of the present reply
+
+	// Other connections may read these.
+	blocked    atomic.Pointer[blocked]    // nil: no command waits for keys
+	subscriber atomic.Pointer[subscriber] // nil: not needed yet
+	monitoring atomic.Bool                // monitor is set
+}
+
+// setParserLimits sets the parser's limits. They are lower before the login.
+func (s *frontEnd) setParserLimits() {
+	if s.conn.Login.User == nil {
+		s.parser.Limits = resp.UnauthenticatedLimits()
+		return
+	}
+	c := s.shared.Live.Current()
+	l := resp.DefaultLimits()
+	l.MaxBulk = int(c.MaxValueBytes)
+	l.MaxQuery = int(c.MaxQueryBytes)
+	s.parser.Limits = l
+}
+
+// frontEndOf returns nil unless a connection is known to use RESP. It is safe for concurrent use.
+func frontEndOf(conn *session.Session) *frontEnd {
+	front, _ := conn.LoadFrontEnd().(*frontEnd)
+	return front
+}
+
+func (s *frontEnd) UserChanged() { s.setParserLimits() }
+
+func (s *frontEnd) MustWait() bool { return s.conn.Postponed && s.conn.Queue.Head != nil }
+
+func (s *frontEnd) Memory() (parser, transaction int) {
+	return s.parser.Arguments() * session.ArgBytes, s.transaction.cost()
+}
+
+func (s *frontEnd) WriteFinalError(err error) {
+	if unread, ok := errors.AsType[*session.OutputError](err); ok {
+		err = &resp.Error{Code: "ERR", Text: unread.Error()}
+	}
+	request.WriteError(s.writer(), err)
+	s.conn.Drain()
+}
+
+func (s *frontEnd) DropInput() {
+	s.parser.Reset()
+	s.transaction.reset()
+	s.postponed = argsCopy{}
+	s.publishWork()
+}
+
+func (s *frontEnd) Trim() {
+	if s.parser.Pending() {
+		return
+	}
+	s.postponed = argsCopy{}
+	s.scratch.Buf = nil
+	s.parser = resp.Parser{Limits: s.parser.Limits}
+}
+
+func (s *frontEnd) Interrupt(why session.Interruption) {
+	if why == session.ClientHungUp {
+		s.signalBlocked(eventHungUp)
+	} else {
+		s.signalBlocked(eventStopped)
+	}
+}
+
+func (s *frontEnd) Close() {
+	if u := s.subscriber.Load(); u != nil {
+		u.client.Close()
+	}
+	if b := s.blocked.Load(); b != nil {
+		b.end(false)
+		s.conn.Drain()
+	}
+	stopMonitor(s)
+}

@@ -1,0 +1,264 @@
+package redis
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// infoView is the server as one client is shown it.
+type infoView struct {
+	service     *Service
+	clusterMode bool
+}
+
+func infoSections(s *Service) []infoSection[infoView] {
+	server := func(write func(*Service, *infoText)) func(infoView, *infoText) {
+		return func(s infoView, b *infoText) { write(s.service, b) }
+	}
+	all := []infoSection[infoView]{
+		{Name: "Server", Write: infoServer}, {Name: "Clients", Write: server(infoClients)}, {Name: "Memory", Write: server(infoMemory)},
+		{Name: "Persistence", Write: server(infoPersistence)}, {Name: "Stats", Write: server(infoStats)}, {Name: "Replication", Write: server(infoReplication)},
+		{Name: "CPU", Write: server(infoCPU)}, {Name: "Commandstats", Write: server(infoCommandStats), Extra: true},
+		{Name: "Errorstats", Write: server(infoErrorStats)}, {Name: "Cluster", Write: infoCluster},
+		{Name: "Keyspace", Write: server(infoKeyspace)},
+	}
+	if !s.HasNode() {
+		all = slices.DeleteFunc(all, func(section infoSection[infoView]) bool {
+			return slices.Contains([]string{"Memory", "Persistence", "Keyspace"}, section.Name)
+		})
+	}
+	if s.Options.Cluster != nil && (s.Options.Cluster.View() != nil || !s.HasNode()) {
+		all = append(all, infoSection[infoView]{Name: "Forwarding", Write: server(infoForwarding)})
+	}
+	return all
+}
+
+func handleInfo(s *frontEnd, _ *command.Spec, args [][]byte) {
+	if s.shared.Engine != nil {
+		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // it counts keys
+	}
+	writeInfo(&s.conn.Out, args, infoView{s.service, s.clusterMode()}, infoSections(s.service))
+}
+
+func infoServer(client infoView, b *infoText) {
+	s := client.service
+	nodeID, clusterID := s.Identity()
+	b.Field("redis_version", Version)
+	b.Field("redis_mode", redisMode(client.clusterMode))
+	b.Field("vegadb_version", s.Options.Version)
+	b.Field("vegadb_role", s.role())
+	b.Field("os", runtime.GOOS)
+	b.Field("arch_bits", 32<<(^uint(0)>>63))
+	b.Field("go_version", runtime.Version())
+	b.Field("process_id", os.Getpid())
+	b.Field("process_supervised", "no")
+	b.Field("run_id", nodeID)
+	b.Field("cluster_id", clusterID)
+	b.Field("tcp_port", s.Addr.Port())
+	b.Field("uptime_in_seconds", int64(s.uptime().Seconds()))
+	b.Field("uptime_in_days", int64(s.uptime().Hours()/24))
+	b.Field("server_time_usec", s.Options.Clock().UnixMicro())
+	b.Field("io_threads_active", 0)
+	b.Field("data_dir", s.Live.Current().DataDir)
+}
+
+func infoClients(s *Service, b *infoText) {
+	st := s.Stats()
+	connected := int64(0)
+	for _, n := range st.Connections {
+		connected += n
+	}
+	b.Field("connected_clients", connected)
+	b.Field("maxclients", s.Live.Current().MaxConnections)
+	for _, p := range []metrics.Protocol{metrics.ProtocolRESP, metrics.ProtocolNative, metrics.ProtocolUnknown} {
+		b.Field("clients_"+p.String(), st.Connections[p.String()])
+	}
+	b.Field("blocked_clients", s.CountBlocked())
+	b.Field("tracking_clients", s.Hub.TrackingClients())
+	var keys, streams int
+	if s.Engine != nil {
+		keys, streams = s.Engine.AwaitedKeys(store.KindStream)
+	}
+	b.Field("total_blocking_keys", keys)
+	b.Field("total_blocking_keys_on_nokey", streams) // their readers look again when the key is deleted
+}
+
+func infoPersistence(s *Service, b *infoText) {
+	st := s.Local.Stats()
+	b.Field("loading", boolToInt(!st.Ready))
+	b.Field("durability", st.Durability)
+	b.Field("rdb_changes_since_last_save", s.Local.Snapshots.Unsaved())
+	b.Field("rdb_bgsave_in_progress", boolToInt(st.Snapshot.Running))
+	b.Field("rdb_last_save_time", s.lastSaveUnix())
+	b.Field("rdb_last_bgsave_status", okOrErr(st.Snapshot.LastErr == ""))
+	b.Field("rdb_last_bgsave_time_sec", int64(st.Snapshot.LastDuration.Seconds()))
+	b.Field("rdb_current_bgsave_time_sec", -1)
+	b.Field("aof_enabled", boolToInt(st.Durability != "in-memory"))
+	b.Field("aof_rewrite_in_progress", 0)
+	b.Field("aof_rewrite_scheduled", 0)
+	b.Field("aof_last_rewrite_time_sec", -1)
+	b.Field("aof_current_rewrite_time_sec", -1)
+	b.Field("aof_last_bgrewrite_status", "ok")
+	b.Field("aof_current_size", st.Log.DiskBytes)
+	b.Field("aof_last_write_status", okOrErr(!st.Log.NoSpace))
+	b.Field("log_segments", st.Log.Segments)
+	b.Field("log_bytes_appended", st.Log.RecordBytes)
+	b.Field("log_fsyncs", st.Log.Fsyncs)
+}
+
+func infoStats(s *Service, b *infoText) {
+	st, n := s.Stats(), s.Local.Stats()
+	b.Field("total_connections_received", st.Accepted)
+	b.Field("total_commands_processed", st.Calls)
+	b.Field("instantaneous_ops_per_sec", s.Rates.Calls.Load())
+	b.Field("total_net_input_bytes", st.BytesIn)
+	b.Field("total_net_output_bytes", st.BytesOut)
+	b.Field("instantaneous_input_kbps", s.Rates.KBIn.Load())
+	b.Field("instantaneous_output_kbps", s.Rates.KBOut.Load())
+	b.Field("rejected_connections", st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
+	b.Field("expired_keys", n.Expired)
+	b.Field("evicted_keys", n.Evicted)
+	b.Field("keyspace_hits", st.Hits)
+	b.Field("keyspace_misses", st.Misses)
+	b.Field("pubsub_channels", len(s.Hub.Names(pubsub.Channel, nil)))
+	b.Field("pubsub_patterns", s.Hub.Patterns())
+	b.Field("pubsubshard_channels", len(s.Hub.Names(pubsub.Sharded, nil)))
+	b.Field("latest_fork_usec", 0)
+	b.Field("total_error_replies", errorsOf(st.Commands))
+	b.Field("acl_access_denied_auth", st.AuthFailures)
+	b.Field("writes_refused_over_memory_limit", n.Refused)
+}
+
+// infoReplication reports every node as a master, because each leads partitions or could do so.
+func infoReplication(s *Service, b *infoText) {
+	b.Field("role", "master")
+	b.Field("connected_slaves", 0)
+	b.Field("master_replid", s.MyRedisID())
+	b.Field("master_repl_offset", s.logOffset())
+	b.Field("second_repl_offset", -1)
+	b.Field("repl_backlog_active", 0)
+	b.Field("repl_backlog_size", 0)
+	c := s.Local.Stats().Cluster
+	if c == nil || !c.Clustered {
+		return
+	}
+	b.Field("peers_connected", c.PeersConnected)
+	b.Field("raft_groups_led", c.GroupsLed)
+	b.Field("raft_groups_followed", c.GroupsFollowed)
+	b.Field("raft_groups_leaderless", c.GroupsLeaderless)
+	b.Field("raft_apply_lag_entries", c.ApplyLag)
+	b.Field("raft_laggards", c.Laggards)
+	b.Field("raft_log_memory_bytes", c.LogMemoryBytes)
+}
+
+func infoCPU(_ *Service, b *infoText) {
+	user, system := metrics.CPUSeconds()
+	b.Field("used_cpu_sys", fmt.Sprintf("%.6f", system))
+	b.Field("used_cpu_user", fmt.Sprintf("%.6f", user))
+}
+
+func infoCommandStats(s *Service, b *infoText) {
+	st := s.Stats()
+	slices.SortFunc(st.Commands, func(x, y metrics.CommandStats) int { return strings.Compare(x.Name, y.Name) })
+	for _, c := range st.Commands {
+		b.CommandStats(strings.ToLower(c.Name), c.Calls, c.Errors, time.Duration(c.Seconds*1e9))
+	}
+}
+
+func infoCluster(client infoView, b *infoText) {
+	s := client.service
+	b.Field("cluster_enabled", boolToInt(client.clusterMode))
+	if !s.Local.Clustered() {
+		return
+	}
+	st := s.Local.Stats()
+	t, _ := s.Local.Topology()
+	b.Field("cluster_epoch", t.Epoch)
+	b.Field("cluster_nodes", len(t.Nodes))
+	b.Field("partitions", s.PartitionCount())
+	b.Field("partitions_led", st.Led)
+	b.Field("partitions_held", st.Replicated)
+	c := st.Cluster
+	if c == nil {
+		return
+	}
+	b.Field("cluster_nodes_down", c.NodesDown)
+	b.Field("cluster_meta_leader", c.MetaLeader)
+	b.Field("cluster_detached", c.Detached)
+	b.Field("cluster_replicas_wanted", c.Replicas)
+	b.Field("partitions_without_leader", c.Leaderless)
+	b.Field("partitions_degraded", c.Degraded)
+	b.Field("partitions_without_majority", c.Endangered)
+	b.Field("partitions_moving", c.Moving)
+	b.Field("sessions", c.Sessions)
+}
+
+func infoKeyspace(s *Service, b *infoText) {
+	if s.Engine == nil || !s.Local.Ready() {
+		return // the tables are being loaded
+	}
+	for db, n := range s.Engine.Databases() {
+		if n.Entries > 0 {
+			b.Field(fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Entries, n.Expiring))
+		}
+	}
+}
+
+func errorsOf(commands []metrics.CommandStats) (n uint64) {
+	for i := range commands {
+		n += commands[i].Errors
+	}
+	return n
+}
+
+func okOrErr(ok bool) string {
+	if ok {
+		return "ok"
+	}
+	return "err"
+}
+
+// infoForwarding adds information about forwarded requests and the cluster.
+func infoForwarding(s *Service, b *infoText) {
+	st := s.Options.Cluster.Stats()
+	b.Field("requests_forwarded", st.Total)
+	b.Field("commands_cut_by_partition", st.Cut)
+	b.Field("reads_answered_together", st.Together)
+	b.Field("crossslot_refusals", st.CrossSlot)
+	b.Flag("cluster_reached", s.Options.Cluster.Err() == nil)
+	v := s.Options.Cluster.View()
+	if v == nil {
+		return
+	}
+	b.Field("cluster_id", v.ClusterID)
+	b.Field("cluster_epoch", v.Epoch)
+	b.Field("cluster_nodes", v.Nodes)
+	b.Field("cluster_nodes_down", v.NodesDown)
+	b.Field("cluster_partitions", v.Slots.Len())
+	b.Field("cluster_partitions_without_leader", v.Leaderless)
+}
+
+// role returns the name of the program in INFO.
+func (s *Service) role() string {
+	if s.HasNode() {
+		return "node"
+	}
+	return "router"
+}
+
+func infoErrorStats(s *Service, b *infoText) {
+	counts := s.Counters.ErrorCodes.Counts()
+	for _, code := range slices.Sorted(maps.Keys(counts)) {
+		b.Field("errorstat_"+code, fmt.Sprint("count=", counts[code]))
+	}
+}

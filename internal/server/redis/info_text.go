@@ -1,0 +1,62 @@
+package redis
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// infoText is the text of INFO and similar commands: lines of name:value.
+type infoText struct{ strings.Builder }
+
+// Field adds a line.
+func (b *infoText) Field(name string, value any) { fmt.Fprintf(b, "%s:%v\r\n", name, value) }
+
+// Flag adds a line with 1 or 0.
+func (b *infoText) Flag(name string, value bool) { b.Field(name, boolToInt(value)) }
+
+// CommandStats adds the line of one command. spent is the sum of all calls.
+func (b *infoText) CommandStats(name string, calls, errors uint64, spent time.Duration) {
+	usec := float64(spent) / float64(time.Microsecond)
+	b.Field("cmdstat_"+name, fmt.Sprintf("calls=%d,usec=%.0f,usec_per_call=%.2f,rejected_calls=0,failed_calls=%d",
+		calls, usec, usec/float64(max(calls, 1)), errors))
+}
+
+// boolToInt returns 1 for true and 0 for false.
+func boolToInt(v bool) int {
+	if v {
+		return 1
+	}
+	return 0
+}
+
+// infoSection is one section in the INFO of a T.
+type infoSection[T any] struct {
+	Name  string
+	Write func(of T, b *infoText) // without the heading
+	Extra bool                    // only shown if requested by name, or with "all" or "everything"
+}
+
+// writeInfo answers INFO [section …].
+func writeInfo[T any](w *resp.Writer, args [][]byte, of T, sections []infoSection[T]) {
+	wanted := map[string]bool{}
+	for _, arg := range args[1:] {
+		wanted[strings.ToLower(string(arg))] = true
+	}
+	all := wanted["all"] || wanted["everything"]
+	usual := len(wanted) == 0 || wanted["default"]
+	var b infoText
+	for _, section := range sections {
+		if !all && !wanted[strings.ToLower(section.Name)] && (!usual || section.Extra) {
+			continue
+		}
+		if b.Len() > 0 {
+			b.WriteString("\r\n")
+		}
+		fmt.Fprintf(&b, "# %s\r\n", section.Name)
+		section.Write(of, &b)
+	}
+	w.Verbatim("txt", b.String())
+}

@@ -1,0 +1,50 @@
+package redis
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// cost returns the memory of a transaction, including the copies that EXEC makes.
+func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemBytes }
+
+// makeRoomForCommand charges a RESP command that needs more than the account covers. It returns
+// false if the command was refused, or has to wait for the replies to earlier ones.
+func (s *frontEnd) makeRoomForCommand(spec *command.Spec, args [][]byte) bool {
+	if s.conn.Queue.Head != nil && s.shared.LowOnBuffers() {
+		s.postpone(args)
+		return false
+	}
+	queued := s.transaction.open && !endsTransaction(spec)
+	if s.conn.Memory.Request <= session.SmallRequest && !queued && spec.Name != "watch" && s.conn.Queue.Head == nil {
+		return true
+	}
+	more := 0
+	switch {
+	case queued || spec.Name == "watch": // its part of transaction.cost is larger than RequestCost
+		more = s.conn.Memory.Request / 2
+	case spec.Wait != nil: // see block
+		more = s.conn.Memory.Request
+	}
+	err := s.conn.Memory.Charge(more)
+	switch {
+	case err == nil:
+		return true
+	case s.conn.Queue.Head != nil:
+		s.postpone(args)
+		return false
+	case queued:
+		s.transaction.fail()
+	case s.transaction.open:
+		s.dropTransaction()
+	}
+	s.replyError(spec, err)
+	return false
+}
+
+func endsTransaction(spec *command.Spec) bool {
+	return spec.Name == "exec" || spec.Name == "discard" || spec.Name == "reset" || spec.Name == "quit"
+}
+
+// fail frees the commands of a transaction that EXEC will not execute.
+func (t *transaction) fail() { *t = transaction{open: true, broken: true, database: t.database} }

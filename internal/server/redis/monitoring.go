@@ -1,0 +1,314 @@
+package redis
+
+import (
+	"context"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+func monitoringHandlers() map[string]handler {
+	return map[string]handler{
+		"role": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.conn.Out.Array(3)
+			s.conn.Out.BulkString("master")
+			s.conn.Out.Int(s.service.logOffset())
+			s.conn.Out.Array(0)
+		},
+		"wait": handleWait, "waitaof": handleWaitAOF,
+		"slowlog|get":    handleSlowlogGet,
+		"slowlog|len":    func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Int(int64(len(s.shared.SlowCommands()))) },
+		"slowlog|reset":  func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.shared.SlowLog.Reset(); s.conn.Out.OK() },
+		"latency|latest": handleLatencyLatest, "latency|history": handleLatencyHistory, "latency|reset": handleLatencyReset,
+		"latency|histogram": handleLatencyHistogram, "latency|doctor": handleLatencyDoctor,
+		"memory|stats": handleMemoryStats, "memory|doctor": handleMemoryDoctor, "memory|purge": handleMemoryPurge,
+	}
+}
+
+// logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged. It grows with each write.
+func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
+
+// acknowledgedReplicas returns how many replicas certainly have an acknowledged write: a majority of its group without the leader.
+func (s *Service) acknowledgedReplicas() int64 {
+	if !s.HasNode() || !s.Local.Clustered() {
+		return 0
+	}
+	t, _ := s.Local.Topology()
+	least := len(t.Nodes)
+	for i := range t.Partitions {
+		least = min(least, len(t.Partitions[i].Replicas))
+	}
+	return int64(least / 2)
+}
+
+var (
+	errTimeout         = &resp.Error{Code: "ERR", Text: "timeout is not an integer or out of range"}
+	errNegativeTimeout = &resp.Error{Code: "ERR", Text: "timeout is negative"}
+)
+
+// parseTimeout parses milliseconds.
+func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
+	ms, ok := resp.ParseInt(arg)
+	switch {
+	case !ok || ms > int64(1<<62/time.Millisecond):
+		return 0, errTimeout
+	case ms < 0:
+		return 0, errNegativeTimeout
+	}
+	return time.Duration(ms) * time.Millisecond, nil
+}
+
+func handleWait(s *frontEnd, _ *command.Spec, args [][]byte) {
+	if _, ok := resp.ParseInt(args[1]); !ok {
+		s.conn.Out.Error(request.ErrNotInteger)
+		return
+	}
+	if _, err := parseTimeout(args[2]); err != nil {
+		s.conn.Out.Error(err)
+		return
+	}
+	s.conn.Out.Int(s.service.acknowledgedReplicas())
+}
+
+func handleWaitAOF(s *frontEnd, spec *command.Spec, args [][]byte) {
+	local, ok1 := resp.ParseInt(args[1])
+	replicas, ok2 := resp.ParseInt(args[2])
+	timeout, err := parseTimeout(args[3])
+	policy := s.shared.Local.DurabilityName()
+	switch {
+	case !ok1 || !ok2:
+		s.conn.Out.Error(request.ErrNotInteger)
+	case local < 0 || local > 1:
+		s.conn.Out.Errorf("ERR", "value is out of range, value must between 0 and 1")
+	case replicas < 0:
+		s.conn.Out.Errorf("ERR", "value is out of range, must be positive")
+	case err != nil:
+		s.conn.Out.Error(err)
+	case !s.shared.Local.Persistent():
+		if local > 0 {
+			s.conn.Out.Errorf("ERR", "WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+			return
+		}
+		writeOnDisk(&s.conn.Out, 0, 0)
+	case policy == "always":
+		writeOnDisk(&s.conn.Out, 1, s.service.acknowledgedReplicas())
+	case local == 0 || s.conn.InCluster():
+		writeOnDisk(&s.conn.Out, 0, 0) // nobody knows when the others have synced
+	default:
+		waitForDisk(s, spec, timeout)
+	}
+}
+
+func writeOnDisk(w *resp.Writer, local, replicas int64) {
+	w.Array(2)
+	w.Int(local)
+	w.Int(replicas)
+}
+
+// waitForDisk replies when all that the connection's output depends on is on the disk, or after the timeout; 0: none.
+func waitForDisk(s *frontEnd, spec *command.Spec, timeout time.Duration) {
+	durable := make(chan struct{})
+	s.shared.Local.Log.NotifyDurable(s.conn.Gate.Until, func() { close(durable) })
+	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+		if timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
+		select {
+		case <-durable:
+			writeOnDisk(w, 1, 0)
+		case <-ctx.Done():
+			writeOnDisk(w, 0, 0)
+		}
+	}, nil)
+}
+
+func handleSlowlogGet(s *frontEnd, _ *command.Spec, args [][]byte) {
+	count := int64(10)
+	if len(args) > 2 {
+		n, ok := resp.ParseInt(args[2])
+		if !ok || n < -1 || len(args) > 3 {
+			s.conn.Out.Errorf("ERR", "count should be greater than or equal to -1")
+			return
+		}
+		count = n
+	}
+	all := s.shared.SlowCommands()
+	if count >= 0 && count < int64(len(all)) {
+		all = all[:count]
+	}
+	s.conn.Out.Array(len(all))
+	for _, c := range all {
+		s.conn.Out.Array(6)
+		s.conn.Out.Int(c.ID)
+		s.conn.Out.Int(c.At / 1000)
+		s.conn.Out.Int(int64(c.Seconds * 1e6))
+		words := c.Args
+		if words == nil {
+			words = strings.Fields(c.Command)
+		}
+		s.conn.Out.Array(len(words))
+		for _, word := range words {
+			s.conn.Out.BulkString(word)
+		}
+		s.conn.Out.BulkString(c.Remote)
+		s.conn.Out.BulkString(c.Name)
+	}
+}
+
+// latencyEvent is the one kind of event that LATENCY knows: a slow command.
+const latencyEvent = "command"
+
+func slowMs(c metrics.SlowCommand) int64 { return int64(c.Seconds * 1000) }
+
+// latencies returns the events since the last LATENCY RESET, the oldest first.
+func (s *Service) latencies() []metrics.SlowCommand {
+	since := s.SlowLog.Forgotten.Load()
+	all := slices.DeleteFunc(s.SlowCommands(), func(c metrics.SlowCommand) bool { return c.ID <= since })
+	slices.Reverse(all)
+	return all
+}
+
+func longest(all []metrics.SlowCommand) (ms int64) {
+	for i := range all {
+		ms = max(ms, slowMs(all[i]))
+	}
+	return ms
+}
+
+func handleLatencyLatest(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	all := s.service.latencies()
+	if len(all) == 0 {
+		s.conn.Out.Array(0)
+		return
+	}
+	last := &all[len(all)-1]
+	s.conn.Out.Array(1)
+	s.conn.Out.Array(4)
+	s.conn.Out.BulkString(latencyEvent)
+	s.conn.Out.Int(last.At / 1000)
+	s.conn.Out.Int(slowMs(*last))
+	s.conn.Out.Int(longest(all))
+}
+
+func handleLatencyHistory(s *frontEnd, _ *command.Spec, args [][]byte) {
+	var all []metrics.SlowCommand
+	if string(args[2]) == latencyEvent {
+		all = s.service.latencies()
+	}
+	s.conn.Out.Array(len(all))
+	for i := range all {
+		s.conn.Out.Array(2)
+		s.conn.Out.Int(all[i].At / 1000)
+		s.conn.Out.Int(slowMs(all[i]))
+	}
+}
+
+func handleLatencyReset(s *frontEnd, _ *command.Spec, args [][]byte) {
+	named := len(args) == 2 || slices.ContainsFunc(args[2:], func(event []byte) bool { return string(event) == latencyEvent })
+	all := s.service.latencies()
+	if !named || len(all) == 0 {
+		s.conn.Out.Int(0)
+		return
+	}
+	s.shared.SlowLog.Forgotten.Store(all[len(all)-1].ID)
+	s.conn.Out.Int(1)
+}
+
+func handleLatencyDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	all := s.service.latencies()
+	if len(all) == 0 {
+		s.conn.Out.Verbatim("txt", "No command has taken 100 ms or more.")
+		return
+	}
+	last := &all[len(all)-1]
+	s.conn.Out.Verbatim("txt", "Commands that have taken 100 ms or more: "+strconv.Itoa(len(all))+". The longest took "+strconv.FormatInt(longest(all), 10)+" ms. The last one was "+last.Command+
+		" at "+time.UnixMilli(last.At).UTC().Format(time.RFC3339)+". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.")
+}
+
+func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
+	var all []metrics.CommandStats
+	for _, c := range s.shared.Stats().Commands {
+		asked := func(name []byte) bool {
+			container, _, _ := strings.Cut(c.Name, "|")
+			return strings.EqualFold(string(name), c.Name) || strings.EqualFold(string(name), container)
+		}
+		if c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") && (len(args) == 2 || slices.ContainsFunc(args[2:], asked)) {
+			all = append(all, c)
+		}
+	}
+	s.conn.Out.Map(len(all))
+	for _, c := range all {
+		s.conn.Out.BulkString(c.Name)
+		s.conn.Out.Map(2)
+		s.conn.Out.BulkString("calls")
+		s.conn.Out.Int(int64(c.Calls))
+		s.conn.Out.BulkString("histogram_usec")
+		writeHistogram(&s.conn.Out, c.Buckets)
+	}
+}
+
+// writeHistogram writes the limits of the buckets in microseconds, each with the number of calls up to there. It leaves out limits at which
+// this number does not grow. The last bucket has no limit and is written as four times the one before.
+func writeHistogram(w *resp.Writer, buckets []uint64) {
+	used := 0
+	for _, n := range buckets {
+		used += boolToInt(n > 0)
+	}
+	w.Map(used)
+	limit, sum := int64(1), uint64(0)
+	for _, n := range buckets {
+		if sum += n; n > 0 {
+			w.Int(limit)
+			w.Int(int64(sum))
+		}
+		limit *= 4
+	}
+}
+
+func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	st, m := s.shared.Local.Stats(), s.service.memoryFigures()
+	fields := []struct {
+		name  string
+		value int64
+	}{
+		{"peak.allocated", m.peak}, {"total.allocated", st.UsedBytes + m.heap}, {"startup.allocated", 0}, {"replication.backlog", 0},
+		{"clients.slaves", 0}, {"clients.normal", s.shared.Buffers.Used()}, {"cluster.links", 0}, {"aof.buffer", 0},
+		{"overhead.total", m.heap}, {"keys.count", st.Keys}, {"keys.bytes-per-key", st.UsedBytes / max(st.Keys, 1)}, {"dataset.bytes", st.UsedBytes},
+		{"allocator.allocated", st.UsedBytes + m.heap}, {"allocator.resident", m.resident},
+	}
+	s.conn.Out.Map(len(fields))
+	for _, f := range fields {
+		s.conn.Out.BulkString(f.name)
+		s.conn.Out.Int(f.value)
+	}
+}
+
+func handleMemoryDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	st := s.shared.Local.Stats()
+	text := "The data takes " + strconv.FormatInt(st.UsedBytes, 10) + " bytes"
+	switch {
+	case st.LimitBytes == 0:
+		text += ", and there is no limit: set memory-limit, so that the operating system does not end the server."
+	case st.UsedBytes > st.LimitBytes/10*9:
+		text += ", more than 90 % of memory-limit: delete data, let it expire, or add memory or nodes."
+	default:
+		text += " of " + strconv.FormatInt(st.LimitBytes, 10) + " that memory-limit allows. Nothing needs to be done."
+	}
+	s.conn.Out.Verbatim("txt", text)
+}
+
+func handleMemoryPurge(s *frontEnd, spec *command.Spec, _ [][]byte) {
+	s.async(spec, func(_ context.Context, w *resp.Writer) {
+		debug.FreeOSMemory()
+		w.OK()
+	}, nil)
+}

@@ -1,0 +1,54 @@
+package redis
+
+import (
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// postpone stores a command and stops reading input.
+func (s *frontEnd) postpone(args [][]byte) {
+	s.conn.Paused = true
+	s.conn.Postponed = true
+	s.postponed.set(args)
+}
+
+// RunPostponed executes the stored command. It reports whether the session can continue.
+func (s *frontEnd) RunPostponed() bool {
+	h := &s.postponed
+	s.conn.Postponed = false
+	args := h.args
+	h.args = nil // this command may stop the session again
+	s.conn.Meter.Batch.Begin()
+	spec, err := s.shared.Table.Resolve(args)
+	s.executeAs(spec, args, err)
+	s.conn.Meter.EndBatch()
+	s.publishWork()
+	if !s.conn.Postponed && len(args) <= keepArgs {
+		clear(args) // they would keep the buffer in memory
+		h.args = args[:0]
+	}
+	if cap(h.buf) > session.KeepBufferBytes && !s.conn.Postponed {
+		h.buf = nil
+	}
+	return !s.conn.Paused && !s.conn.Closing
+}
+
+// argsCopy is a copy of a command's arguments. It is needed because the session reuses its input buffer.
+type argsCopy struct {
+	buf  []byte
+	args [][]byte
+}
+
+func (c *argsCopy) set(args [][]byte) {
+	c.buf, c.args = c.buf[:0], c.args[:0]
+	for _, arg := range args {
+		c.buf = append(c.buf, arg...)
+	}
+	rest := c.buf
+	for _, arg := range args {
+		c.args = append(c.args, rest[:len(arg):len(arg)])
+		rest = rest[len(arg):]
+	}
+}
+
+// keepArgs is the maximum number of arguments that are kept for reuse.
+const keepArgs = 64

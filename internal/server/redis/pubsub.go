@@ -1,0 +1,142 @@
+package redis
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+// subscribed reports whether the client has a subscription.
+func (s *frontEnd) subscribed() bool { return s.conn.Status.Subscribed.Load() }
+
+// refuseWhileSubscribed returns an error for commands whose replies a RESP2 client could not tell
+// from messages.
+func refuseWhileSubscribed(spec *command.Spec) error {
+	switch spec.Name {
+	case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe",
+		"ping", "quit", "reset":
+		return nil
+	}
+	const allowed = "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"
+	return resp.Errorf("ERR", "Can't execute '%s': only %s are allowed in this context", spec.FullName(), allowed)
+}
+
+func subscribeHandler(kind pubsub.Kind) handler {
+	isEventChannel := func(name []byte) bool { return pubsub.IsEventChannel(kind, name) }
+	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+		client := s.pubsub()
+		if slices.ContainsFunc(args[1:], isEventChannel) && !client.JoinCluster() && !s.withinExec {
+			s.retrySoon(args)
+			return
+		}
+		for _, name := range args[1:] {
+			if err := client.Subscribe(kind, name); err != nil {
+				request.WriteError(&s.conn.Out, err)
+				continue
+			}
+			client.Confirm(&s.conn.Out, spec.Name, kind, name)
+		}
+		s.conn.Status.Subscribed.Store(client.Subscribed())
+		s.publishInfo()
+	}
+}
+
+func unsubscribeHandler(kind pubsub.Kind) handler {
+	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+		client, names := s.pubsub(), args[1:]
+		if len(names) == 0 {
+			names = client.Names(kind)
+		}
+		for _, name := range names {
+			client.Unsubscribe(kind, name)
+			if !s.withinExec { // otherwise the messages follow the reply to EXEC
+				client.WriteMessages(&s.conn.Out)
+			}
+			client.Confirm(&s.conn.Out, spec.Name, kind, name)
+		}
+		if len(names) == 0 {
+			client.ConfirmNone(&s.conn.Out, spec.Name, kind)
+		}
+		s.conn.Status.Subscribed.Store(client.Subscribed())
+		s.publishInfo()
+	}
+}
+
+// resetPubSub ends the client's subscriptions and its tracking, for RESET.
+func resetPubSub(s *frontEnd) {
+	if u := s.subscriber.Load(); u != nil {
+		u.writeMessages()
+		u.client.Reset()
+	}
+	s.tracker = nil
+	s.conn.Status.Subscribed.Store(false)
+}
+
+func publishHandler(kind pubsub.Kind) handler {
+	return func(s *frontEnd, spec *command.Spec, args [][]byte) {
+		if !s.conn.InCluster() {
+			s.conn.Out.Int(int64(s.shared.Hub.Publish(kind, args[1], args[2], s.conn.Gate.Until)))
+			return
+		}
+		channel, message := string(args[1]), append([]byte(nil), args[2]...)
+		s.async(spec, func(ctx context.Context, w *resp.Writer) {
+			n, err := s.shared.Options.Cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
+			if err != nil {
+				proxy.WriteError(w, err)
+				return
+			}
+			w.Int(n)
+		}, nil)
+	}
+}
+
+func pubsubHandlers() map[string]handler {
+	return map[string]handler{
+		"subscribe": subscribeHandler(pubsub.Channel), "unsubscribe": unsubscribeHandler(pubsub.Channel),
+		"psubscribe": subscribeHandler(pubsub.Pattern), "punsubscribe": unsubscribeHandler(pubsub.Pattern),
+		"ssubscribe": subscribeHandler(pubsub.Sharded), "sunsubscribe": unsubscribeHandler(pubsub.Sharded),
+		"publish": publishHandler(pubsub.Channel), "spublish": publishHandler(pubsub.Sharded),
+	}
+}
+
+// kindOfChannels returns the channels that a subcommand of PUBSUB is about.
+func kindOfChannels(spec *command.Spec) pubsub.Kind {
+	if strings.HasPrefix(spec.Name, "shard") {
+		return pubsub.Sharded
+	}
+	return pubsub.Channel
+}
+
+func listChannels(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	var pattern *command.Pattern
+	if len(args) > 2 {
+		var bad *resp.Error
+		if pattern, bad = command.CompilePattern(args[2]); bad != nil {
+			w.Error(bad)
+			return
+		}
+	}
+	names := s.Hub.Names(kindOfChannels(spec), pattern)
+	w.Array(len(names))
+	for _, name := range names {
+		w.BulkString(name)
+	}
+}
+
+func countSubscribers(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte) {
+	w.Array(2 * len(args[2:]))
+	for _, name := range args[2:] {
+		w.Bulk(name)
+		w.Int(int64(s.Hub.Count(kindOfChannels(spec), string(name))))
+	}
+}
+
+func countPatterns(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
+	w.Int(int64(s.Hub.Patterns()))
+}

@@ -1,0 +1,189 @@
+package redis
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// replyNote is the part of a pending reply that a RESP command needs.
+type replyNote struct {
+	spec *command.Spec
+	// finish changes the reply, which begins at start in the output. It may be nil.
+	finish  func(start int)
+	tracked *pubsub.Request // of a client with a cache; nil: none
+}
+
+// noteOf returns the replyNote of a pending reply. FinishReply and DropReply clear it for the next request.
+func noteOf(w *session.PendingReply) *replyNote {
+	note, ok := w.Note.(*replyNote)
+	if !ok {
+		note = new(replyNote)
+		w.Note = note
+	}
+	return note
+}
+
+// NewRequest returns a Request with the connection's settings.
+func (s *frontEnd) newRequest(form request.Form) *request.Request {
+	r := s.conn.NewRequest(form)
+	r.Database = s.Database
+	r.Level, r.LevelArg = s.reads.Level, s.reads.MaxAgeMs
+	r.FromReplicas = s.fromReplicas
+	return r
+}
+
+// admitCommand makes the Request of one command, and lets the backend admit it.
+func (s *frontEnd) admitCommand(spec *command.Spec, args [][]byte) error {
+	if !s.conn.SamePipeline {
+		s.newRequest(request.Single).Commands = s.conn.Command[:]
+		s.conn.SamePipeline = true
+	}
+	c := &s.conn.Command[0]
+	c.Spec, c.Args = spec, args
+	c.Hint = s.conn.Hint
+	if spec.Kind == command.KindScript && request.IsEnvelope(spec) {
+		s.conn.SamePipeline = false
+		if err := s.conn.Request.Unwrap(s.shared.Table); err != nil {
+			return err
+		}
+	}
+	return s.conn.Backend.Admit(&s.conn.Request)
+}
+
+// submit executes the Request that the backend has just admitted. spec and args are the client's
+// command, which is repeated if the backend is busy. For finish, see replyNote.
+func (s *frontEnd) submit(spec *command.Spec, args [][]byte, finish func(start int)) {
+	r, out := &s.conn.Request, &s.conn.Out
+	if s.tracked != nil {
+		r.Tracker = s.tracked
+		s.conn.SamePipeline = false
+	}
+	if s.conn.Queue.Head != nil {
+		s.scratch = resp.Writer{Proto: s.conn.Out.Proto}
+		out = &s.scratch
+	}
+	start := len(out.Buf)
+	if w := s.conn.Execute(r, out); w != nil {
+		s.enqueue(w, spec)
+		noteOf(w).finish = finish
+		s.programs += boolToInt(runsProgram(spec))
+		return
+	}
+	switch err := s.conn.Reply.Err; {
+	case err == request.ErrBusy:
+		s.retrySoon(args)
+		return
+	case err != nil:
+		request.WriteError(out, err)
+	}
+	if out == &s.scratch {
+		w := s.conn.NewPendingReply()
+		w.Buf.Buf = out.Buf
+		s.enqueue(w, spec)
+		noteOf(w).finish = finish
+		w.Done = true
+		s.programs += boolToInt(runsProgram(spec))
+	} else if finish != nil {
+		finish(start)
+	}
+}
+
+// runsProgram reports whether a command runs a script or a transaction.
+func runsProgram(spec *command.Spec) bool {
+	return spec.Kind == command.KindScript || spec.Kind == command.KindServer && spec.Name == "exec"
+}
+
+// enqueue puts the pending reply of a command into the queue.
+func (s *frontEnd) enqueue(w *session.PendingReply, spec *command.Spec) {
+	note := noteOf(w)
+	note.spec = spec
+	note.tracked = s.tracked
+	w.SlowOnPurpose = spec.Flags&command.FlagNoAuth != 0
+	w.Counts = &s.conn.Meter.Counts.Commands[spec.ID]
+	s.tracked = nil
+	s.conn.Queue.Push(w)
+}
+
+// handleOnBackend is the handler of commands that are about data, but have no keys. Example: SCAN.
+func handleOnBackend(s *frontEnd, spec *command.Spec, args [][]byte) {
+	if err := s.admitCommand(spec, args); err != nil {
+		request.WriteError(&s.conn.Out, err)
+		return
+	}
+	s.submit(spec, args, nil)
+}
+
+// FinishReply completes a deferred reply that begins at start in the output. It reports whether the reply
+// is an error.
+func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool) {
+	note := noteOf(w)
+	if w.Reply.Err != nil {
+		request.WriteError(&s.conn.Out, w.Reply.Err)
+	}
+	if note.finish != nil {
+		note.finish(start)
+	}
+	failed = request.CountError(s.conn.Out.Buf[start:]) > 0
+	if failed && w.Counts != nil {
+		s.conn.Meter.Counts.ErrorCodes.Count(s.conn.Out.Buf[start:])
+	}
+	if w.Muted {
+		s.conn.Out.Buf = s.conn.Out.Buf[:start]
+	}
+	if note.tracked != nil {
+		note.tracked.Finish(&s.conn.Out, start)
+	}
+	if note.spec != nil && runsProgram(note.spec) && s.programs > 0 {
+		s.programs--
+	}
+	if u := s.subscriber.Load(); u != nil {
+		u.writeMessages() // those that have arrived while a script was running
+	}
+	*note = replyNote{}
+	return failed
+}
+
+// DropReply ends a pending reply of a closed connection.
+func (s *frontEnd) DropReply(w *session.PendingReply) {
+	note := noteOf(w)
+	if note.tracked != nil {
+		note.tracked.Finish(nil, 0)
+	}
+	*note = replyNote{}
+}
+
+// async runs work on its own goroutine. This connection executes nothing else until it is done. then may
+// be nil. It is called on the session's goroutine before the reply is sent.
+func (s *frontEnd) async(spec *command.Spec, work func(ctx context.Context, w *resp.Writer), then func()) *session.PendingReply {
+	w := s.conn.InBackground(func(ctx context.Context, w *resp.Writer) error {
+		work(ctx, w)
+		return nil
+	})
+	s.enqueue(w, spec)
+	s.stopUntil(w, then)
+	return w
+}
+
+// stopUntil lets the connection read no further command until a pending reply is done. then may be nil.
+func (s *frontEnd) stopUntil(w *session.PendingReply, then func()) {
+	s.conn.Barrier = true
+	w.Then = func() {
+		s.conn.Barrier = false
+		if then != nil {
+			then()
+		}
+	}
+}
+
+// retrySoon stores a command until the earlier requests are answered, or for a moment if there are none.
+func (s *frontEnd) retrySoon(args [][]byte) {
+	s.postpone(args)
+	if s.conn.Queue.Head == nil {
+		s.conn.ResumeAfter(session.RetryDelay)
+	}
+}

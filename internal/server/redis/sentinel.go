@@ -1,0 +1,178 @@
+package redis
+
+import (
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+// Clients that find their server through Redis Sentinel get the address of a proxy port, and a message when another node takes over. All
+// nodes name the same one: the leader of the first partition. In a cluster with a single group, no request has to be forwarded then.
+
+// switchChannel is the channel in which Sentinel tells that a name has a new address.
+const switchChannel = "+switch-master"
+
+var errNoMaster = &resp.Error{Code: "ERR", Text: "No such master with that name"}
+
+func sentinelHandlers() map[string]handler {
+	return map[string]handler{
+		"sentinel|get-master-addr-by-name": handleMasterAddr,
+		"sentinel|masters": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			names := s.service.sentinelNames()
+			s.conn.Out.Array(len(names))
+			for _, name := range names {
+				writeMaster(s, name)
+			}
+		},
+		"sentinel|master":    ofMaster(func(s *frontEnd, name string) { writeMaster(s, name) }),
+		"sentinel|replicas":  ofMaster(func(s *frontEnd, _ string) { s.conn.Out.Array(0) }),
+		"sentinel|slaves":    ofMaster(func(s *frontEnd, _ string) { s.conn.Out.Array(0) }),
+		"sentinel|sentinels": ofMaster(func(s *frontEnd, _ string) { writeSentinels(s) }),
+		"sentinel|ckquorum":  ofMaster(func(s *frontEnd, _ string) { checkQuorum(s) }),
+		"sentinel|myid":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.BulkString(s.service.MyRedisID()) },
+	}
+}
+
+// ofMaster returns a handler for a subcommand about one name.
+func ofMaster(answer func(s *frontEnd, name string)) handler {
+	return func(s *frontEnd, _ *command.Spec, args [][]byte) {
+		for _, name := range s.service.sentinelNames() {
+			if name == string(args[2]) {
+				answer(s, name)
+				return
+			}
+		}
+		s.conn.Out.Error(errNoMaster)
+	}
+}
+
+// sentinelNames returns the names under which clients find this server.
+func (s *Service) sentinelNames() []string {
+	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+// proxyOf returns the address of a node's proxy port. All nodes must have the same distance between that port and the data port.
+func (s *Service) proxyOf(dataAddr string) string {
+	host, port := request.SplitAddress(dataAddr)
+	if n, err := strconv.Atoi(port); err == nil && s.ProxyAddr.IsValid() {
+		port = strconv.Itoa(n + int(s.ProxyAddr.Port()) - int(s.Addr.Port()))
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// masterAddr returns the address for clients, or "" if the client's own one is right, because this process is alone.
+func (s *Service) masterAddr() string {
+	if !s.HasNode() || !s.Local.Clustered() {
+		return ""
+	}
+	t, _ := s.Local.Topology()
+	if len(t.Partitions) > 0 {
+		if leader := t.Partitions[0].Leader; leader != wire.NoLeader {
+			s.master.Store(&t.Nodes[leader].Address)
+		}
+	}
+	if addr := s.master.Load(); addr != nil { // during an election, the last leader
+		return s.proxyOf(*addr)
+	}
+	return ""
+}
+
+func (s *frontEnd) masterAddr() (host, port string) {
+	if addr := s.service.masterAddr(); addr != "" {
+		return request.SplitAddress(addr)
+	}
+	return request.SplitAddress(s.conn.LocalAddr.String())
+}
+
+// AnnounceMaster tells subscribers when another node has taken over. The pusher calls it after each change of the topology.
+func (s *Service) AnnounceMaster() {
+	before := s.announcedMaster
+	if s.announcedMaster = s.masterAddr(); before == "" || s.announcedMaster == "" || s.announcedMaster == before {
+		return
+	}
+	oldHost, oldPort := request.SplitAddress(before)
+	host, port := request.SplitAddress(s.announcedMaster)
+	for _, name := range s.sentinelNames() {
+		s.Hub.Publish(pubsub.Channel, []byte(switchChannel), []byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
+	}
+}
+
+func handleMasterAddr(s *frontEnd, _ *command.Spec, args [][]byte) {
+	for _, name := range s.service.sentinelNames() {
+		if name == string(args[2]) {
+			host, port := s.masterAddr()
+			s.conn.Out.Array(2)
+			s.conn.Out.BulkString(host)
+			s.conn.Out.BulkString(port)
+			return
+		}
+	}
+	s.conn.Out.NullArray()
+}
+
+// writeFields writes names and values, in turn.
+func writeFields(s *frontEnd, fields ...string) {
+	s.conn.Out.Map(len(fields) / 2)
+	for _, field := range fields {
+		s.conn.Out.BulkString(field)
+	}
+}
+
+func writeMaster(s *frontEnd, name string) {
+	host, port := s.masterAddr()
+	others := len(sentinels(s))
+	writeFields(s, "name", name, "ip", host, "port", port, "runid", s.service.MyRedisID(), "flags", "master", "link-pending-commands", "0", "link-refcount", "1",
+		"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000", "info-refresh", "0",
+		"role-reported", "master", "role-reported-time", "0", "config-epoch", "0", "num-slaves", "0", "num-other-sentinels", strconv.Itoa(others),
+		"quorum", strconv.Itoa((others+1)/2+1), "failover-timeout", "2000", "parallel-syncs", "1")
+}
+
+// sentinels returns the other nodes.
+func sentinels(s *frontEnd) (others []wire.TopologyNode) {
+	if !s.shared.HasNode() || !s.shared.Local.Clustered() {
+		return nil
+	}
+	t, _ := s.shared.Local.Topology()
+	self, _ := s.shared.Identity()
+	for _, n := range t.Nodes {
+		if n.ID != self {
+			others = append(others, n)
+		}
+	}
+	return others
+}
+
+func writeSentinels(s *frontEnd) {
+	others := sentinels(s)
+	s.conn.Out.Array(len(others))
+	for _, n := range others {
+		host, port := request.SplitAddress(s.service.proxyOf(n.Address))
+		flags := "sentinel"
+		if n.State == wire.StateDown {
+			flags = "s_down,sentinel,disconnected"
+		}
+		id := redisID(n.ID)
+		writeFields(s, "name", id, "ip", host, "port", port, "runid", id, "flags", flags, "link-pending-commands", "0", "link-refcount", "1",
+			"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000",
+			"last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
+	}
+}
+
+// checkQuorum tells whether a majority of the nodes is up.
+func checkQuorum(s *frontEnd) {
+	others, usable := sentinels(s), 1
+	for _, n := range others {
+		usable += boolToInt(n.State != wire.StateDown)
+	}
+	if usable <= (len(others)+1)/2 {
+		s.conn.Out.Errorf("NOQUORUM", "%d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", usable)
+		return
+	}
+	s.conn.Out.Simple("OK " + strconv.Itoa(usable) + " usable Sentinels. Quorum and failover authorization can be reached")
+}

@@ -1,0 +1,218 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+func serverHandlers() map[string]handler {
+	return map[string]handler{
+		"save": handleSave, "bgsave": handleBGSave,
+		"info":           handleInfo,
+		"config|get":     handleConfigGet,
+		"config|set":     handleConfigSet,
+		"config|rewrite": handleConfigRewrite,
+		"bgrewriteaof":   handleRewrite,
+		"lolwut": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.conn.Out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
+		},
+		"module|list":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Array(0) },
+		"config|resetstat": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.shared.Counters.Reset(); s.conn.Out.OK() },
+		"shutdown":         handleShutdown,
+	}
+}
+
+// lastSaveUnix returns when the last snapshot was completed, or when the server started.
+func (s *Service) lastSaveUnix() int64 {
+	if at := s.Local.Snapshots.Status().LastOK; !at.IsZero() {
+		return at.Unix()
+	}
+	return s.Counters.StartedAt.Unix()
+}
+
+func handleSave(s *frontEnd, spec *command.Spec, _ [][]byte) {
+	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+		if err := s.shared.Local.Snapshots.Write(ctx); err != nil {
+			request.WriteError(w, err)
+			return
+		}
+		w.OK()
+	}, nil)
+}
+
+// handleRewrite starts snapshots, after which the log is shortened.
+func handleRewrite(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	if !s.shared.Local.Snapshots.Status().Running {
+		if _, err := s.shared.Local.Snapshots.Start(); err != nil {
+			request.WriteError(&s.conn.Out, err)
+			return
+		}
+	}
+	s.conn.Out.Simple("Background append only file rewriting started")
+}
+
+func handleBGSave(s *frontEnd, _ *command.Spec, args [][]byte) {
+	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "schedule") {
+		s.conn.Out.Error(request.ErrSyntax)
+		return
+	}
+	if s.shared.Local.Snapshots.Status().Running && len(args) == 1 {
+		s.conn.Out.Errorf("ERR", "Background save already in progress")
+		return
+	}
+	if _, err := s.shared.Local.Snapshots.Start(); err != nil {
+		request.WriteError(&s.conn.Out, err)
+		return
+	}
+	s.conn.Out.Simple("Background saving started")
+}
+
+// handleShutdown stops the process like SIGTERM does. Acknowledged writes are already safe. SAVE only
+// writes a snapshot, so that the next start is faster; NOSAVE does not.
+func handleShutdown(s *frontEnd, spec *command.Spec, args [][]byte) {
+	save := false
+	for _, arg := range args[1:] {
+		switch strings.ToLower(string(arg)) {
+		case "save":
+			save = true
+		case "nosave", "now", "force":
+		case "abort":
+			s.conn.Out.Errorf("ERR", "No shutdown in progress.")
+			return
+		default:
+			s.conn.Out.Error(request.ErrSyntax)
+			return
+		}
+	}
+	if s.shared.Options.Shutdown == nil {
+		s.conn.Out.Errorf("ERR", "this server is part of another program: only that program can stop it")
+		return
+	}
+	s.async(spec, func(ctx context.Context, w *resp.Writer) {
+		if save {
+			if err := s.shared.Local.Snapshots.Write(ctx); err != nil && !errors.Is(err, nodeapi.ErrNotPersistent) {
+				request.WriteError(w, err)
+				return
+			}
+		}
+		s.shared.Options.Shutdown()
+	}, func() { s.conn.Fail(metrics.ClosedShutdown, nil) })
+}
+
+func handleConfigGet(s *frontEnd, spec *command.Spec, args [][]byte) {
+	if !s.shared.HasNode() && !s.withinExec && asksForEventsSetting(args) {
+		handleBroadcast(s, spec, args[:3])
+		return
+	}
+	writeConfig(&s.conn.Out, args, s.shared.Options.Parameters)
+}
+
+var errRouterSettings = &resp.Error{
+	Code: "ERR",
+	Text: "the settings of a router can only be changed at its start: see vega-router --help",
+}
+
+func handleConfigSet(s *frontEnd, spec *command.Spec, args [][]byte) {
+	if len(args)%2 != 0 {
+		s.conn.Out.Errorf("ERR", "wrong number of arguments for 'config|set' command")
+		return
+	}
+	var pairs []config.Pair
+	for i := 2; i < len(args); i += 2 {
+		pairs = append(pairs, config.Pair{Name: strings.ToLower(string(args[i])), Value: string(args[i+1])})
+	}
+	var err *resp.Error
+	switch {
+	case s.shared.HasNode():
+		err = s.service.changeSettings(pairs)
+	case len(pairs) > 1 || !isEventsSetting(pairs[0]):
+		err = errRouterSettings
+	}
+	if i := slices.IndexFunc(pairs, isEventsSetting); i >= 0 && err == nil && s.conn.UsesProxy() {
+		sendEventsSetting(s, spec, pairs[i].Value)
+		return
+	}
+	writeOKOr(&s.conn.Out, err)
+}
+
+// changeSettings changes all of the settings or none, and returns the error of CONFIG SET.
+func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
+	const failed = "CONFIG SET failed (possibly related to argument '%s') - %s"
+	switch name, err := s.Live.Set(pairs, s.applySettings); {
+	case err == nil:
+		return nil
+	case errors.Is(err, config.ErrUnknown):
+		return resp.Errorf("ERR", "Unknown option or number of arguments for CONFIG SET - '%s'", name)
+	case errors.Is(err, config.ErrFixed):
+		return resp.Errorf("ERR", failed, name, "can't set immutable config")
+	default:
+		return resp.Errorf("ERR", failed, name, err)
+	}
+}
+
+func handleConfigRewrite(s *frontEnd, spec *command.Spec, _ [][]byte) {
+	rewrite, live := s.shared.Options.RewriteSettings, s.shared.Live
+	if rewrite == nil {
+		s.conn.Out.Errorf("ERR", "The server is running without a config file")
+		return
+	}
+	s.async(spec, func(_ context.Context, w *resp.Writer) {
+		if err := live.Hold(rewrite); err != nil {
+			w.Errorf("ERR", "Rewriting config file: %s", err)
+			return
+		}
+		w.OK()
+	}, nil)
+}
+
+// applySettings applies changes of CONFIG SET that need an action. Other settings are read each time they
+// are used.
+func (s *Service) applySettings(old, now *config.Server) error {
+	s.Local.Memory.SetMemoryLimit(now.MemoryLimit)
+	s.Local.Memory.SetEviction(now.Eviction)
+	s.Hub.SetKeyspaceEvents(now.KeyspaceEvents)
+	s.Hooks.timeEach(session.TimesEach(now))
+	if now.MaxConnections != old.MaxConnections {
+		s.CheckConnections(now)
+	}
+	if s.Options.SettingsChanged != nil {
+		return s.Options.SettingsChanged(old, now)
+	}
+	return nil
+}
+
+// uptime returns how long the server has been running.
+func (s *Service) uptime() time.Duration { return s.Options.Clock().Sub(s.Counters.StartedAt) }
+
+// writeTime answers TIME.
+func writeTime(w *resp.Writer, now time.Time) {
+	w.Array(2)
+	w.BulkString(strconv.FormatInt(now.Unix(), 10))
+	w.BulkString(strconv.Itoa(now.Nanosecond() / 1000))
+}
+
+// writeConfig answers CONFIG GET. parameters returns those whose names match.
+func writeConfig(w *resp.Writer, args [][]byte, parameters func(match func(name string) bool) []config.Pair) {
+	pairs := parameters(func(name string) bool {
+		return slices.ContainsFunc(args[2:], func(pattern []byte) bool {
+			return command.Match([]byte(strings.ToLower(string(pattern))), []byte(name))
+		})
+	})
+	w.Map(len(pairs))
+	for _, p := range pairs {
+		w.BulkString(p.Name)
+		w.BulkString(p.Value)
+	}
+}

@@ -1,0 +1,65 @@
+package redis
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// Service is what the RESP connections of a server have in common, beside session.Shared. It is safe for
+// concurrent use.
+type Service struct {
+	*session.Shared
+
+	commands handlers
+	answers  []answer
+	Hooks    commandHooks
+
+	usersMu  sync.Mutex // held while a client changes the users
+	refusals refusals
+
+	// unsentEvents is a transaction's notify-keyspace-events on its way to the nodes; nil: none.
+	unsentEvents atomic.Pointer[string]
+
+	master          atomic.Pointer[string] // data address of the leader of the first partition; see sentinel.go
+	announcedMaster string                 // the address that subscribers of switchChannel know; only AnnounceMaster uses it
+}
+
+// NewService panics if a command of the table has no handler.
+func NewService(shared *session.Shared) *Service {
+	s := &Service{Shared: shared, answers: newAnswers(shared.Table)}
+	s.commands = newHandlers(shared.Table, s.answers, shared.HasNode())
+	s.Hooks.timeEach(session.TimesEach(shared.Live.Current()))
+	return s
+}
+
+// NewFrontEnd returns the front end for a new session.
+func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
+	front := &frontEnd{conn: conn, shared: s.Shared, service: s}
+	front.setParserLimits()
+	return front
+}
+
+// Answer is request.Host.Answer.
+func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool {
+	answer := s.answers[c.Spec.ID]
+	if answer != nil {
+		answer(s, w, question{Command: c, user: caller.Rights(), now: now})
+	}
+	return answer != nil
+}
+
+// ScriptCalled shows a command of a script to the clients of MONITOR.
+func (s *Service) ScriptCalled(db int, c request.Command) {
+	if s.Hooks.Active.Load() {
+		s.Hooks.showFrom(db, "lua", c.Spec, c.Args)
+	}
+}
+
+// IsBroadcast reports whether Broadcast can execute a command.
+func (s *Service) IsBroadcast(spec *command.Spec) bool { return broadcastOf(spec) != nil }

@@ -1,0 +1,56 @@
+package redis
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"pgregory.net/rapid"
+)
+
+// Whatever the topology, every slot belongs to the shard of its leader, and no node to two shards.
+func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")
+		node := rapid.Uint16Range(0, uint16(nodes-1))
+		topology := wire.Topology{Nodes: make([]wire.TopologyNode, nodes), Partitions: make([]wire.TopologyPartition, rapid.IntRange(1, 100).Draw(t, "partitions"))}
+		for i := range topology.Partitions {
+			p := &topology.Partitions[i]
+			p.Replicas = rapid.SliceOfNDistinct(node, 1, min(nodes, 3), rapid.ID).Draw(t, "replicas")
+			p.Leader = rapid.SampledFrom(append(slices.Clone(p.Replicas), wire.NoLeader)).Draw(t, "leader")
+		}
+		for first := range len(topology.Partitions) {
+			topology.Firsts = append(topology.Firsts, uint16(first*100))
+		}
+		topology.Firsts = rapid.Permutation(topology.Firsts).Draw(t, "firsts")
+		var covered [ring.Slots]bool
+		in := map[uint16]bool{}
+		slots := slotsOf(&topology)
+		for _, s := range shardsOf(&topology).shards {
+			for _, n := range s.nodes() {
+				if in[n] {
+					t.Fatalf("node %d is in two shards", n)
+				}
+				in[n] = true
+			}
+			for _, r := range s.ranges {
+				for slot := int(r.first); slot <= int(r.last); slot++ {
+					p := &topology.Partitions[slots.OfSlot(uint16(slot))]
+					if covered[slot] || p.Leader != s.master && (p.Leader != wire.NoLeader || p.Replicas[0] != s.master) {
+						t.Fatalf("slot %d of %+v: master %d, covered before: %v", slot, p, s.master, covered[slot])
+					}
+					for _, n := range s.replicas {
+						if !slices.Contains(p.Replicas, n) {
+							t.Fatalf("slot %d of %+v: node %d has no copy", slot, p, n)
+						}
+					}
+					covered[slot] = true
+				}
+			}
+		}
+		if slot := slices.Index(covered[:], false); slot >= 0 {
+			t.Fatalf("slot %d is in no shard", slot)
+		}
+	})
+}

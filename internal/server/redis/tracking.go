@@ -1,0 +1,92 @@
+package redis
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+func trackingHandlers() map[string]handler {
+	return map[string]handler{
+		"client|tracking": handleTracking,
+		"client|caching": func(s *frontEnd, _ *command.Spec, args [][]byte) {
+			writeOKOr(&s.conn.Out, s.tracker.Choose(args[2]))
+		},
+		"client|trackinginfo": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.tracker.WriteInfo(&s.conn.Out) },
+		"client|getredir":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Int(s.tracker.Redirect()) },
+	}
+}
+
+func writeOKOr(w *resp.Writer, err *resp.Error) {
+	if err != nil {
+		w.Error(err)
+		return
+	}
+	w.OK()
+}
+
+// handleTracking executes CLIENT TRACKING.
+func handleTracking(s *frontEnd, _ *command.Spec, args [][]byte) {
+	client := s.pubsub()
+	var err *resp.Error
+	switch {
+	case resp.EqualFold(args[2], "off"):
+		client.StopTracking()
+	case resp.EqualFold(args[2], "on"):
+		var options pubsub.TrackingOptions
+		options, err = pubsub.ParseTracking(args[3:], s.redirectTarget)
+		if err != nil {
+			break
+		}
+		if !client.JoinCluster() {
+			s.retrySoon(args)
+			return
+		}
+		err = client.StartTracking(options)
+	default:
+		err = request.ErrSyntax
+	}
+	s.tracker = client.Tracker()
+	s.publishInfo()
+	writeOKOr(&s.conn.Out, err)
+}
+
+// redirectTarget returns a connection that may get this client's invalidations, or nil. They could
+// flood another user's connection, and would destroy the frames of the native protocol.
+func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
+	user := s.conn.Login.User
+	for _, other := range s.shared.Sessions.Open() {
+		front := frontEndOf(other)
+		if other.ID != id || front == nil {
+			continue
+		}
+		if owner := other.Login.LoadUser(); !user.MayAdmin() && (owner == nil || owner.Name != user.Name) {
+			continue
+		}
+		target := front.pubsub()
+		if !other.Closed() { // afterwards: Close closes only a client that exists
+			return target
+		}
+	}
+	return nil
+}
+
+// serveTracked executes a command of a client with CLIENT TRACKING ON.
+func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
+	tracker := s.tracker
+	s.tracked = tracker.Begin()
+	start, alone := len(s.conn.Out.Buf), s.conn.Queue.Head == nil
+	s.serveNow(spec, args)
+	if !s.conn.Postponed && !s.transaction.open && spec.FullName() != "client|caching" {
+		tracker.ForgetChoice()
+	}
+	switch {
+	case s.tracked == nil: // the pending reply of the reply has it
+	case alone && !s.conn.Muted && !s.conn.Postponed:
+		s.tracked.Finish(&s.conn.Out, start)
+	default:
+		s.tracked.Finish(nil, 0)
+	}
+	s.tracked = nil
+}

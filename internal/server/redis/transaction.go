@@ -1,0 +1,348 @@
+package redis
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// transaction is what a connection has sent since MULTI, and the keys that it watches.
+//
+//	WATCH stock        version 7 is noted
+//	GET stock          executed at once
+//	MULTI
+//	DECR stock         QUEUED, after the checks that do not depend on the data
+//	EXEC               one Request: is stock still at version 7?, DECR stock
+//
+// The backend executes the Request. Commands that need no data, such as PING and CLIENT SETNAME, are
+// executed here afterwards, and their replies are put into their places.
+type transaction struct {
+	open     bool
+	broken   bool // a command was refused, so EXEC will execute nothing
+	lost     bool // the watched keys have another leader, so EXEC will answer nil
+	database int  // of the connection at MULTI. It has that one again if nothing is executed
+	bytes    int  // memory of the queued commands and of the watched keys
+
+	queue   []request.Command
+	buffers *transactionBuffers
+	keyless int // number of commands without keys in the queue
+
+	watched []request.Check
+	// watchedIn is the partition that the first watched key had at WATCH.
+	watchedIn int
+	// firstKey has the first watched or queued key. In a cluster, all others must be in its partition.
+	firstKey []request.Check
+}
+
+// transactionBuffers is the memory of a transaction. Allocating it anew would take half of the time.
+type transactionBuffers struct {
+	arena    request.Arena
+	queue    []request.Command
+	firstKey [1]request.Check
+}
+
+var transactionPool = sync.Pool{New: func() any { return new(transactionBuffers) }}
+
+const (
+	maxQueuedCommands = 1 << 16
+	maxWatchedKeys    = 1 << 16
+	argOverhead       = 32 // memory of an argument beside its bytes
+	// keepTransactionBytes is the size of the commands above which the buffers are not used again.
+	keepTransactionBytes = 8 << 10
+)
+
+var (
+	errExecWithoutMulti    = &resp.Error{Code: "ERR", Text: "EXEC without MULTI"}
+	errDiscardWithoutMulti = &resp.Error{Code: "ERR", Text: "DISCARD without MULTI"}
+	errNestedMulti         = &resp.Error{Code: "ERR", Text: "MULTI calls can not be nested"}
+	errWatchInMulti        = &resp.Error{Code: "ERR", Text: "WATCH inside MULTI is not allowed"}
+	errExecAbort           = &resp.Error{Code: "EXECABORT", Text: "Transaction discarded because of previous errors."}
+	errTransactionTooLarge = &resp.Error{Code: "ERR", Text: "the transaction is too large: see max-query-bytes"}
+	errTooManyWatched      = resp.Errorf("ERR", "too many watched keys: a connection may have %d", maxWatchedKeys)
+)
+
+func transactionHandlers() map[string]handler {
+	return map[string]handler{
+		"multi": handleMulti, "exec": handleExec, "discard": handleDiscard,
+		"watch": handleWatch, "unwatch": handleUnwatch,
+	}
+}
+
+// reset ends the transaction. The watched keys are forgotten with it.
+func (t *transaction) reset() { *t = transaction{} }
+
+// recycle is reset for a transaction whose commands are no longer needed.
+func (t *transaction) recycle() {
+	if b := t.buffers; b != nil && t.bytes <= keepTransactionBytes {
+		b.arena.Reset()
+		clear(t.queue)
+		b.queue = t.queue[:0]
+		transactionPool.Put(b)
+	}
+	t.reset()
+}
+
+// dropTransaction ends the transaction without executing it.
+func (s *frontEnd) dropTransaction() {
+	s.selectDatabase(s.transaction.database)
+	s.transaction.reset()
+}
+
+// endsQueueing reports whether a command is executed at once, also after MULTI.
+func endsQueueing(spec *command.Spec) bool {
+	if spec.Kind != command.KindServer || spec.Parent != nil {
+		return false
+	}
+	switch spec.Name {
+	case "exec", "discard", "multi", "watch", "quit", "reset":
+		return true
+	}
+	return false
+}
+
+// queueCommand queues a command after MULTI. err is the error of its name or arity.
+func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
+	t := &s.transaction
+	if err == nil {
+		err = s.addToTransaction(spec, args)
+	}
+	if err != nil && len(t.watched) > 0 && redirects(request.RESPError(err).Code) {
+		t.lost = true // it counts as queued, because EXEC will answer nil
+		err = nil
+	}
+	if err != nil {
+		t.broken = true
+		s.replyError(spec, err)
+		return
+	}
+	if spec.Kind == command.KindServer && spec.Name == "select" {
+		if db, err := parseSelect(s, args); err == nil {
+			s.selectDatabase(db) // for the keys of the next commands
+		}
+	}
+	if s.service.Hooks.Active.Load() {
+		s.service.Hooks.show(s, spec, args)
+	}
+	s.writer().Simple("QUEUED")
+}
+
+func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
+	t := &s.transaction
+	if s.mayRefuse() {
+		if err := s.refuse(spec); err != nil {
+			return err
+		}
+	}
+	role := request.RoleInTransaction(spec)
+	r := s.newRequest(request.Queued)
+	if role != request.OnData {
+		if err := r.Check(spec, args, s.shared.Live.Current().MaxValueBytes); err != nil {
+			return err
+		}
+	} else {
+		s.conn.Command[0] = request.Command{Spec: spec, Args: args}
+		r.Commands = s.conn.Command[:]
+		r.Checks = t.firstKey
+		if err := s.conn.Backend.Admit(r); err != nil {
+			return err
+		}
+	}
+	size := 0
+	for _, arg := range args {
+		size += len(arg) + argOverhead
+	}
+	switch {
+	case role == request.Refused:
+		return request.ErrNotInMulti
+	case t.bytes+size > int(s.shared.Live.Current().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
+		return errTransactionTooLarge
+	}
+	t.bytes += size
+	t.enqueue(spec, args)
+	return nil
+}
+
+// enqueue appends a copy of a command to the queue.
+func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
+	if t.buffers == nil {
+		t.buffers = transactionPool.Get().(*transactionBuffers)
+		t.queue = t.buffers.queue
+	}
+	args = t.buffers.arena.CopyArgs(args)
+	t.queue = append(t.queue, request.Command{Spec: spec, Args: args})
+	if spec.Kind == command.KindServer {
+		t.keyless++
+	}
+	if t.firstKey != nil {
+		return
+	}
+	if keys := spec.KeysOf(args); keys.Len() > 0 {
+		t.buffers.firstKey[0].Key = keys.At(0)
+		t.firstKey = t.buffers.firstKey[:]
+	}
+}
+
+func handleMulti(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	if s.transaction.open {
+		s.conn.Out.Error(errNestedMulti)
+		return
+	}
+	s.transaction.open = true
+	s.transaction.database = s.Database
+	s.conn.Out.OK()
+}
+
+func handleDiscard(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	if !s.transaction.open {
+		s.conn.Out.Error(errDiscardWithoutMulti)
+		return
+	}
+	s.dropTransaction()
+	s.conn.Out.OK()
+}
+
+func handleExec(s *frontEnd, spec *command.Spec, args [][]byte) {
+	t := &s.transaction
+	switch {
+	case !t.open:
+		s.conn.Out.Error(errExecWithoutMulti)
+		return
+	case t.broken:
+		s.dropTransaction()
+		s.conn.Out.Error(errExecAbort)
+		return
+	case t.lost || watchedKeysMoved(s):
+		s.dropTransaction()
+		s.conn.Out.NullArray()
+		return
+	}
+	s.conn.Memory.Request = t.cost() // a pending reply keeps this charge after the transaction has ended
+
+	r := s.newRequest(request.Transaction)
+	r.Database = t.database
+	r.Checks = t.watched
+	r.Commands = t.queue
+	var here []bool // for each command, whether this session executes it
+	var err error
+	if t.keyless > 0 {
+		r.Commands, here, err = t.divide(&r.Caller, s.shared.Live.Current().MaxValueBytes)
+	}
+	if err == nil {
+		err = s.conn.Backend.Admit(r) // rights, memory and leader may have changed since the commands were queued
+	}
+	if err != nil {
+		refuseExec(s, err)
+		return
+	}
+
+	var finish func(start int)
+	if here != nil || len(t.watched) > 0 {
+		ended := new(*t)
+		finish = func(start int) { finishExec(s, ended, here, start) }
+	}
+	if len(r.Commands)+len(r.Checks) == 0 {
+		start := len(s.conn.Out.Buf)
+		s.conn.Out.Array(0)
+		t.reset()
+		if finish != nil {
+			finish(start)
+		}
+		return
+	}
+	submitExec(s, spec, args, finish)
+}
+
+// submitExec executes the admitted Request of the transaction, and ends the transaction.
+func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(start int)) {
+	queued := s.transaction
+	s.transaction.reset() // finish may execute commands
+	s.submit(spec, args, finish)
+	switch {
+	case s.conn.Postponed: // EXEC is repeated
+		s.transaction = queued
+		return
+	case s.conn.Queue.Tail != nil:
+		s.stopUntil(s.conn.Queue.Tail, nil) // the reply decides about the connection's database
+	}
+	if queued.keyless == 0 {
+		queued.recycle()
+	}
+}
+
+// divide returns the commands for the backend, and marks those that the session executes. It checks the
+// rights for these again.
+func (t *transaction) divide(caller *request.Caller, maxValue int64) (onData []request.Command, here []bool, err error) {
+	// A command about all keys needs the database that an earlier SELECT has chosen.
+	needsSelect := slices.ContainsFunc(t.queue, func(c request.Command) bool {
+		return c.Spec.Kind == command.KindServer && request.RoleInTransaction(c.Spec) == request.OnData
+	})
+	here = make([]bool, len(t.queue))
+	for i, c := range t.queue {
+		if request.RoleInTransaction(c.Spec) == request.OnData || needsSelect && c.Spec.Name == "select" {
+			onData = append(onData, c)
+			continue
+		}
+		if err := caller.Check(c.Spec, c.Args, maxValue); err != nil {
+			return nil, nil, err
+		}
+		here[i] = true
+	}
+	return onData, here, nil
+}
+
+// refuseExec ends a transaction that was not admitted.
+func refuseExec(s *frontEnd, err error) {
+	refusal, watched := request.RESPError(err), len(s.transaction.watched) > 0
+	s.dropTransaction()
+	switch {
+	case redirects(refusal.Code) && watched:
+		s.conn.Out.NullArray()
+	case redirects(refusal.Code), refusal.Code == request.ErrCrossSlot.Code:
+		s.conn.Out.Error(refusal)
+	default:
+		s.conn.Out.Error(request.Aborted(refusal))
+	}
+}
+
+// finishExec makes the reply of EXEC from that of the backend, which begins at start in the output.
+func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
+	reply := s.conn.Out.Buf[start:]
+	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
+		s.conn.Out.Buf = s.conn.Out.Buf[:start]
+		s.conn.Out.NullArray()
+		reply = s.conn.Out.Buf[start:]
+	}
+	if here == nil {
+		return
+	}
+	replies, executed := request.Elements(bytes.Clone(reply), -1)
+	if !executed {
+		s.selectDatabase(t.database)
+		return
+	}
+	s.conn.Out.Buf = s.conn.Out.Buf[:start]
+	s.conn.Out.Array(len(t.queue))
+	for i, c := range t.queue {
+		switch {
+		case here[i]:
+			executeInExec(s, c)
+		case len(replies) > 0:
+			s.conn.Out.Buf = append(s.conn.Out.Buf, replies[0]...)
+			replies = replies[1:]
+		}
+	}
+}
+
+// executeInExec executes a command of a transaction that needs no data.
+func executeInExec(s *frontEnd, c request.Command) {
+	start := len(s.conn.Out.Buf)
+	s.conn.Login.Audit(c.Spec, c.Args)
+	s.withinExec = true
+	s.service.commands.serve(s, c.Spec, c.Args)
+	s.withinExec = false
+	s.conn.Meter.Counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.conn.Out.Buf[start:]) > 0)
+}

@@ -1,0 +1,143 @@
+package redis
+
+import (
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// A connection that watches keys must not be redirected. After MOVED, TRYAGAIN or CLUSTERDOWN, cluster
+// clients repeat the rest of the transaction at the new leader. That node knows nothing of the WATCH, so
+// another client's update would be lost. So EXEC answers nil, as if a watched key had changed. The client
+// then begins again with WATCH, which may be redirected.
+
+// errWatchLost answers a command between WATCH and MULTI. Its code is one that no client retries.
+var errWatchLost = &resp.Error{
+	Code: "ERR",
+	Text: "the leader of the watched keys has changed, and nothing was executed: begin again with WATCH",
+}
+
+// redirects reports whether an error code makes cluster clients repeat a request by themselves.
+func redirects(code string) bool {
+	return code == "MOVED" || code == "TRYAGAIN" || code == "CLUSTERDOWN"
+}
+
+// handleWatch asks the backend for the versions of keys.
+func handleWatch(s *frontEnd, spec *command.Spec, args [][]byte) {
+	t := &s.transaction
+	size := 0
+	for _, key := range args[1:] {
+		size += len(key) + argOverhead
+	}
+	switch {
+	case t.open:
+		s.conn.Out.Error(errWatchInMulti)
+		return
+	case len(t.watched)+len(args) > maxWatchedKeys:
+		s.conn.Out.Error(errTooManyWatched)
+		return
+	case t.bytes+size > int(s.shared.Live.Current().MaxQueryBytes):
+		s.conn.Out.Error(errTransactionTooLarge)
+		return
+	}
+	keys := request.CloneArgs(args[1:])
+	r := s.newRequest(request.Single)
+	r.User = nil // the user may run WATCH, but perhaps not the command that it needs
+	r.AtLeader = true
+	r.Commands = []request.Command{{
+		Spec: s.shared.Table.Find("vega|version"),
+		Args: append([][]byte{[]byte("vega"), []byte("version")}, keys...),
+	}}
+	if err := admitWatch(s, r, spec, args); err != nil {
+		request.WriteError(&s.conn.Out, err)
+		return
+	}
+	partition, tracked := s.conn.Backend.Slots().Of(keys[0]), s.tracked
+	s.tracked = nil // the client has not read the keys
+	s.submit(spec, args, func(start int) { finishWatch(s, keys, size, partition, start) })
+	s.tracked = tracked
+	if s.conn.Queue.Tail != nil && !s.conn.Postponed {
+		s.stopUntil(s.conn.Queue.Tail, nil)
+	}
+}
+
+// admitWatch admits the request for the versions. In a cluster, its keys must be in the partition of those
+// that are watched already. A redirection comes before that error.
+func admitWatch(s *frontEnd, r *request.Request, spec *command.Spec, args [][]byte) error {
+	err := s.conn.Backend.Admit(r)
+	switch {
+	case err != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code):
+		return errWatchLost
+	case err != nil || s.transaction.firstKey == nil:
+		return err
+	}
+	r.Checks = s.transaction.firstKey
+	err = s.conn.Backend.Admit(r)
+	r.Checks = nil
+	return err
+}
+
+// finishWatch takes the versions from the backend's reply, which begins at start in the output.
+func finishWatch(s *frontEnd, keys [][]byte, size, partition, start int) {
+	t := &s.transaction
+	versions, ok := request.Elements(s.conn.Out.Buf[start:], len(keys))
+	if !ok {
+		return // the error is the reply
+	}
+	if len(t.watched) == 0 {
+		t.watchedIn = partition
+		t.firstKey = []request.Check{{Key: keys[0]}}
+	}
+	for i, key := range keys {
+		text, _, _ := resp.CutReply(versions[i])
+		version, _ := strconv.ParseUint(string(text.Bulk), 10, 64)
+		t.watched = append(t.watched, request.Check{Key: key, Version: version})
+	}
+	t.bytes += size
+	s.conn.Out.Buf = s.conn.Out.Buf[:start]
+	s.conn.Out.OK()
+}
+
+func handleUnwatch(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	if !s.withinExec {
+		s.transaction.reset()
+	}
+	s.conn.Out.OK()
+}
+
+// watchedKeysMoved reports whether a split has given the watched keys to another partition.
+func watchedKeysMoved(s *frontEnd) bool {
+	t := &s.transaction
+	return len(t.watched) > 0 && s.conn.Backend.Slots().Of(t.watched[0].Key) != t.watchedIn
+}
+
+// nearWatchedKeys reports whether a command of a cluster client is for the partition of its watched keys.
+func (s *frontEnd) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
+	t := &s.transaction
+	if len(t.watched) == 0 || t.open || !s.conn.Clustered {
+		return false
+	}
+	keys, slots := spec.KeysOf(args), s.conn.Backend.Slots()
+	return keys.Len() > 0 && slots.Of(keys.At(0)) == slots.Of(t.watched[0].Key)
+}
+
+// losesWatch reports whether an error code is the first redirection away from the watched keys. Later ones
+// pass, because some clients never send UNWATCH.
+func (s *frontEnd) losesWatch(code string) bool {
+	t := &s.transaction
+	if t.lost || len(t.watched) == 0 || !redirects(code) {
+		return false
+	}
+	t.lost = true
+	return true
+}
+
+// replaceRedirection replaces a reply for which losesWatch is true. It begins at start in the output.
+func (s *frontEnd) replaceRedirection(start int) {
+	if s.losesWatch(request.ErrorCode(s.conn.Out.Buf[start:])) {
+		s.conn.Out.Buf = s.conn.Out.Buf[:start]
+		s.conn.Out.Error(errWatchLost)
+	}
+}

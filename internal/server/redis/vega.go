@@ -1,0 +1,122 @@
+package redis
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
+)
+
+func vegaHandlers() map[string]handler {
+	return map[string]handler{"vega|consistency": handleVegaConsistency, "vega|info": handleVegaInfo, "vega|trace": handleVegaTrace}
+}
+
+func handleVegaConsistency(s *frontEnd, _ *command.Spec, args [][]byte) {
+	if len(args) == 2 {
+		s.conn.Out.BulkString(consistency(s))
+		return
+	}
+	chosen, err := parseReadLevel(args)
+	if err != nil {
+		s.conn.Out.Error(err)
+		return
+	}
+	s.reads = chosen
+	s.conn.Out.OK()
+}
+
+// consistency returns the name of the connection's consistency level.
+func consistency(s *frontEnd) string {
+	level, age := s.reads.Level, s.reads.MaxAgeMs
+	if level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
+		if level, age = request.DefaultLevel(s.shared.Live.Current()); s.fromReplicas {
+			level = wire.Local
+		}
+	}
+	return readLevel{Level: level, MaxAgeMs: age}.String()
+}
+
+func handleVegaInfo(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	t, _ := s.shared.Local.Topology()
+	st := s.shared.Local.Stats()
+	nodeID, clusterID := s.shared.Identity()
+	var b infoText
+	b.Field("vegadb_version", s.shared.Options.Version)
+	b.Field("vegadb_role", s.service.role())
+	b.Field("node_id", nodeID)
+	b.Field("cluster_id", clusterID)
+	b.Field("clustered", boolToInt(s.shared.Local.Clustered()))
+	b.Field("epoch", t.Epoch)
+	b.Field("nodes", len(t.Nodes))
+	b.Field("partitions", s.shared.PartitionCount())
+	b.Field("partitions_led", st.Led)
+	b.Field("partitions_held", st.Replicated)
+	b.Field("durability", s.shared.Local.DurabilityName())
+	b.Field("consistency", consistency(s))
+	b.Field("reads_from_replicas", boolToInt(s.fromReplicas))
+	if s.conn.UsesProxy() {
+		infoForwarding(s.service, &b)
+	}
+	s.conn.Out.Verbatim("txt", b.String())
+}
+
+// readLevel is the consistency level of a connection's reads.
+type readLevel struct {
+	Level    wire.Consistency
+	MaxAgeMs uint64 // for Bounded
+}
+
+// String returns the level in the form that VEGA CONSISTENCY accepts.
+func (r readLevel) String() string {
+	if r.Level == wire.Bounded {
+		return request.LevelName(r.Level) + " " + strconv.FormatUint(r.MaxAgeMs, 10)
+	}
+	return request.LevelName(r.Level)
+}
+
+// maxReadAgeMs is the maximum age for level Bounded: one hour, as in the setting read-max-age.
+const maxReadAgeMs = 3_600_000
+
+// parseReadLevel parses the arguments of VEGA CONSISTENCY. There must be at least one.
+func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
+	level, ok := request.LevelOf(strings.ToLower(string(args[2])))
+	if !ok {
+		return r, resp.Errorf("ERR", "unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
+	}
+	r.Level = level
+	want := 3
+	if level == wire.Bounded {
+		want = 4
+	}
+	if len(args) != want {
+		return r, request.ErrSyntax
+	}
+	if level == wire.Bounded {
+		ms, ok := resp.ParseInt(args[3])
+		if !ok || ms < 0 || ms > maxReadAgeMs {
+			return r, resp.Errorf("ERR", "the age is not a number of milliseconds up to %d", maxReadAgeMs)
+		}
+		r.MaxAgeMs = uint64(ms)
+	}
+	return r, nil
+}
+
+// handleVegaTrace sets the trace that the next commands of the connection belong to.
+func handleVegaTrace(s *frontEnd, _ *command.Spec, args [][]byte) {
+	var parent *otlp.Parent
+	if len(args) == 3 {
+		var err error
+		if parent, err = otlp.ParseParent(string(args[2])); err != nil {
+			s.conn.Out.Error(&resp.Error{Code: "ERR", Text: err.Error()})
+			return
+		}
+	}
+	s.conn.Meter.EndBatch() // what came before belongs to the old trace
+	s.conn.Meter.Parent = parent
+	s.conn.Meter.Batch.Begin()
+	s.conn.Out.OK()
+}

@@ -1,0 +1,78 @@
+package session
+
+import (
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// The audit log: each command of command.AccessAdmin leaves a line with its user and address. The
+// line is written before the command runs, so that a crash or a lost reply cannot suppress it.
+
+// auditMessage is the message of all those lines.
+const auditMessage = "administrative command"
+
+// AuditBytes limits each text from a client in a line.
+const AuditBytes = 256
+
+// Audit logs a command that the session may run, if it is for administrators.
+func (l *Login) Audit(spec *command.Spec, args [][]byte) {
+	if spec.Access == command.AccessAdmin {
+		l.AuditOperation(spec.FullName(), subjectOf(spec, args))
+	}
+}
+
+// AuditOperation logs an operation, unless the node that forwards it has done so.
+func (l *Login) AuditOperation(name, subject string) {
+	if !l.session.State.FromNode {
+		l.logAudit(name, subject, nil)
+	}
+}
+
+// logAudit writes a line. claimed is the client of a proxy port or router, from VEGA AS; nil: none. It is
+// safe for concurrent use.
+func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
+	s := l.session
+	attrs := []any{"command", name}
+	if subject != "" {
+		attrs = append(attrs, "subject", shortened(subject))
+	}
+	user, remote := "", FormatAddr(s.RemoteAddr)
+	if u := s.Status.user.Load(); u != nil {
+		user = u.Name
+	}
+	if s.State.FromNode {
+		remote = "proxy port"
+	}
+	if claimed == nil {
+		attrs = append(attrs, "user", user, "remote", remote)
+	} else { // any administrator can send VEGA AS, so the line names the sender, too
+		attrs = append(attrs, "user", shortened(claimed.User), "remote", shortened(claimed.Address),
+			"via_user", user, "via", remote)
+	}
+	s.Shared.Logger.Info(auditMessage, attrs...)
+}
+
+func shortened(text string) string { return resp.OneLine([]byte(text[:min(len(text), AuditBytes)])) }
+
+// subjectOf returns the users or settings that a command changes. It leaves out rules and values,
+// because they may be passwords.
+func subjectOf(spec *command.Spec, args [][]byte) string {
+	step := 1
+	switch spec.FullName() {
+	case "acl|setuser":
+		args = args[:3]
+	case "config|set":
+		step = 2
+	case "acl|deluser":
+	default:
+		return ""
+	}
+	var names []byte
+	for i := 2; i < len(args) && len(names) < AuditBytes; i += step {
+		names = append(append(names, args[i][:min(len(args[i]), AuditBytes)]...), ' ')
+	}
+	return strings.TrimSpace(string(names))
+}

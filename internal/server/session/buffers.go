@@ -1,0 +1,115 @@
+package session
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
+)
+
+// This file decides who gets memory when buffer-limit is used up. session_memory.go counts the
+// memory of a connection, and script_memory.go that of scripts. See docs/decisions/0046.
+
+// LowOnBuffers reports whether more than half of buffer-limit is in use. Then pipelines are slowed down
+// (backpressure), which keeps the other half for requests that cannot be divided.
+func (s *Shared) LowOnBuffers() bool { return s.Buffers.Used() > s.Buffers.Limit()/2 }
+
+// TakeBuffers charges n bytes to an account. If there is no room, it ends a connection or script
+// that holds much more than this account would. Otherwise one client could keep the whole budget.
+func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
+	if account.Take(n) {
+		return nil
+	}
+	wanted := account.Held() + int64(n)
+	soon := s.HasNode() && s.Local.Memory.FreeReplies()
+	freed := s.evictAbove(2*wanted, s.Buffers.Lack(n))
+	switch {
+	case freed && account.TakeReserve(n): // until the evicted memory is free
+		return nil
+	case account.Take(n): // an earlier eviction has ended during the search
+		return nil
+	case !freed && wanted > s.Buffers.Limit()/2 && !soon:
+		return request.ErrBuffersTooSmall // another attempt would hardly help
+	}
+	return request.ErrBuffersFull
+}
+
+// evictAbove reports whether lack bytes will be free in a moment. Unless earlier evictions free that
+// much, it ends the connection or script that holds the most memory, if that is more than least
+// bytes and more than budget.Small.
+func (s *Shared) evictAbove(least, lack int64) bool {
+	most := max(least, budget.Small)
+	var largest *Session
+	for _, ses := range s.Sessions.Open() {
+		switch held := ses.Account.Held(); {
+		case ses.Disconnecting.Load():
+			lack -= held
+		case held > most && ses.RemoteAddr.IsValid(): // another node's connection serves many clients
+			most, largest = held, ses
+		}
+	}
+	var evictScript func()
+	var held, ending int64
+	if s.Engine != nil {
+		evictScript, held, ending = s.Engine.LargestScript()
+	}
+	lack -= ending
+	switch {
+	case lack <= 0:
+		return true
+	case held > most:
+		evictScript()
+		return held >= lack
+	case largest == nil:
+		return false
+	}
+	if !largest.Disconnecting.Swap(true) {
+		s.noteClose(largest, metrics.ClosedBufferLimit, fmt.Errorf("%s: %d bytes", request.ErrEvicted.Text, most))
+		go largest.evict() // it may lock the session, and the caller may have locked another one
+	}
+	return most >= lack
+}
+
+// evictTime is how long an evicted connection has to receive its error.
+const evictTime = 100 * time.Millisecond
+
+// evict closes the connection to free its memory. It is safe for concurrent use.
+func (s *Session) evict() {
+	if s.Status.Activity.Unsent.Load() > 0 {
+		s.Link.Disconnect() // the client would not read the error either
+		return
+	}
+	time.AfterFunc(evictTime, s.Link.Disconnect)
+	s.Link.Deliver(&PendingReply{s: s, signal: func() {
+		if !s.Closing && !s.Closed() {
+			s.Closing = true
+			s.dropInput(request.ErrEvicted)
+		}
+	}})
+}
+
+// The memory of a connection without requests, in bytes. Both include freeBytes.
+const (
+	loopConnectionBytes   = 12 << 10
+	streamConnectionBytes = 48 << 10 // with two goroutines and the buffers of TLS
+)
+
+// leastConnections are allowed with any buffer-limit.
+const leastConnections = 64
+
+// connectionsWithin returns how many connections without requests fit into half of a buffer-limit.
+func (s *Shared) connectionsWithin(limit int64) int {
+	return int(max(min(limit/2/int64(s.connectionBytes), 1<<30), leastConnections))
+}
+
+// UseDriver sets what each connection is charged when it is accepted, which depends on the driver of
+// the data port.
+func (s *Shared) UseDriver(driver netloop.Driver) {
+	s.connectionBytes = loopConnectionBytes
+	if _, streams := driver.(*netloop.Streams); streams {
+		s.connectionBytes = streamConnectionBytes
+	}
+}

@@ -1,0 +1,47 @@
+package session
+
+import (
+	"net/netip"
+	"sync/atomic"
+)
+
+// ClientInfo is what changes rarely. It is never modified, only replaced, so other goroutines can read it.
+type ClientInfo struct {
+	Name, LibName, LibVersion string
+	User                      string // "": not logged in
+	RESP                      int    // 2 or 3
+	Database                  int
+	Subscriptions             [3]int // by pubsub.Kind
+	Tracking                  bool
+	Redirect                  int64 // of CLIENT TRACKING: the client's ID; 0: none, -1: no tracking
+}
+
+// ClientActivity is what changes with requests.
+type ClientActivity struct {
+	Command     atomic.Int64 // ID of the last command's spec, and 1; 0: none
+	Calls       atomic.Int64 // commands executed
+	In, Out     atomic.Int64 // bytes received and sent
+	Unread      atomic.Int64 // bytes of an incomplete command or of commands that wait
+	Unsent      atomic.Int64 // bytes
+	Queued      atomic.Int64 // commands in an open transaction; -1: none is open
+	Watched     atomic.Int64 // keys
+	Transaction atomic.Int64 // bytes that the two take
+}
+
+// FormatAddr is an address in CLIENT LIST. Connections inside the process, such as that of the proxy port, have none.
+func FormatAddr(a netip.AddrPort) string {
+	if !a.IsValid() {
+		return "internal:0"
+	}
+	return a.String()
+}
+
+// PublishInfo replaces what CLIENT LIST says about the connection. It fills in User and RESP.
+func (s *Session) PublishInfo(info ClientInfo) {
+	info.RESP = s.Out.Proto
+	info.User = ""
+	if s.Login.User != nil {
+		info.User = s.Login.User.Name
+	}
+	s.Status.Info.Store(&info)
+}

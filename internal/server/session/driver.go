@@ -1,0 +1,209 @@
+package session
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
+)
+
+// DriverOptions returns the options of a driver. If proxy is set, its sessions serve the whole cluster.
+func (s *Shared) DriverOptions(proxy bool) netloop.Options {
+	return netloop.Options{
+		Host:         &driverHost{s, proxy},
+		Log:          s.Local.Log,
+		SyncAlways:   s.Durability == wire.DurabilityAlways,
+		Network:      s.Options.Network,
+		TLS:          s.Options.TLS,
+		Settings:     s.Live,
+		Buffers:      s.Buffers,
+		MaxLingering: s.Descriptors.Lingering,
+		Logger:       s.Logger,
+	}
+}
+
+// driverHost implements netloop.Host for one port.
+type driverHost struct {
+	srv   *Shared
+	proxy bool
+}
+
+func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (netloop.Session, []byte) {
+	c := &Connection{Conn: conn}
+	ses, refused := h.srv.Admit(remote, local, c)
+	if ses == nil {
+		h.srv.noteRefusal(remote, refused)
+		return nil, h.srv.refusal(refused)
+	}
+	c.Ses = ses
+	if h.proxy {
+		ses.AttachProxy()
+	}
+	return c, nil
+}
+
+func (h *driverHost) Remove(c netloop.Session) {
+	ses := c.(*Connection).Ses
+	h.srv.noteEnd(ses)
+	h.srv.Remove(ses)
+}
+
+func (h *driverHost) IdleFor(c netloop.Session) time.Duration {
+	return time.Duration(h.srv.NowMs()-c.(*Connection).Ses.Status.LastActive.Load()) * time.Millisecond
+}
+
+func (h *driverHost) Background() (loading, perRequest bool) {
+	return !h.srv.Local.Ready(), h.srv.Local.Clustered() || !h.srv.HasNode()
+}
+
+// Connection joins a session and its driver. It implements netloop.Session, and link.
+type Connection struct {
+	Ses    *Session
+	Conn   netloop.Conn
+	unsent int // bytes of output that are included in the server's total
+}
+
+func (c *Connection) Deliver(w *PendingReply) { c.Conn.Deliver(w) }
+
+func (c *Connection) Disconnect() { c.Conn.Close() }
+
+func (c *Connection) Trim() { c.Conn.Do(func() { c.Ses.Trim() }) }
+
+func (c *Connection) HangUp() { c.Ses.hangUp() }
+
+func (c *Connection) Resume() { c.Ses.Resume() }
+
+func (c *Connection) Close() { c.Ses.Drain() }
+
+func (c *Connection) Input(data []byte) {
+	s := c.Ses
+	s.Shared.Counters.BytesIn.Add(uint64(len(data)))
+	s.Status.Activity.In.Add(int64(len(data)))
+	if s.Closing && s.Status.OutSince.Load() != 0 {
+		// Some clients send everything before they read the last replies.
+		s.Status.OutSince.Store(s.Shared.NowMs())
+	}
+	s.Input(data)
+}
+
+func (c *Connection) Complete(results []any) {
+	c.Ses.Complete(results...)
+}
+
+func (c *Connection) Lend(buf []byte) (taken bool) {
+	if c.Ses.Out.Buf != nil {
+		return false
+	}
+	c.Ses.Out.Buf = buf
+	return true
+}
+
+func (c *Connection) Output() (out []byte, heldUntil uint64) {
+	s := c.Ses
+	out = s.NextOutput()
+	if out != nil {
+		s.Shared.Counters.BytesOut.Add(uint64(len(out)))
+		s.Status.Activity.Out.Add(int64(len(out)))
+	}
+	if len(s.Gate.Delayed) > 0 {
+		heldUntil = s.Gate.Delayed[0].Pos
+	}
+	return out, heldUntil
+}
+
+func (c *Connection) Unsent(u netloop.Unsent) {
+	s := c.Ses
+	s.noteUnsent(u.Bytes)
+	if u.Bytes == 0 && c.unsent == 0 {
+		return
+	}
+	s.ChargeOutput(&c.unsent, u.Bytes)
+	s.CheckOutput(u.Refused, u.Progress)
+	if u.Enforce {
+		s.limitOutput(u.Bytes)
+	}
+}
+
+func (c *Connection) State() netloop.State {
+	s := c.Ses
+	var flags netloop.Flags
+	if s.Closing {
+		flags |= netloop.Closing
+	}
+	if s.abrupt {
+		flags |= netloop.Abrupt
+	}
+	if s.Queue.Open > 0 {
+		flags |= netloop.Pending
+	}
+	if s.Paused {
+		flags |= s.pauseFlags()
+	}
+	if s.outputFull() {
+		flags |= netloop.OutputFull
+	}
+	return netloop.State{Flags: flags, Buffered: len(s.Out.Buf), Held: s.Gate.bytes, DependsOn: s.Gate.Until}
+}
+
+// pauseFlags returns the flags of a parked session.
+func (s *Session) pauseFlags() netloop.Flags {
+	flags := netloop.Paused
+	if s.CanResume() {
+		flags |= netloop.CanResume
+	}
+	if s.inputFull() {
+		flags |= netloop.InputFull
+	}
+	return flags
+}
+
+func (c *Connection) Fail(why netloop.Failure, err error) {
+	switch why {
+	case netloop.FailedHandshake:
+		c.Ses.Fail(metrics.ClosedHandshakeTimeout, err)
+	case netloop.FailedWrite:
+		c.Ses.Fail(metrics.ClosedWriteTimeout, err)
+	case netloop.FailedOutputLimit:
+		c.Ses.refuseOutput(&OutputError{metrics.ClosedOutputLimit, err.Error()})
+	case netloop.FailedBufferLimit:
+		c.Ses.refuseOutput(&OutputError{metrics.ClosedBufferLimit, err.Error()})
+	}
+}
+
+// AcceptNode makes the session of a connection on which a node forwards requests. That node has checked
+// the rights of its clients and counted their connections. It returns nil if the server is stopping.
+func (s *Shared) AcceptNode(conn netloop.Conn) netloop.Session {
+	return s.acceptInternal(conn, netip.AddrPort{}, netip.AddrPort{}, func(ses *Session) {
+		ses.Login.Required = false
+		ses.State.FromNode = true
+		ses.Login.SetUser(auth.Everybody())
+	})
+}
+
+// AcceptUser makes the session of a user who has logged in elsewhere in this process. It returns nil if
+// the server is stopping.
+func (s *Shared) AcceptUser(conn netloop.Conn, from netip.AddrPort, user *auth.User) netloop.Session {
+	return s.acceptInternal(conn, from, s.Addr, func(ses *Session) {
+		ses.Meter.Counts = &s.consoleCounters
+		if ses.Login.Required {
+			ses.Login.LogIn(user)
+		}
+		if s.Options.Cluster != nil {
+			ses.AttachProxy()
+		}
+	})
+}
+
+// acceptInternal accepts a connection to which the limits on the number of connections do not apply.
+func (s *Shared) acceptInternal(conn netloop.Conn, from, to netip.AddrPort, prepare func(*Session)) netloop.Session {
+	c := &Connection{Conn: conn}
+	c.Ses, _ = s.Sessions.Admit(from.Addr(), 0, 0, func() *Session { return s.register(c, from, to) })
+	if c.Ses == nil {
+		return nil
+	}
+	prepare(c.Ses)
+	return c
+}

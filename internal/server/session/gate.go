@@ -1,0 +1,119 @@
+package session
+
+// Gate holds replies back until the log is safe up to the position that they depend on: durable with fsync always
+// (node.Safe). The data changes as soon as a write arrives, so a reply to a write, and a reply to a read that has seen
+// it, must not be sent earlier.
+//
+// Replies to RESP requests keep their order: a reply also waits for all earlier ones. Native replies have no order,
+// so those that depend on nothing are sent at once.
+type Gate struct {
+	// Until is the log position that the output in Session.Out depends on. It never decreases.
+	Until uint64
+	// free lists the parts of that output that depend on nothing, in ascending order.
+	free []span
+
+	Delayed []delayedReplies // oldest first; their positions ascend
+	bytes   int              // size of the replies in held
+	late    []lateCalls      // of the replies in held; their positions ascend
+}
+
+// span is a part of a buffer: [from:to].
+type span struct{ from, to int }
+
+type delayedReplies struct {
+	buf []byte
+	Pos uint64
+}
+
+// DependOn records that the session's output depends on the log up to pos.
+func (s *Session) DependOn(pos uint64) { s.Gate.Until = max(s.Gate.Until, pos) }
+
+// BeginUnorderedReply begins a native request. The caller passes the result to EndUnorderedReply after it has executed the request.
+func (s *Session) BeginUnorderedReply() (start int, until uint64) {
+	start, until = len(s.Out.Buf), s.Gate.Until
+	s.Gate.Until = 0
+	return start, until
+}
+
+// EndUnorderedReply ends a native request. If its reply depends on nothing that is not safe yet, the reply will not wait for the
+// others. Otherwise EndUnorderedReply returns true.
+func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
+	g := &s.Gate
+	waits = !s.Shared.Local.Safe(g.Until)
+	if end := len(s.Out.Buf); end > start && !waits {
+		if last := len(g.free) - 1; last >= 0 && g.free[last].to == start {
+			g.free[last].to = end
+		} else {
+			g.free = append(g.free, span{start, end})
+		}
+	}
+	g.Until = max(g.Until, until)
+	return waits
+}
+
+// NextOutput takes the next replies that may be sent now, or returns nil. The caller owns the buffer. Drivers call next
+// after node.Settle, until it returns nil.
+func (s *Session) NextOutput() []byte {
+	out := s.takeSafe()
+	if s.Memory.Charged > 0 {
+		s.Memory.Recount() // the driver charges the output from now on
+	}
+	if len(s.Gate.late) > 0 { // afterwards, because the log may become safe at any moment, and no call of next follows the last reply
+		s.Meter.countLate()
+	}
+	return out
+}
+
+func (s *Session) takeSafe() []byte {
+	g := &s.Gate
+	if len(s.Out.Buf) > 0 {
+		out := s.Out.Buf
+		s.Out.Buf = nil
+		if len(g.Delayed) == 0 && s.Shared.Local.Safe(g.Until) {
+			g.free = g.free[:0]
+			return out
+		}
+		if out = g.delay(out); len(out) > 0 {
+			return out
+		}
+	}
+	return g.release(s.Shared.Local.Safe)
+}
+
+// delay keeps output, and returns the part of it that depends on nothing.
+func (g *Gate) delay(out []byte) (free []byte) {
+	if len(g.free) > 0 {
+		var rest []byte
+		at := 0
+		for _, f := range g.free {
+			rest = append(rest, out[at:f.from]...)
+			free = append(free, out[f.from:f.to]...)
+			at = f.to
+		}
+		out = append(rest, out[at:]...)
+		g.free = g.free[:0]
+	}
+	if len(out) > 0 {
+		g.Delayed = append(g.Delayed, delayedReplies{out, g.Until})
+		g.bytes += len(out)
+	}
+	return free
+}
+
+// release takes the oldest replies if they may be sent.
+func (g *Gate) release(safe func(pos uint64) bool) []byte {
+	if len(g.Delayed) == 0 || !safe(g.Delayed[0].Pos) {
+		return nil
+	}
+	out := g.Delayed[0].buf
+	g.bytes -= len(out)
+	copy(g.Delayed, g.Delayed[1:])
+	g.Delayed[len(g.Delayed)-1] = delayedReplies{}
+	if g.Delayed = g.Delayed[:len(g.Delayed)-1]; len(g.Delayed) == 0 && cap(g.Delayed) > keepDelayed {
+		g.Delayed = nil
+	}
+	return out
+}
+
+// keepDelayed is the maximum length of the list that an idle connection keeps.
+const keepDelayed = 16

@@ -1,0 +1,72 @@
+package session
+
+import (
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// newHub returns the hub for the server's node and cluster.
+func (s *Shared) newHub() *pubsub.Hub {
+	o := pubsub.Options{Buffers: s.Buffers}
+	if s.HasNode() {
+		o.Node = hubNode{s.Local.State, s.Local.Partitions}
+	}
+	if s.Options.Cluster != nil {
+		o.Cluster = s.Options.Cluster
+	}
+	return pubsub.NewHub(o)
+}
+
+// hubNode implements pubsub.Node.
+type hubNode struct {
+	nodeapi.State
+	nodeapi.Partitions
+}
+
+func (n hubNode) PartitionOf(key []byte) int { return n.Slots().Load().Of(key) }
+
+func ChannelKind(sharded bool) pubsub.Kind {
+	if sharded {
+		return pubsub.Sharded
+	}
+	return pubsub.Channel
+}
+
+// CheckLeaders tells the engine and the clients with caches when this node has lost a partition. It could
+// learn of changes late from then on.
+func (s *Shared) CheckLeaders() {
+	if !s.Local.Clustered() {
+		return
+	}
+	s.Engine.LeadersChanged()
+	slots := s.Slots.Load()
+	lost := s.ledBy != nil && s.ledBy != slots // another node may lead a partition that was split off
+	led := make([]bool, slots.Len())
+	for p := range led {
+		led[p] = s.Local.Partitions.Leads(p)
+		lost = lost || p < len(s.led) && s.led[p] && !led[p]
+	}
+	s.led, s.ledBy = led, slots
+	if lost {
+		s.Hub.LeadershipLost()
+	}
+}
+
+// KeyChanged implements store.Observer.
+func (s *Shared) KeyChanged(c *store.Change) {
+	s.Engine.KeyChanged(c)
+	s.Hub.KeyChanged(c)
+}
+
+// Swapped implements store.Observer.
+func (s *Shared) Swapped() {
+	s.Engine.Swapped()
+	s.Hub.AllChanged()
+}
+
+// Cleared implements store.Observer.
+func (s *Shared) Cleared() {
+	s.Engine.Cleared()
+	s.Hub.AllChanged()
+}

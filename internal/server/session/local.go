@@ -1,0 +1,47 @@
+package session
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+)
+
+// AttachNode connects the server with the node of its process. vega-router has none: all its sessions forward
+// their requests, and it refuses the commands that need a node (nodeCommands).
+func (s *Shared) AttachNode() {
+	if !s.HasNode() {
+		var id [16]byte
+		rand.Read(id[:]) // never fails: see its documentation
+		s.routerID = hex.EncodeToString(id[:])
+		return
+	}
+	s.Slots = s.Local.State.Slots()
+	s.Local.State.Observation().Begin(s)
+	s.Local.Memory.ChargeTo(s.Buffers)
+}
+
+// Identity returns the ids of the node and its cluster. A router has a random id, and no cluster id.
+func (s *Shared) Identity() (nodeID, clusterID string) {
+	if !s.HasNode() {
+		return s.routerID, ""
+	}
+	return s.Local.State.Identity()
+}
+
+// NowMs returns the node's time in unix ms. It is used for expiry, time stamps and limits.
+func (s *Shared) NowMs() int64 {
+	if !s.HasNode() {
+		return s.Options.Clock().UnixMilli()
+	}
+	return s.Local.State.Now()
+}
+
+// PartitionCount returns the number of partitions that the node knows now; 0 without a node.
+func (s *Shared) PartitionCount() int {
+	if !s.HasNode() {
+		return 0
+	}
+	return s.Slots.Load().Len()
+}
+
+// HasNode reports whether this process has its own partitions. vega-router has none.
+func (s *Shared) HasNode() bool { return s.Local.Exists() }

@@ -1,0 +1,105 @@
+package session
+
+import (
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+// OutputError is why a client that does not read its replies is disconnected.
+type OutputError struct {
+	reason metrics.CloseReason
+	text   string
+}
+
+func (e *OutputError) Error() string {
+	return e.text + ": read replies while you send, or send fewer commands at once"
+}
+
+// ChargeOutput updates the total size of unsent output. *held is the connection's old value, now its new one.
+func (s *Session) ChargeOutput(held *int, now int) {
+	if *held != now {
+		s.Account.Add(now - *held)
+		s.Shared.Unsent.Add(int64(now - *held))
+		*held = now
+	}
+}
+
+// exceedsBuffers reports whether buffer-limit is exceeded, and this connection has to give way: it
+// holds much, and evicting a larger one does not help. It is safe for concurrent use.
+func (s *Session) exceedsBuffers() bool {
+	limit, held := s.Shared.Buffers.Limit(), s.Account.Held()
+	excess := s.Shared.Buffers.Used() - limit
+	if excess <= 0 || held <= budget.Small {
+		return false
+	}
+	// Evicted memory is freed later, so the excess needs a limit of its own.
+	return !s.Shared.evictAbove(held, excess) || excess > limit/8
+}
+
+// CheckOutput closes a connection if its client leaves too much output unread. held is the size of unsent
+// output. progress is true if the client has read something since the last call.
+func (s *Session) CheckOutput(held int, progress bool) {
+	switch {
+	case held == 0:
+		s.Status.OutSince.Store(0)
+		return
+	case progress || s.Status.OutSince.Load() == 0:
+		s.Status.OutSince.Store(s.Shared.NowMs())
+	}
+	s.limitOutput(held)
+}
+
+// limitOutput closes the connection if it holds more unsent output than allowed.
+func (s *Session) limitOutput(held int) {
+	c := s.Shared.Live.Current()
+	switch {
+	case s.exceedsBuffers():
+		s.abrupt = true
+		s.Fail(metrics.ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, s.Account.Held()))
+	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
+		s.refuseOutput(&OutputError{metrics.ClosedOutputLimit, fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit)})
+	}
+}
+
+// refuseOutput ends the connection after the waiting replies, with the error as the last reply.
+func (s *Session) refuseOutput(err *OutputError) {
+	if s.Closing {
+		return
+	}
+	s.FrontEnd.WriteFinalError(err)
+	s.Status.refused.Store(true)
+	s.Fail(err.reason, err)
+}
+
+// PauseOutput is the amount of output above which the session executes no more commands until some of it
+// was sent. A few bytes of input can create much output.
+const PauseOutput = 1 << 20
+
+// PauseIfOutputFull stops the session if it has enough output for now.
+func (s *Session) PauseIfOutputFull() bool {
+	if !s.outputFull() {
+		return false
+	}
+	s.Paused = true
+	return true
+}
+
+// outputFull reports whether the driver must take the output before the session continues.
+func (s *Session) outputFull() bool {
+	n := len(s.Out.Buf)
+	return n >= chargeStep && (n >= PauseOutput || s.Shared.LowOnBuffers())
+}
+
+// limitNewOutput ends the connection if its latest replies have exceeded buffer-limit. The reply to
+// a write cannot be refused, and an event loop serves many connections before it sends anything.
+func (s *Session) limitNewOutput() {
+	if len(s.Out.Buf) > budget.Small && s.Shared.Buffers.Used() > s.Shared.Buffers.Limit() {
+		s.limitOutput(0)
+	}
+	if s.abrupt {
+		s.Out.Buf, s.Gate.free = nil, nil
+		s.Memory.Recount()
+	}
+}

@@ -1,0 +1,120 @@
+package session
+
+import (
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+// reapEvery is the interval at which time limits of connections are checked.
+const reapEvery = time.Second
+
+// TrimAfter is the idle time after which a session frees its buffers.
+const TrimAfter = 3 * time.Second
+
+// refusedTimeout limits the time without any traffic after refuseOutput. After that, the remaining replies
+// are dropped.
+const refusedTimeout = 5 * time.Second
+
+// noteRefusal counts a refused connection. It logs at most one line per second, so that an attacker cannot
+// fill the disk.
+func (s *Shared) noteRefusal(remote netip.AddrPort, reason metrics.CloseReason) {
+	count := s.Counters.Closed[reason].Add(1)
+	if !s.Sessions.WorthLogging(s.NowMs()) {
+		return
+	}
+	s.Logger.Warn("connections refused", "reason", reason.String(), "remote", remote, "refused_so_far", count)
+}
+
+// refusal returns the reply to a refused connection. Its protocol is still unknown, so it gets a RESP
+// error, which people can read too. The Go client knows these texts.
+func (s *Shared) refusal(reason metrics.CloseReason) []byte {
+	switch reason {
+	case metrics.ClosedTooMany, metrics.ClosedTooManyFromAddress:
+		return []byte(tooManyClients)
+	case metrics.ClosedShutdown:
+		return []byte("-ERR the server is shutting down\r\n")
+	}
+	return nil
+}
+
+// noteClose counts and logs a connection that the server closes.
+func (s *Shared) noteClose(ses *Session, reason metrics.CloseReason, err error) {
+	s.Counters.Closed[reason].Add(1)
+	if reason == metrics.ClosedByPeer {
+		return // QUIT is normal, so it is not logged
+	}
+	s.Logger.Info("connection closed", "remote", ses.RemoteAddr, "client", ses.ID, "reason", reason.String(), "err", err)
+}
+
+// noteEnd counts a connection that ends without a call of noteClose.
+func (s *Shared) noteEnd(ses *Session) {
+	switch {
+	case ses.Closing, ses.Disconnecting.Load():
+	case s.Sessions.Closed():
+		s.Counters.Closed[metrics.ClosedShutdown].Add(1)
+	default:
+		s.Counters.Closed[metrics.ClosedByPeer].Add(1)
+	}
+}
+
+// RunReaper closes connections that exceed a time limit.
+func (s *Shared) RunReaper() {
+	tick := time.NewTicker(reapEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-s.Ctx.Done():
+			return
+		case <-tick.C:
+		}
+		s.ReapAll(s.NowMs())
+		s.CheckLeaders()
+		s.Rates.Update(&s.Counters)
+	}
+}
+
+func (s *Shared) ReapAll(now int64) {
+	for _, ses := range s.Sessions.Open() {
+		s.Reap(ses, now)
+	}
+}
+
+func (s *Shared) Reap(ses *Session, now int64) {
+	c := s.Live.Current()
+	over := func(since int64, limit time.Duration) bool {
+		return since > 0 && limit > 0 && now-since > limit.Milliseconds()
+	}
+	switch m := &ses.Status; {
+	case !m.LoggedIn.Load() && over(m.OpenedAt, c.HandshakeTimeout):
+		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
+	case over(m.frameSince.Load(), c.FrameTimeout):
+		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")
+	case m.refused.Load() && over(m.OutSince.Load(), refusedTimeout):
+		if !ses.Disconnecting.Swap(true) {
+			ses.Link.Disconnect() // already counted and logged
+		}
+	case over(m.OutSince.Load(), c.WriteTimeout):
+		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
+	case over(m.LastActive.Load(), c.IdleTimeout) && !m.Subscribed.Load() && ses.State.Waiting.Load() == 0:
+		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
+	case over(m.LastActive.Load(), TrimAfter) && m.trimmed.Load() <= m.LastActive.Load():
+		m.trimmed.Store(now)
+		ses.Link.Trim()
+	}
+}
+
+// Disconnect closes a connection from a goroutine that is not its driver's.
+func (s *Shared) Disconnect(ses *Session, reason metrics.CloseReason, why string) {
+	if ses.Disconnecting.Swap(true) {
+		return // the driver will close it soon
+	}
+	s.noteClose(ses, reason, errors.New(why))
+	go ses.Link.Disconnect() // it may lock the session, and so may the caller: PUBLISH to a channel of its own
+}
+
+// tooManyClients is the reply to a connection above the limit. Its protocol is still unknown, so it gets the RESP
+// error, which people can read too.
+const tooManyClients = "-ERR max number of clients reached\r\n"

@@ -1,0 +1,183 @@
+package session
+
+import (
+	"net/netip"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+// Link connects a session with its driver. It is safe for concurrent use.
+type Link interface {
+	// Deliver passes a finished pending reply to the session's goroutine, which calls Complete.
+	Deliver(w *PendingReply)
+	// Disconnect closes the connection soon. It may be called from any goroutine.
+	Disconnect()
+	// Trim lets the session free its buffers.
+	Trim()
+}
+
+// Session is the state of one connection. The package comment says which goroutine may use it.
+type Session struct {
+	Shared     *Shared
+	Link       Link
+	ID         uint64
+	RemoteAddr netip.AddrPort
+	LocalAddr  netip.AddrPort
+
+	Protocol      metrics.Protocol
+	Closing       bool        // send the output, then close
+	abrupt        bool        // close at once, because the client does not read its replies
+	Disconnecting atomic.Bool // closed by Disconnect, which has already counted it
+	Login         Login
+	// Account is the connection's part of buffer-limit. Any goroutine may use it. It is closed with
+	// the connection, which returns all its bytes.
+	Account budget.Account
+	Memory  Memory
+
+	input  inputBuffer
+	Paused bool // the session reads no more input, see CanResume
+	// Barrier stops the session until work on another goroutine is done.
+	Barrier bool
+
+	Queue ReplyQueue
+	Gate  Gate
+
+	// Backend executes the requests for data. It is one of the other two: see chooseBackend.
+	Backend request.Backend
+	Engine  request.Backend // nil in a router
+	Proxy   request.Backend // nil at a data port
+	// Switched is set while requests are pending that an earlier backend executes.
+	Switched bool
+	State    request.ClientState
+
+	// Values that refresh has read.
+	Now              int64 // unix ms
+	Ready, Clustered bool
+	Busy             bool // a script has exceeded busy-reply-threshold
+
+	// The present request. These are fields, so that they need no allocation.
+	Request request.Request
+	// SamePipeline is set while request needs only another command to be the next Request. Making it
+	// anew would cost a twentieth of a GET.
+	SamePipeline bool
+	Command      [1]request.Command
+	Args         [][]byte
+	Hint         request.Hint // of its first key
+	Reply        request.Reply
+
+	Meter    Meter
+	Messages UnreadMessages
+
+	Out resp.Writer // w.Buf is the session's output, in both protocols
+
+	// FrontEnd is that of RESP until the first byte shows another protocol.
+	FrontEnd  FrontEnd
+	unordered bool // replies are sent when they are ready, not in the order of the requests
+	Postponed bool // the front end has a parsed request that waits: see FrontEnd.RunPostponed
+	Muted     bool // the present request gets no reply
+
+	Status Status
+}
+
+// Status is the part of a session that other goroutines may read, for example for CLIENT LIST.
+type Status struct {
+	OpenedAt   int64        // unix ms
+	LastActive atomic.Int64 // time of the last request or reply
+	frameSince atomic.Int64 // unix ms; since then a command is incomplete; 0: none
+	OutSince   atomic.Int64 // unix ms; since then output is unread; 0: none
+	refused    atomic.Bool  // see refuseOutput
+	LoggedIn   atomic.Bool  // logged in, or no login necessary
+	Subscribed atomic.Bool  // the client has subscribed to channels
+	Proxied    atomic.Bool  // Session.Proxy is set
+	Protocol   atomic.Uint32
+	Info       atomic.Pointer[ClientInfo]
+	user       atomic.Pointer[auth.User] // login.user; see LoadUser
+	Activity   ClientActivity
+	// trimmed is the time of the last call of trim.
+	trimmed atomic.Int64
+}
+
+// KeepBufferBytes is the maximum size of a buffer that an idle connection keeps.
+const KeepBufferBytes = 4 << 10
+
+// Refresh reads the clock and the state of the node once for all available input. The state may change
+// in the meantime. That is safe: a node that gets its first peer still leads all its partitions for a much
+// longer time, and refuses writes that were planned for a single node.
+func (s *Session) Refresh() {
+	shared := s.Shared
+	s.Now = shared.NowMs()
+	s.Ready = shared.Local.Ready()
+	s.Clustered = shared.Local.Clustered()
+	s.Busy = shared.Engine != nil && shared.Engine.ScriptOverdue()
+	s.SamePipeline = false
+	if s.Proxy != nil {
+		s.chooseBackend()
+	}
+}
+
+// Idle reports whether everything that was asked for has been answered.
+func (s *Session) Idle() bool { return s.Queue.Open == 0 && !s.Paused && len(s.Gate.Delayed) == 0 }
+
+// Trim gives back what the session keeps for reuse. A connection that is idle
+// then holds little more than its place in the tables of connections.
+func (s *Session) Trim() {
+	if !s.Idle() || s.input.off < len(s.input.buf) {
+		return
+	}
+	s.input = inputBuffer{}
+	s.Args = nil
+	s.Queue.Free, s.Queue.freeCount = nil, 0
+	s.Queue.spare = nil
+	for _, backend := range s.backends() {
+		backend.Trim()
+	}
+	s.FrontEnd.Trim()
+	s.Memory.Recount()
+}
+
+// Fail ends the connection for a reason that the operator should see.
+func (s *Session) Fail(reason metrics.CloseReason, err error) {
+	if s.Closing {
+		return
+	}
+	s.Closing = true
+	s.Shared.noteClose(s, reason, err)
+}
+
+// Closed reports whether the driver has closed the connection. It is safe for concurrent use.
+func (s *Session) Closed() bool { return s.State.Closed.Load() }
+
+// Interrupt ends all requests that wait for keys. It is safe for concurrent use.
+func (s *Session) Interrupt(why Interruption) {
+	if front := s.LoadFrontEnd(); front != nil {
+		front.Interrupt(why)
+	}
+	if s.Engine != nil {
+		s.Engine.Interrupt()
+	}
+}
+
+// hangUp ends the waiting of a client that has closed its side of the connection. Otherwise an element
+// could be removed for nobody. A script may go on for a while, because the client may still read its reply.
+func (s *Session) hangUp() {
+	s.State.HungUp.Store(true)
+	s.Interrupt(ClientHungUp)
+}
+
+// DropArgs clears the references to the input, and frees a large argument list.
+func (s *Session) DropArgs() {
+	s.SamePipeline = false
+	s.Command[0].Args = nil
+	s.Request.Commands, s.Request.Checks = nil, nil
+	if cap(s.Args) > 64 {
+		s.Args = nil
+		return
+	}
+	clear(s.Args[:cap(s.Args)]) // an earlier command may have had more arguments
+	s.Args = s.Args[:0]
+}

@@ -1,0 +1,260 @@
+package session
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/pubsub"
+)
+
+// Options configure a Server.
+type Options struct {
+	// Commands is required.
+	Commands *command.Table
+	// Local is the node of this process, and NewEngine makes the engine for its data. vega-router has
+	// neither.
+	Local     nodeapi.Local
+	NewEngine func(request.Environment) request.Engine
+	// Cluster executes the requests of the proxy port, and all requests if there is no Node. nil: no proxy
+	// port.
+	Cluster *proxy.Cluster
+	Live    *config.Live
+	Users   *auth.Users     // nil: every client has all permissions
+	Network network.Network // nil: that of the operating system
+	TLS     *tls.Config     // nil: plain TCP
+	Logger  *slog.Logger
+	Clock   func() time.Time
+	// Shutdown is called when a client requests the end of the process. It must return at once.
+	Shutdown func()
+	// SettingsChanged is called after CONFIG SET. If it returns an error, the change is undone. May be nil.
+	SettingsChanged func(old, now *config.Server) error
+	// RewriteSettings writes the settings into the configuration file, for CONFIG REWRITE. nil: there is none.
+	RewriteSettings func(now *config.Server) error
+	// Parameters returns the settings for CONFIG GET; nil: those of Live.
+	Parameters func(match func(name string) bool) []config.Pair
+	// Facts returns the data for STATS in the native protocol, which is sent as JSON.
+	Facts func() any
+	// Traces gets spans for slow commands, for those that clients trace, and for one in TraceEvery others (0: none). nil: no traces.
+	Traces     *otlp.Exporter
+	TraceEvery int
+	// Version is shown in HELLO, INFO and the native handshake.
+	Version string
+}
+
+// Shared is what all sessions of a process have in common. Its methods are safe for concurrent use, once
+// the server has set the fields that NewShared leaves empty.
+type Shared struct {
+	Options      Options
+	Live         *config.Live
+	Logger       *slog.Logger
+	Table        *command.Table
+	Limits       wire.Limits
+	Users        *auth.Users
+	LoginLimiter *auth.Limiter
+
+	// The server sets these before it accepts connections.
+	NewRESP, NewNative func(*Session) FrontEnd
+	Engine             request.Engine // nil without a node
+	Addr               netip.AddrPort // of the data port
+	ProxyAddr          netip.AddrPort // of the proxy port
+
+	Local      nodeapi.Local
+	Slots      *atomic.Pointer[ring.Table] // the node's; nil without one
+	Durability wire.Durability             // of writes
+	routerID   string                      // of a process without a node: 32 hexadecimal digits, new at each start
+	proxies    proxy.Proxy
+	Scripts    *script.Engine // compiles and caches them
+
+	Hub   *pubsub.Hub
+	led   []bool      // partitions at the last call of CheckLeaders
+	ledBy *ring.Table // the slots at that time
+
+	Sessions    registry[*Session]
+	NextID      atomic.Uint64
+	Descriptors netloop.Descriptors
+	// Buffers counts the memory of all connections and scripts against buffer-limit. Memory that
+	// belongs to one connection is charged through Session.Account.
+	Buffers         *budget.Budget
+	connectionBytes int // see UseDriver
+
+	Counters        metrics.Counters
+	consoleCounters metrics.Counters // commands of the console, which are not part of the load
+	Rates           metrics.Rates
+	SlowLog         metrics.SlowLog
+	HotKeySampler   metrics.HotKeys
+	tracer          *metrics.Tracer // nil: no traces
+	InFlight        atomic.Int64    // requests whose replies are not in an output buffer yet
+	BlockedClients  atomic.Int64    // RESP clients that wait for keys
+	Unsent          atomic.Int64    // bytes of replies that wait, a part of buffers
+
+	Background sync.WaitGroup
+	Ctx        context.Context // of the work in the background
+	Cancel     context.CancelFunc
+}
+
+// NewShared returns the state for the sessions of one server. Version is what scripts see.
+func NewShared(o Options, redisVersion string) *Shared {
+	o.setDefaults()
+	c := o.Live.Current()
+	s := &Shared{
+		Options: o, Local: o.Local, Live: o.Live, Logger: o.Logger, Users: o.Users, Table: o.Commands,
+		Limits:       nativeLimits(c),
+		Durability:   durabilityOf(o.Local.DurabilityName()),
+		LoginLimiter: auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock),
+		Descriptors:  netloop.DivideDescriptors(netloop.DescriptorLimit()),
+		Buffers:      budget.New(func() int64 { return o.Live.Current().BufferLimit }),
+	}
+	s.Ctx, s.Cancel = context.WithCancel(context.Background())
+	s.Hub = s.newHub()
+	s.Scripts = script.New(script.Options{
+		Version: redisVersion, MaxMemory: script.DefaultMaxMemory, IdleVMs: script.Concurrency(),
+		Budget:       compileBudget{s},
+		CacheBytes:   func() int { return script.CodeBytes(s.Buffers.Limit()) },
+		CacheChanged: s.Buffers.Add,
+	})
+	s.proxies = proxy.Proxy{
+		Cluster: o.Cluster, Commands: s.Table, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
+		Connections:    s.openConnections,
+		MayNameClients: func() bool { return !s.HasNode() || s.Local.State.MayNameClients() },
+	}
+	s.SlowLog.Init(s.Buffers)
+	s.Counters.Init(o.Commands, o.Clock())
+	s.consoleCounters.Init(o.Commands, o.Clock())
+	if o.Traces != nil {
+		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
+	}
+	return s
+}
+
+func (o *Options) setDefaults() {
+	if o.Clock == nil {
+		o.Clock = time.Now
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Parameters == nil {
+		live := o.Live
+		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(live.Current(), match) }
+	}
+	if o.Network == nil {
+		o.Network = network.OS()
+	}
+}
+
+// Draining reports whether Stop was called.
+func (s *Shared) Draining() bool { return s.Sessions.Closed() }
+
+// Admit adds a new connection, or returns why it is refused.
+func (s *Shared) Admit(from, to netip.AddrPort, l Link) (*Session, metrics.CloseReason) {
+	c := s.Live.Current()
+	return s.Sessions.Admit(from.Addr(), s.MaxConnections(c), c.MaxConnectionsPerAddress, func() *Session {
+		return s.register(l, from, to)
+	})
+}
+
+// register counts a connection and makes its session.
+func (s *Shared) register(l Link, from, to netip.AddrPort) *Session {
+	s.Buffers.Add(s.connectionBytes)
+	s.Counters.Accepted.Add(1)
+	s.Counters.Connections[metrics.ProtocolUnknown].Add(1)
+	return s.newSession(l, from, to)
+}
+
+// Remove counts a connection out.
+func (s *Shared) Remove(ses *Session) {
+	ses.State.Closed.Store(true)
+	for _, backend := range ses.backends() {
+		backend.Close()
+	}
+	ses.FrontEnd.Close()
+	ses.Account.Close()
+	if s.Sessions.Leave(ses, ses.RemoteAddr.Addr()) {
+		s.Buffers.Give(s.connectionBytes)
+		s.Counters.Connections[ses.Status.Protocol.Load()].Add(-1)
+	}
+}
+
+func (s *Shared) newSession(l Link, from, to netip.AddrPort) *Session {
+	ses := &Session{Shared: s, Link: l, ID: s.NextID.Add(1), RemoteAddr: from, LocalAddr: to}
+	ses.Login.session = ses
+	ses.Memory.session = ses
+	ses.Meter.session = ses
+	ses.Messages.session = ses
+	ses.FrontEnd = s.NewRESP(ses)
+	ses.Account.Open(s.Buffers)
+	ses.Meter.Counts = &s.Counters
+	ses.Out.Proto = 2
+	if s.Engine != nil {
+		ses.Engine = s.Engine.Connect(backendClient{ses})
+		ses.Backend = ses.Engine
+	}
+	ses.Refresh()
+	ses.Status.Activity.Queued.Store(-1)
+	ses.Status.OpenedAt = ses.Now
+	ses.Status.LastActive.Store(ses.Now)
+	ses.Login.Required = s.Users != nil
+	if !ses.Login.Required {
+		ses.Login.SetUser(auth.Everybody())
+	}
+	ses.PublishInfo(ClientInfo{Redirect: -1})
+	return ses
+}
+
+// nativeLimits returns the limits that the native handshake announces.
+func nativeLimits(c *config.Server) wire.Limits {
+	l := wire.DefaultLimits()
+	l.MaxValue = uint32(c.MaxValueBytes)
+	l.MaxFrame = max(l.MaxFrame, l.MaxValue+1<<20) // with room for its key
+	return l
+}
+
+// durabilityOf returns the durability for receipts.
+func durabilityOf(name string) wire.Durability {
+	switch name {
+	case "always":
+		return wire.DurabilityAlways
+	case "everysec":
+		return wire.DurabilityEverySec
+	}
+	return wire.DurabilityNever
+}
+
+func (s *Shared) openConnections() (n int64) {
+	for protocol := range s.Counters.Connections {
+		n += s.Counters.Connections[protocol].Load()
+	}
+	return n
+}
+
+// compileBudget is the script.Budget of compilations. Each is judged by its own size.
+type compileBudget struct{ srv *Shared }
+
+func (b compileBudget) Take(n int) error {
+	var own budget.Account
+	own.Open(b.srv.Buffers)
+	return b.srv.TakeBuffers(&own, n)
+}
+
+func (b compileBudget) TakeSpare(int) bool { return false }
+
+func (b compileBudget) Give(n int) { b.srv.Buffers.Give(n) }

@@ -1,0 +1,33 @@
+package session
+
+import (
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+// Stats returns the server's statistics.
+func (s *Shared) Stats() metrics.Stats {
+	st := s.Counters.Stats()
+	st.Addr = s.Addr.String()
+	st.OutputHeld = s.Unsent.Load()
+	st.Blocked = s.CountBlocked()
+	if s.Engine != nil {
+		st.Watching, st.ChangesSent, st.Compacted = s.Engine.FeedStats()
+	}
+	st.InFlight = s.InFlight.Load() - st.Blocked - st.Watching
+	st.Slow = s.SlowLog.Count()
+	return st
+}
+
+// SlowCommands returns the last slow commands, the newest first.
+func (s *Shared) SlowCommands() []metrics.SlowCommand { return s.SlowLog.Commands() }
+
+// HotKeys returns the keys that clients use most; see metrics.HotKeys.Top.
+func (s *Shared) HotKeys() []metrics.HotKey { return s.HotKeySampler.Top(s.NowMs()) }
+
+// CountBlocked returns the number of clients that wait for keys.
+func (s *Shared) CountBlocked() int64 {
+	if s.Engine == nil {
+		return s.BlockedClients.Load()
+	}
+	return s.BlockedClients.Load() + s.Engine.AwaitingClients()
+}

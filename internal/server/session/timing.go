@@ -1,0 +1,100 @@
+package session
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/otlp"
+)
+
+// Meter counts and times the commands of a session, for the statistics, SLOWLOG and traces.
+type Meter struct {
+	session *Session
+	Batch   metrics.Batch
+	Counts  *metrics.Counters
+	Parent  *otlp.Parent // trace of the client that the commands belong to; nil: none
+}
+
+// EndBatch adds the commands of the session's batch to the counters.
+func (m *Meter) EndBatch() {
+	var each time.Duration
+	if runs := m.Batch.Runs(); len(runs) > 0 {
+		took := time.Since(m.Batch.Began)
+		each = m.Batch.Each(took)
+		m.deferCounting(runs, each)
+		if took > metrics.SlowAfter || took > m.session.Shared.SlowLimit() || m.session.Shared.tracer != nil {
+			m.noteBatch(runs, took)
+		}
+	}
+	m.Batch.End(m.Counts, each)
+}
+
+// trace sends a span for commands of the session that end now.
+func (m *Meter) trace(c metrics.Traced) {
+	c.Client = m.session.RemoteAddr.Addr()
+	m.session.Shared.tracer.Trace(c)
+}
+
+// SlowLimit returns the duration from which on a command is logged.
+func (s *Shared) SlowLimit() time.Duration {
+	if limit := s.Live.Current().SlowAfter; limit >= 0 {
+		return time.Duration(limit) * time.Microsecond
+	}
+	return math.MaxInt64
+}
+
+// TimesEach reports whether each command is timed by itself.
+func TimesEach(c *config.Server) bool {
+	return c.SlowAfter >= 0 && c.SlowAfter < config.DefaultSlowAfter
+}
+
+// NoteSlow logs a command of a session. args may be nil.
+func (s *Shared) NoteSlow(ses *Session, command string, args []string, took time.Duration) {
+	now := s.NowMs()
+	s.SlowLog.Keep(metrics.SlowCommand{
+		At: now, Command: command, Args: args, Seconds: took.Seconds(),
+		Client: ses.ID, Remote: FormatAddr(ses.RemoteAddr), Name: ses.Status.Info.Load().Name,
+	}, s.Live.Current().SlowKept, s.Buffers.Limit()/16)
+	if took < metrics.SlowAfter {
+		return // only SLOWLOG has it
+	}
+	if skipped, ok := s.SlowLog.MayLog(now); ok { // without the arguments, which may be secret
+		s.Logger.Warn("slow command", "command", command, "took", took.Round(time.Millisecond),
+			"client", ses.ID, "remote", ses.RemoteAddr, "others_not_logged", skipped)
+	}
+}
+
+// TimesEach reports whether each command of the session is timed by itself: those of the native protocol are not.
+func (m *Meter) TimesEach() bool {
+	return !m.session.unordered && TimesEach(m.session.Shared.Live.Current())
+}
+
+// noteBatch logs commands that were executed together, if they were slow, and traces them.
+func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
+	s := m.session
+	var names []string
+	calls, errors := uint64(0), uint64(0)
+	for i := range runs {
+		name := runs[i].Command.Name()
+		if runs[i].Calls == 0 || name == "vega|trace" { // late, or no work
+			continue
+		}
+		names = append(names, name)
+		calls, errors = calls+runs[i].Calls, errors+runs[i].Errors
+	}
+	if len(names) == 0 {
+		return
+	}
+	if took > s.Shared.SlowLimit() && !m.TimesEach() {
+		s.Shared.NoteSlow(s, strings.Join(names, " "), nil, took)
+	}
+	if s.Shared.tracer.Wants(m.Parent, calls, took) {
+		m.trace(metrics.Traced{
+			Name: strings.Join(names, " "), Calls: calls, Took: took,
+			Failed: errors > 0, Parent: m.Parent,
+		})
+	}
+}
