@@ -77,7 +77,7 @@ func (c *Conn) newCommand(r *request.Request, slots *ring.Table) (*forward, erro
 		f.keys = append(f.keys, maphash.Bytes(keySeed, keys.At(i)))
 	}
 	f.ownDeadline = spec.Kind == command.KindScript
-	f.complete = completeWhole
+	f.complete = hidingArguments(r, completeWhole)
 	if len(pieces) > 1 {
 		c.cluster.NoteDivided()
 		f.complete = func(f *forward) { f.completeDivided(spec, pieces) }

@@ -103,7 +103,7 @@ func (c *Conn) forwardCommandFrame(r *request.Request, slots *ring.Table) (pendi
 		if spec.Name == "swapdb" && slots.Len() > 1 {
 			return false, request.ErrSwapPartitions
 		}
-		c.sendFrame(&frame, max(partition, 0), completeFrame)
+		c.sendFrame(&frame, max(partition, 0), hidingArguments(r, completeFrame))
 		return true, nil
 	}
 	if r.User != nil {

@@ -1,0 +1,22 @@
+package proxy
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestFunctionStats_HidesTheArgumentsOfACall(t *testing.T) {
+	const name, end = "$14 running_script ", "$11 duration_ms :7 $7 engines *0 "
+	const call = "$4 name $1 f $7 command "
+	for stats, want := range map[string]string{
+		"*4 " + name + "*6 " + call + "*4 $5 FCALL $1 f $1 0 $6 secret " + end: "*4 " + name + "*6 " + call + "*2 $5 FCALL $1 f " + end,
+		"%2 " + name + "%3 " + call + "*3 $5 FCALL $1 f $1 0 " + end:           "%2 " + name + "%3 " + call + "*2 $5 FCALL $1 f " + end,
+		"%2 " + name + "_ $7 engines *0 ":                                      "%2 " + name + "_ $7 engines *0 ",
+		"-CLUSTERDOWN ":                                                        "-CLUSTERDOWN ",
+	} {
+		got := withoutArguments([]byte(strings.ReplaceAll(stats, " ", "\r\n")))
+		if got := strings.ReplaceAll(string(got), "\r\n", " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
