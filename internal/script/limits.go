@@ -12,5 +12,5 @@ const DefaultMaxMemory = 80 << 20
 // setting buffer-limit.
 func CodeBytes(bufferLimit int64) int { return int(min(64<<20, bufferLimit/8)) }
 
-// Concurrency returns how many scripts a server runs at the same time.
+// Concurrency returns how many slow scripts a server runs at the same time.
 func Concurrency() int { return max(4, 2*runtime.GOMAXPROCS(0)) }

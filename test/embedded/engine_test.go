@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -92,7 +93,7 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 		const clients, most = 3, 5
 		c := patientClient(t, addr)
 		writes := keepWriting(t, addr, "INCR", "count")
-		script := "redis.call('GET', 'count') " + spin + "redis.call('INCR', 'count') return redis.call('INCR', KEYS[1])"
+		source := "redis.call('GET', 'count') " + spin + "redis.call('INCR', 'count') return redis.call('INCR', KEYS[1])"
 		// Each client goes on until all have had two turns, so none may get far ahead.
 		var turns [clients]atomic.Int64
 		least := func() int64 { return min(turns[0].Load(), turns[1].Load(), turns[2].Load()) }
@@ -100,7 +101,7 @@ func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 		for i := range clients {
 			all.Go(func() {
 				for least() < 2 && !t.Failed() {
-					n, err := c.Eval(t.Context(), script, []string{fmt.Sprint("turns:", i)}, 0.04).Int64()
+					n, err := c.Eval(t.Context(), source, []string{fmt.Sprint("turns:", i)}, 0.04).Int64()
 					if err != nil || n > most {
 						t.Errorf("turn %d of client %d, while another has had %d: %v", n, i, least(), err)
 					}
@@ -149,6 +150,25 @@ func TestZUnionStore_EndsBesideWritesToItsSource(t *testing.T) {
 	n, err := c.ZUnionStore(t.Context(), "ranking", &redis.ZStore{Keys: []string{"today", "yesterday"}}).Result()
 	if n != members {
 		t.Errorf("%d members, %v", n, err)
+	}
+}
+
+func TestEval_ThatIsShortPassesAnyNumberOfSlowOnes(t *testing.T) {
+	t.Parallel()
+	addr := vegadbtest.Start(t).Addr()
+	c := patientClient(t, addr)
+	slow := script.Concurrency() + 3
+	for i := range slow {
+		conn := dialPlain(t, addr) // closing it ends the script
+		fmt.Fprintf(conn, "EVAL \"while true do end\" 1 slow:%d\r\n", i)
+	}
+	// Without a spare workspace, a request would wait until a slow script is ended, after five seconds.
+	for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
+		sent := time.Now()
+		err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"other"}).Err()
+		if took := time.Since(sent); err != nil || took > 4*time.Second {
+			t.Fatalf("after %v: %v", took, err)
+		}
 	}
 }
 

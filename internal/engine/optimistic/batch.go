@@ -189,8 +189,8 @@ func (e *Runner) answerFrom(p *node.Partition, j *job) (found bool) {
 func (b *batch) attempt(most int) (n int, again bool) {
 	ws := b.ws
 	ws.begin(b.taken[0].home)
-	if b.taken[0].slow {
-		b.stepAside()
+	if b.taken[0].slow && !b.goOnSlowly() {
+		return 0, true
 	}
 	began := time.Now()
 	for ; n < min(most, len(b.taken)); n++ {
@@ -253,14 +253,28 @@ func (b *batch) stepAside() {
 }
 
 // noteSlow is called while the present job has run for longer than slowAfter. It returns errPostponed
-// if earlier jobs wait for their commit.
+// if earlier jobs wait for their commit, or if the job must wait for its turn.
 func (b *batch) noteSlow() error {
 	if b.running > 0 {
 		b.taken[b.running].slow = true
 		return errPostponed
 	}
-	b.stepAside()
+	if !b.goOnSlowly() {
+		return errPostponed
+	}
 	return nil
+}
+
+// goOnSlowly is stepAside, unless the first job must wait for its turn. A job with a reservation does
+// not, because other writes wait for it.
+func (b *batch) goOnSlowly() bool {
+	ws, j := b.ws, b.taken[0]
+	j.slow = true
+	if !b.besideLane && ws.keys == nil && ws.partitions == nil && !ws.runner.lanes.slowTurns.take(j) {
+		return false
+	}
+	b.stepAside()
+	return true
 }
 
 // runJob runs one job on the copies.

@@ -4,6 +4,7 @@
 //
 //	job.go         a request, from its start to its reply
 //	lane.go        which jobs run together, and which wait
+//	slow_turns.go  the limit on slow scripts
 //	batch.go       the loop: attempt, commit, and what follows a conflict
 //	workspace*.go  the copies of the keys, the commands on them, and the log entry that results
 //	reserve.go     reservations, which ensure that every job ends

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -45,6 +46,7 @@ type job struct {
 	conflicts int
 	// slow is set if the job has run for slowAfter. Then it runs alone, and beside its lane.
 	slow bool
+	turn atomic.Int32 // see slowTurns
 	// waitsFor is the reservation of a key that the job wants to write; nil: none.
 	waitsFor *keyReservation
 	// reservation is the job's own while it waits for its turn; nil: none. Its client pays for it.

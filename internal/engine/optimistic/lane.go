@@ -36,13 +36,16 @@ type lanes struct {
 	// workspaces bounds how many batches run at once. An element is nil until it is needed.
 	workspaces chan *workspace
 	starved    atomic.Int32 // lanes that wait for a workspace
+	slowTurns  slowTurns
 	// idle passes a lane to a goroutine that waits for one. It has no buffer.
 	idle      chan *lane
 	idleCount atomic.Int32
 }
 
 func newLanes(e *Runner) *lanes {
-	ls := &lanes{runner: e, idle: make(chan *lane), workspaces: make(chan *workspace, script.Concurrency())}
+	ls := &lanes{runner: e, idle: make(chan *lane)}
+	ls.slowTurns.free = script.Concurrency()
+	ls.workspaces = make(chan *workspace, script.Concurrency()+spareWorkspaces)
 	for range cap(ls.workspaces) {
 		ls.workspaces <- nil
 	}
@@ -118,7 +121,11 @@ func (ls *lanes) serve(l *lane) {
 		ended := b.execute()
 		ws.release()
 		ls.workspaces <- ws
+		if b.besideLane {
+			ls.endTurn(jobs[0])
+		}
 		for _, j := range b.taken[:ended] {
+			ls.endTurn(j) // it may have been killed when it asked for one
 			j.done()
 		}
 		if rest := b.taken[ended:]; len(rest) > 0 || b.besideLane {
@@ -166,7 +173,7 @@ func (l *lane) takeRunnable() (runnable []*job) {
 
 // divide separates the waiting jobs that can run from the others. l.mu is held.
 func (l *lane) divide() (runnable, blocked []*job) {
-	if len(l.slow) == 0 && !slices.ContainsFunc(l.waiting, (*job).waitsForReservation) {
+	if len(l.slow) == 0 && !slices.ContainsFunc(l.waiting, (*job).waits) {
 		return l.waiting, nil
 	}
 	var ahead jobSet
@@ -175,7 +182,7 @@ func (l *lane) divide() (runnable, blocked []*job) {
 	}
 	for _, j := range l.waiting {
 		// With its keys reserved, a job must not wait for one that can only conflict with it.
-		if j.waitsForReservation() || j.reservation == nil && ahead.precedes(j) {
+		if j.waits() || j.reservation == nil && ahead.precedes(j) {
 			blocked = append(blocked, j)
 			ahead.add(j, false)
 		} else {
@@ -185,7 +192,11 @@ func (l *lane) divide() (runnable, blocked []*job) {
 	return runnable, blocked
 }
 
-func (j *job) waitsForReservation() bool {
+// waits reports whether a job waits for a reservation, or for its turn among the slow ones.
+func (j *job) waits() bool {
+	if j.turn.Load() == turnAwaited {
+		return true
+	}
 	if j.reservation != nil {
 		return !j.reservation.granted.Load()
 	}
@@ -268,6 +279,7 @@ func refuse(jobs []*job, err error) {
 		if k := j.takeReservation(); k != nil {
 			j.conn.runner.reservations.releaseKeys(k)
 		}
+		j.conn.runner.lanes.endTurn(j)
 		j.fail(err)
 		j.done()
 	}

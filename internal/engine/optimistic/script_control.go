@@ -223,7 +223,7 @@ func (s *scripts) whyStop(ws *workspace, since time.Time) error {
 func (s *scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server reads no more input of the client, it would not notice that the client has left.
-	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 {
+	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.slowTurns.wanted() {
 		return true
 	}
 	var slow jobSet
