@@ -63,7 +63,8 @@ var (
 	ErrFrameSize     = statusError(wire.TooLarge, "the reply exceeds the maximum frame size: request less at once")
 	ErrOldValues     = statusError(wire.UnknownOutcome,
 		"executed, but the requested old values exceed the maximum frame size")
-	ErrOnePartition = statusError(wire.InvalidArgument,
+	ErrReplyTooLarge = statusError(wire.UnknownOutcome, "executed, but the reply exceeds the maximum frame size")
+	ErrOnePartition  = statusError(wire.InvalidArgument,
 		"the keys are in several partitions of the cluster: use a common {tag}, or send a command for each key")
 	ErrReplyDropped = statusError(wire.UnknownOutcome,
 		"executed, but the reply was dropped, because too many large replies are waiting (buffer-limit)")

@@ -205,3 +205,17 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 		t.Error("the session goes on")
 	}
 }
+
+func TestNativeCommand_WhoseReplyExceedsAFrameGetsAnError(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	h.connect().setLarge("k", 600<<10)
+	h.srv.shared.Limits.MaxFrame = 1 << 20
+	n := h.connectNative()
+	reads := strings.Fields("VEGA EXEC 0 2 GET k 2 GET k")
+	if r := n.roundTrip(commandOf(0, 2, reads...)); r.Status != wire.TooLarge {
+		t.Errorf("a transaction of reads: %v", r.Status)
+	}
+	if r := n.roundTrip(commandOf(0, 2, append(reads, "2", "INCR", "n")...)); r.Status != wire.UnknownOutcome {
+		t.Errorf("a transaction that has written: %v", r.Status)
+	}
+}

@@ -73,7 +73,8 @@ func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
 			}
 			h.await("endless scripts", func() bool { return h.runningScripts() == hogs })
 			h.engine().Runner().SetPatience(10*time.Millisecond, 0)
-			if v, err := c.Eval(t.Context(), "return 1", keys).Result(); v != int64(1) || err != nil {
+			const slow = "for i = 1, 3e6 do end return 1" // a short one needs no slot
+			if v, err := c.Eval(t.Context(), slow, keys).Result(); v != int64(1) || err != nil {
 				t.Errorf("the script that has waited: %v, %v", v, err)
 			}
 			if err := <-ended; err == nil || !strings.Contains(err.Error(), tooSlow) {

@@ -44,9 +44,14 @@ func (s *frontEnd) identify(frame *wire.Request) frameID {
 // the reply is a failure.
 func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (failed bool) {
 	size := len(s.conn.Out.Buf) - start
-	if id.reads && size+wire.MaxReplyHeader > int(s.shared.Limits.MaxFrame) {
+	// The client would close the connection, which many requests may share.
+	if id.command && size+wire.MaxReplyHeader > int(s.shared.Limits.MaxFrame) {
 		s.conn.Out.Buf = s.conn.Out.Buf[:start]
-		s.writeFailure(id, request.ErrFrameSize)
+		if id.reads {
+			s.writeFailure(id, request.ErrFrameSize)
+		} else {
+			s.writeFailure(id, request.ErrReplyTooLarge)
+		}
 		return true
 	}
 	var room [wire.MaxReplyHeader]byte

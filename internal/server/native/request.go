@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -201,9 +202,14 @@ func (s *frontEnd) serveCommand(frame *wire.Request) error {
 	case onlyReads && !s.id.reads:
 		return errNotRead
 	}
+	if r.Form != request.Single {
+		s.id.reads = !slices.ContainsFunc(r.Commands, isNoRead)
+	}
 	s.conn.Login.Audit(spec, cmd.Args)
 	return s.submitAdmitted(r)
 }
+
+func isNoRead(c request.Command) bool { return c.Spec.Kind != command.KindRead }
 
 // serveKeyless executes a COMMAND that is not about data.
 func (s *frontEnd) serveKeyless(r *request.Request) error {

@@ -112,11 +112,11 @@ func (b *blocked) handleEvents() {
 		b.postponed = events
 	case events&eventUnblocked != 0:
 		b.fail(errUnblocked)
+	case events&eventStopped != 0: // a driver that stops reading also reports a hang-up
+		b.fail(errStopsBlocking)
 	case events&eventHungUp != 0: // as in Redis, there is no reply, and later input is not executed
 		s.conn.Closing = true
 		b.end(false)
-	case events&eventStopped != 0:
-		b.fail(errStopsBlocking)
 	case events&eventLate != 0:
 		b.pending.Buf.NullArray()
 		b.end(false)
