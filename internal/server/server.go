@@ -70,8 +70,8 @@ func (s *Server) Start(addr string) error {
 	return nil
 }
 
-// StartProxy opens the proxy port: its clients see one server with the data of the whole cluster. To be called after
-// Start.
+// StartProxy opens the proxy port: its clients see one server with the data of the whole cluster.
+// To be called after Start.
 func (s *Server) StartProxy(addr string) error {
 	s.proxyDriver = netloop.New(s.shared.DriverOptions(true), 1)
 	bound, err := s.proxyDriver.Start(addr)
@@ -128,12 +128,13 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 	return err
 }
 
-// ServeNode serves a connection on which another node, or this one, forwards requests of its clients. That node has
-// checked the clients' rights and counted their connections. It returns at once.
+// ServeNode serves a connection on which another node, or this one, forwards requests of its
+// clients. That node has checked the clients' rights and counted their connections. It returns at once.
 func (s *Server) ServeNode(conn net.Conn) { s.nodes.Serve(conn, s.shared.AcceptNode) }
 
-// ServeUser serves a connection inside this process, for a user who has logged in outside of it, for example in the
-// console. from is the user's address. Its commands reach the whole cluster. It returns at once.
+// ServeUser serves a connection inside this process, for a user who has logged in outside of it,
+// for example in the console. from is the user's address. Its commands reach the whole cluster. It
+// returns at once.
 func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) {
 	s.nodes.Serve(conn, func(c netloop.Conn) netloop.Session { return s.shared.AcceptUser(c, from, user) })
 }

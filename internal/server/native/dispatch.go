@@ -147,7 +147,9 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 func (s *Service) errAskANode() error {
 	text := "this operation is about a single node: connect to that node, not to the router"
 	if s.HasNode() {
-		text = fmt.Sprintf("this operation is about a single node: connect to the node's data port %d, not to its proxy port", s.Addr.Port())
+		text = fmt.Sprintf(
+			"this operation is about a single node: connect to the node's data port %d, not to its proxy port",
+			s.Addr.Port())
 	}
 	return &wire.Error{Status: wire.Unsupported, Text: text}
 }

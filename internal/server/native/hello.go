@@ -62,8 +62,8 @@ func (s *frontEnd) refuseHello(err error) {
 	s.sendHello(&reply)
 }
 
-// sendHello sends the server's hello. It depends on no data, and must come before the replies to requests that the client has sent with its
-// own hello, of which some may depend on nothing too.
+// sendHello sends the server's hello. It depends on no data, and must come before the replies to
+// requests that the client has sent with its own hello, of which some may depend on nothing too.
 func (s *frontEnd) sendHello(reply *wire.ServerHello) {
 	start, until := s.conn.BeginUnorderedReply()
 	s.conn.Out.Buf = reply.Append(s.conn.Out.Buf)
@@ -107,11 +107,16 @@ func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 // serverFeatures are the optional features of this server.
 const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureSlots
 
-// errOldClient is for clients that compute the partition of a key. They would send keys to the wrong nodes, and mix up the log indexes of partitions.
-var errOldClient = &wire.Error{Status: wire.UnsupportedVersion, Text: "partitions of this cluster were split, which this client does not understand: " +
-	"upgrade it, or connect to a proxy port"}
+// errOldClient is for clients that compute the partition of a key. They would send keys to the
+// wrong nodes, and mix up the log indexes of partitions.
+var errOldClient = &wire.Error{
+	Status: wire.UnsupportedVersion,
+	Text: "partitions of this cluster were split, which this client does not understand: " +
+		"upgrade it, or connect to a proxy port",
+}
 
-// understands reports whether the client finds the right partitions with a topology. With a single node, it does not matter.
+// understands reports whether the client finds the right partitions with a topology. With a single
+// node, it does not matter.
 func (s *frontEnd) understands(t *wire.Topology) bool {
 	return s.readsSlots || len(t.Firsts) == 0 || len(t.Nodes) == 1
 }
@@ -125,7 +130,8 @@ func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
 	}
 	nodeID, clusterID := s.shared.Identity()
 	topology, version := s.conn.Topology()
-	if s.readsSlots = hello.Features&wire.FeatureSlots != 0; !s.understands(topology) {
+	s.readsSlots = hello.Features&wire.FeatureSlots != 0
+	if !s.understands(topology) {
 		s.refuseHello(errOldClient)
 		s.conn.Fail(metrics.ClosedRefused, errOldClient)
 		return
@@ -133,8 +139,15 @@ func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
 	s.handshakeDone = true
 	s.conn.Status.LoggedIn.Store(true)
 	reply := wire.ServerHello{
-		Status: wire.OK, Version: hello.Negotiate(), Features: hello.Features & serverFeatures, Limits: s.shared.Limits, Epoch: topology.Epoch,
-		NodeID: nodeID, ClusterID: clusterID, ServerVersion: s.shared.Options.Version, TimeMs: uint64(s.shared.NowMs()),
+		Status:        wire.OK,
+		Version:       hello.Negotiate(),
+		Features:      hello.Features & serverFeatures,
+		Limits:        s.shared.Limits,
+		Epoch:         topology.Epoch,
+		NodeID:        nodeID,
+		ClusterID:     clusterID,
+		ServerVersion: s.shared.Options.Version,
+		TimeMs:        uint64(s.shared.NowMs()),
 	}
 	if s.conn.UsesProxy() {
 		s.addClusterOffer(&reply)

@@ -222,7 +222,9 @@ func (s *frontEnd) serveKeyless(r *request.Request) error {
 	}
 	s.conn.Login.Audit(cmd.Spec, cmd.Args)
 	// At a data port it is about this node, because that is where the others send it.
-	args, user, toAll := request.CloneArgs(cmd.Args), s.conn.Login.User, s.conn.UsesProxy()
+	args := request.CloneArgs(cmd.Args)
+	user := s.conn.Login.User
+	toAll := s.conn.UsesProxy()
 	s.async(func(ctx context.Context, w *resp.Writer) error {
 		s.service.broadcaster.Broadcast(ctx, w, user, cmd.Spec, args, toAll)
 		return nil

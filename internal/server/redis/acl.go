@@ -34,12 +34,20 @@ func aclHandlers() map[string]handler {
 			s.conn.Out.Array(len(users))
 			for i := range users {
 				r := s.service.rulesOf(&users[i])
-				s.conn.Out.BulkString(fmt.Sprintf("user %s %s %s %s %s", users[i].Name, strings.Join(r.flags, " "), r.keys, r.channels, r.commands))
+				s.conn.Out.BulkString(fmt.Sprintf("user %s %s %s %s %s",
+					users[i].Name, strings.Join(r.flags, " "), r.keys, r.channels, r.commands))
 			}
 		},
-		"acl|getuser": handleACLGetUser, "acl|cat": handleACLCat, "acl|dryrun": handleACLDryRun, "acl|log": handleACLLog, "acl|genpass": handleACLGenPass,
-		"acl|load": handleACLLoad, "acl|setuser": handleACLSetUser, "acl|deluser": handleACLDelUser,
-		"acl|save": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.OK() }, // every change is stored at once
+		"acl|getuser": handleACLGetUser,
+		"acl|cat":     handleACLCat,
+		"acl|dryrun":  handleACLDryRun,
+		"acl|log":     handleACLLog,
+		"acl|genpass": handleACLGenPass,
+		"acl|load":    handleACLLoad,
+		"acl|setuser": handleACLSetUser,
+		"acl|deluser": handleACLDelUser,
+		// every change is stored at once
+		"acl|save": func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.OK() },
 	}
 }
 
@@ -58,7 +66,10 @@ type aclRules struct {
 }
 
 func (s *Service) rulesOf(u *auth.User) (r aclRules) {
-	r.flags, r.commands, r.keys, r.channels = []string{"on"}, "+@all", "~*", "&*"
+	r.flags = []string{"on"}
+	r.commands = "+@all"
+	r.keys = "~*"
+	r.channels = "&*"
 	if s.Users == nil {
 		r.flags = append(r.flags, "nopass")
 	}
@@ -145,11 +156,14 @@ func handleACLDryRun(s *frontEnd, _ *command.Spec, args [][]byte) {
 	case err == nil:
 		s.conn.Out.OK()
 	case errors.Is(err, request.ErrKeyDenied):
-		s.conn.Out.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' key", u.Name, deniedKey(u, spec, asked)))
+		s.conn.Out.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' key",
+			u.Name, deniedKey(u, spec, asked)))
 	case errors.Is(err, request.ErrChannel):
-		s.conn.Out.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' channel", u.Name, deniedChannel(u, spec, asked)))
+		s.conn.Out.BulkString(fmt.Sprintf("User %s has no permissions to access the '%s' channel",
+			u.Name, deniedChannel(u, spec, asked)))
 	default:
-		s.conn.Out.BulkString(fmt.Sprintf("User %s has no permissions to run the '%s' command", u.Name, spec.FullName()))
+		s.conn.Out.BulkString(fmt.Sprintf("User %s has no permissions to run the '%s' command",
+			u.Name, spec.FullName()))
 	}
 }
 
@@ -186,7 +200,8 @@ func handleACLGenPass(s *frontEnd, _ *command.Spec, args [][]byte) {
 		bits = n
 	}
 	if bits <= 0 || bits > 4096 {
-		s.conn.Out.Errorf("ERR", "ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
+		s.conn.Out.Errorf("ERR",
+			"ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 		return
 	}
 	random := make([]byte, (bits+7)/8)
@@ -236,9 +251,13 @@ func handleACLDelUser(s *frontEnd, spec *command.Spec, args [][]byte) {
 	})
 }
 
-// changeUsers replaces the users by those that edit returns as a users file: in the whole cluster, or on a node that keeps its data in memory only until it
-// stops. edit also writes the reply.
-func changeUsers(s *frontEnd, spec *command.Spec, edit func(users *auth.Users, w *resp.Writer) (document string, err error)) {
+// changeUsers replaces the users by those that edit returns as a users file: in the whole cluster,
+// or on a node that keeps its data in memory only until it stops. edit also writes the reply.
+func changeUsers(
+	s *frontEnd,
+	spec *command.Spec,
+	edit func(users *auth.Users, w *resp.Writer) (document string, err error),
+) {
 	if s.shared.Users == nil {
 		s.conn.Out.Error(errNoUsersFile)
 		return
@@ -260,10 +279,12 @@ func changeUsers(s *frontEnd, spec *command.Spec, edit func(users *auth.Users, w
 	}, nil)
 }
 
-// changeUsersTimeout is how long a change of the users is repeated while clients of other nodes change them, too.
+// changeUsersTimeout is how long a change of the users is repeated while clients of other nodes
+// change them, too.
 const changeUsersTimeout = 10 * time.Second
 
-// tryChangeUsers is changeUsers for a single attempt. Afterwards this node knows the cluster's users, also if they have changed meanwhile.
+// tryChangeUsers is changeUsers for a single attempt. Afterwards this node knows the cluster's
+// users, also if they have changed meanwhile.
 func (s *Service) tryChangeUsers(ctx context.Context, edit func(users *auth.Users) (document string, err error)) error {
 	seen := s.Users.Document()
 	document, err := edit(s.Users)

@@ -37,7 +37,9 @@ func (l *refusals) add(s *session.Session, reason, object, user string) {
 	user = strings.Clone(user[:min(len(user), session.AuditBytes)])
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at := slices.IndexFunc(l.all, func(r refusal) bool { return r.reason == reason && r.object == object && r.user == user })
+	at := slices.IndexFunc(l.all, func(r refusal) bool {
+		return r.reason == reason && r.object == object && r.user == user
+	})
 	r := refusal{id: l.last, reason: reason, object: object, user: user, first: now}
 	if at >= 0 {
 		r = l.all[at]
@@ -56,7 +58,9 @@ func noteDenied(s *frontEnd, err error, spec *command.Spec, args [][]byte) {
 	if err != request.ErrNoPermission && err != request.ErrKeyDenied && err != request.ErrChannel {
 		return
 	}
-	user, reason, object := s.conn.Login.User, "command", []byte(spec.FullName())
+	user := s.conn.Login.User
+	reason := "command"
+	object := []byte(spec.FullName())
 	switch {
 	case errors.Is(err, request.ErrKeyDenied):
 		reason, object = "key", deniedKey(user, spec, args)
@@ -89,8 +93,11 @@ func handleACLLog(s *frontEnd, _ *command.Spec, args [][]byte) {
 		s.conn.Out.Map(10)
 		s.conn.Out.BulkString("count")
 		s.conn.Out.Int(r.count)
-		for _, field := range []string{"reason", r.reason, "context", "toplevel", "object", r.object, "username", r.user,
-			"age-seconds", strconv.FormatFloat(float64(s.conn.Now-r.first)/1000, 'g', -1, 64), "client-info", r.client, "entry-id"} {
+		for _, field := range []string{
+			"reason", r.reason, "context", "toplevel", "object", r.object, "username", r.user,
+			"age-seconds", strconv.FormatFloat(float64(s.conn.Now-r.first)/1000, 'g', -1, 64),
+			"client-info", r.client, "entry-id",
+		} {
 			s.conn.Out.BulkString(field)
 		}
 		s.conn.Out.Int(r.id)

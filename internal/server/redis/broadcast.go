@@ -11,14 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// Each node has its own subscribers, running scripts and script cache. The proxy port and the router look like one server, so they send a command
-// about these to all nodes, and join the replies.
+// Each node has its own subscribers, running scripts and script cache. The proxy port and the
+// router look like one server, so they send a command about these to all nodes, and join the replies.
 
 // broadcastCommand is such a command.
 type broadcastCommand struct {
-	here func(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte) // executes it for this process; may wait in a cluster, if kills is set
+	// executes it for this process; may wait in a cluster, if kills is set
+	here func(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte)
+
 	join func(replies [][]byte) []byte
-	// kills is set for commands that reach all nodes from a data port, too. For the others, clients of Redis Cluster ask each node themselves.
+	// kills is set for commands that reach all nodes from a data port, too. For the others, clients
+	// of Redis Cluster ask each node themselves.
 	kills bool
 	// lists is set if the reply is a list of channels, of which a user sees only its own.
 	lists bool
@@ -89,7 +92,10 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 
 // forwardToAll sends a broadcastCommand to all nodes, and writes their joined reply.
 func (s *Service) forwardToAll(ctx context.Context, w *resp.Writer, spec *command.Spec, args [][]byte) {
-	replies, err := s.Options.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpCommand, Body: proxy.CommandBody(w.Proto, args)})
+	replies, err := s.Options.Cluster.ForwardToAll(ctx, &wire.Request{
+		Op:   wire.OpCommand,
+		Body: proxy.CommandBody(w.Proto, args),
+	})
 	if err != nil {
 		proxy.WriteError(w, err)
 		return

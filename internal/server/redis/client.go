@@ -52,8 +52,8 @@ func (s *frontEnd) publishInfo() {
 	s.conn.PublishInfo(info)
 }
 
-// publishWork updates what CLIENT LIST says about the client's requests. It is called after each batch of them, so it writes only what
-// has changed.
+// publishWork updates what CLIENT LIST says about the client's requests. It is called after each
+// batch of them, so it writes only what has changed.
 func (s *frontEnd) publishWork() {
 	m, t := &s.conn.Status.Activity, &s.transaction
 	queued := int64(-1)

@@ -16,14 +16,17 @@ import (
 func clientControlHandlers() map[string]handler {
 	return map[string]handler{
 		"client|kill": handleClientKill, "client|pause": handleClientPause, "client|reply": handleClientReply,
-		"client|unpause":  func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.service.Hooks.unpause(); s.conn.Out.OK() },
+		"client|unpause": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.service.Hooks.unpause()
+			s.conn.Out.OK()
+		},
 		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientSwitch,
 		"monitor": handleMonitor,
 	}
 }
 
-// handleClientSwitch checks the argument of a command that needs no action: VegaDB disconnects no clients to free memory, and reads change nothing
-// but one bit for each key.
+// handleClientSwitch checks the argument of a command that needs no action: VegaDB disconnects no
+// clients to free memory, and reads change nothing but one bit for each key.
 func handleClientSwitch(s *frontEnd, _ *command.Spec, args [][]byte) {
 	if !resp.EqualFold(args[2], "on") && !resp.EqualFold(args[2], "off") {
 		s.conn.Out.Error(request.ErrSyntax)
@@ -77,7 +80,8 @@ func handleClientKill(s *frontEnd, _ *command.Spec, args [][]byte) {
 		if skipped || other.Disconnecting.Load() || !filter.matches(&c) {
 			continue
 		}
-		if killed++; other == s.conn {
+		killed++
+		if other == s.conn {
 			suicide = true
 		} else {
 			s.shared.Disconnect(other, metrics.ClosedKilled, "CLIENT KILL")

@@ -29,7 +29,13 @@ type clientEntry struct {
 }
 
 // clientTypes are the types of clients in CLIENT LIST and CLIENT KILL. No client is a master or a replica.
-var clientTypes = map[string]string{"normal": "normal", "master": "master", "replica": "replica", "slave": "replica", "pubsub": "pubsub"}
+var clientTypes = map[string]string{
+	"normal":  "normal",
+	"master":  "master",
+	"replica": "replica",
+	"slave":   "replica",
+	"pubsub":  "pubsub",
+}
 
 // kind returns the client's type.
 func (c *clientEntry) kind() string {
@@ -53,23 +59,31 @@ func (c *clientEntry) flags() string {
 	return cmp.Or(flags, "N")
 }
 
-// line returns the client's line, including the line end. It has the fields of Redis and Valkey in their order. Buffers for reading and
-// writing belong to the server and not to a client, so those fields are 0.
+// line returns the client's line, including the line end. It has the fields of Redis and Valkey in
+// their order. Buffers for reading and writing belong to the server and not to a client, so those
+// fields are 0.
 func (c *clientEntry) line(now int64) string {
 	name := "NULL"
 	if id := c.Command.Load(); id > 0 {
 		name = c.table.ByID(uint16(id - 1)).FullName()
 	}
-	unread, unsent, transaction := c.Unread.Load(), c.Unsent.Load(), c.Transaction.Load()
+	unread := c.Unread.Load()
+	unsent := c.Unsent.Load()
+	transaction := c.Transaction.Load()
 	chunks := 0
 	if unsent > 0 {
 		chunks = 1
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s capa= db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d "+
-		"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d "+
-		"lib-name=%s lib-ver=%s tot-net-in=%d tot-net-out=%d tot-cmds=%d protocol=%s\n",
-		c.ID, session.FormatAddr(c.Remote), session.FormatAddr(c.Local), c.Name, (now-c.OpenedAt)/1000, max(now-c.LastActive, 0)/1000, c.flags(), c.Database,
-		c.Subscriptions[pubsub.Channel], c.Subscriptions[pubsub.Pattern], c.Subscriptions[pubsub.Sharded], c.Queued.Load(), c.Watched.Load(),
+	return fmt.Sprintf(
+		"id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s "+
+			"capa= db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d "+
+			"qbuf=%d qbuf-free=0 argv-mem=0 multi-mem=%d rbs=0 rbp=0 obl=0 oll=%d "+
+			"omem=%d tot-mem=%d events=r cmd=%s user=%s redir=%d resp=%d "+
+			"lib-name=%s lib-ver=%s tot-net-in=%d tot-net-out=%d tot-cmds=%d protocol=%s\n",
+		c.ID, session.FormatAddr(c.Remote), session.FormatAddr(c.Local), c.Name,
+		(now-c.OpenedAt)/1000, max(now-c.LastActive, 0)/1000, c.flags(), c.Database,
+		c.Subscriptions[pubsub.Channel], c.Subscriptions[pubsub.Pattern],
+		c.Subscriptions[pubsub.Sharded], c.Queued.Load(), c.Watched.Load(),
 		unread, transaction, chunks, unsent, unread+unsent+transaction, name, c.User, c.Redirect, c.RESP,
 		c.LibName, c.LibVersion, c.In.Load(), c.Out.Load(), c.Calls.Load(), c.Protocol)
 }
@@ -167,7 +181,8 @@ func (x *clientFilterContext) parse(args [][]byte) (f clientFilter, err *resp.Er
 			}
 			f.add(func(c *clientEntry) bool { return (x.now-c.OpenedAt)/1000 >= seconds })
 		case "skipme":
-			if f.skipMe = strings.ToLower(value); f.skipMe != "yes" && f.skipMe != "no" {
+			f.skipMe = strings.ToLower(value)
+			if f.skipMe != "yes" && f.skipMe != "no" {
 				return f, request.ErrSyntax
 			}
 			if f.skipMe == "yes" {

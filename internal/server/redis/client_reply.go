@@ -33,11 +33,14 @@ func handleClientReply(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 }
 
-// executeSilently executes a command whose reply the client does not want. Messages, and the confirmations of SUBSCRIBE and its relatives, are sent all the same.
+// executeSilently executes a command whose reply the client does not want. Messages, and the
+// confirmations of SUBSCRIBE and its relatives, are sent all the same.
 func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error) {
 	before := s.silence
 	s.conn.Muted = spec == nil || spec.Group != "pubsub" || !strings.HasSuffix(spec.Name, "subscribe")
-	mark, alone := len(s.conn.Out.Buf), s.conn.Queue.Head == nil // otherwise earlier replies may be added, and this one has a pending reply
+	// otherwise earlier replies may be added, and this one has a pending reply
+	mark := len(s.conn.Out.Buf)
+	alone := s.conn.Queue.Head == nil
 	if before == silenceNext {
 		s.silence = silenceNone
 	}

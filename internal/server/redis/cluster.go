@@ -17,16 +17,23 @@ import (
 // (see clusterMode).
 func clusterHandlers() map[string]handler {
 	handlers := map[string]handler{
-		"asking":            func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.OK() },
-		"readonly":          func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.conn.Out.OK() },
-		"readwrite":         func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.conn.Out.OK() },
-		"cluster|keyslot":   handleQuestion,
-		"cluster|myid":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.BulkString(s.service.MyRedisID()) },
-		"cluster|myshardid": handleClusterMyShardID,
-		"cluster|info":      handleClusterInfo, "cluster|nodes": handleClusterNodes,
-		"cluster|slots": handleClusterSlots, "cluster|shards": handleClusterShards,
-		"cluster|links": handleClusterLinks, "cluster|replicas": handleClusterReplicas, "cluster|slaves": handleClusterReplicas,
-		"cluster|countkeysinslot": handleOnBackend, "cluster|getkeysinslot": handleOnBackend,
+		"asking":          func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.OK() },
+		"readonly":        func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = true; s.conn.Out.OK() },
+		"readwrite":       func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.fromReplicas = false; s.conn.Out.OK() },
+		"cluster|keyslot": handleQuestion,
+		"cluster|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.conn.Out.BulkString(s.service.MyRedisID())
+		},
+		"cluster|myshardid":       handleClusterMyShardID,
+		"cluster|info":            handleClusterInfo,
+		"cluster|nodes":           handleClusterNodes,
+		"cluster|slots":           handleClusterSlots,
+		"cluster|shards":          handleClusterShards,
+		"cluster|links":           handleClusterLinks,
+		"cluster|replicas":        handleClusterReplicas,
+		"cluster|slaves":          handleClusterReplicas,
+		"cluster|countkeysinslot": handleOnBackend,
+		"cluster|getkeysinslot":   handleOnBackend,
 	}
 	for name, h := range handlers {
 		handlers[name] = func(s *frontEnd, spec *command.Spec, args [][]byte) {
@@ -105,7 +112,8 @@ func nodeLine(s *frontEnd, t *wire.Topology, m *shardMap, n uint16) string {
 		link = "disconnected"
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", redisID(node.ID), request.RedisAddress(node.Address), portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
+	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", redisID(node.ID), request.RedisAddress(node.Address),
+		portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
 	for _, r := range m.rangesOf(n) {
 		if r.first == r.last {
 			fmt.Fprintf(&b, " %d", r.first)
@@ -214,7 +222,9 @@ func handleClusterShards(s *frontEnd, _ *command.Spec, _ [][]byte) {
 
 func writeShardNode(s *frontEnd, n *wire.TopologyNode, master bool) {
 	host, _ := request.SplitAddress(n.Address)
-	role, health, port := "replica", "online", "port"
+	role := "replica"
+	health := "online"
+	port := "port"
 	if master {
 		role = "master"
 	}
@@ -247,7 +257,9 @@ func writeShardNode(s *frontEnd, n *wire.TopologyNode, master bool) {
 func handleClusterLinks(s *frontEnd, _ *command.Spec, _ [][]byte) {
 	t, _ := s.conn.Topology()
 	me, _ := s.shared.Identity()
-	peers := slices.DeleteFunc(slices.Clone(t.Nodes), func(n wire.TopologyNode) bool { return n.ID == me || n.State == wire.StateDown })
+	peers := slices.DeleteFunc(slices.Clone(t.Nodes), func(n wire.TopologyNode) bool {
+		return n.ID == me || n.State == wire.StateDown
+	})
 	slices.SortFunc(peers, func(a, b wire.TopologyNode) int { return cmp.Compare(a.ID, b.ID) })
 	s.conn.Out.Array(len(peers))
 	for _, n := range peers {

@@ -19,7 +19,8 @@ func connectionHandlers() map[string]handler {
 	}
 }
 
-// handlePing answers in the form of a message while a RESP2 client listens to channels, because it expects nothing else then.
+// handlePing answers in the form of a message while a RESP2 client listens to channels, because it
+// expects nothing else then.
 func handlePing(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if !s.subscribed() || s.conn.Out.Proto > 2 {
 		writePing(&s.conn.Out, spec, args)
@@ -74,7 +75,8 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 	var user *auth.User
 	w := s.async(spec, func(_ context.Context, w *resp.Writer) {
 		var err error
-		if user, err = s.shared.Users.Login(s.shared.LoginLimiter, s.conn.RemoteAddr.Addr(), name, password); err != nil {
+		user, err = s.shared.Users.Login(s.shared.LoginLimiter, s.conn.RemoteAddr.Addr(), name, password)
+		if err != nil {
 			w.Error(loginError(err))
 		}
 	}, nil)
@@ -129,7 +131,8 @@ func (s *Service) clusterMode() bool {
 	return !s.HasNode() || s.Local.Clustered() || s.Live.Current().HasPeers()
 }
 
-// clusterMode is the server's mode as the session's client is shown it. The proxy port is a single Redis server.
+// clusterMode is the server's mode as the session's client is shown it. The proxy port is a single
+// Redis server.
 func (s *frontEnd) clusterMode() bool { return s.conn.Proxy == nil && s.service.clusterMode() }
 
 // redisMode is the mode's name in HELLO and INFO.
@@ -167,7 +170,9 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 	for rest := args[min(len(args), 2):]; len(rest) > 0; {
 		switch option := strings.ToLower(string(rest[0])); {
 		case option == "auth" && len(rest) >= 3:
-			h.User, h.Password, rest = rest[1], rest[2], rest[3:]
+			h.User = rest[1]
+			h.Password = rest[2]
+			rest = rest[3:]
 		case option == "setname" && len(rest) >= 2:
 			h.Name, rest = rest[1], rest[2:]
 			if !validName(h.Name) {
@@ -241,7 +246,8 @@ func writeAuthOpen(w *resp.Writer, args [][]byte) {
 func loginError(err error) *resp.Error {
 	var limited *auth.LimitedError
 	if errors.As(err, &limited) {
-		return resp.Errorf("ERR", "too many failed logins from this address, try again in %d s", int(limited.RetryAfter.Seconds())+1)
+		return resp.Errorf("ERR", "too many failed logins from this address, try again in %d s",
+			int(limited.RetryAfter.Seconds())+1)
 	}
 	return errWrongPassword
 }

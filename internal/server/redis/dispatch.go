@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// maxPendingReplies is how many writes of one RESP connection may wait for the disk before the session reads no more
-// commands.
+// maxPendingReplies is how many writes of one RESP connection may wait for the disk before the
+// session reads no more commands.
 const maxPendingReplies = 4096
 
 // UnauthenticatedOutput limits the output of a connection before the login.
@@ -53,7 +53,8 @@ func (s *frontEnd) Consume(data []byte) int {
 			s.Release()
 		}
 		if s.conn.Login.User == nil {
-			if told += len(s.conn.Out.Buf) - mark; told > UnauthenticatedOutput {
+			told += len(s.conn.Out.Buf) - mark
+			if told > UnauthenticatedOutput {
 				s.conn.Fail(metrics.ClosedOutputLimit, errors.New("too many requests before authentication"))
 			}
 		}
@@ -264,7 +265,8 @@ func (s *frontEnd) replyError(spec *command.Spec, err error) {
 // worthPrefetching reports whether prefetching is possible and useful: the session executes its commands
 // directly one after another, and there is enough data.
 func (s *frontEnd) worthPrefetching() bool {
-	return s.conn.Login.User != nil && s.conn.Queue.Head == nil && s.silence == silenceNone && s.conn.Ready && s.conn.Backend.WantsPrefetch()
+	return s.conn.Login.User != nil && s.conn.Queue.Head == nil &&
+		s.silence == silenceNone && s.conn.Ready && s.conn.Backend.WantsPrefetch()
 }
 
 // serveTimed is serve with a clock.

@@ -48,7 +48,8 @@ func (x *commandHooks) pause(d time.Duration, all bool) {
 	if time.Now().Before(x.until) {
 		all = all || x.all
 	}
-	if x.all = all; until.After(x.until) {
+	x.all = all
+	if until.After(x.until) {
 		x.until = until
 	}
 	x.update()
@@ -69,7 +70,8 @@ func (x *commandHooks) paused(spec *command.Spec) bool {
 		x.update()
 		return false
 	}
-	writes := spec.Flags&command.FlagWrite != 0 || spec.Kind == command.KindScript && spec.Flags&command.FlagReadOnly == 0 || spec.Name == "exec" || spec.Name == "publish" || spec.Name == "spublish"
+	writes := spec.Flags&command.FlagWrite != 0 || spec.Kind == command.KindScript &&
+		spec.Flags&command.FlagReadOnly == 0 || spec.Name == "exec" || spec.Name == "publish" || spec.Name == "spublish"
 	return writes || x.all && (spec.Parent == nil || spec.Parent.Name != "client")
 }
 

@@ -26,10 +26,16 @@ func infoSections(s *Service) []infoSection[infoView] {
 		return func(s infoView, b *infoText) { write(s.service, b) }
 	}
 	all := []infoSection[infoView]{
-		{Name: "Server", Write: infoServer}, {Name: "Clients", Write: server(infoClients)}, {Name: "Memory", Write: server(infoMemory)},
-		{Name: "Persistence", Write: server(infoPersistence)}, {Name: "Stats", Write: server(infoStats)}, {Name: "Replication", Write: server(infoReplication)},
-		{Name: "CPU", Write: server(infoCPU)}, {Name: "Commandstats", Write: server(infoCommandStats), Extra: true},
-		{Name: "Errorstats", Write: server(infoErrorStats)}, {Name: "Cluster", Write: infoCluster},
+		{Name: "Server", Write: infoServer},
+		{Name: "Clients", Write: server(infoClients)},
+		{Name: "Memory", Write: server(infoMemory)},
+		{Name: "Persistence", Write: server(infoPersistence)},
+		{Name: "Stats", Write: server(infoStats)},
+		{Name: "Replication", Write: server(infoReplication)},
+		{Name: "CPU", Write: server(infoCPU)},
+		{Name: "Commandstats", Write: server(infoCommandStats), Extra: true},
+		{Name: "Errorstats", Write: server(infoErrorStats)},
+		{Name: "Cluster", Write: infoCluster},
 		{Name: "Keyspace", Write: server(infoKeyspace)},
 	}
 	if !s.HasNode() {
@@ -125,7 +131,8 @@ func infoStats(s *Service, b *infoText) {
 	b.Field("total_net_output_bytes", st.BytesOut)
 	b.Field("instantaneous_input_kbps", s.Rates.KBIn.Load())
 	b.Field("instantaneous_output_kbps", s.Rates.KBOut.Load())
-	b.Field("rejected_connections", st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
+	b.Field("rejected_connections",
+		st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
 	b.Field("expired_keys", n.Expired)
 	b.Field("evicted_keys", n.Evicted)
 	b.Field("keyspace_hits", st.Hits)

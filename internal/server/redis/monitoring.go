@@ -22,20 +22,33 @@ func monitoringHandlers() map[string]handler {
 			s.conn.Out.Int(s.service.logOffset())
 			s.conn.Out.Array(0)
 		},
-		"wait": handleWait, "waitaof": handleWaitAOF,
-		"slowlog|get":    handleSlowlogGet,
-		"slowlog|len":    func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.Int(int64(len(s.shared.SlowCommands()))) },
-		"slowlog|reset":  func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.shared.SlowLog.Reset(); s.conn.Out.OK() },
-		"latency|latest": handleLatencyLatest, "latency|history": handleLatencyHistory, "latency|reset": handleLatencyReset,
-		"latency|histogram": handleLatencyHistogram, "latency|doctor": handleLatencyDoctor,
-		"memory|stats": handleMemoryStats, "memory|doctor": handleMemoryDoctor, "memory|purge": handleMemoryPurge,
+		"wait":        handleWait,
+		"waitaof":     handleWaitAOF,
+		"slowlog|get": handleSlowlogGet,
+		"slowlog|len": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.conn.Out.Int(int64(len(s.shared.SlowCommands())))
+		},
+		"slowlog|reset": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.shared.SlowLog.Reset()
+			s.conn.Out.OK()
+		},
+		"latency|latest":    handleLatencyLatest,
+		"latency|history":   handleLatencyHistory,
+		"latency|reset":     handleLatencyReset,
+		"latency|histogram": handleLatencyHistogram,
+		"latency|doctor":    handleLatencyDoctor,
+		"memory|stats":      handleMemoryStats,
+		"memory|doctor":     handleMemoryDoctor,
+		"memory|purge":      handleMemoryPurge,
 	}
 }
 
-// logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged. It grows with each write.
+// logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged.
+// It grows with each write.
 func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
 
-// acknowledgedReplicas returns how many replicas certainly have an acknowledged write: a majority of its group without the leader.
+// acknowledgedReplicas returns how many replicas certainly have an acknowledged write: a majority
+// of its group without the leader.
 func (s *Service) acknowledgedReplicas() int64 {
 	if !s.HasNode() || !s.Local.Clustered() {
 		return 0
@@ -112,7 +125,8 @@ func writeOnDisk(w *resp.Writer, local, replicas int64) {
 	w.Int(replicas)
 }
 
-// waitForDisk replies when all that the connection's output depends on is on the disk, or after the timeout; 0: none.
+// waitForDisk replies when all that the connection's output depends on is on the disk, or after the
+// timeout; 0: none.
 func waitForDisk(s *frontEnd, spec *command.Spec, timeout time.Duration) {
 	durable := make(chan struct{})
 	s.shared.Local.Log.NotifyDurable(s.conn.Gate.Until, func() { close(durable) })
@@ -213,7 +227,8 @@ func handleLatencyHistory(s *frontEnd, _ *command.Spec, args [][]byte) {
 }
 
 func handleLatencyReset(s *frontEnd, _ *command.Spec, args [][]byte) {
-	named := len(args) == 2 || slices.ContainsFunc(args[2:], func(event []byte) bool { return string(event) == latencyEvent })
+	named := len(args) == 2 ||
+		slices.ContainsFunc(args[2:], func(event []byte) bool { return string(event) == latencyEvent })
 	all := s.service.latencies()
 	if !named || len(all) == 0 {
 		s.conn.Out.Int(0)
@@ -230,8 +245,10 @@ func handleLatencyDoctor(s *frontEnd, _ *command.Spec, _ [][]byte) {
 		return
 	}
 	last := &all[len(all)-1]
-	s.conn.Out.Verbatim("txt", "Commands that have taken 100 ms or more: "+strconv.Itoa(len(all))+". The longest took "+strconv.FormatInt(longest(all), 10)+" ms. The last one was "+last.Command+
-		" at "+time.UnixMilli(last.At).UTC().Format(time.RFC3339)+". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.")
+	s.conn.Out.Verbatim("txt", "Commands that have taken 100 ms or more: "+strconv.Itoa(len(all))+
+		". The longest took "+strconv.FormatInt(longest(all), 10)+" ms. The last one was "+last.Command+
+		" at "+time.UnixMilli(last.At).UTC().Format(time.RFC3339)+
+		". Look at SLOWLOG GET, at the metrics of the log's fsyncs, and at docs/operations.md.")
 }
 
 func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
@@ -241,7 +258,8 @@ func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
 			container, _, _ := strings.Cut(c.Name, "|")
 			return strings.EqualFold(string(name), c.Name) || strings.EqualFold(string(name), container)
 		}
-		if c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") && (len(args) == 2 || slices.ContainsFunc(args[2:], asked)) {
+		if c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") &&
+			(len(args) == 2 || slices.ContainsFunc(args[2:], asked)) {
 			all = append(all, c)
 		}
 	}
@@ -256,8 +274,9 @@ func handleLatencyHistogram(s *frontEnd, _ *command.Spec, args [][]byte) {
 	}
 }
 
-// writeHistogram writes the limits of the buckets in microseconds, each with the number of calls up to there. It leaves out limits at which
-// this number does not grow. The last bucket has no limit and is written as four times the one before.
+// writeHistogram writes the limits of the buckets in microseconds, each with the number of calls up
+// to there. It leaves out limits at which this number does not grow. The last bucket has no limit
+// and is written as four times the one before.
 func writeHistogram(w *resp.Writer, buckets []uint64) {
 	used := 0
 	for _, n := range buckets {
@@ -266,7 +285,8 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 	w.Map(used)
 	limit, sum := int64(1), uint64(0)
 	for _, n := range buckets {
-		if sum += n; n > 0 {
+		sum += n
+		if n > 0 {
 			w.Int(limit)
 			w.Int(int64(sum))
 		}
@@ -280,10 +300,20 @@ func handleMemoryStats(s *frontEnd, _ *command.Spec, _ [][]byte) {
 		name  string
 		value int64
 	}{
-		{"peak.allocated", m.peak}, {"total.allocated", st.UsedBytes + m.heap}, {"startup.allocated", 0}, {"replication.backlog", 0},
-		{"clients.slaves", 0}, {"clients.normal", s.shared.Buffers.Used()}, {"cluster.links", 0}, {"aof.buffer", 0},
-		{"overhead.total", m.heap}, {"keys.count", st.Keys}, {"keys.bytes-per-key", st.UsedBytes / max(st.Keys, 1)}, {"dataset.bytes", st.UsedBytes},
-		{"allocator.allocated", st.UsedBytes + m.heap}, {"allocator.resident", m.resident},
+		{"peak.allocated", m.peak},
+		{"total.allocated", st.UsedBytes + m.heap},
+		{"startup.allocated", 0},
+		{"replication.backlog", 0},
+		{"clients.slaves", 0},
+		{"clients.normal", s.shared.Buffers.Used()},
+		{"cluster.links", 0},
+		{"aof.buffer", 0},
+		{"overhead.total", m.heap},
+		{"keys.count", st.Keys},
+		{"keys.bytes-per-key", st.UsedBytes / max(st.Keys, 1)},
+		{"dataset.bytes", st.UsedBytes},
+		{"allocator.allocated", st.UsedBytes + m.heap},
+		{"allocator.resident", m.resident},
 	}
 	s.conn.Out.Map(len(fields))
 	for _, f := range fields {

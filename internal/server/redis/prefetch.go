@@ -48,8 +48,8 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 	return took
 }
 
-// parseForPrefetch parses complete commands at the start of data. It stops at an inline command, because parsing
-// that changes the input, and at invalid input. The normal parser handles both.
+// parseForPrefetch parses complete commands at the start of data. It stops at an inline command,
+// because parsing that changes the input, and at invalid input. The normal parser handles both.
 func (s *frontEnd) parseForPrefetch(a *prefetched, data []byte) (n int) {
 	for off := 0; n < len(a.commands) && off < len(data) && data[off] == '*'; n++ {
 		start := len(a.args)

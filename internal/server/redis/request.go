@@ -159,7 +159,9 @@ func (s *frontEnd) DropReply(w *session.PendingReply) {
 
 // async runs work on its own goroutine. This connection executes nothing else until it is done. then may
 // be nil. It is called on the session's goroutine before the reply is sent.
-func (s *frontEnd) async(spec *command.Spec, work func(ctx context.Context, w *resp.Writer), then func()) *session.PendingReply {
+func (s *frontEnd) async(
+	spec *command.Spec, work func(ctx context.Context, w *resp.Writer), then func(),
+) *session.PendingReply {
 	w := s.conn.InBackground(func(ctx context.Context, w *resp.Writer) error {
 		work(ctx, w)
 		return nil

@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Clients that find their server through Redis Sentinel get the address of a proxy port, and a message when another node takes over. All
-// nodes name the same one: the leader of the first partition. In a cluster with a single group, no request has to be forwarded then.
+// Clients that find their server through Redis Sentinel get the address of a proxy port, and a
+// message when another node takes over. All nodes name the same one: the leader of the first
+// partition. In a cluster with a single group, no request has to be forwarded then.
 
 // switchChannel is the channel in which Sentinel tells that a name has a new address.
 const switchChannel = "+switch-master"
@@ -35,7 +36,9 @@ func sentinelHandlers() map[string]handler {
 		"sentinel|slaves":    ofMaster(func(s *frontEnd, _ string) { s.conn.Out.Array(0) }),
 		"sentinel|sentinels": ofMaster(func(s *frontEnd, _ string) { writeSentinels(s) }),
 		"sentinel|ckquorum":  ofMaster(func(s *frontEnd, _ string) { checkQuorum(s) }),
-		"sentinel|myid":      func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.conn.Out.BulkString(s.service.MyRedisID()) },
+		"sentinel|myid": func(s *frontEnd, _ *command.Spec, _ [][]byte) {
+			s.conn.Out.BulkString(s.service.MyRedisID())
+		},
 	}
 }
 
@@ -57,7 +60,8 @@ func (s *Service) sentinelNames() []string {
 	return strings.FieldsFunc(s.Live.Current().SentinelNames, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// proxyOf returns the address of a node's proxy port. All nodes must have the same distance between that port and the data port.
+// proxyOf returns the address of a node's proxy port. All nodes must have the same distance between
+// that port and the data port.
 func (s *Service) proxyOf(dataAddr string) string {
 	host, port := request.SplitAddress(dataAddr)
 	if n, err := strconv.Atoi(port); err == nil && s.ProxyAddr.IsValid() {
@@ -66,7 +70,8 @@ func (s *Service) proxyOf(dataAddr string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// masterAddr returns the address for clients, or "" if the client's own one is right, because this process is alone.
+// masterAddr returns the address for clients, or "" if the client's own one is right, because this
+// process is alone.
 func (s *Service) masterAddr() string {
 	if !s.HasNode() || !s.Local.Clustered() {
 		return ""
@@ -90,16 +95,19 @@ func (s *frontEnd) masterAddr() (host, port string) {
 	return request.SplitAddress(s.conn.LocalAddr.String())
 }
 
-// AnnounceMaster tells subscribers when another node has taken over. The pusher calls it after each change of the topology.
+// AnnounceMaster tells subscribers when another node has taken over. The pusher calls it after each
+// change of the topology.
 func (s *Service) AnnounceMaster() {
 	before := s.announcedMaster
-	if s.announcedMaster = s.masterAddr(); before == "" || s.announcedMaster == "" || s.announcedMaster == before {
+	s.announcedMaster = s.masterAddr()
+	if before == "" || s.announcedMaster == "" || s.announcedMaster == before {
 		return
 	}
 	oldHost, oldPort := request.SplitAddress(before)
 	host, port := request.SplitAddress(s.announcedMaster)
 	for _, name := range s.sentinelNames() {
-		s.Hub.Publish(pubsub.Channel, []byte(switchChannel), []byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
+		s.Hub.Publish(pubsub.Channel, []byte(switchChannel),
+			[]byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
 	}
 }
 
@@ -127,9 +135,12 @@ func writeFields(s *frontEnd, fields ...string) {
 func writeMaster(s *frontEnd, name string) {
 	host, port := s.masterAddr()
 	others := len(sentinels(s))
-	writeFields(s, "name", name, "ip", host, "port", port, "runid", s.service.MyRedisID(), "flags", "master", "link-pending-commands", "0", "link-refcount", "1",
-		"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000", "info-refresh", "0",
-		"role-reported", "master", "role-reported-time", "0", "config-epoch", "0", "num-slaves", "0", "num-other-sentinels", strconv.Itoa(others),
+	writeFields(s, "name", name, "ip", host, "port", port, "runid", s.service.MyRedisID(),
+		"flags", "master", "link-pending-commands", "0", "link-refcount", "1",
+		"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply",
+		"0", "down-after-milliseconds", "2000", "info-refresh", "0",
+		"role-reported", "master", "role-reported-time", "0", "config-epoch",
+		"0", "num-slaves", "0", "num-other-sentinels", strconv.Itoa(others),
 		"quorum", strconv.Itoa((others+1)/2+1), "failover-timeout", "2000", "parallel-syncs", "1")
 }
 
@@ -158,7 +169,8 @@ func writeSentinels(s *frontEnd) {
 			flags = "s_down,sentinel,disconnected"
 		}
 		id := redisID(n.ID)
-		writeFields(s, "name", id, "ip", host, "port", port, "runid", id, "flags", flags, "link-pending-commands", "0", "link-refcount", "1",
+		writeFields(s, "name", id, "ip", host, "port", port, "runid", id,
+			"flags", flags, "link-pending-commands", "0", "link-refcount", "1",
 			"last-ping-sent", "0", "last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", "2000",
 			"last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
 	}
@@ -171,8 +183,10 @@ func checkQuorum(s *frontEnd) {
 		usable += boolToInt(n.State != wire.StateDown)
 	}
 	if usable <= (len(others)+1)/2 {
-		s.conn.Out.Errorf("NOQUORUM", "%d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", usable)
+		s.conn.Out.Errorf("NOQUORUM",
+			"%d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", usable)
 		return
 	}
-	s.conn.Out.Simple("OK " + strconv.Itoa(usable) + " usable Sentinels. Quorum and failover authorization can be reached")
+	s.conn.Out.Simple("OK " + strconv.Itoa(usable) +
+		" usable Sentinels. Quorum and failover authorization can be reached")
 }

@@ -26,8 +26,10 @@ type Service struct {
 	// unsentEvents is a transaction's notify-keyspace-events on its way to the nodes; nil: none.
 	unsentEvents atomic.Pointer[string]
 
-	master          atomic.Pointer[string] // data address of the leader of the first partition; see sentinel.go
-	announcedMaster string                 // the address that subscribers of switchChannel know; only AnnounceMaster uses it
+	master atomic.Pointer[string] // data address of the leader of the first partition; see sentinel.go
+
+	// The address that subscribers of switchChannel know; only AnnounceMaster uses it.
+	announcedMaster string
 }
 
 // NewService panics if a command of the table has no handler.

@@ -275,7 +275,9 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 
 // divide returns the commands for the backend, and marks those that the session executes. It checks the
 // rights for these again.
-func (t *transaction) divide(caller *request.Caller, maxValue int64) (onData []request.Command, here []bool, err error) {
+func (t *transaction) divide(
+	caller *request.Caller, maxValue int64,
+) (onData []request.Command, here []bool, err error) {
 	// A command about all keys needs the database that an earlier SELECT has chosen.
 	needsSelect := slices.ContainsFunc(t.queue, func(c request.Command) bool {
 		return c.Spec.Kind == command.KindServer && request.RoleInTransaction(c.Spec) == request.OnData

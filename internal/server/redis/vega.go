@@ -12,7 +12,11 @@ import (
 )
 
 func vegaHandlers() map[string]handler {
-	return map[string]handler{"vega|consistency": handleVegaConsistency, "vega|info": handleVegaInfo, "vega|trace": handleVegaTrace}
+	return map[string]handler{
+		"vega|consistency": handleVegaConsistency,
+		"vega|info":        handleVegaInfo,
+		"vega|trace":       handleVegaTrace,
+	}
 }
 
 func handleVegaConsistency(s *frontEnd, _ *command.Spec, args [][]byte) {
@@ -85,7 +89,8 @@ const maxReadAgeMs = 3_600_000
 func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	level, ok := request.LevelOf(strings.ToLower(string(args[2])))
 	if !ok {
-		return r, resp.Errorf("ERR", "unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
+		return r, resp.Errorf("ERR",
+			"unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
 	r.Level = level
 	want := 3

@@ -28,7 +28,8 @@ type ClientActivity struct {
 	Transaction atomic.Int64 // bytes that the two take
 }
 
-// FormatAddr is an address in CLIENT LIST. Connections inside the process, such as that of the proxy port, have none.
+// FormatAddr is an address in CLIENT LIST. Connections inside the process, such as that of the
+// proxy port, have none.
 func FormatAddr(a netip.AddrPort) string {
 	if !a.IsValid() {
 		return "internal:0"

@@ -21,7 +21,8 @@ func (s *Shared) CheckConnections(c *config.Server) {
 		s.Logger.Warn("max-connections is above what buffer-limit allows: raise buffer-limit or lower max-connections",
 			"max_connections", c.MaxConnections, "buffer_limit", c.BufferLimit, "connections_allowed", most)
 	default:
-		s.Logger.Warn("max-connections is above what the limit on open files allows: raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
+		s.Logger.Warn("max-connections is above what the limit on open files allows: "+
+			"raise the limit (ulimit -n, LimitNOFILE) or lower the setting",
 			"max_connections", c.MaxConnections, "open_files_limit", s.Descriptors.Limit, "connections_allowed", most)
 	}
 }

@@ -1,11 +1,11 @@
 package session
 
-// Gate holds replies back until the log is safe up to the position that they depend on: durable with fsync always
-// (node.Safe). The data changes as soon as a write arrives, so a reply to a write, and a reply to a read that has seen
-// it, must not be sent earlier.
+// Gate holds replies back until the log is safe up to the position that they depend on: durable
+// with fsync always (node.Safe). The data changes as soon as a write arrives, so a reply to a
+// write, and a reply to a read that has seen it, must not be sent earlier.
 //
-// Replies to RESP requests keep their order: a reply also waits for all earlier ones. Native replies have no order,
-// so those that depend on nothing are sent at once.
+// Replies to RESP requests keep their order: a reply also waits for all earlier ones. Native
+// replies have no order, so those that depend on nothing are sent at once.
 type Gate struct {
 	// Until is the log position that the output in Session.Out depends on. It never decreases.
 	Until uint64
@@ -28,15 +28,16 @@ type delayedReplies struct {
 // DependOn records that the session's output depends on the log up to pos.
 func (s *Session) DependOn(pos uint64) { s.Gate.Until = max(s.Gate.Until, pos) }
 
-// BeginUnorderedReply begins a native request. The caller passes the result to EndUnorderedReply after it has executed the request.
+// BeginUnorderedReply begins a native request. The caller passes the result to EndUnorderedReply
+// after it has executed the request.
 func (s *Session) BeginUnorderedReply() (start int, until uint64) {
 	start, until = len(s.Out.Buf), s.Gate.Until
 	s.Gate.Until = 0
 	return start, until
 }
 
-// EndUnorderedReply ends a native request. If its reply depends on nothing that is not safe yet, the reply will not wait for the
-// others. Otherwise EndUnorderedReply returns true.
+// EndUnorderedReply ends a native request. If its reply depends on nothing that is not safe yet,
+// the reply will not wait for the others. Otherwise EndUnorderedReply returns true.
 func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 	g := &s.Gate
 	waits = !s.Shared.Local.Safe(g.Until)
@@ -51,14 +52,15 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 	return waits
 }
 
-// NextOutput takes the next replies that may be sent now, or returns nil. The caller owns the buffer. Drivers call next
-// after node.Settle, until it returns nil.
+// NextOutput takes the next replies that may be sent now, or returns nil. The caller owns the
+// buffer. Drivers call next after node.Settle, until it returns nil.
 func (s *Session) NextOutput() []byte {
 	out := s.takeSafe()
 	if s.Memory.Charged > 0 {
 		s.Memory.Recount() // the driver charges the output from now on
 	}
-	if len(s.Gate.late) > 0 { // afterwards, because the log may become safe at any moment, and no call of next follows the last reply
+	if len(s.Gate.late) > 0 {
+		// afterwards, because the log may become safe at any moment, and no call of next follows the last reply
 		s.Meter.countLate()
 	}
 	return out
@@ -109,7 +111,8 @@ func (g *Gate) release(safe func(pos uint64) bool) []byte {
 	g.bytes -= len(out)
 	copy(g.Delayed, g.Delayed[1:])
 	g.Delayed[len(g.Delayed)-1] = delayedReplies{}
-	if g.Delayed = g.Delayed[:len(g.Delayed)-1]; len(g.Delayed) == 0 && cap(g.Delayed) > keepDelayed {
+	g.Delayed = g.Delayed[:len(g.Delayed)-1]
+	if len(g.Delayed) == 0 && cap(g.Delayed) > keepDelayed {
 		g.Delayed = nil
 	}
 	return out

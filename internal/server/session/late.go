@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// lateCalls are calls of one command that were executed, and whose replies wait for a sync of the log. Their latency includes that time. Other
-// fsync policies than always do not let a reply wait for the disk.
+// lateCalls are calls of one command that were executed, and whose replies wait for a sync of the
+// log. Their latency includes that time. Other fsync policies than always do not let a reply wait
+// for the disk.
 type lateCalls struct {
 	metrics.Run
 	pos  uint64        // in the log, that the replies wait for
@@ -19,8 +20,8 @@ type lateCalls struct {
 	parent *otlp.Parent
 }
 
-// deferCounting takes those calls out of a batch that will be counted when their replies are sent. Replies to RESP requests keep their order, so one
-// that waits holds up all of the batch.
+// deferCounting takes those calls out of a batch that will be counted when their replies are sent.
+// Replies to RESP requests keep their order, so one that waits holds up all of the batch.
 func (m *Meter) deferCounting(runs []metrics.Run, each time.Duration) {
 	s := m.session
 	if s.Shared.Durability != wire.DurabilityAlways || s.Shared.Local.Safe(s.Gate.Until) {
@@ -48,12 +49,20 @@ func (m *Meter) countLate() {
 			s.Shared.NoteSlow(s, l.Command.Name(), nil, took)
 		}
 		if s.Shared.tracer.Wants(l.parent, l.Calls, took) {
-			m.trace(metrics.Traced{Name: l.Command.Name(), Calls: l.Calls, Took: took, Synced: synced, Failed: l.Errors > 0, Parent: l.parent})
+			m.trace(metrics.Traced{
+				Name:   l.Command.Name(),
+				Calls:  l.Calls,
+				Took:   took,
+				Synced: synced,
+				Failed: l.Errors > 0,
+				Parent: l.parent,
+			})
 		}
 		l.Command.Add(l.Calls, took)
 		l.Command.Fail(l.Errors)
 	}
-	if g.late = append(g.late[:0], g.late[n:]...); len(g.late) == 0 && cap(g.late) > keepDelayed {
+	g.late = append(g.late[:0], g.late[n:]...)
+	if len(g.late) == 0 && cap(g.late) > keepDelayed {
 		g.late = nil
 	}
 }

@@ -57,9 +57,14 @@ func (s *Session) limitOutput(held int) {
 	switch {
 	case s.exceedsBuffers():
 		s.abrupt = true
-		s.Fail(metrics.ClosedBufferLimit, fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d", c.BufferLimit, s.Account.Held()))
+		s.Fail(metrics.ClosedBufferLimit,
+			fmt.Errorf("replies unread by all clients exceed buffer-limit of %d bytes; this one holds %d",
+				c.BufferLimit, s.Account.Held()))
 	case c.OutputLimit > 0 && int64(held) > c.OutputLimit:
-		s.refuseOutput(&OutputError{metrics.ClosedOutputLimit, fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit)})
+		s.refuseOutput(&OutputError{
+			metrics.ClosedOutputLimit,
+			fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit),
+		})
 	}
 }
 

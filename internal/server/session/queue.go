@@ -10,9 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// PendingReply is a request whose reply cannot be written yet: the backend has deferred it, or it is work on
-// another goroutine. When the reply is done, the driver returns the pending reply to the session, and emit moves
-// the reply to the output.
+// PendingReply is a request whose reply cannot be written yet: the backend has deferred it, or it
+// is work on another goroutine. When the reply is done, the driver returns the pending reply to the
+// session, and emit moves the reply to the output.
 //
 // A pending reply belongs to its session, which reuses it. While the request is pending, another goroutine uses
 // reply and buf. In this time, the session must not read them.
@@ -41,8 +41,8 @@ type PendingReply struct {
 
 	SlowOnPurpose bool // a login, which SLOWLOG leaves out
 
-	// Note is what the front end needs to finish the reply. It stays when the pending reply is used again, so that
-	// it is allocated only once.
+	// Note is what the front end needs to finish the reply. It stays when the pending reply is used
+	// again, so that it is allocated only once.
 	Note any
 }
 
@@ -163,8 +163,8 @@ func (s *Session) endPending(w *PendingReply) {
 	q.freeCount++
 }
 
-// Complete processes pending replies that were passed to Link.Deliver, and moves finished replies to the output.
-// After the last of several calls, call Resume.
+// Complete processes pending replies that were passed to Link.Deliver, and moves finished replies
+// to the output. After the last of several calls, call Resume.
 func (s *Session) Complete(waits ...any) {
 	s.Refresh()
 	s.Status.LastActive.Store(s.Now)

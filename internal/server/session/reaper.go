@@ -46,7 +46,8 @@ func (s *Shared) noteClose(ses *Session, reason metrics.CloseReason, err error) 
 	if reason == metrics.ClosedByPeer {
 		return // QUIT is normal, so it is not logged
 	}
-	s.Logger.Info("connection closed", "remote", ses.RemoteAddr, "client", ses.ID, "reason", reason.String(), "err", err)
+	s.Logger.Info("connection closed",
+		"remote", ses.RemoteAddr, "client", ses.ID, "reason", reason.String(), "err", err)
 }
 
 // noteEnd counts a connection that ends without a call of noteClose.
@@ -115,6 +116,6 @@ func (s *Shared) Disconnect(ses *Session, reason metrics.CloseReason, why string
 	go ses.Link.Disconnect() // it may lock the session, and so may the caller: PUBLISH to a channel of its own
 }
 
-// tooManyClients is the reply to a connection above the limit. Its protocol is still unknown, so it gets the RESP
-// error, which people can read too.
+// tooManyClients is the reply to a connection above the limit. Its protocol is still unknown, so it
+// gets the RESP error, which people can read too.
 const tooManyClients = "-ERR max number of clients reached\r\n"

@@ -23,7 +23,9 @@ type registry[C comparable] struct {
 
 // Admit adds a new connection, or returns why it is refused. It calls enter to create the connection while
 // the door is locked.
-func (d *registry[C]) Admit(from netip.Addr, most, mostPerAddress int, enter func() C) (c C, refused metrics.CloseReason) {
+func (d *registry[C]) Admit(
+	from netip.Addr, most, mostPerAddress int, enter func() C,
+) (c C, refused metrics.CloseReason) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -51,7 +53,8 @@ func (d *registry[C]) Leave(c C, from netip.Addr) bool {
 		return false
 	}
 	delete(d.open, c)
-	if d.perAddress[from]--; d.perAddress[from] == 0 {
+	d.perAddress[from]--
+	if d.perAddress[from] == 0 {
 		delete(d.perAddress, from)
 	}
 	return true

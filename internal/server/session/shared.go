@@ -53,7 +53,8 @@ type Options struct {
 	Parameters func(match func(name string) bool) []config.Pair
 	// Facts returns the data for STATS in the native protocol, which is sent as JSON.
 	Facts func() any
-	// Traces gets spans for slow commands, for those that clients trace, and for one in TraceEvery others (0: none). nil: no traces.
+	// Traces gets spans for slow commands, for those that clients trace, and for one in TraceEvery
+	// others (0: none). nil: no traces.
 	Traces     *otlp.Exporter
 	TraceEvery int
 	// Version is shown in HELLO, INFO and the native handshake.

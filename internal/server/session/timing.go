@@ -67,7 +67,8 @@ func (s *Shared) NoteSlow(ses *Session, command string, args []string, took time
 	}
 }
 
-// TimesEach reports whether each command of the session is timed by itself: those of the native protocol are not.
+// TimesEach reports whether each command of the session is timed by itself: those of the native
+// protocol are not.
 func (m *Meter) TimesEach() bool {
 	return !m.session.unordered && TimesEach(m.session.Shared.Live.Current())
 }
