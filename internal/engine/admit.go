@@ -45,7 +45,7 @@ var (
 // Admit implements request.Backend.
 func (c *Conn) Admit(r *request.Request) error {
 	c.plan = plan{Location: optimistic.Location{Slot: request.NoSlot, Slots: c.engine.Slots.Load()}}
-	if r.Form != request.Single || r.Frame != nil || r.Clustered || c.pending > 0 {
+	if r.Form != request.Single && r.Form != request.Queued || r.Frame != nil || r.Clustered || c.pending > 0 {
 		return c.admit(r)
 	}
 	// The rest is admit for the most frequent case: a command with one key, on a single node.

@@ -19,8 +19,10 @@ type Keyspace struct {
 // place where the commands of RESP clients and of scripts get their database. The keys are valid until
 // Release.
 func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
-	if k.Database == 0 && spec.LastKey == 1 && spec.FindKeys == nil && database.Plain(args[1]) {
-		return // the usual case: one key
+	if k.Database == 0 && spec.FindKeys == nil {
+		if spec.LastKey == 1 && database.Plain(args[1]) || spec.FirstKey == 0 {
+			return // the usual cases: one key, or none
+		}
 	}
 	if spec.TargetDatabase != nil {
 		if db, ok := spec.TargetDatabase(args); ok {

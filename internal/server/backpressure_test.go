@@ -201,7 +201,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	if got := c.send("AUTH root root\r\n*1\r\nx"); got != "+OK\r\n-ERR Protocol error: expected '$', got 'x'\r\n" {
 		t.Errorf("%q", got)
 	}
-	if !(&session.Connection{Ses: c.ses}).State().Over() || c.ses.Queue.Open != 0 {
+	if !(&session.Connection{Session: c.ses}).State().Over() || c.ses.Queue.Open != 0 {
 		t.Error("the session goes on")
 	}
 }

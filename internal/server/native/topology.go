@@ -74,7 +74,7 @@ func (s *Service) RunPusher() {
 	}
 }
 
-// RefreshEpoch returns the version of the topology and updates Server.epoch.
+// RefreshEpoch returns the version of the topology and updates Service.epoch.
 func (s *Service) RefreshEpoch() (version uint64) {
 	t, version := s.Local.Topology()
 	s.epoch.Store(t.Epoch)

@@ -20,7 +20,7 @@ const UnauthenticatedOutput = 1 << 10
 
 // Consume executes the complete commands in data and returns their size.
 func (s *frontEnd) Consume(data []byte) int {
-	n, told := 0, 0
+	n, sent := 0, 0
 	ahead := s.worthPrefetching()
 	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
 		if s.conn.Barrier {
@@ -53,8 +53,8 @@ func (s *frontEnd) Consume(data []byte) int {
 			s.Release()
 		}
 		if s.conn.Login.User == nil {
-			told += len(s.conn.Out.Buf) - mark
-			if told > UnauthenticatedOutput {
+			sent += len(s.conn.Out.Buf) - mark
+			if sent > UnauthenticatedOutput {
 				s.conn.Fail(metrics.ClosedOutputLimit, errors.New("too many requests before authentication"))
 			}
 		}
@@ -146,11 +146,14 @@ func (s *frontEnd) admit(spec *command.Spec, args [][]byte) error {
 	// The replies of all earlier requests must have arrived, unless the backend keeps the order.
 	pending := s.conn.Queue.Head != nil
 	if spec.Kind == command.KindServer {
-		r := s.newRequest(request.Single)
-		if s.conn.Login.User == nil { // refuse has let only the commands for the login pass
-			r.User = nil
+		var err error
+		// Without a user, refuse has let only the commands for the login pass.
+		if login := &s.conn.Login; login.Required && login.User != nil {
+			err = request.Permit(login.User, spec, args)
 		}
-		err := r.Check(spec, args, s.shared.Live.Current().MaxValueBytes)
+		if err == nil {
+			err = spec.Validate(args, s.shared.Live.Current().MaxValueBytes)
+		}
 		if err == nil && pending {
 			return request.ErrNotYet
 		}
@@ -197,6 +200,7 @@ func (s *frontEnd) serveNow(spec *command.Spec, args [][]byte) {
 	mark, waits := len(s.conn.Out.Buf), s.conn.Queue.Open
 	switch {
 	case spec.Kind == command.KindServer:
+		s.conn.SamePipeline = false // the handler may change the settings that a Request has
 		s.service.commands.serve(s, spec, args)
 	case len(s.transaction.watched) > 0 && s.nearWatchedKeys(spec, args):
 		s.submit(spec, args, s.replaceRedirection)

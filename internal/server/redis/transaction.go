@@ -138,18 +138,13 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 		}
 	}
 	role := request.RoleInTransaction(spec)
-	r := s.newRequest(request.Queued)
 	if role != request.OnData {
+		r := s.newRequest(request.Queued)
 		if err := r.Check(spec, args, s.shared.Live.Current().MaxValueBytes); err != nil {
 			return err
 		}
-	} else {
-		s.conn.Command[0] = request.Command{Spec: spec, Args: args}
-		r.Commands = s.conn.Command[:]
-		r.Checks = t.firstKey
-		if err := s.conn.Backend.Admit(r); err != nil {
-			return err
-		}
+	} else if err := s.admitQueued(spec, args); err != nil {
+		return err
 	}
 	size := 0
 	for _, arg := range args {
@@ -164,6 +159,22 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	t.bytes += size
 	t.enqueue(spec, args)
 	return nil
+}
+
+// admitQueued lets the backend check a command that is about to be queued. It borrows the Request of
+// admitCommand, so that a pipeline need not make one for each command.
+func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
+	conn := s.conn
+	r := &conn.Request
+	if !conn.SamePipeline {
+		s.newRequest(request.Single).Commands = conn.Command[:]
+		conn.SamePipeline = true
+	}
+	conn.Command[0] = request.Command{Spec: spec, Args: args}
+	r.Form, r.Checks = request.Queued, s.transaction.firstKey
+	err := conn.Backend.Admit(r)
+	r.Form, r.Checks = request.Single, nil
+	return err
 }
 
 // enqueue appends a copy of a command to the queue.

@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
-// This file decides who gets memory when buffer-limit is used up. session_memory.go counts the
-// memory of a connection, and script_memory.go that of scripts. See docs/decisions/0046.
+// This file decides who gets memory when buffer-limit is used up. memory.go counts the
+// memory of a connection, and the engine that of scripts. See docs/decisions/0046.
 
 // LowOnBuffers reports whether more than half of buffer-limit is in use. Then pipelines are slowed down
 // (backpressure), which keeps the other half for requests that cannot be divided.

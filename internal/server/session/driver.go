@@ -38,7 +38,7 @@ func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (ne
 		h.srv.noteRefusal(remote, refused)
 		return nil, h.srv.refusal(refused)
 	}
-	c.Ses = ses
+	c.Session = ses
 	if h.proxy {
 		ses.AttachProxy()
 	}
@@ -46,13 +46,13 @@ func (h *driverHost) Accept(conn netloop.Conn, remote, local netip.AddrPort) (ne
 }
 
 func (h *driverHost) Remove(c netloop.Session) {
-	ses := c.(*Connection).Ses
+	ses := c.(*Connection).Session
 	h.srv.noteEnd(ses)
 	h.srv.Remove(ses)
 }
 
 func (h *driverHost) IdleFor(c netloop.Session) time.Duration {
-	return time.Duration(h.srv.NowMs()-c.(*Connection).Ses.Status.LastActive.Load()) * time.Millisecond
+	return time.Duration(h.srv.NowMs()-c.(*Connection).Session.Status.LastActive.Load()) * time.Millisecond
 }
 
 func (h *driverHost) Background() (loading, perRequest bool) {
@@ -61,25 +61,25 @@ func (h *driverHost) Background() (loading, perRequest bool) {
 
 // Connection joins a session and its driver. It implements netloop.Session, and link.
 type Connection struct {
-	Ses    *Session
-	Conn   netloop.Conn
-	unsent int // bytes of output that are included in the server's total
+	Session *Session
+	Conn    netloop.Conn
+	unsent  int // bytes of output that are included in the server's total
 }
 
 func (c *Connection) Deliver(w *PendingReply) { c.Conn.Deliver(w) }
 
 func (c *Connection) Disconnect() { c.Conn.Close() }
 
-func (c *Connection) Trim() { c.Conn.Do(func() { c.Ses.Trim() }) }
+func (c *Connection) Trim() { c.Conn.Do(func() { c.Session.Trim() }) }
 
-func (c *Connection) HangUp() { c.Ses.hangUp() }
+func (c *Connection) HangUp() { c.Session.hangUp() }
 
-func (c *Connection) Resume() { c.Ses.Resume() }
+func (c *Connection) Resume() { c.Session.Resume() }
 
-func (c *Connection) Close() { c.Ses.Drain() }
+func (c *Connection) Close() { c.Session.Drain() }
 
 func (c *Connection) Input(data []byte) {
-	s := c.Ses
+	s := c.Session
 	s.Shared.Counters.BytesIn.Add(uint64(len(data)))
 	s.Status.Activity.In.Add(int64(len(data)))
 	if s.Closing && s.Status.OutSince.Load() != 0 {
@@ -90,19 +90,19 @@ func (c *Connection) Input(data []byte) {
 }
 
 func (c *Connection) Complete(results []any) {
-	c.Ses.Complete(results...)
+	c.Session.Complete(results...)
 }
 
 func (c *Connection) Lend(buf []byte) (taken bool) {
-	if c.Ses.Out.Buf != nil {
+	if c.Session.Out.Buf != nil {
 		return false
 	}
-	c.Ses.Out.Buf = buf
+	c.Session.Out.Buf = buf
 	return true
 }
 
 func (c *Connection) Output() (out []byte, heldUntil uint64) {
-	s := c.Ses
+	s := c.Session
 	out = s.NextOutput()
 	if out != nil {
 		s.Shared.Counters.BytesOut.Add(uint64(len(out)))
@@ -115,7 +115,7 @@ func (c *Connection) Output() (out []byte, heldUntil uint64) {
 }
 
 func (c *Connection) Unsent(u netloop.Unsent) {
-	s := c.Ses
+	s := c.Session
 	s.noteUnsent(u.Bytes)
 	if u.Bytes == 0 && c.unsent == 0 {
 		return
@@ -128,7 +128,7 @@ func (c *Connection) Unsent(u netloop.Unsent) {
 }
 
 func (c *Connection) State() netloop.State {
-	s := c.Ses
+	s := c.Session
 	var flags netloop.Flags
 	if s.Closing {
 		flags |= netloop.Closing
@@ -140,7 +140,7 @@ func (c *Connection) State() netloop.State {
 		flags |= netloop.Pending
 	}
 	if s.Paused {
-		flags |= s.pauseFlags()
+		flags |= c.pauseFlags()
 	}
 	if s.outputFull() {
 		flags |= netloop.OutputFull
@@ -148,13 +148,14 @@ func (c *Connection) State() netloop.State {
 	return netloop.State{Flags: flags, Buffered: len(s.Out.Buf), Held: s.Gate.bytes, DependsOn: s.Gate.Until}
 }
 
-// pauseFlags returns the flags of a parked session.
-func (s *Session) pauseFlags() netloop.Flags {
+// pauseFlags returns the flags of a paused session.
+func (c *Connection) pauseFlags() netloop.Flags {
+	s := c.Session
 	flags := netloop.Paused
 	if s.CanResume() {
 		flags |= netloop.CanResume
 	}
-	if s.inputFull() {
+	if s.Shared.pausesInput(len(s.input.buf) - s.input.off) {
 		flags |= netloop.InputFull
 	}
 	return flags
@@ -163,13 +164,13 @@ func (s *Session) pauseFlags() netloop.Flags {
 func (c *Connection) Fail(why netloop.Failure, err error) {
 	switch why {
 	case netloop.FailedHandshake:
-		c.Ses.Fail(metrics.ClosedHandshakeTimeout, err)
+		c.Session.Fail(metrics.ClosedHandshakeTimeout, err)
 	case netloop.FailedWrite:
-		c.Ses.Fail(metrics.ClosedWriteTimeout, err)
+		c.Session.Fail(metrics.ClosedWriteTimeout, err)
 	case netloop.FailedOutputLimit:
-		c.Ses.refuseOutput(&OutputError{metrics.ClosedOutputLimit, err.Error()})
+		c.Session.refuseOutput(&OutputError{metrics.ClosedOutputLimit, err.Error()})
 	case netloop.FailedBufferLimit:
-		c.Ses.refuseOutput(&OutputError{metrics.ClosedBufferLimit, err.Error()})
+		c.Session.refuseOutput(&OutputError{metrics.ClosedBufferLimit, err.Error()})
 	}
 }
 
@@ -200,10 +201,10 @@ func (s *Shared) AcceptUser(conn netloop.Conn, from netip.AddrPort, user *auth.U
 // acceptInternal accepts a connection to which the limits on the number of connections do not apply.
 func (s *Shared) acceptInternal(conn netloop.Conn, from, to netip.AddrPort, prepare func(*Session)) netloop.Session {
 	c := &Connection{Conn: conn}
-	c.Ses, _ = s.Sessions.Admit(from.Addr(), 0, 0, func() *Session { return s.register(c, from, to) })
-	if c.Ses == nil {
+	c.Session, _ = s.Sessions.Admit(from.Addr(), 0, 0, func() *Session { return s.register(c, from, to) })
+	if c.Session == nil {
 		return nil
 	}
-	prepare(c.Ses)
+	prepare(c.Session)
 	return c
 }

@@ -33,7 +33,9 @@ func (s *Session) Input(data []byte) {
 		s.input.off += n
 		s.input.release()
 	}
-	s.chargeUnread()
+	if s.input.off < len(s.input.buf) {
+		s.chargeUnread()
+	}
 	s.finishInput(n > 0)
 }
 
@@ -139,11 +141,6 @@ func (s *Session) publishUnread() {
 // PauseInput is the amount of unread input above which the driver stops reading, if the session is waiting.
 const PauseInput = 1 << 20
 
-// inputFull reports whether the driver must stop reading.
-func (s *Session) inputFull() bool {
-	return s.Paused && s.Shared.pausesInput(len(s.input.buf)-s.input.off)
-}
-
 // pausesInput reports whether a waiting session with so many bytes of unread input reads no more.
 func (s *Shared) pausesInput(unread int) bool {
 	return unread > PauseInput || unread > freeBytes && s.LowOnBuffers()
@@ -157,7 +154,7 @@ func (s *Session) makeRoomForInput(n int) bool {
 		more = size + size/4 // append allocates that much, while the old buffer still exists
 	}
 	if s.Paused && len(s.input.buf) <= PauseInput {
-		return true // the driver stops reading instead, see full
+		return true // the driver stops reading instead, see pausesInput
 	}
 	err := s.Memory.Charge(more)
 	if err == nil {
@@ -171,9 +168,6 @@ func (s *Session) makeRoomForInput(n int) bool {
 // chargeUnread charges the input that one read has left, or ends the connection. Without it, each of
 // many connections could keep a whole read. A waiting session may keep it up to the limit itself.
 func (s *Session) chargeUnread() {
-	if s.input.off == len(s.input.buf) {
-		return
-	}
 	parser, _ := s.FrontEnd.Memory()
 	unread := len(s.input.buf) - s.input.off + parser
 	if unread <= freeBytes || s.Closing || s.Paused && s.Shared.Buffers.Used() <= s.Shared.Buffers.Limit() {

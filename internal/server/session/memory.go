@@ -70,7 +70,11 @@ func roundToStep(n int) int { return (n + chargeStep - 1) / chargeStep * chargeS
 
 // Recount updates the account after a batch of requests or replies.
 func (m *Memory) Recount() {
-	need := roundToStep(max(m.Needed(), 0))
+	need := m.Needed()
+	if need <= 0 && m.Charged == 0 {
+		return
+	}
+	need = roundToStep(max(need, 0))
 	if need > m.Charged || need < m.Charged-chargeStep || need == 0 && m.Charged > 0 {
 		m.session.Account.Add(need - m.Charged)
 		m.Charged = need

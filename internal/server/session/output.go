@@ -93,9 +93,13 @@ func (s *Session) PauseIfOutputFull() bool {
 
 // outputFull reports whether the driver must take the output before the session continues.
 func (s *Session) outputFull() bool {
-	n := len(s.Out.Buf)
-	return n >= chargeStep && (n >= PauseOutput || s.Shared.LowOnBuffers())
+	return len(s.Out.Buf) >= chargeStep && s.Shared.pausesOutput(len(s.Out.Buf))
 }
+
+// pausesOutput is the rare part of outputFull. It is apart, so that the rest is inlined.
+//
+//go:noinline
+func (s *Shared) pausesOutput(bytes int) bool { return bytes >= PauseOutput || s.LowOnBuffers() }
 
 // limitNewOutput ends the connection if its latest replies have exceeded buffer-limit. The reply to
 // a write cannot be refused, and an event loop serves many connections before it sends anything.

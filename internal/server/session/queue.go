@@ -137,7 +137,7 @@ func (q *ReplyQueue) pop() {
 // Maximum numbers of pending replies that a session keeps for reuse, until it is idle (Session.Trim).
 const (
 	maxFreeReplies = 1024 // a thousand goroutines can share one connection of the Go client
-	fewFreeReplies = 4    // while buffer-limit is scarce
+	fewFreeReplies = 4    // while Shared.LowOnBuffers
 )
 
 // endPending ends the counting of a pending reply, and keeps it for reuse.

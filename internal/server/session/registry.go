@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// registry counts open connections and enforces the limits on them. C is the type of a connection. door is safe
+// registry counts open connections and enforces the limits on them. C is the type of a connection. It is safe
 // for concurrent use.
 type registry[C comparable] struct {
 	mu         sync.Mutex
@@ -22,7 +22,7 @@ type registry[C comparable] struct {
 }
 
 // Admit adds a new connection, or returns why it is refused. It calls enter to create the connection while
-// the door is locked.
+// the registry is locked.
 func (d *registry[C]) Admit(
 	from netip.Addr, most, mostPerAddress int, enter func() C,
 ) (c C, refused metrics.CloseReason) {
@@ -60,7 +60,7 @@ func (d *registry[C]) Leave(c C, from netip.Addr) bool {
 	return true
 }
 
-// Close lets the door refuse all new connections.
+// Close lets the registry refuse all new connections.
 func (d *registry[C]) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

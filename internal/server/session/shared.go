@@ -26,7 +26,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Options configure a Server.
+// Options configure a server.
 type Options struct {
 	// Commands is required.
 	Commands *command.Table
@@ -112,7 +112,7 @@ type Shared struct {
 	Cancel     context.CancelFunc
 }
 
-// NewShared returns the state for the sessions of one server. Version is what scripts see.
+// NewShared returns the state for the sessions of one server. redisVersion is what scripts see.
 func NewShared(o Options, redisVersion string) *Shared {
 	o.setDefaults()
 	c := o.Live.Current()

@@ -42,12 +42,14 @@ var mayImport = map[string]string{
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",
 	"server/session": belowSessions + "server/netloop",
-	"server/redis":   belowSessions + "server/session",
+	"server/redis":   belowSessions + "server/session server/redis/...",
 	"server/native":  belowSessions + "server/session",
 	"server/proxy":   "auth request script client cluster/ring command/...",
 	"server/admin":   "cluster/status server auth server/metrics",
 	"server/console": "auth request server/... cluster/status command/... types",
 	"server/router":  "auth request server/... client command/... types",
+
+	"server/redis/cluster": "cluster/ring request",
 
 	// The middle: from a request to the log. Data types do not import each other.
 	"auth":        "",

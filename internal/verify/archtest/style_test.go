@@ -18,14 +18,14 @@ const (
 	tabColumns = 4
 
 	// strictFolders have no line above maxColumns.
-	strictFolders = "auth server/admin server/local server/metrics server/netloop server/otlp server/pubsub"
+	strictFolders = "auth server/..."
 
 	// maxLongLines limits the longer lines in all other folders together. They are for rows of tables,
 	// drawings and texts.
 	maxLongLines = 150
 
 	// uncheckedFolders do not follow these rules yet. strictFolders takes precedence.
-	uncheckedFolders = "command/... engine/... request server/... types/..."
+	uncheckedFolders = "command/... engine/... request types/..."
 )
 
 // styleReport lists the places in a file that break a rule, as "path:line: problem".

@@ -1,0 +1,246 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// View is a cluster as one client is shown it.
+type View struct {
+	Topology *wire.Topology
+	Self     string // id of the node that answers
+	TLS      bool   // the ports use TLS
+}
+
+// NodeID converts a node's id to the form of Redis Cluster: 40 hexadecimal digits.
+func NodeID(id string) string { return id + "00000000" }
+
+// portOf returns the port of an address, or 0.
+func portOf(addr string) int64 {
+	_, text := request.SplitAddress(addr)
+	port, _ := strconv.ParseUint(text, 10, 16)
+	return int64(port)
+}
+
+// WriteInfo answers CLUSTER INFO.
+func (v View) WriteInfo(w *resp.Writer) {
+	t := v.Topology
+	leaderless, failed := 0, 0 // number of slots
+	table := slotsOf(t)
+	for p := range t.Partitions {
+		first, last := table.Range(p)
+		slots := int(last) - int(first) + 1
+		switch leader := t.Partitions[p].Leader; {
+		case leader == wire.NoLeader:
+			leaderless += slots
+		case t.Nodes[leader].State == wire.StateDown:
+			failed += slots
+		}
+	}
+	state := "ok"
+	if leaderless+failed > 0 {
+		state = "fail"
+	}
+	var b strings.Builder
+	field := func(name string, value any) { fmt.Fprintf(&b, "%s:%v\r\n", name, value) }
+	field("cluster_state", state)
+	field("cluster_slots_assigned", ring.Slots)
+	field("cluster_slots_ok", ring.Slots-leaderless-failed)
+	field("cluster_slots_pfail", leaderless)
+	field("cluster_slots_fail", failed)
+	field("cluster_known_nodes", len(t.Nodes))
+	field("cluster_size", len(shardsOf(t).shards))
+	field("cluster_current_epoch", t.Epoch)
+	field("cluster_my_epoch", t.Epoch)
+	w.Verbatim("txt", b.String())
+}
+
+// nodeLine returns a node's line in CLUSTER NODES.
+func (v View) nodeLine(m *shardMap, n uint16) string {
+	t := v.Topology
+	node := &t.Nodes[n]
+	var flags []string
+	if node.ID == v.Self {
+		flags = append(flags, "myself")
+	}
+	master, link := "-", "connected"
+	if of := m.masterOf(n); of == n {
+		flags = append(flags, "master")
+	} else {
+		flags = append(flags, "slave")
+		master = NodeID(t.Nodes[of].ID)
+	}
+	if node.State == wire.StateDown {
+		flags = append(flags, "fail")
+		link = "disconnected"
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", NodeID(node.ID), request.RedisAddress(node.Address),
+		portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
+	for _, r := range m.rangesOf(n) {
+		if r.first == r.last {
+			fmt.Fprintf(&b, " %d", r.first)
+		} else {
+			fmt.Fprintf(&b, " %d-%d", r.first, r.last)
+		}
+	}
+	return b.String()
+}
+
+// WriteNodes answers CLUSTER NODES.
+func (v View) WriteNodes(w *resp.Writer) {
+	t := v.Topology
+	m := shardsOf(t)
+	var b strings.Builder
+	for n := range t.Nodes {
+		b.WriteString(v.nodeLine(m, uint16(n)))
+		b.WriteByte('\n')
+	}
+	w.Verbatim("txt", b.String())
+}
+
+// WriteMyShardID returns the id of the shard's master as the id of the shard.
+func (v View) WriteMyShardID(w *resp.Writer) {
+	t := v.Topology
+	id := v.Self
+	if me := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return n.ID == id }); me >= 0 {
+		id = t.Nodes[shardsOf(t).masterOf(uint16(me))].ID
+	}
+	w.BulkString(NodeID(id))
+}
+
+// WriteReplicas lists the replicas of a master.
+func (v View) WriteReplicas(w *resp.Writer, master []byte) {
+	t := v.Topology
+	at := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return NodeID(n.ID) == string(master) })
+	if at < 0 {
+		w.Errorf("ERR", "Unknown node %.100s", master)
+		return
+	}
+	m := shardsOf(t)
+	if m.masterOf(uint16(at)) != uint16(at) {
+		w.Errorf("ERR", "The specified node is not a master")
+		return
+	}
+	var replicas []uint16
+	if i, ok := m.of[uint16(at)]; ok {
+		replicas = m.shards[i].replicas
+	}
+	w.Array(len(replicas))
+	for _, n := range replicas {
+		w.BulkString(v.nodeLine(m, n))
+	}
+}
+
+// WriteSlots answers CLUSTER SLOTS.
+func (v View) WriteSlots(w *resp.Writer) {
+	t := v.Topology
+	shards := shardsOf(t).shards
+	ranges := 0
+	for i := range shards {
+		ranges += len(shards[i].ranges)
+	}
+	w.Array(ranges)
+	for i := range shards {
+		nodes := shards[i].nodes()
+		for _, r := range shards[i].ranges {
+			w.Array(2 + len(nodes))
+			w.Int(int64(r.first))
+			w.Int(int64(r.last))
+			for _, n := range nodes {
+				writeSlotNode(w, &t.Nodes[n])
+			}
+		}
+	}
+}
+
+func writeSlotNode(w *resp.Writer, n *wire.TopologyNode) {
+	host, _ := request.SplitAddress(n.Address)
+	w.Array(4)
+	w.BulkString(host)
+	w.Int(portOf(n.Address))
+	w.BulkString(NodeID(n.ID))
+	w.Array(0)
+}
+
+// WriteShards answers CLUSTER SHARDS.
+func (v View) WriteShards(w *resp.Writer) {
+	t := v.Topology
+	shards := shardsOf(t).shards
+	w.Array(len(shards))
+	for i := range shards {
+		shard := &shards[i]
+		w.Map(2)
+		w.BulkString("slots")
+		w.Array(2 * len(shard.ranges))
+		for _, r := range shard.ranges {
+			w.Int(int64(r.first))
+			w.Int(int64(r.last))
+		}
+		w.BulkString("nodes")
+		nodes := shard.nodes()
+		w.Array(len(nodes))
+		for i, n := range nodes {
+			v.writeShardNode(w, &t.Nodes[n], i == 0)
+		}
+	}
+}
+
+func (v View) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master bool) {
+	host, _ := request.SplitAddress(n.Address)
+	role := "replica"
+	health := "online"
+	port := "port"
+	if master {
+		role = "master"
+	}
+	switch n.State {
+	case wire.StateDown:
+		health = "failed"
+	case wire.StateJoining:
+		health = "loading"
+	}
+	if v.TLS {
+		port = "tls-port"
+	}
+	w.Map(7)
+	w.BulkString("id")
+	w.BulkString(NodeID(n.ID))
+	w.BulkString(port)
+	w.Int(portOf(n.Address))
+	for _, field := range [...][2]string{{"ip", host}, {"endpoint", host}, {"role", role}} {
+		w.BulkString(field[0])
+		w.BulkString(field[1])
+	}
+	w.BulkString("replication-offset")
+	w.Int(0)
+	w.BulkString("health")
+	w.BulkString(health)
+}
+
+// WriteLinks lists the peers from which this node receives messages. Redis's statistics about each
+// link are missing.
+func (v View) WriteLinks(w *resp.Writer) {
+	t := v.Topology
+	me := v.Self
+	peers := slices.DeleteFunc(slices.Clone(t.Nodes), func(n wire.TopologyNode) bool {
+		return n.ID == me || n.State == wire.StateDown
+	})
+	slices.SortFunc(peers, func(a, b wire.TopologyNode) int { return cmp.Compare(a.ID, b.ID) })
+	w.Array(len(peers))
+	for _, n := range peers {
+		w.Map(3)
+		for _, field := range [...][2]string{{"direction", "to"}, {"node", NodeID(n.ID)}, {"events", "rw"}} {
+			w.BulkString(field[0])
+			w.BulkString(field[1])
+		}
+	}
+}
