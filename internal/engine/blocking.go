@@ -142,8 +142,14 @@ var errNoAwait = &wire.Error{
 	Text:   "only commands such as BLPOP can wait, and the request needs a deadline",
 }
 
-// keepElementFor is how long an element is kept for a client that was told of it.
-const keepElementFor = 100 * time.Millisecond
+// keepTime returns how long an element is kept for a client that was told of it. An await without a
+// name cannot be withdrawn, so its client may have left long ago.
+func (a *await) keepTime() time.Duration {
+	if a.name == (awaitName{}) {
+		return 20 * time.Millisecond
+	}
+	return 100 * time.Millisecond
+}
 
 func (c *Conn) startAwait(r *request.Request, out *request.Reply) (pending bool) {
 	const margin = 10 * time.Millisecond // for the way back
@@ -239,7 +245,7 @@ func (a *await) poll(now int64) (ended bool) {
 	a.later.W.Int(1)
 	// The client will send the command. If it does not, the next one gets its chance.
 	if e.queues.Keep(&a.ticket) {
-		time.AfterFunc(keepElementFor, func() { e.queues.Leave(&a.ticket, true) })
+		time.AfterFunc(a.keepTime(), func() { e.queues.Leave(&a.ticket, true) })
 	}
 	a.end(true)
 	return true
