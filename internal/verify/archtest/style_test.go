@@ -18,14 +18,11 @@ const (
 	tabColumns = 4
 
 	// strictFolders have no line above maxColumns.
-	strictFolders = "auth server/..."
+	strictFolders = "auth command/... engine/... request server/... types/..."
 
 	// maxLongLines limits the longer lines in all other folders together. They are for rows of tables,
 	// drawings and texts.
 	maxLongLines = 150
-
-	// uncheckedFolders do not follow these rules yet. strictFolders takes precedence.
-	uncheckedFolders = "command/... engine/... request types/..."
 )
 
 // styleReport lists the places in a file that break a rule, as "path:line: problem".
@@ -87,7 +84,7 @@ func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
 	var longLines []string
 	for _, f := range files {
 		strict := matches(strictFolders, f.Package)
-		if f.Test || !strict && matches(uncheckedFolders, f.Package) {
+		if f.Test {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(root, f.Path))
