@@ -77,6 +77,9 @@ type Client interface {
 	Defer() *Reply
 	// Complete is Reply.Done for a Step that completes the replies of later requests, too.
 	Complete(later *Reply)
+	// Unanswered returns the number of deferred replies that are not in the output yet. It includes
+	// finished replies that wait for an earlier one. Only the connection's goroutine may call it.
+	Unanswered() int
 
 	// Account pays for replies and scratch memory while they are built.
 	resp.Account

@@ -181,7 +181,9 @@ func (c *Conn) Full() bool {
 	// One connection may ask for a quarter of its own limit, and its share of a quarter of the total.
 	settings := c.proxy.Live.Current()
 	budget := min(settings.OutputLimit/4, settings.BufferLimit/4/max(c.proxy.Connections(), 1))
-	return c.pending >= c.window.Size(most, budget) || int64(c.pendingBytes) >= settings.MaxPipelineBytes
+	// c.pending is not enough: behind one slow request, finished replies would pile up without a limit.
+	inWindow := c.client.Unanswered()
+	return inWindow >= c.window.Size(most, budget) || int64(c.pendingBytes) >= settings.MaxPipelineBytes
 }
 
 // unknownSlots stands for the partitions until the cluster has answered. It never changes.

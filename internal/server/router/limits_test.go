@@ -77,6 +77,34 @@ func TestLimits_ManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
 	}
 }
 
+func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
+	t.Parallel()
+	f := newFakeCluster(t)
+	sent := largeValues(f, 40)
+	b := newBlocker()
+	b.on(f, func(args []string) bool { return args[1] == "big0" })
+	r := startRouter(t, f, narrowOutput)
+	c := r.dial()
+	go c.Write(sent)
+	b.wait(t)
+	r.eventually("the later replies of the first window wait", func() bool {
+		return r.server.Stats().OutputHeld >= 7<<20
+	})
+	other := r.dial()
+	for range 200 { // time in which the router could forward more
+		other.ask("GET small", "(nil)")
+	}
+	if held := r.server.Stats().OutputHeld; held > 8<<20 {
+		t.Errorf("%d bytes are held", held)
+	}
+	close(b.release)
+	for i := range 40 {
+		if got := c.reply(); len(got) != 1<<20 {
+			t.Fatalf("reply %d has %d bytes", i, len(got))
+		}
+	}
+}
+
 func TestLimits_LargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 100)

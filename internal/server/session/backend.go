@@ -108,6 +108,8 @@ func (c backendClient) Defer() *request.Reply {
 
 func (c backendClient) Complete(later *request.Reply) { c.s.MarkDone(later.Owner.(*PendingReply)) }
 
+func (c backendClient) Unanswered() int { return c.s.Queue.Open }
+
 func (c backendClient) Take(n int) bool { return c.s.Shared.TakeBuffers(&c.s.Account, n) == nil }
 
 func (c backendClient) Give(n int) { c.s.Account.Give(n) }
