@@ -26,10 +26,15 @@
 //	optimistic   anything else                             EVAL, VEGA COMMIT, a RENAME from
 //	                                                       one partition to another
 //
+// Requests about the whole node, such as KEYS and FLUSHALL, need none of the three (other.go). A RESP
+// command with one key on a single node takes a shorter form of read or direct (shortcut.go): set a
+// breakpoint there to follow a plain GET or HSET.
+//
 // # Read
 //
-// The engine locks the stripes of all keys, runs the commands on the tables, and unlocks them
-// (read.go). That is the moment of the request. Nothing is written to the log.
+// A stripe is a part of a table with its own lock. The engine locks the stripes of all keys, runs the
+// commands on the tables, and unlocks the stripes (read.go). That is the moment of the request.
+// Nothing is written to the log.
 //
 // In a cluster, this node may have lost its leadership without knowing it. So the read first gets a
 // permit: a ReadIndex round or a lease (permit.go). After the read, the engine checks that the permit
@@ -42,12 +47,14 @@
 //	WATCH stock; MULTI; DECR stock; HGET shop name; EXEC
 //	entry: [check: stock has version 7] [increment stock by -1] [call HGET shop name]
 //
-// This is where EXEC becomes atomic: the transaction is one entry, and command.Applier applies an entry
-// with the stripes of all its keys locked. If a check fails, no op is executed. Every replica applies
-// the same entry to the same data, and the leader passes the results to the request's sink.
+// This is where EXEC becomes atomic: the transaction is one entry, and Applier.several (package
+// command) applies an entry with the stripes of all its keys locked. If a check fails, no op is executed.
+// Every replica applies the same entry to the same data. The leader passes each result to the request's
+// sink, a callback that builds the reply (direct_results.go).
 //
 // A single node may get one entry for each partition. It appends them to the log together, and applies
-// them under all their locks. In a cluster, all keys of a request must be in one partition.
+// them under all their locks (soloWriter.writeAll in package node). In a cluster, all keys of a request
+// must be in one partition.
 //
 // # Optimistic
 //

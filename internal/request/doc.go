@@ -14,6 +14,9 @@
 //		// The reply comes later: the backend has called Client.Defer, and will call Reply.Done.
 //	}
 //
+// Admit stores its plan in the Backend, and Execute uses that plan. So no other Admit may come between
+// the two calls.
+//
 // The package also has the rules that both backends share, so that each exists once: the rights of a
 // user (rights.go), the errors and their forms in both protocols (errors.go), databases (databases.go),
 // the arguments of listings (listing.go), and the form in which a Request travels to another node

@@ -20,7 +20,7 @@ var (
 	}
 )
 
-// NewRequest returns the Request of a frame, without contents.
+// newRequest returns the Request of a frame, without contents.
 func (s *frontEnd) newRequest(form request.Form, frame *wire.Request) *request.Request {
 	r := s.conn.NewRequest(form)
 	r.Frame = frame

@@ -6,9 +6,9 @@
 //	cluster.Connect()
 //	conn := (&proxy.Proxy{Cluster: cluster, ...}).Connect(client, address)
 //
-// A Request becomes a forward, with one part for each partition. A worker sends each part as one native
-// frame. The leader decodes the same Request from it (request.Request.Unwrap), so its engine chooses the
-// same strategy as for its own clients.
+// A Request in progress is a value of type forward, with one part for each partition. A worker sends each
+// part as one native frame. The leader decodes the same Request from it (request.Request.Unwrap), so its
+// engine chooses the same strategy as for its own clients.
 //
 //	Conn.Execute ──▶ order ──▶ worker: part.Run ──▶ Client.Forward ──▶ leader
 //	forward.Resume: joins the replies ◀── Reply.Done ◀──┘

@@ -9,8 +9,9 @@
 //	                      ├─▶ submit         any other command on data: one Request (request.go)
 //	                      └─▶ handler        CLIENT, INFO, ACL, CLUSTER, SUBSCRIBE, … (handlers.go)
 //
-// Commands that need neither data nor a connection, such as PING and TIME, have an answer instead of a
-// handler, so that scripts can call them too (answers.go). Those about all nodes are in broadcast.go.
+// Commands that need neither data nor a connection, such as PING and TIME, have an "answer" instead of a
+// handler: a function without a connection, so that scripts can call it too (answers.go). Commands about
+// all nodes are in broadcast.go.
 //
 // # Order
 //

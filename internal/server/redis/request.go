@@ -28,7 +28,7 @@ func noteOf(w *session.PendingReply) *replyNote {
 	return note
 }
 
-// NewRequest returns a Request with the connection's settings.
+// newRequest returns a Request with the connection's settings.
 func (s *frontEnd) newRequest(form request.Form) *request.Request {
 	r := s.conn.NewRequest(form)
 	r.Database = s.Database

@@ -67,8 +67,8 @@ func (s *Session) NewRequest(form request.Form) *request.Request {
 // nobody is a user without rights. Never change it.
 var nobody = &auth.User{}
 
-// Execute executes a request that the backend has admitted. If the reply is deferred, execute returns its
-// wait. Otherwise the reply is in s.reply, and its bytes are in w.
+// Execute executes a request that the backend has admitted. If the reply is deferred, Execute returns its
+// PendingReply. Otherwise the reply is in s.Reply, and its bytes are in w.
 func (s *Session) Execute(r *request.Request, w *resp.Writer) (deferred *PendingReply) {
 	out := &s.Reply
 	out.W = w

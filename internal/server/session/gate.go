@@ -13,8 +13,8 @@ type Gate struct {
 	free []span
 
 	Delayed []delayedReplies // oldest first; their positions ascend
-	bytes   int              // size of the replies in held
-	late    []lateCalls      // of the replies in held; their positions ascend
+	bytes   int              // size of the replies in Delayed
+	late    []lateCalls      // of the replies in Delayed; their positions ascend
 }
 
 // span is a part of a buffer: [from:to].
@@ -53,14 +53,14 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 }
 
 // NextOutput takes the next replies that may be sent now, or returns nil. The caller owns the
-// buffer. Drivers call next after node.Settle, until it returns nil.
+// buffer. Drivers call NextOutput after node.Settle, until it returns nil.
 func (s *Session) NextOutput() []byte {
 	out := s.takeSafe()
 	if s.Memory.Charged > 0 {
 		s.Memory.Recount() // the driver charges the output from now on
 	}
 	if len(s.Gate.late) > 0 {
-		// afterwards, because the log may become safe at any moment, and no call of next follows the last reply
+		// afterwards, because the log may become safe at any moment, and no call of NextOutput follows the last reply
 		s.Meter.countLate()
 	}
 	return out

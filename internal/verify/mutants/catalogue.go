@@ -102,6 +102,6 @@ var catalogue = []entry{
 		"server", "TestCopy_CountsTheMemoryThatARestartNeeds", false},
 	{mutant.EvictsNewest, "eviction takes the newest keys first", "node `evictionPolicy.rank`",
 		"node", "TestEviction_TakesTheKeysThatWereNotUsedForLongest", false},
-	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "node `shell.Apply`",
+	{mutant.ApplyStopsRaft, "heartbeats and other partitions wait while a long entry is applied", "node `raftloopNode.Apply`",
 		"node", "TestLongEntry_DelaysOnlyItsOwnPartition", false},
 }
