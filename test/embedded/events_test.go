@@ -42,7 +42,7 @@ func TestPubSub_ProxyPortAndRouterCoverTheCluster(t *testing.T) {
 				c.expect("GET "+key, "nil")
 				c.expect("SET "+key+" 1", "OK")
 				c.next("pmessage __keyevent@0__:* __keyevent@0__:keymiss " + key)
-				c.next("pmessage __keyevent@0__:* __keyevent@0__:set "+key)
+				c.next("pmessage __keyevent@0__:* __keyevent@0__:set " + key)
 			}
 			if got := c.ask("CONFIG SET notify-keyspace-events ?"); !strings.HasPrefix(got, "ERR CONFIG SET failed") {
 				t.Errorf("an invalid value: %s", got)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/prakashpandey/vegadb/vegadbtest"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // A message reaches the subscribers of all nodes, whichever node and port it was published at.
