@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"net"
 	"strings"
@@ -46,7 +47,8 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 	}
 	var told string
 	for deadline := time.Now().Add(30 * time.Second); ; {
-		if told = figures(c, each); told == "" || time.Now().After(deadline) {
+		told = cmp.Or(figures(c, each), missingInInfo(redisInfo(t, c.Addrs()[0])))
+		if told == "" || time.Now().After(deadline) {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -54,12 +56,20 @@ func TestFacts_OfAClusterTellWhatWasAsked(t *testing.T) {
 	if told != "" {
 		t.Error(told)
 	}
-	info := redisInfo(t, c.Addrs()[0])
-	for _, want := range []string{"cluster_nodes:3", "cluster_nodes_down:0", "peers_connected:2", "partitions_without_leader:0", "raft_laggards:", "cluster_detached:\r\n"} {
+}
+
+// missingInInfo describes the first field of INFO that is not that of a healthy cluster. During a
+// leader transfer, a partition has no leader for a moment.
+func missingInInfo(info string) string {
+	for _, want := range []string{
+		"cluster_nodes:3", "cluster_nodes_down:0", "peers_connected:2", "partitions_without_leader:0",
+		"raft_laggards:", "cluster_detached:\r\n",
+	} {
 		if !strings.Contains(info, want) {
-			t.Errorf("INFO lacks %s:\n%s", want, info)
+			return fmt.Sprintf("INFO lacks %s:\n%s", want, info)
 		}
 	}
+	return ""
 }
 
 // figures says what of the nodes' figures does not fit yet: they are a moment old.

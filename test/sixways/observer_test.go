@@ -130,3 +130,19 @@ func counters(info string) string {
 	slices.Sort(found)
 	return strings.Join(found, " ")
 }
+
+// joinLookups replaces the hits and misses in a result of counters with their sum.
+func joinLookups(counted string) string {
+	var calls []string
+	lookups := 0
+	for _, field := range strings.Fields(counted) {
+		name, value, _ := strings.Cut(field, "=")
+		if !strings.HasPrefix(name, "keyspace_") {
+			calls = append(calls, field)
+			continue
+		}
+		n, _ := strconv.Atoi(value)
+		lookups += n
+	}
+	return fmt.Sprint(calls, " lookups=", lookups)
+}

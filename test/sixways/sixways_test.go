@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +28,13 @@ type step struct {
 	advance time.Duration // instead of a command
 	// late is set after an advance. From then on a background sweep removes keys, at any moment.
 	late bool
+	// lateFields is late in a file that lets fields expire. A hash whose fields have all expired is
+	// a hit until the sweep removes it, and a miss afterwards.
+	lateFields bool
 }
+
+// expiresFields matches the lines that may give a field of a hash a deadline.
+var expiresFields = regexp.MustCompile(`(?im)^H(P?EXPIRE(AT)?|[GS]ETEX) `)
 
 func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 	steps := readSteps(t)
@@ -94,6 +101,9 @@ func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, u
 		if want[i][a] == got[i][a] || st.late && a != reply && a != statistics {
 			continue
 		}
+		if st.lateFields && a == statistics && joinLookups(want[i][a]) == joinLookups(got[i][a]) {
+			continue
+		}
 		if name := explain(difference{way: w, aspect: a, args: st.args, plain: want[i], got: got[i]}); name != "" {
 			used[name] = true
 			continue
@@ -128,9 +138,10 @@ func readFile(t *testing.T, path string) (steps []step) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inRun, late := false, false
+	inRun, late, fields := false, false, expiresFields.Match(text)
 	for i, line := range strings.Split(string(text), "\n") {
 		st := step{place: fmt.Sprint(filepath.Base(path), ":", i+1), first: len(steps) == 0, late: late}
+		st.lateFields = late && fields
 		duration, advances := strings.CutPrefix(line, "advance ")
 		switch {
 		case line == "run" || line == "----":
