@@ -18,7 +18,7 @@ import (
 // may include expired entries that are not deleted yet. During a split, it may count the moving
 // entries twice. The nodes count at slightly different times.
 func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err error) {
-	err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, func(calls []*call) error {
+	add := func(calls []*call) error {
 		total = 0
 		for _, cl := range calls {
 			n, err := wire.DecodeInt(cl.dst)
@@ -28,13 +28,31 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 			total += n
 		}
 		return nil
-	})
+	}
+	err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, listPartitions, add)
+	if errors.Is(err, ErrUnsupported) { // a node of an older version counts all that it leads
+		err = c.onLeaders(ctx, wire.OpCount, opts, readOptions|optDatabase, nil, add)
+	}
 	return total, err
+}
+
+// listPartitions limits a COUNT to the partitions that its target leads according to the client.
+// So each partition is counted once, even if two nodes believe that they lead it.
+func listPartitions(cl *call, leaders []*node) {
+	var partitions []int
+	for p, leader := range leaders {
+		if leader == cl.target {
+			partitions = append(partitions, p)
+		}
+	}
+	cl.req.OpFlags |= wire.CountListed
+	cl.value = append(wire.AppendCountList(nil, partitions), cl.value...)
 }
 
 // Flush deletes all entries on all nodes, or those of WithDatabase. The user needs the role admin.
 func (c *Client) Flush(ctx context.Context, opts ...Option) error {
-	return c.onLeaders(ctx, wire.OpFlush, opts, writeOptions|optDatabase, func([]*call) error { return nil })
+	done := func([]*call) error { return nil }
+	return c.onLeaders(ctx, wire.OpFlush, opts, writeOptions|optDatabase, nil, done)
 }
 
 // Stats returns the statistics of one node as JSON. WithNode selects the node.
@@ -188,9 +206,10 @@ func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 
 // onLeaders executes op on every node that leads a partition, and passes the calls to done when all have
 // succeeded. If a leader changes in between, a partition may be missing or counted twice. Then onLeaders
-// asks all leaders again.
+// asks all leaders again. In a cluster, prepare may change each call before it is sent; it may be nil.
 func (c *Client) onLeaders(
-	ctx context.Context, op wire.Op, opts []Option, allowed optionKind, done func([]*call) error,
+	ctx context.Context, op wire.Op, opts []Option, allowed optionKind,
+	prepare func(cl *call, leaders []*node), done func([]*call) error,
 ) error {
 	if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 && c.routes.Load() != nil {
 		var cancel context.CancelFunc
@@ -200,7 +219,7 @@ func (c *Client) onLeaders(
 	var pause retry.Pause
 	partly := false
 	for {
-		again, err := c.onLeadersOnce(ctx, op, opts, allowed, &partly, done)
+		again, err := c.onLeadersOnce(ctx, op, opts, allowed, &partly, prepare, done)
 		if e, ok := errors.AsType[*Error](err); ok && partly && op.Writes() {
 			e.makeUnknown() // some nodes have executed it, or may have
 		}
@@ -222,6 +241,7 @@ func (c *Client) onLeadersOnce(
 	opts []Option,
 	allowed optionKind,
 	partly *bool,
+	prepare func(cl *call, leaders []*node),
 	done func([]*call) error,
 ) (again bool, err error) {
 	r := c.routes.Load()
@@ -258,6 +278,9 @@ func (c *Client) onLeadersOnce(
 			cl.target = n
 			cl.singleAttempt = true
 			cl.partition = slices.Index(leaders, n)
+			if prepare != nil {
+				prepare(cl, leaders)
+			}
 		}
 		cl.dst = cl.scratch[:0]
 	}

@@ -1,9 +1,12 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -32,17 +35,43 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 	if r.Frame.Op == wire.OpWatch {
 		return c.readFeed(r, out)
 	}
+	if r.Frame.Op == wire.OpCount {
+		return false, c.count(r, out)
+	}
 	db, err := wire.DecodeDatabase(r.Frame.Body)
 	if err != nil {
 		return false, err
 	}
-	if r.Frame.Op == wire.OpFlush {
-		c.inBackground(func(*request.Reply) error { return e.Node.Flush(e.Ctx, db) })
-		return true, nil
+	c.inBackground(func(*request.Reply) error { return e.Node.Flush(e.Ctx, db) })
+	return true, nil
+}
+
+// count executes a native COUNT. During a leader transfer, two nodes may each believe that they lead
+// a partition, or none does. So a client that adds up the nodes lists the partitions for each.
+func (c *Conn) count(r *request.Request, out *request.Reply) error {
+	e := c.engine
+	db, listed, err := wire.DecodeCount(r.Frame.OpFlags, r.Frame.Body)
+	if err != nil {
+		return err
 	}
-	out.W.Buf = wire.AppendInt(out.W.Buf, e.CountKeys(db, e.NewListing(r.Clustered, false, false).Includes))
+	counted := make(map[int]bool, len(listed))
+	for _, number := range listed {
+		counted[number] = false
+	}
+	listing := e.NewListing(r.Clustered, false, listed == nil)
+	n := e.CountKeys(db, func(p *node.Partition) bool {
+		if _, wanted := counted[p.Number]; listed != nil && !wanted {
+			return false
+		}
+		counted[p.Number] = listing.Includes(p)
+		return counted[p.Number]
+	})
+	if listing.HasGap() || slices.ContainsFunc(listed, func(number int) bool { return !counted[number] }) {
+		return dataset.ClientError(node.ErrNoLeader, request.NoSlot)
+	}
+	out.W.Buf = wire.AppendInt(out.W.Buf, n)
 	out.Position = e.LatestPosition()
-	return false, nil
+	return nil
 }
 
 func (c *Conn) executeCommand(r *request.Request, out *request.Reply) (pending bool, err error) {

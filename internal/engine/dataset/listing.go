@@ -72,6 +72,9 @@ func (l *Listing) Includes(p *node.Partition) bool {
 	return false
 }
 
+// HasGap reports whether Includes has left out a partition without a known leader.
+func (l *Listing) HasGap() bool { return l.gap }
+
 // Walk implements KeySource.
 func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 	return l.data.Scan(only, cursor, limit, l.Includes, visit)

@@ -129,6 +129,9 @@ const (
 	ExpireIfEarlier uint8 = 1 << 5 // only if the new expiry is earlier
 )
 
+// CountListed is the flag of COUNT: the body begins with the partitions to count. See DecodeCount.
+const CountListed uint8 = 1 << 0
+
 // Flags of SCAN, WATCH, SNAPSHOT, COMMAND, BACKUP and PUBLISH.
 const (
 	ScanKeysOnly    uint8 = 1 << 0 // SCAN: return keys without version, expiry and value
@@ -190,7 +193,9 @@ func (o Op) flagMask() int {
 		return int(BackupEnd)
 	case OpPublish:
 		return int(PublishShard | PublishCount)
-	case OpGetBatch, OpCount, OpPersist, OpWriteBatch, OpPing, OpStats, OpTopology, OpFlush, OpAdmin:
+	case OpCount:
+		return int(CountListed)
+	case OpGetBatch, OpPersist, OpWriteBatch, OpPing, OpStats, OpTopology, OpFlush, OpAdmin:
 		return 0
 	}
 	return -1

@@ -35,7 +35,8 @@ func (c *Conn) forwardFrame(r *request.Request, slots *ring.Table, out *request.
 	case frame.Op == wire.OpWatch:
 		return c.forwardWatch(r, slots)
 	}
-	db, err := wire.DecodeDatabase(frame.Body)
+	// FLUSH has no flags. The clients of a proxy see it lead all partitions, so a list names all.
+	db, _, err := wire.DecodeCount(frame.OpFlags, frame.Body)
 	if err != nil {
 		return false, err
 	}

@@ -1,0 +1,27 @@
+package wire
+
+// AppendCountList appends the partitions of a COUNT with CountListed. A database may follow.
+func AppendCountList(dst []byte, partitions []int) []byte {
+	dst = le.AppendUint16(dst, uint16(len(partitions)))
+	for _, p := range partitions {
+		dst = le.AppendUint16(dst, uint16(p))
+	}
+	return dst
+}
+
+// DecodeCount decodes the body of COUNT. db is as in DecodeDatabase. partitions is nil without
+// CountListed.
+func DecodeCount(flags uint8, body []byte) (db int, partitions []int, err error) {
+	if flags&CountListed != 0 {
+		if len(body) < 2 || len(body) < 2+2*int(le.Uint16(body)) {
+			return 0, nil, ErrTruncated
+		}
+		partitions = make([]int, le.Uint16(body))
+		for i := range partitions {
+			partitions[i] = int(le.Uint16(body[2+2*i:]))
+		}
+		body = body[2+2*len(partitions):]
+	}
+	db, err = DecodeDatabase(body)
+	return db, partitions, err
+}

@@ -1,0 +1,28 @@
+package wire
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+)
+
+func FuzzDecodeCount(f *testing.F) {
+	f.Add(AppendCountList(nil, []int{0, 300}))
+	f.Add(append(AppendCountList(nil, []int{5}), 3))
+	f.Add([]byte{2, 0, 1, 0})
+	f.Add([]byte{1})
+	f.Fuzz(func(t *testing.T, body []byte) {
+		db, partitions, err := DecodeCount(CountListed, body)
+		if err != nil {
+			return
+		}
+		again := AppendCountList(nil, partitions)
+		if db != database.All {
+			again = append(again, byte(db))
+		}
+		if !bytes.Equal(again, body) {
+			t.Errorf("%x is encoded as %x", body, again)
+		}
+	})
+}
