@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// strategy is the way in which a request is executed. The package comment explains them.
+// strategy is the way in which a request is executed. The package comment explains the first three.
 type strategy uint8
 
 const (

@@ -171,7 +171,7 @@ func (b *blocked) attempt() (again bool) {
 	s := b.s
 	if tracked := noteOf(b.pending).tracked; tracked != nil {
 		s.conn.Request.Tracker = tracked
-		s.conn.SamePipeline = false
+		s.conn.RequestReusable = false
 	}
 	s.scratch = resp.Writer{Proto: s.conn.Out.Proto}
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)

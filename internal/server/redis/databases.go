@@ -58,7 +58,7 @@ func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 func (s *frontEnd) selectDatabase(db int) {
 	if s.Database != db {
 		s.Database = db
-		s.conn.SamePipeline = false
+		s.conn.RequestReusable = false
 		s.publishInfo()
 	}
 }

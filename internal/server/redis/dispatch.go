@@ -200,7 +200,7 @@ func (s *frontEnd) serveNow(spec *command.Spec, args [][]byte) {
 	mark, waits := len(s.conn.Out.Buf), s.conn.Queue.Open
 	switch {
 	case spec.Kind == command.KindServer:
-		s.conn.SamePipeline = false // the handler may change the settings that a Request has
+		s.conn.RequestReusable = false // the handler may change the settings that a Request has
 		s.service.commands.serve(s, spec, args)
 	case len(s.transaction.watched) > 0 && s.nearWatchedKeys(spec, args):
 		s.submit(spec, args, s.replaceRedirection)

@@ -39,15 +39,15 @@ func (s *frontEnd) newRequest(form request.Form) *request.Request {
 
 // admitCommand makes the Request of one command, and lets the backend admit it.
 func (s *frontEnd) admitCommand(spec *command.Spec, args [][]byte) error {
-	if !s.conn.SamePipeline {
+	if !s.conn.RequestReusable {
 		s.newRequest(request.Single).Commands = s.conn.Command[:]
-		s.conn.SamePipeline = true
+		s.conn.RequestReusable = true
 	}
 	c := &s.conn.Command[0]
 	c.Spec, c.Args = spec, args
 	c.Hint = s.conn.Hint
 	if spec.Kind == command.KindScript && request.IsEnvelope(spec) {
-		s.conn.SamePipeline = false
+		s.conn.RequestReusable = false
 		if err := s.conn.Request.Unwrap(s.shared.Table); err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func (s *frontEnd) submit(spec *command.Spec, args [][]byte, finish func(start i
 	r, out := &s.conn.Request, &s.conn.Out
 	if s.tracked != nil {
 		r.Tracker = s.tracked
-		s.conn.SamePipeline = false
+		s.conn.RequestReusable = false
 	}
 	if s.conn.Queue.Head != nil {
 		s.scratch = resp.Writer{Proto: s.conn.Out.Proto}

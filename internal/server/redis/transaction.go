@@ -166,9 +166,9 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
 	conn := s.conn
 	r := &conn.Request
-	if !conn.SamePipeline {
+	if !conn.RequestReusable {
 		s.newRequest(request.Single).Commands = conn.Command[:]
-		conn.SamePipeline = true
+		conn.RequestReusable = true
 	}
 	conn.Command[0] = request.Command{Spec: spec, Args: args}
 	r.Form, r.Checks = request.Queued, s.transaction.firstKey

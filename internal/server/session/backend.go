@@ -48,7 +48,7 @@ func (s *Session) backends() (all []request.Backend) {
 
 // NewRequest returns the session's Request, with its Caller and without contents.
 func (s *Session) NewRequest(form request.Form) *request.Request {
-	s.SamePipeline = false
+	s.RequestReusable = false
 	r := &s.Request
 	r.Form = form
 	r.Commands, r.Checks = nil, nil

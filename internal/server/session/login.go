@@ -16,7 +16,7 @@ type Login struct {
 func (l *Login) SetUser(user *auth.User) {
 	s := l.session
 	l.User = user
-	s.SamePipeline = false
+	s.RequestReusable = false
 	s.Status.user.Store(user)
 	if user != nil {
 		s.Status.LoggedIn.Store(true)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
 // OutputError is why a client that does not read its replies is disconnected.
@@ -80,7 +81,7 @@ func (s *Session) refuseOutput(err *OutputError) {
 
 // PauseOutput is the amount of output above which the session executes no more commands until some of it
 // was sent. A few bytes of input can create much output.
-const PauseOutput = 1 << 20
+const PauseOutput = netloop.PauseOutput
 
 // PauseIfOutputFull stops the session if it has enough output for now.
 func (s *Session) PauseIfOutputFull() bool {

@@ -62,13 +62,13 @@ type Session struct {
 
 	// The present request. These are fields, so that they need no allocation.
 	Request request.Request
-	// SamePipeline is set while request needs only another command to be the next Request. Making it
+	// RequestReusable is set while Request needs only another command to be the next Request. Making it
 	// anew would cost a twentieth of a GET.
-	SamePipeline bool
-	Command      [1]request.Command
-	Args         [][]byte
-	Hint         request.Hint // of its first key
-	Reply        request.Reply
+	RequestReusable bool
+	Command         [1]request.Command
+	Args            [][]byte
+	Hint            request.Hint // of its first key
+	Reply           request.Reply
 
 	Meter    Meter
 	Messages UnreadMessages
@@ -114,7 +114,7 @@ func (s *Session) Refresh() {
 	s.Ready = shared.Local.Ready()
 	s.Clustered = shared.Local.Clustered()
 	s.Busy = shared.Engine != nil && shared.Engine.ScriptOverdue()
-	s.SamePipeline = false
+	s.RequestReusable = false
 	if s.Proxy != nil {
 		s.chooseBackend()
 	}
@@ -171,7 +171,7 @@ func (s *Session) hangUp() {
 
 // DropArgs clears the references to the input, and frees a large argument list.
 func (s *Session) DropArgs() {
-	s.SamePipeline = false
+	s.RequestReusable = false
 	s.Command[0].Args = nil
 	s.Request.Commands, s.Request.Checks = nil, nil
 	if cap(s.Args) > 64 {
