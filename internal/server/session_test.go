@@ -111,7 +111,8 @@ func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
 			c.settleLog()
 			c.sent()
 		})
-		if allocs != 0 && !invariants.Enabled { // assertions may allocate
+		// Assertions may allocate, and under the race detector a sync.Pool drops items at random.
+		if allocs != 0 && !invariants.Enabled && !raceDetector {
 			t.Errorf("%q: %v allocations per command, want none", request, allocs)
 		}
 	}

@@ -33,7 +33,7 @@ var errReservedTooLong = resp.Errorf("ERR",
 // reservations has all reservations of an engine. It is safe for concurrent use.
 type reservations struct {
 	runner  *Runner
-	longest time.Duration // longestReservation; tests change it
+	longest atomic.Int64 // longestReservation in nanoseconds; tests change it
 
 	active atomic.Int32 // len(keys), so that a write usually needs no lock
 	mu     sync.Mutex
@@ -73,7 +73,7 @@ func (k *keyReservation) overlaps(other *keyReservation) bool {
 
 func (r *reservations) init(e *Runner) {
 	r.runner = e
-	r.longest = longestReservation
+	r.longest.Store(int64(longestReservation))
 	r.partitionTurn = make(chan struct{}, 1)
 }
 
@@ -121,7 +121,7 @@ func (r *reservations) tryToGrant(i int) {
 		return
 	}
 	k.since = time.Now()
-	k.timer = time.AfterFunc(r.longest, func() {
+	k.timer = time.AfterFunc(time.Duration(r.longest.Load()), func() {
 		k.expired.Store(true)
 		r.releaseKeys(k)
 	})
@@ -198,7 +198,7 @@ func (r *reservations) reservePartitions(home *node.Partition, mayWrite bool) (*
 		<-r.partitionTurn
 		return nil, err
 	}
-	p := &partitionReservation{Hold: hold, home: home, deadline: began.Add(r.longest)}
+	p := &partitionReservation{Hold: hold, home: home, deadline: began.Add(time.Duration(r.longest.Load()))}
 	p.end = sync.OnceFunc(func() {
 		if !p.Release() {
 			<-r.partitionTurn
@@ -208,9 +208,9 @@ func (r *reservations) reservePartitions(home *node.Partition, mayWrite bool) (*
 		time.AfterFunc(time.Since(began)+2*dataset.RetryDelay, func() { <-r.partitionTurn })
 	})
 	if mayWrite {
-		p.checkAfter(r.longest)
+		p.checkAfter(time.Duration(r.longest.Load()))
 	} else {
-		p.checkAfter(min(longestReaderReservation, r.longest))
+		p.checkAfter(min(longestReaderReservation, time.Duration(r.longest.Load())))
 	}
 	return p, nil
 }

@@ -10,7 +10,7 @@ func newReservations() *reservations {
 	e := &Runner{}
 	e.lanes = newLanes(e)
 	e.reservations.init(e)
-	e.reservations.longest = time.Hour
+	e.reservations.longest.Store(int64(time.Hour))
 	return &e.reservations
 }
 

@@ -74,7 +74,7 @@ func newScripts(e *Runner, lua *script.Engine) *scripts {
 // may last. It is for tests, and must be called before the first request.
 func (e *Runner) SetPatience(script, reservation time.Duration) {
 	e.scripts.patience.Store(int64(cmp.Or(script, scriptPatience)))
-	e.reservations.longest = cmp.Or(reservation, longestReservation)
+	e.reservations.longest.Store(int64(cmp.Or(reservation, longestReservation)))
 }
 
 // ScriptOverdue reports whether a script has run for longer than the setting busy-reply-threshold.
