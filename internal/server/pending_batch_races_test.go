@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
+	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -128,6 +130,39 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 	if suite.Long {
 		h.await("the flush succeeds after the reservation", flush)
 	}
+}
+
+func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
+	servers := realCluster(t, wal.EverySec) // not parallel: it looks for the listing among all goroutines
+	h := &harness{t: t}
+	var views [2]*remote.View
+	for i := range views {
+		h.await("all nodes have agreed on their version", engineOf(servers[i]).node.(*node.Node).MayCoordinate)
+		views[i] = remote.NewClient(engineOf(servers[i]).Dataset, func() {}).NewView(noCopies{})
+		views[i].Begin()
+		defer views[i].End()
+	}
+	earlier, listing := views[0], views[1]
+	earlier.Reserve(&remote.Wish{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
+	began := time.Now()
+	var reserved atomic.Bool
+	go func() {
+		listing.Reserve(&remote.Wish{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true, MayWrite: true})
+		reserved.Store(true)
+	}()
+
+	stacks := make([]byte, 8<<20)
+	h.await("the listing waits at the leader", func() bool {
+		all := string(stacks[:runtime.Stack(stacks, true)])
+		return strings.Contains(all, "engine/reserve.(*Table).A") || reserved.Load()
+	})
+	for _, s := range servers {
+		if engineOf(s).Partitions[0].Held() && time.Since(began) < reserve.Longest/2 {
+			t.Error("partition 0 refuses writes, although the listing cannot run yet")
+		}
+	}
+	earlier.End()
+	h.await("the listing has its reservation", reserved.Load)
 }
 
 // coordinatorOf starts a cluster, and returns the leader of partition 0.

@@ -28,6 +28,7 @@ const (
 	List
 	Count
 	Execute
+	AwaitTurn
 )
 
 const (

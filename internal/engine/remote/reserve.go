@@ -21,6 +21,8 @@ const (
 	shortLease = 200 * time.Millisecond
 	// shortWait is how long such a batch waits for the reservation of another job.
 	shortWait = 20 * time.Millisecond
+	// patientWait replaces it for a slow job.
+	patientWait = reserve.Longest + time.Second
 )
 
 // Wish has the keys or partitions that a batch wants to reserve.
@@ -50,6 +52,7 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 		turn := v.client.data.Node.Transactions().WholeTurn
 		turn <- struct{}{}
 		defer v.keepTurn(turn)
+		v.awaitTurns(w)
 	}
 	v.owner = v.client.lastOwner.Add(1)
 	lease, patience := shortLease+v.patience, v.patience
@@ -95,6 +98,21 @@ func (v *View) Reserve(w *Wish) (refused Refusal) {
 		v.slowSince, v.mayWrite = time.Now(), w.MayWrite
 	}
 	return refused
+}
+
+// awaitTurns waits until all partitions of a wish can be reserved, without stopping any write. Otherwise the
+// job would block the free partitions while it waits for the last one. Their writers would get as much time
+// afterwards, the next job would wait for that in the same way, and so on without an end.
+func (v *View) awaitTurns(w *Wish) {
+	if len(w.Keys) == 1 {
+		return
+	}
+	requests := map[int]exchange.Writer{}
+	for partition := range w.Keys {
+		requests[partition] = nil
+	}
+	// After an error, such as that of an older node, the reservation itself waits.
+	_ = v.ask(exchange.AwaitTurn, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
 }
 
 // keepTurn ends the View's node.Transactions.WholeTurn with its reservation, also if that expires.
@@ -157,6 +175,19 @@ type leaseRequest struct {
 	duration                 time.Duration
 	whole, patient, mayWrite bool
 	keys                     map[string]struct{}
+}
+
+// awaitTurn answers when a partition can be reserved whole.
+func (s *Service) awaitTurn(p *node.Partition, answer exchange.Answer) {
+	started := s.start(func() {
+		ctx, cancel := context.WithTimeout(s.data.Ctx, patientWait)
+		defer cancel()
+		s.reservations.AwaitTurn(ctx, p)
+		answer(nil, nil)
+	})
+	if !started {
+		answer(nil, dataset.ErrShuttingDown)
+	}
 }
 
 // reserve registers the lease before it returns, so that a Release behind it finds it.
@@ -223,7 +254,7 @@ func (s *Service) acquire(
 ) (refused map[string]struct{}, allRefused bool, err error) {
 	wait := shortWait
 	if r.patient {
-		wait = reserve.Longest + time.Second
+		wait = patientWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+longestRequest)
 	defer cancel()
@@ -243,7 +274,7 @@ func (s *Service) acquire(
 	l.keys = &reserve.Keys{Names: r.keys, Home: p}
 	s.reservations.Add(l.keys)
 	if !l.keys.Granted() {
-		refused = s.awaitTurn(turn, l.keys, r.patient)
+		refused = s.awaitKeys(turn, l.keys, r.patient)
 	}
 	if len(refused) > 0 { // the batch's other jobs go on
 		l.keys.Release()
@@ -257,8 +288,8 @@ func (s *Service) acquire(
 	return refused, false, s.data.Node.AwaitProposed(ctx, p)
 }
 
-// awaitTurn waits until a reservation is granted, or returns the keys that others have.
-func (s *Service) awaitTurn(ctx context.Context, own *reserve.Keys, patient bool) map[string]struct{} {
+// awaitKeys waits until a reservation is granted, or returns the keys that others have.
+func (s *Service) awaitKeys(ctx context.Context, own *reserve.Keys, patient bool) map[string]struct{} {
 	if ahead, age := s.reservations.Ahead(own); age > shortWait && !patient {
 		return ahead // it belongs to a slow job
 	}

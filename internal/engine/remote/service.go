@@ -61,6 +61,9 @@ func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.A
 	case exchange.Reserve:
 		s.reserve(p, in, answer)
 		return
+	case exchange.AwaitTurn:
+		s.awaitTurn(p, answer)
+		return
 	case exchange.Release:
 		s.release(leaseName{in.Number(), p})
 		return

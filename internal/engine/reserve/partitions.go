@@ -35,6 +35,17 @@ func (t *Table) turnOf(home *node.Partition) chan struct{} {
 	return t.turns[home]
 }
 
+// AwaitTurn returns when no job has reserved a partition, and the other writers have had their time after
+// the last one, or when ctx ends. It reserves nothing.
+func (t *Table) AwaitTurn(ctx context.Context, home *node.Partition) {
+	turn := t.turnOf(home)
+	select {
+	case turn <- struct{}{}:
+		<-turn
+	case <-ctx.Done():
+	}
+}
+
 // AddPartitions returns when the tables have all earlier writes. mayWrite says whether the job's user may
 // write. If giveUp is closed while another job has the partitions, the error is ErrNoTurn.
 func (t *Table) AddPartitions(
