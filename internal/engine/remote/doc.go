@@ -28,6 +28,7 @@
 // The fields are those of exchange.Writer. … repeats up to the end.
 //
 //	request    fields                                         answer
+//	AwaitTurn  –                                              – (when the partition can be reserved whole)
 //	Reserve    owner, lease ms, whole, patient, may write,    index, clock, all refused, refused key…
 //	           key…
 //	Release    owner                                          –
