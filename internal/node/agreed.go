@@ -20,6 +20,7 @@ const (
 	versionAfter   = 12 // package command, Session.After
 	versionRules   = 13 // package auth: users with ACL rules, and VEGA AS RULES
 	versionAcross  = 13 // package engine: requests across partitions
+	versionGrowth  = 14 // up to ring.MaxPartitions partitions, and splits that copy first
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only

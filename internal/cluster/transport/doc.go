@@ -124,6 +124,7 @@
 //	   package types/json: JSON documents
 //	   package types: the commands and options of command.VersionOfRedis8, and the new state of streams
 //	   package auth: stored users with the rules of Redis's ACL, and VEGA AS RULES
+//	14 packages meta and ring: up to ring.MaxPartitions partitions, whatever the cluster began with
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that
