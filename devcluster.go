@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -154,15 +155,12 @@ func (c *DevCluster) Addrs() []string {
 }
 
 // WaitSettled waits until, according to every running node, every partition has its replicas and a leader.
+// If no node is stopped, it also waits until the leaders are on the nodes where they will stay.
 func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		settled := true
-		for _, node := range c.Nodes() {
-			settled = settled && (node == nil || node.app.Settled())
-		}
-		if settled {
+		if c.settled() {
 			return nil
 		}
 		select {
@@ -171,6 +169,17 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 			return fmt.Errorf("the cluster has not settled: %w", ctx.Err())
 		}
 	}
+}
+
+func (c *DevCluster) settled() bool {
+	nodes := c.Nodes()
+	complete := !slices.Contains(nodes, nil)
+	for _, node := range nodes {
+		if node != nil && (!node.app.Settled() || complete && !node.app.LeadersPlaced()) {
+			return false
+		}
+	}
+	return true
 }
 
 // Close stops all nodes, and removes their data if it was temporary.

@@ -330,6 +330,9 @@ func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshot(ctx)
 // Settled reports whether, as far as this node knows, every partition has its replicas and a leader.
 func (n *Node) Settled() bool { return n.node.Settled() }
 
+// LeadersPlaced reports whether no leader transfer is planned; see node.Node.LeadersPlaced.
+func (n *Node) LeadersPlaced() bool { return n.node.LeadersPlaced() }
+
 // Done is closed when Close has finished.
 func (n *Node) Done() <-chan struct{} { return n.closed }
 

@@ -84,7 +84,17 @@ func (w *worker) peerView() *reconfig.View {
 		Progress: w.host.Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
 		Heard:   func(node ring.NodeID) bool { return !c.peers.silent(node) },
 		Damaged: c.peers.isDamaged,
+		Empty:   w.isEmpty,
 	}
+}
+
+// isEmpty reports whether a group is a partition without keys.
+func (w *worker) isEmpty(group uint32) bool {
+	if group == 0 {
+		return false
+	}
+	p := w.n.partitions[group-1]
+	return !p.Stalled() && p.Table.Len() == 0 // counting would wait for a long entry
 }
 
 // peerDeclinesLeadership reports whether a peer should lead no group.

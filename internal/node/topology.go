@@ -155,3 +155,25 @@ func (n *Node) Settled() bool {
 	}
 	return true
 }
+
+// LeadersPlaced reports whether every partition has its preferred leader, and will keep it, as far as this
+// node knows. It stays false while a preferred node is down or cannot lead.
+func (n *Node) LeadersPlaced() bool {
+	if n.cluster == nil {
+		return true
+	}
+	view := n.meta.view.Load()
+	if view == nil || len(view.Placements) > n.slots.Load().Len() {
+		return false
+	}
+	for i := range view.Placements {
+		leader, _ := n.cluster.leaders.get(groupID(i))
+		if n.partitions[i].mode.Load() <= modeConverting {
+			leader = n.cluster.self
+		}
+		if leader != view.Placements[i].Target[0].Node {
+			return false
+		}
+	}
+	return meta.KeepsTargets(view, wantsLeadersTogether(view))
+}

@@ -3,7 +3,6 @@ package server
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -20,7 +21,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/redis/go-redis/v9"
 )
 
 // realCluster is three nodes with peers, with disks in memory and sockets on the
@@ -70,21 +70,12 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 	}
 	h := &harness{t: t}
 	h.await("every partition has three replicas, and the preferred one leads", func() bool {
-		return !slices.ContainsFunc(servers[:], func(s *Server) bool { return !settled(t, s) })
+		return !slices.ContainsFunc(servers[:], func(s *Server) bool {
+			n := engineOf(s).node.(*node.Node)
+			return !n.Settled() || !n.LeadersPlaced()
+		})
 	})
 	return servers
-}
-
-// settled reports whether a node expects no more moves and leader transfers.
-func settled(t *testing.T, s *Server) bool {
-	var status wire.ClusterStatus
-	reply, err := s.shared.Local.Admin.Execute(t.Context(), []byte(`{"op":"status"}`))
-	if err != nil || json.Unmarshal(reply, &status) != nil || len(status.Partitions) == 0 {
-		return false
-	}
-	return !slices.ContainsFunc(status.Partitions, func(p wire.PartitionStatus) bool {
-		return p.Moving || len(p.Replicas) != 3 || len(p.Target) != 3 || p.Leader != p.Target[0] || engineOf(s).node.Leads(engineOf(s).present()[p.Number]) != (p.Leader == status.Node)
-	})
 }
 
 func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {

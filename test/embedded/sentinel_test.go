@@ -17,7 +17,6 @@ import (
 func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	t.Parallel()
 	cluster := startProxyClusterAt(t, testports.Take(t, 30), spreadPartitions)
-	keepLeadersSpread(t, cluster) // otherwise the master can change before the test listens
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var proxies []string

@@ -81,16 +81,30 @@ func Plan(s *State, v *View) Decision {
 	return p.Decision
 }
 
-// Waiting counts the partitions that will get another replica later, according to the state: the moves that
-// Plan will make if nothing changes.
-func Waiting(s *State) (count int) {
+// plannerByState returns a planner for which the nodes are alive that the state marks as up.
+func plannerByState(s *State) *planner {
 	v := &View{Alive: make(map[ring.NodeID]bool, len(s.Members))}
 	for i := range s.Members {
 		if m := &s.Members[i]; m.Up() {
 			v.Alive[m.ID] = true
 		}
 	}
-	p := &planner{s: s, v: v, graceMs: DefaultGraceMs}
+	return &planner{s: s, v: v, maxMoves: DefaultMaxMoves, graceMs: DefaultGraceMs, splitting: map[int]bool{}}
+}
+
+// KeepsTargets reports whether Plan will leave the replicas and the preferred leader of every partition as they
+// are, according to the state. leadersTogether is that of View.
+func KeepsTargets(s *State, leadersTogether bool) bool {
+	p := plannerByState(s)
+	p.v.LeadersTogether = leadersTogether
+	p.planPartitions()
+	return len(p.targets) == 0
+}
+
+// Waiting counts the partitions that will get another replica later, according to the state: the moves that
+// Plan will make if nothing changes.
+func Waiting(s *State) (count int) {
+	p := plannerByState(s)
 	members := p.members()
 	if len(members) == 0 {
 		return 0

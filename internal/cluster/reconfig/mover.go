@@ -43,6 +43,8 @@ const (
 	// preferred leader. A group often gets several new replicas one after the other, and a new
 	// leader would begin with an election.
 	transferDelay = time.Second
+	// emptyTransferDelay replaces it for a partition without keys, so that a new cluster is at rest soon.
+	emptyTransferDelay = Every
 )
 
 // metaGroup is the number of the group of all nodes. It is small, and a new node waits for its replica of it.
@@ -71,6 +73,8 @@ type View struct {
 	// Damaged reports whether the node of a replica has reported this replica as damaged. nil: there is
 	// none.
 	Damaged func(group uint32, r replica.Replica) bool
+	// Empty reports whether a group is a partition without keys. nil: none is.
+	Empty func(group uint32) bool
 }
 
 // Action is the next step. The zero Action means that there is nothing to do.
@@ -233,7 +237,12 @@ func (m *Mover) nextTransfer(st *replica.Status, pl *meta.Placement, v *View, no
 	s := m.steps[st.Group]
 	mine := slices.IndexFunc(pl.Target, func(r meta.Replica) bool { return r.ID == st.Replica && r.Role == meta.Voter })
 	pinned := s.transferred.After(now) && mine >= 0 // see PinLeader; does not apply to a replica that will be removed
-	pinned = pinned || mine >= 0 && (m.KeepLeaders || now.Sub(s.changed) < transferDelay)
+	empty := mine > 0 && v.Empty != nil && v.Empty(st.Group)
+	delay := transferDelay
+	if empty {
+		delay = emptyTransferDelay
+	}
+	pinned = pinned || mine >= 0 && (m.KeepLeaders || now.Sub(s.changed) < delay)
 	if (pinned || !s.transferred.After(now) && now.Sub(s.transferred) < TransferInterval) && !v.Declines {
 		return Action{}
 	}
@@ -247,7 +256,7 @@ func (m *Mover) nextTransfer(st *replica.Status, pl *meta.Placement, v *View, no
 			return Action{} // the more preferred replicas are not ready
 		}
 		if t.ID != st.Replica && ready[t.ID] && !v.PeerDeclines(t.Node) {
-			if !v.Declines && !m.transfers.take(now) {
+			if !v.Declines && !empty && !m.transfers.take(now) {
 				return Action{}
 			}
 			s.transferred = now

@@ -193,6 +193,16 @@ func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
 	s.wants(t, "it wants none", Action{Transfer: 2})
 }
 
+func TestMover_EmptyPartitionsGetTheirLeadersWithoutSpacing(t *testing.T) {
+	s := newScene([]int{1, 2, 3})
+	s.pl.Target = target(2, 1, 3)
+	s.wants(t, "the first partition", Action{Transfer: 2})
+	s.st.Group = 2
+	s.wants(t, "a second one with keys", Action{})
+	s.v.Empty = func(uint32) bool { return true }
+	s.wants(t, "a second one without keys", Action{Transfer: 2})
+}
+
 func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s := newScene([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
