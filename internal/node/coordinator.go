@@ -23,6 +23,8 @@ type LeaderService interface {
 	// Prepare calls propose with the Hold of a batch, which may be nil, or returns why the batch must not
 	// be proposed. owner is coordinator.Batch.Owner.
 	Prepare(p *Partition, owner uint64, propose func(*Hold) error) error
+	// SetCoordinator tells which node leads partition 0. It is called at least after each change.
+	SetCoordinator(ring.NodeID)
 }
 
 // Transactions connects a node in a cluster to the packages coordinator and exchange.
@@ -52,9 +54,16 @@ func newTransactions(n *Node, boot uint64) *Transactions {
 		Handle:      t.handle,
 	})
 	t.Coordinator = coordinator.New((*coordinatorNode)(t), t.Exchange)
-	n.OnTopology(t.Coordinator.Changed)
+	n.OnTopology(t.topologyChanged)
 	n.partitions[0].batch.firstEpoch = t.Coordinator.Changed
 	return t
+}
+
+func (t *Transactions) topologyChanged() {
+	t.Coordinator.Changed()
+	if service, leader := t.service.Load(), t.leader(0); service != nil && !leader.IsZero() {
+		(*service).SetCoordinator(leader)
+	}
 }
 
 // SetService sets the receiver of the requests that jobs send to this node.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -163,6 +164,41 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 	}
 	earlier.End()
 	h.await("the listing has its reservation", reserved.Load)
+}
+
+func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
+	t.Parallel()
+	h := &harness{t: t}
+	var first *Server // the coordinator
+	var other *node.Node
+	for _, s := range realCluster(t, wal.EverySec) {
+		n := engineOf(s).node.(*node.Node)
+		h.await("all nodes have agreed on their version", n.MayCoordinate)
+		if first == nil && n.Leads(n.Partitions()[0]) {
+			first = s
+		} else {
+			other = n
+		}
+	}
+	partition := slices.IndexFunc(other.Partitions(), other.Leads)
+	if first == nil || partition < 1 {
+		t.Fatal("the leaders are not in their places")
+	}
+	view := remote.NewClient(engineOf(first).Dataset, func() {}).NewView(noCopies{})
+	view.Begin()
+	defer view.End()
+	began := time.Now()
+	view.Reserve(&remote.Wish{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
+	if !other.Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
+		t.Fatal("the partition is not reserved")
+	}
+
+	engineOf(first).node.(*node.Node).HandOver(t.Context())
+	inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
+	h.await("the reservation ends", func() bool { return !other.Partitions()[partition].Held() })
+	if inTime && time.Since(began) >= reserve.Longest {
+		t.Error("the reservation has lasted until it expired")
+	}
 }
 
 // coordinatorOf starts a cluster, and returns the leader of partition 0.

@@ -41,6 +41,7 @@ type Request struct {
 	Kind      Kind
 	Partition int
 	Body      []byte
+	From      ring.NodeID // the sender; the Exchange sets it for the Handler
 }
 
 // Frame is a request or an answer between two nodes, as the witness of a simulation sees it.
@@ -134,6 +135,7 @@ func (c *Call) send() {
 	switch {
 	case c.to.IsZero():
 	case c.to == o.Self:
+		r.From = o.Self
 		o.Handle(r, c.deliver)
 	default:
 		head := Writer{frameRequest}
@@ -234,7 +236,7 @@ func (x *Exchange) Receive(from ring.NodeID, frame []byte) {
 		}
 		return
 	}
-	r := Request{Kind: Kind(in.Number()), Partition: in.Int(), Body: bytes.Clone(in.Rest())}
+	r := Request{Kind: Kind(in.Number()), Partition: in.Int(), Body: bytes.Clone(in.Rest()), From: from}
 	if direction != frameRequest || in.Err() != nil {
 		return
 	}

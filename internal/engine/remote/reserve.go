@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -160,7 +161,8 @@ type leaseName struct {
 
 // lease is a reservation for a job of another node.
 type lease struct {
-	end context.CancelFunc // its goroutine then releases what it has
+	from ring.NodeID
+	end  context.CancelFunc // its goroutine then releases what it has
 
 	// ready is closed when the other fields are set.
 	ready     chan struct{}
@@ -191,7 +193,7 @@ func (s *Service) awaitTurn(p *node.Partition, answer exchange.Answer) {
 }
 
 // reserve registers the lease before it returns, so that a Release behind it finds it.
-func (s *Service) reserve(p *node.Partition, in *exchange.Reader, answer exchange.Answer) {
+func (s *Service) reserve(p *node.Partition, from ring.NodeID, in *exchange.Reader, answer exchange.Answer) {
 	name := leaseName{in.Number(), p}
 	r := leaseRequest{duration: time.Duration(in.Int()) * time.Millisecond, keys: map[string]struct{}{}}
 	r.whole = in.Bool()
@@ -218,7 +220,7 @@ func (s *Service) reserve(p *node.Partition, in *exchange.Reader, answer exchang
 		})
 	default:
 		ctx, end := context.WithCancel(s.data.Ctx)
-		l = &lease{end: end, ready: make(chan struct{})}
+		l = &lease{from: from, end: end, ready: make(chan struct{})}
 		s.leases[name] = l
 		s.goroutines.Go(func() { s.keepLease(ctx, name, l, &r, answer) })
 	}
@@ -334,6 +336,22 @@ func (s *Service) release(name leaseName) {
 	l.end()
 	if l.isReady() { // at once, so that the next request of the coordinator finds the keys free
 		l.release()
+	}
+}
+
+// SetCoordinator implements node.LeaderService. It ends the leases of earlier coordinators, which cannot
+// commit any more. Those of a dead one would stop writes until they expire.
+func (s *Service) SetCoordinator(id ring.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if id == s.coordinator {
+		return
+	}
+	s.coordinator = id
+	for _, l := range s.leases {
+		if l.from != id {
+			l.end()
+		}
 	}
 }
 

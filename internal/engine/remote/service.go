@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/reserve"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -24,10 +25,11 @@ type Service struct {
 	reservations *reserve.Table
 	redeem       func([]request.Check)
 
-	mu         sync.Mutex
-	leases     map[leaseName]*lease // guarded by mu
-	closed     bool                 // guarded by mu
-	goroutines sync.WaitGroup       // one for each request that may block
+	mu          sync.Mutex
+	leases      map[leaseName]*lease // guarded by mu
+	coordinator ring.NodeID          // guarded by mu
+	closed      bool                 // guarded by mu
+	goroutines  sync.WaitGroup       // one for each request that may block
 }
 
 // NewService returns the Service of an engine. redeem replaces the tickets of WATCH by versions.
@@ -59,7 +61,7 @@ func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.A
 	var execute func(context.Context, *node.Partition, *exchange.Reader, *exchange.Writer) error
 	switch r.Kind {
 	case exchange.Reserve:
-		s.reserve(p, in, answer)
+		s.reserve(p, r.From, in, answer)
 		return
 	case exchange.AwaitTurn:
 		s.awaitTurn(p, answer)
