@@ -42,6 +42,9 @@ type worker struct {
 
 	taken inbox // requests that the worker is processing
 	wake  chan struct{}
+	// alarm calls notify at alarmAt, the last result of Host.WakeAt.
+	alarm   *time.Timer
+	alarmAt int64
 	// logBytes is the approximate size of all log entries in memory, including the inbox.
 	// pendingBytes is the size of the proposals without an outcome.
 	logBytes, pendingBytes atomic.Int64
@@ -66,6 +69,7 @@ const (
 	tickMs         = 50
 	electionTicks  = 12 // 600 ms to 1.2 s without a message from the leader
 	heartbeatTicks = 2
+	spareDelayMs   = 5         // see replica.Options
 	keepBytes      = 256 << 10 // default of ClusterOptions.KeepBytes
 	keepBytesTotal = 256 << 20
 	// proposalChunk is the size of the memory blocks into which proposals are copied.
@@ -79,12 +83,15 @@ func newWorker(n *Node, seed uint64) *worker {
 	w.room = sync.NewCond(&w.mu)
 	w.applies = watchdog.New(maxApplyTime, w.takeOver)
 	w.applied = make(chan *replica.Batch)
+	w.alarm = time.AfterFunc(time.Hour, w.notify)
+	w.alarm.Stop()
 	w.host = replica.NewHost(replica.Options{
 		TickMs:         tickMs,
 		ElectionTicks:  electionTicks,
 		HeartbeatTicks: heartbeatTicks,
 		KeepBytes:      cmp.Or(n.opts.Cluster.KeepBytes, keepBytes),
 		TotalKeepBytes: n.opts.keepTotal(),
+		SpareDelayMs:   spareDelayMs,
 		Seed:           seed,
 		Logger:         raftLogger{n.logger},
 	}, 0)
@@ -337,6 +344,10 @@ func (w *worker) turn() error {
 	w.endTurn()
 	if w.host.HasBatch() {
 		w.notify()
+	}
+	if at := w.host.WakeAt(); at != 0 && at != w.alarmAt {
+		w.alarmAt = at
+		w.alarm.Reset(time.Duration(at-w.nowMs()) * time.Millisecond)
 	}
 	return nil
 }

@@ -29,6 +29,8 @@
 // the same log records with group, term and index. So a single node's group becomes a Raft group without
 // copying data: the first hard state in the log marks the change.
 //
+// The follower that no commit waits for gets its entries in fewer, larger frames (spare.go).
+//
 // # Exactly-once writes
 //
 // A write may contain a session and a sequence number (an idempotency key). It is then applied only once,

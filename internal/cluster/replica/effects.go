@@ -109,14 +109,19 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 		})
 		return
 	}
+	if isPlainHeartbeat(m) {
+		r.host.heartbeats.add(node, r.c.Group, m)
+		return
+	}
+	if r.isForSpare(m) && !isLarge(m) {
+		r.host.spare.add(node, r.c.Group, m)
+		return
+	}
+	r.host.spare.release(node, r.host.now, fx)
 	if isLarge(m) {
 		if !r.isInFlight(m) {
 			r.sendLarge(node, m, fx)
 		}
-		return
-	}
-	if isPlainHeartbeat(m) {
-		r.host.heartbeats.add(node, r.c.Group, m)
 		return
 	}
 	fx.put(node, AppendMessage(fx.out(node), r.c.Group, m))

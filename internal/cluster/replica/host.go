@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Options configure a Host. All fields except Seed are required.
+// Options configure a Host. All fields except Seed and SpareDelayMs are required.
 type Options struct {
 	TickMs         int64 // time between two calls of Tick
 	ElectionTicks  int   // ticks without a message from the leader until a replica starts an election
@@ -19,6 +19,8 @@ type Options struct {
 	// KeepBytes is how much of its log each group keeps in memory for slow followers. TotalKeepBytes is the
 	// limit for all groups together when slow followers need more.
 	KeepBytes, TotalKeepBytes int64
+	// SpareDelayMs is the time between two frames to a follower that no commit waits for: see spare.go.
+	SpareDelayMs int64
 	// Seed is the first number for the contexts of reads, so that they differ from those of an earlier
 	// process. It must be far below the highest uint64.
 	Seed   uint64
@@ -33,6 +35,7 @@ type Options struct {
 //	append fx.Records to the log, in order; once durable: h.Persisted(fx.Batch)
 //	send fx.Out, by node; carry out fx.Snapshots and fx.Installs
 //	apply each h.NextBatch()
+//	call Work again at h.WakeAt()
 type Host struct {
 	o            Options
 	now          int64 // ms, from a clock that never goes back
@@ -45,6 +48,8 @@ type Host struct {
 	overKeepLimit bool // the groups' logs take more memory than TotalKeepBytes
 	impediment    impediment
 	heartbeats    heartbeatBatch
+	spare         spareAppends
+	wakeAt        int64
 
 	batch    uint64 // number of the newest batch of records
 	durable  uint64 // number of the newest durable batch
@@ -58,7 +63,7 @@ type Host struct {
 
 // NewHost returns a host without groups. nowMs is the present time.
 func NewHost(o Options, nowMs int64) *Host {
-	h := &Host{o: o, now: nowMs, rafts: make(map[uint32]*Raft)}
+	h := &Host{o: o, now: nowMs, rafts: make(map[uint32]*Raft), spare: spareAppends{}}
 	h.noVotesUntil = nowMs + h.electionMs()
 	h.rounds.newest, h.rounds.answered = o.Seed, true
 	return h
@@ -208,6 +213,7 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 	}
 	r.recordSender(m.Raft.GetFrom(), from)
 	r.ackLarge(m.Raft)
+	r.recordAck(m.Raft)
 	r.markDirty()
 	if m.Raft.GetType() == raftpb.MsgApp && r.overwrites(m.Raft) {
 		r.cut = min(r.cut, m.Raft.GetIndex()+uint64(len(m.Raft.GetEntries())))
@@ -236,6 +242,7 @@ func (h *Host) Work(fx *Effects) error {
 			}
 		}
 	}
+	h.releaseSpareAppends(fx)
 	h.heartbeats.send(fx)
 	h.sendAnswers(fx)
 	h.beginRound(fx)

@@ -47,6 +47,7 @@ func (h *Host) Propose(group uint32, entry []byte, w Waiter, early bool) bool {
 	}
 	if _, ok := command.TransactionOf(entry); ok && r.c.Locks != nil {
 		r.gate.queued = true
+		r.noSpareUntil = h.now + noSpareMs
 	}
 	r.queue = append(r.queue, proposal{entry, w, early})
 	r.queueBytes += int64(len(entry))
@@ -101,6 +102,7 @@ func (r *Raft) endTerm(now uint64) {
 	r.resetGate()
 	r.refuseOrdered()
 	r.commitNotices, r.large = r.commitNotices[:0], r.large[:0]
+	r.firstAck = firstAck{}
 	if transferred { // the next leader will be known in a moment, and can confirm the reads
 		r.reads.restartRounds()
 		return

@@ -139,6 +139,9 @@ type Raft struct {
 	lastActive []activeAt
 	// commitNotices has the newest commit index that was sent to each other replica.
 	commitNotices []commitNotice
+	// firstAck and noSpareUntil (on the host's clock) decide which follower is the spare.
+	firstAck     firstAck
+	noSpareUntil int64
 	// pins are log positions from which a slow follower must continue after a snapshot, by replica id.
 	pins       map[uint64]uint64
 	installing bool // a received snapshot is being loaded
