@@ -73,7 +73,13 @@ test-long: ## the long form: more seeds, larger data, and clusters of built serv
 	$(GO) test -tags long ./...
 
 .PHONY: check
-check: fmt-check vet cross staticcheck test-invariants test-race test-bench sim-short ## what CI runs besides the tests
+check: lint test-builds ## what CI runs besides the tests
+
+.PHONY: lint
+lint: fmt-check vet cross staticcheck ## the checks that run no code
+
+.PHONY: test-builds
+test-builds: test-invariants test-race test-bench sim-short ## the tests that need a build of their own
 
 .PHONY: fmt-check
 fmt-check: ## fail when a file is not gofmt-ed
