@@ -77,11 +77,13 @@ func (b *backups) writeSoon(part *backupPart) {
 	if b.files.dir == nil {
 		return
 	}
-	go func() { // part.close waits for the write, or prevents it
+	// The writes that the barrier has stopped get the processor and the disk first.
+	const delay = 10 * time.Millisecond
+	time.AfterFunc(delay, func() { // part.close waits for the write, or prevents it
 		b.writing.Lock()
 		defer b.writing.Unlock()
 		b.writeOnce(part)
-	}()
+	})
 }
 
 // awaitFile writes the file of a part, unless that has begun, and waits for it.
