@@ -195,6 +195,10 @@ test-operations: ## every command of docs/operations.md as printed, against a cl
 	$(GO) vet -tags operations ./test/operations
 	$(GO) test -count=1 -timeout 30m -tags operations ./test/operations
 
+.PHONY: test-exercises
+test-exercises: ## each exercise of docs/tour.md and docs/learn that breaks the product must fail its test
+	$(GO) test -count=1 -timeout 0 -tags exercises -v ./test/exercises $(ARGS)
+
 .PHONY: test-machines
 test-machines: ## the deb package on machines with a real systemd: a secured cluster, backup, upgrade, a dead node (Debian, root; installs podman)
 	./test/machines/run.sh
