@@ -26,6 +26,7 @@ REDIS_7     ?= $(CURDIR)/dist/redis-7.2
 OLD_SERVERS ?= $(CURDIR)/dist/old-servers
 OLD         ?= redis-server=7.2 redis-server=8 valkey-server=9
 KEYS        ?= 100000
+SEAWEED     ?= $(CURDIR)/dist/seaweedfs
 VALKEY      ?= $(CURDIR)/dist/valkey
 PROGRAMS    ?= $(CURDIR)/dist/programs
 
@@ -89,7 +90,7 @@ fmt-check: ## fail when a file is not gofmt-ed
 .PHONY: vet
 vet: ## go vet, of the modules of benchmarks and examples too
 	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,faultfs,long ./...
+	$(GO) vet -tags invariants,mutants,faultfs,long,seaweedfs ./...
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) build -tags faultfs -o /dev/null ./cmd/server
 	$(GO) -C bench vet ./...
@@ -185,6 +186,13 @@ test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VA
 	@command -v tclsh >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tcl; }
 	scripts/valkey-suite.sh $(VALKEY)
 	VALKEY_SUITE=$(VALKEY) $(GO) test -count=1 -timeout 0 -tags valkey -v ./test/valkey -files '$(FILES)' -only '$(ONLY)' -nodes $(NODES)
+
+$(SEAWEED)/bin/weed:
+	micromamba create -y -q -p $(SEAWEED) -c conda-forge seaweedfs=4.18
+
+.PHONY: test-s3
+test-s3: $(SEAWEED)/bin/weed ## backups in a real SeaweedFS, with cut connections and damaged objects (micromamba installs it in SEAWEED if it is missing)
+	WEED=$(SEAWEED)/bin/weed $(GO) test -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
 
 .PHONY: test-goredis
 test-goredis: ## the tests of the library go-redis, at one node and at a proxy port (AT=node or proxy; ONLY=name)

@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
+
+const s3Help = `DIR can be s3://BUCKET/PREFIX. Credentials come from AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from the role of the machine or pod. For
+another store than Amazon's, set AWS_ENDPOINT_URL.`
 
 func (a *app) clusterBackupCommand() *cobra.Command {
 	job := backupJob{options: backup.Options{Parallel: 2}}
@@ -33,10 +38,13 @@ it. The nodes keep its moment for a minute; after that, --resume receives all fi
 
 With --keep N, DIR is a directory of backups. Each run adds one, named after its time
 (DIR/2030-01-31T040000Z), and removes older ones only after the new one is complete. N of
-them are left. The systemd timer vega-backup.timer uses this.`,
+them are left. The systemd timer vega-backup.timer uses this.
+
+` + s3Help,
 		Example: `  vega-client cluster backup /backups/2030-01-31
   vega-client cluster backup /backups/2030-01-31 --resume
   vega-client cluster backup /backups --keep 14
+  vega-client cluster backup s3://my-bucket/vegadb --keep 14
   vega-client cluster backup verify /backups/2030-01-31`,
 		Args: exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -85,16 +93,36 @@ type backupJob struct {
 }
 
 // take writes the backup, and returns where it is.
-func (j *backupJob) take(ctx context.Context, db backup.Cluster) (dir string, m *backup.Manifest, err error) {
+func (j *backupJob) take(
+	ctx context.Context, db backup.Cluster, dir backup.Folder,
+) (backup.Folder, *backup.Manifest, error) {
 	if j.keep > 0 {
-		return backup.TakeNext(ctx, db, vfs.OS(), j.dir, j.keep, j.options)
+		return backup.TakeNext(ctx, db, dir, j.keep, j.options)
 	}
-	m, err = backup.Take(ctx, db, vfs.OS(), j.dir, j.options)
-	return j.dir, m, err
+	m, err := backup.Take(ctx, db, dir, j.options)
+	return dir, m, err
+}
+
+// backupFolder returns the folder of a path or an s3:// URL.
+func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, error) {
+	if !strings.HasPrefix(place, s3.Scheme) {
+		return backup.Local(vfs.OS(), place), localPaths(place)
+	}
+	dir, err := s3.Open(ctx, place)
+	if errors.Is(err, s3.ErrInvalid) {
+		return nil, &usageError{err: err}
+	}
+	return dir, err
 }
 
 func (a *app) backup(ctx context.Context, job backupJob) error {
-	if err := localPaths(job.dir, cmp.Or(job.metrics, job.dir)); err != nil {
+	if job.metrics != "" {
+		if err := localPaths(job.metrics); err != nil {
+			return err
+		}
+	}
+	dir, err := a.backupFolder(ctx, job.dir)
+	if err != nil {
 		return err
 	}
 	db, err := a.db(ctx)
@@ -105,7 +133,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	show, stop := a.backupProgress("backed up")
 	job.options.Progress = show
 	begin := a.env.Now()
-	dir, m, err := job.take(ctx, db)
+	dir, m, err := job.take(ctx, db, dir)
 	stop()
 	if m != nil && job.metrics != "" {
 		err = errors.Join(err, writeMetrics(job.metrics, m))
@@ -127,7 +155,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	}
 	if a.json {
 		writeJSON(a.env.Out, map[string]any{
-			"dir":        dir,
+			"dir":        dir.String(),
 			"cluster_id": m.ClusterID,
 			"partitions": m.Partitions,
 			"entries":    m.Entries,
@@ -162,8 +190,8 @@ func writeMetrics(path string, m *backup.Manifest) error {
 }
 
 // resumeHint prints how to continue an interrupted backup, if that is possible.
-func (a *app) resumeHint(dir string) {
-	if _, err := backup.Open(vfs.OS(), dir); errors.Is(err, backup.ErrIncomplete) && !a.json {
+func (a *app) resumeHint(dir backup.Folder) {
+	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) && !a.json {
 		fmt.Fprintf(a.env.Err, "%v; --resume continues the backup\n", err)
 	}
 }
@@ -193,11 +221,13 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Use:   "verify DIR",
 		Short: "Read a backup from end to end and check every byte",
 		Long: `Read all files of a backup and compare them with their checksums. This needs no server.
-If files are damaged or missing, they are listed, and the exit code is 9.`,
+If files are damaged or missing, they are listed, and the exit code is 9.
+
+` + s3Help,
 		Example: `  vega-client cluster backup verify /backups/2030-01-31`,
 		Args:    exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := openBackup(args[0])
+			b, err := a.openBackup(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
@@ -227,11 +257,12 @@ If files are damaged or missing, they are listed, and the exit code is 9.`,
 }
 
 // openBackup opens a backup and returns clear errors if there is none.
-func openBackup(dir string) (*backup.Backup, error) {
-	if err := localPaths(dir); err != nil {
+func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, error) {
+	dir, err := a.backupFolder(ctx, place)
+	if err != nil {
 		return nil, err
 	}
-	b, err := backup.Open(vfs.OS(), dir)
+	b, err := backup.Open(dir)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
 		return nil, &checkError{text: err.Error(), hint: "vega-client cluster backup DIR --resume continues it"}
@@ -241,7 +272,7 @@ func openBackup(dir string) (*backup.Backup, error) {
 	return b, err
 }
 
-const backupHint = "do not use this backup: use another one, and check the disk"
+const backupHint = "do not use this backup: use another one, and check where it is stored"
 
 // verifyBackup reads all files and reports the damaged ones.
 func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) error {

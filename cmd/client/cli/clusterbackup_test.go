@@ -132,7 +132,7 @@ func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := backup.Take(ctx, interrupted{c, cancel}, vfs.OS(), dir, backup.Options{Parallel: 1}); err == nil {
+	if _, err := backup.Take(ctx, interrupted{c, cancel}, backup.Local(vfs.OS(), dir), backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("not interrupted")
 	}
 	w.run(t, "cluster", "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")

@@ -35,7 +35,9 @@ repeat it with --overwrite.
 
 Two flags prevent mistakes. If the backup belongs to another cluster, --into-other-cluster
 is needed. If the cluster already has entries, --overwrite is needed: entries with the same
-key are replaced, and all others stay.`,
+key are replaced, and all others stay.
+
+` + s3Help,
 		Example: `  vega-client cluster restore /backups/2030-01-31 --into-other-cluster    into a new cluster
   vega-client cluster restore /backups/2030-01-31 --overwrite             back to what it was`,
 		Args: exactly("DIR"),
@@ -60,7 +62,7 @@ type refusedError struct{ text, hint string }
 func (e *refusedError) Error() string { return e.text }
 
 func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
-	b, err := openBackup(dir)
+	b, err := a.openBackup(ctx, dir)
 	if err != nil {
 		return err
 	}

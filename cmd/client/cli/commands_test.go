@@ -83,7 +83,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		message string
 		args    []string
 	}{
-		{"URLs (s3://…) are not supported", []string{"cluster", "backup", "s3://bucket/x"}},
+		{"want s3://BUCKET/PREFIX", []string{"cluster", "backup", "s3://key:secret@bucket/x"}},
 		{"URLs (gs://…) are not supported", []string{"cluster", "backup", "verify", "gs://bucket/x"}},
 		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
 		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -35,6 +36,34 @@ func Load(fs vfs.FS, path string, open func(Meta) (Sink, error)) (Meta, error) {
 	return load(context.Background(), fs, path, nil, open, nil)
 }
 
+// File is an open snapshot file, which need not be on a disk. A vfs.File is one.
+type File interface {
+	io.ReaderAt
+	io.Closer
+	Size() (int64, error)
+	Name() string // the path or URL, for errors
+}
+
+// LoadFile is Load for an open file, which it closes.
+func LoadFile(f File, open func(Meta) (Sink, error)) (Meta, error) {
+	r, err := newReader(f, f.Name())
+	if err != nil {
+		return Meta{}, err
+	}
+	defer r.Close()
+	return r.load(context.Background(), open, nil)
+}
+
+// VerifyFile is Verify for an open file, which it closes.
+func VerifyFile(f File) (Info, error) {
+	r, err := newReader(f, f.Name())
+	if err != nil {
+		return Info{}, err
+	}
+	defer r.Close()
+	return r.verify(context.Background(), nil)
+}
+
 // Verify reads a whole file and makes all the checks of Load. The result includes State.
 func Verify(fs vfs.FS, path string) (Info, error) {
 	return verify(context.Background(), fs, path, nil)
@@ -46,6 +75,10 @@ func verify(ctx context.Context, fs vfs.FS, path string, duty *Duty) (Info, erro
 		return Info{}, err
 	}
 	defer r.Close()
+	return r.verify(ctx, duty)
+}
+
+func (r *fileReader) verify(ctx context.Context, duty *Duty) (Info, error) {
 	if err := r.readState(ctx); err != nil {
 		return Info{}, err
 	}
@@ -74,6 +107,10 @@ func load(ctx context.Context, fs vfs.FS, path string, check func(string, Meta) 
 			return Meta{}, err
 		}
 	}
+	return r.load(ctx, open, progress)
+}
+
+func (r *fileReader) load(ctx context.Context, open func(Meta) (Sink, error), progress func(int64)) (Meta, error) {
 	if err := r.readState(ctx); err != nil {
 		return Meta{}, err
 	}

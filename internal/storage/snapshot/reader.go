@@ -34,7 +34,7 @@ func (e *readError) Unwrap() error { return e.err }
 // fileReader reads one file once, from front to back. The slices that it returns are views into its buffers
 // and valid until the next call.
 type fileReader struct {
-	f    vfs.File
+	f    File
 	path string
 	size int64
 	h    header
@@ -56,6 +56,11 @@ func openReader(fs vfs.FS, path string) (*fileReader, error) {
 	if err != nil {
 		return nil, &readError{path, 0, err}
 	}
+	return newReader(f, path)
+}
+
+// newReader is openReader for an open file. It closes the file after an error.
+func newReader(f File, path string) (*fileReader, error) {
 	r := &fileReader{f: f, path: path}
 	if err := r.readEnds(); err != nil {
 		f.Close()

@@ -32,7 +32,7 @@ func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 			want := fill(t, db, 500)
 			fs := vfs.NewMem()
 			var last backup.Progress
-			m, err := backup.Take(t.Context(), db, fs, "/backups/one", backup.Options{Parallel: 3, Program: "test", Progress: func(p backup.Progress) {
+			m, err := backup.Take(t.Context(), db, backup.Local(fs, "/backups/one"), backup.Options{Parallel: 3, Program: "test", Progress: func(p backup.Progress) {
 				if p.Bytes < last.Bytes || p.Partitions < last.Partitions || p.Of != 5 {
 					t.Errorf("%+v after %+v", p, last)
 				}
@@ -66,7 +66,7 @@ func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 func TestBackup_EmptyClusterCanBeBackedUp(t *testing.T) {
 	db := serve(t, 3)
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	equal(t, contents(t, open(t, fs, "/b")), nil)
@@ -75,24 +75,24 @@ func TestBackup_EmptyClusterCanBeBackedUp(t *testing.T) {
 func TestBackup_NothingIsOverwritten(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, resume := range []bool{false, true} {
-		if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{Resume: resume}); !errors.Is(err, backup.ErrComplete) {
+		if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{Resume: resume}); !errors.Is(err, backup.ErrComplete) {
 			t.Errorf("a complete one, resume %v: %v", resume, err)
 		}
 	}
 	if err := fs.MkdirAll("/other/photos"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := backup.Take(t.Context(), db, fs, "/other", backup.Options{Resume: true}); !errors.Is(err, backup.ErrNotEmpty) {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/other"), backup.Options{Resume: true}); !errors.Is(err, backup.ErrNotEmpty) {
 		t.Errorf("something else: %v", err)
 	}
-	if _, err := backup.Open(fs, "/other"); !errors.Is(err, backup.ErrNoBackup) {
+	if _, err := backup.Open(backup.Local(fs, "/other")); !errors.Is(err, backup.ErrNoBackup) {
 		t.Errorf("open something else: %v", err)
 	}
-	if _, err := backup.Open(fs, "/nowhere"); !errors.Is(err, backup.ErrNoBackup) {
+	if _, err := backup.Open(backup.Local(fs, "/nowhere")); !errors.Is(err, backup.ErrNoBackup) {
 		t.Errorf("open nothing: %v", err)
 	}
 }
@@ -107,7 +107,7 @@ func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
 			cancel()
 		}
 		return false, nil
-	}}, fs, "/b", backup.Options{Parallel: 1})
+	}}, backup.Local(fs, "/b"), backup.Options{Parallel: 1})
 	if !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func resume(t *testing.T, db backup.Cluster, fs vfs.FS) string {
 		defer mu.Unlock()
 		asked[partition] = true
 		return false, nil
-	}}, fs, "/b", backup.Options{Resume: true})
+	}}, backup.Local(fs, "/b"), backup.Options{Resume: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,10 +135,10 @@ func TestBackup_InterruptedBackupIsKnownAndResumed(t *testing.T) {
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
 	interrupt(t, db, fs)
-	if _, err := backup.Open(fs, "/b"); !errors.Is(err, backup.ErrIncomplete) || !strings.Contains(err.Error(), "3 of 6 partitions") {
+	if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, backup.ErrIncomplete) || !strings.Contains(err.Error(), "3 of 6 partitions") {
 		t.Errorf("open: %v", err)
 	}
-	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); !errors.Is(err, backup.ErrIncomplete) {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, backup.ErrIncomplete) {
 		t.Errorf("again: %v", err)
 	}
 	command(t, db, "SET", "late", "1") // after the backup's moment
@@ -172,11 +172,11 @@ func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 			cancel()
 		}
 		return false, nil
-	}}, fs, "/b", backup.Options{Parallel: 1})
+	}}, backup.Local(fs, "/b"), backup.Options{Parallel: 1})
 	if err == nil {
 		t.Fatal("not interrupted")
 	}
-	if _, err := backup.Take(t.Context(), serve(t, 2), fs, "/b", backup.Options{Resume: true}); err == nil || !strings.Contains(err.Error(), "choose another directory") {
+	if _, err := backup.Take(t.Context(), serve(t, 2), backup.Local(fs, "/b"), backup.Options{Resume: true}); err == nil || !strings.Contains(err.Error(), "choose another directory") {
 		t.Errorf("%v", err)
 	}
 }
@@ -202,7 +202,7 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 			return true, &client.Error{Status: client.Status(wire.Unavailable)}
 		}
 		return false, nil
-	}}, fs, "/b", backup.Options{})
+	}}, backup.Local(fs, "/b"), backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,11 +233,11 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 			fs := vfs.NewMem()
 			_, err := backup.Take(t.Context(), hooked{db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 				return p == 1, answer(reply)
-			}}, fs, "/b", backup.Options{Patience: time.Millisecond, Parallel: 1})
+			}}, backup.Local(fs, "/b"), backup.Options{Patience: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
 				t.Errorf("%v", err)
 			}
-			if _, err := backup.Open(fs, "/b"); !errors.Is(err, backup.ErrIncomplete) {
+			if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, backup.ErrIncomplete) {
 				t.Errorf("open: %v", err)
 			}
 			names, err := fs.List("/b")
@@ -263,11 +263,11 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 		_, err := backup.Take(t.Context(), hooked{db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 			*reply = wire.Response{Status: wire.PermissionDenied}
 			return true, nil
-		}}, fs, dir, backup.Options{})
+		}}, backup.Local(fs, dir), backup.Options{})
 		if !errors.Is(err, client.ErrPermission) {
 			t.Errorf("%s: %v", dir, err)
 		}
-		if _, err := backup.Open(fs, dir); !errors.Is(err, backup.ErrNoBackup) {
+		if _, err := backup.Open(backup.Local(fs, dir)); !errors.Is(err, backup.ErrNoBackup) {
 			t.Errorf("%s: open: %v", dir, err)
 		}
 	}
@@ -299,11 +299,11 @@ func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := backup.Take(t.Context(), refused, fs, "/b", backup.Options{}); !errors.Is(err, client.ErrPermission) {
+		if _, err := backup.Take(t.Context(), refused, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, client.ErrPermission) {
 			t.Fatal(err)
 		}
 		for i, clone := range clones {
-			if _, err := backup.Take(t.Context(), db, clone, "/b", backup.Options{Resume: true}); err != nil {
+			if _, err := backup.Take(t.Context(), db, backup.Local(clone, "/b"), backup.Options{Resume: true}); err != nil {
 				t.Fatalf("seed %d, crash %d: %v", seed, i, err)
 			}
 		}
@@ -328,17 +328,17 @@ func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := backup.Take(t.Context(), db, fs, "/backups/b", backup.Options{Parallel: 1}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/backups/b"), backup.Options{Parallel: 1}); err != nil {
 		t.Fatal(err)
 	}
 	cut()
 	finished := 0
 	for i, clone := range clones {
-		b, err := backup.Open(clone, "/backups/b")
+		b, err := backup.Open(backup.Local(clone, "/backups/b"))
 		if errors.Is(err, backup.ErrIncomplete) || errors.Is(err, backup.ErrNoBackup) {
 			// It can be resumed.
 			if i%5 == 0 {
-				if _, err := backup.Take(t.Context(), db, clone, "/backups/b", backup.Options{Resume: true}); err != nil {
+				if _, err := backup.Take(t.Context(), db, backup.Local(clone, "/backups/b"), backup.Options{Resume: true}); err != nil {
 					t.Fatalf("seed %d, crash %d: %v", seed, i, err)
 				}
 				equal(t, contents(t, open(t, clone, "/backups/b")), want)
@@ -362,16 +362,16 @@ func TestBackup_PowerCutLeavesACompleteBackupOrNone(t *testing.T) {
 func TestBackup_FullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 2000)
-	m, err := backup.Take(t.Context(), db, vfs.NewMem(), "/b", backup.Options{})
+	m, err := backup.Take(t.Context(), db, backup.Local(vfs.NewMem(), "/b"), backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	disk := vfs.NewMem()
 	disk.SetLimit(m.Files[0].Bytes + m.Files[1].Bytes + m.Files[2].Bytes/2)
-	if _, err := backup.Take(t.Context(), db, disk, "/b", backup.Options{Parallel: 1}); err == nil || !strings.Contains(err.Error(), "no space") {
+	if _, err := backup.Take(t.Context(), db, backup.Local(disk, "/b"), backup.Options{Parallel: 1}); err == nil || !strings.Contains(err.Error(), "no space") {
 		t.Errorf("%v", err)
 	}
-	if _, err := backup.Open(disk, "/b"); !errors.Is(err, backup.ErrIncomplete) {
+	if _, err := backup.Open(backup.Local(disk, "/b")); !errors.Is(err, backup.ErrIncomplete) {
 		t.Errorf("open: %v", err)
 	}
 }
@@ -380,11 +380,11 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 300)
 	taken := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), db, taken, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(taken, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	other := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), serve(t, 3), other, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), serve(t, 3), backup.Local(other, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	const victim = "/b/partition-00001.snap"
@@ -411,7 +411,7 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 			if err := damage(fs); err != nil {
 				t.Fatal(err)
 			}
-			b, err := backup.Open(fs, "/b")
+			b, err := backup.Open(backup.Local(fs, "/b"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -471,7 +471,7 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join("/b", backup.ManifestName)
@@ -507,7 +507,7 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Close()
-		if _, err := backup.Open(fs, "/b"); !errors.Is(err, c.want) || !strings.Contains(err.Error(), path) {
+		if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, c.want) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

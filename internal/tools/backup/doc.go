@@ -1,8 +1,9 @@
-// Package backup writes a backup of a running cluster to a directory, and reads it back. It implements
+// Package backup writes a backup of a running cluster to a Folder, and reads it back. It implements
 // vega-client cluster backup.
 //
-//	manifest, err := backup.Take(ctx, client, vfs.OS(), "backup-monday", backup.Options{})
-//	b, err := backup.Open(vfs.OS(), "backup-monday")
+//	dir := backup.Local(vfs.OS(), "backup-monday") // or s3.Open
+//	manifest, err := backup.Take(ctx, client, dir, backup.Options{})
+//	b, err := backup.Open(dir)
 //	problems, err := b.Verify(ctx, nil)
 //	for entry, err := range b.All(ctx) { … }
 //
@@ -12,7 +13,7 @@
 //	BACKUP.partial.json   the manifest of an incomplete backup
 //	partition-00000.snap  one snapshot file for each partition, as written by
 //	…                     its leader: see package snapshot
-//	partition-00007.snap.tmp  a file that is being received
+//	partition-00007.snap.tmp  a file that is being received; not in object storage
 //
 // The manifest is JSON:
 //

@@ -11,4 +11,4 @@ const (
 )
 
 // Write is write.
-func (m *Manifest) Write(fs vfs.FS, dir, name string) error { return m.write(fs, dir, name) }
+func (m *Manifest) Write(fs vfs.FS, dir, name string) error { return m.write(Local(fs, dir), name) }

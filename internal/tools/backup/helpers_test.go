@@ -96,7 +96,7 @@ func equal(t testing.TB, got, want map[string]string) {
 // open opens a backup and verifies it.
 func open(t testing.TB, fs vfs.FS, dir string) *backup.Backup {
 	t.Helper()
-	b, err := backup.Open(fs, dir)
+	b, err := backup.Open(backup.Local(fs, dir))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 	}
 
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), from, fs, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), from, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	store, restored := loader.StoreIn(to, false), 0

@@ -7,12 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
@@ -89,13 +86,14 @@ var (
 func fileName(partition int) string { return fmt.Sprintf("partition-%05d.snap", partition) }
 
 // readManifest reads and checks a manifest.
-func readManifest(fs vfs.FS, path string) (*Manifest, error) {
-	f, err := fs.Open(path)
+func readManifest(dir Folder, name string) (*Manifest, error) {
+	path := dir.Path(name)
+	f, err := dir.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxManifest+1))
+	text, err := io.ReadAll(io.NewSectionReader(f, 0, maxManifest+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -195,32 +193,18 @@ func (m *Manifest) sum() {
 }
 
 // write writes the manifest atomically and durably under a name.
-func (m *Manifest) write(fs vfs.FS, dir, name string) error {
+func (m *Manifest) write(dir Folder, name string) error {
 	m.sum()
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, name)
-	f, err := fs.Create(path + tmpSuffix)
-	if err != nil {
+	err = dir.Put(name, func(out io.Writer) error {
+		_, err := out.Write(append(text, '\n'))
 		return err
-	}
-	_, err = f.Write(append(text, '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = fs.Rename(path+tmpSuffix, path)
-	}
-	if err == nil {
-		err = fs.SyncDir(dir)
-	}
+	})
 	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
+		return fmt.Errorf("write %s: %w", dir.Path(name), err)
 	}
 	return nil
 }
@@ -236,11 +220,8 @@ const (
 )
 
 // look returns the kind of content of dir.
-func look(fs vfs.FS, dir string) (state, error) {
-	names, err := fs.List(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nothing, nil
-	}
+func look(dir Folder) (state, error) {
+	names, err := dir.List()
 	if err != nil {
 		return strange, fmt.Errorf("list %s: %w", dir, err)
 	}
@@ -263,18 +244,17 @@ func look(fs vfs.FS, dir string) (state, error) {
 // Backup is a complete backup.
 type Backup struct {
 	Manifest
-	fs  vfs.FS
-	dir string
+	dir Folder
 }
 
 // Open reads the manifest in dir. Errors: ErrNoBackup, ErrIncomplete, ErrDamaged, ErrNewer.
-func Open(fs vfs.FS, dir string) (*Backup, error) {
-	st, err := look(fs, dir)
+func Open(dir Folder) (*Backup, error) {
+	st, err := look(dir)
 	switch {
 	case err != nil:
 		return nil, err
 	case st == incomplete:
-		m, err := readManifest(fs, filepath.Join(dir, partialName))
+		m, err := readManifest(dir, partialName)
 		if err != nil {
 			return nil, err
 		}
@@ -283,16 +263,15 @@ func Open(fs vfs.FS, dir string) (*Backup, error) {
 	case st != complete:
 		return nil, fmt.Errorf("%s %w: there is no %s", dir, ErrNoBackup, manifestName)
 	}
-	path := filepath.Join(dir, manifestName)
-	m, err := readManifest(fs, path)
+	m, err := readManifest(dir, manifestName)
 	if err != nil {
 		return nil, err
 	}
 	if len(m.Files) != m.Partitions {
 		return nil, fmt.Errorf("%s is %w: it lists %d files for %d partitions",
-			path, ErrDamaged, len(m.Files), m.Partitions)
+			dir.Path(manifestName), ErrDamaged, len(m.Files), m.Partitions)
 	}
-	return &Backup{Manifest: *m, fs: fs, dir: dir}, nil
+	return &Backup{Manifest: *m, dir: dir}, nil
 }
 
 // ForeignError means that a backup belongs to another cluster than the target of a restore. The user must

@@ -58,10 +58,10 @@ func (t *taker) fixMoment(ctx context.Context) error {
 	t.m.Token, t.m.Moment = piece.Token, t.o.Now().UTC().Truncate(time.Second)
 	t.m.Partitions, t.m.Files = int(piece.Size), nil
 	t.progress = Progress{Of: t.m.Partitions}
-	if t.fs == nil {
+	if t.dir == nil {
 		return nil
 	}
-	return t.m.write(t.fs, t.dir, partialName) // before a file of the old moment is replaced
+	return t.m.write(t.dir, partialName) // before a file of the old moment is replaced
 }
 
 // keepingImages calls receive, and keeps the images of the missing partitions open meanwhile.

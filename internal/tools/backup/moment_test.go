@@ -47,7 +47,7 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 	})
 	for range 5 {
 		fs := vfs.NewMem()
-		m, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{})
+		m, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{})
 		if err != nil || m.Moment.IsZero() || m.Token != 0 {
 			t.Fatalf("%+v: %v", m, err)
 		}
@@ -84,7 +84,7 @@ func TestBackup_OfOlderNodesHasAMomentForEachPartition(t *testing.T) {
 	db := serve(t, 3)
 	want := fill(t, db, 100)
 	fs := vfs.NewMem()
-	m, err := backup.Take(t.Context(), olderNodes{db}, fs, "/b", backup.Options{})
+	m, err := backup.Take(t.Context(), olderNodes{db}, backup.Local(fs, "/b"), backup.Options{})
 	if err != nil || !m.Moment.IsZero() {
 		t.Fatalf("%+v: %v", m, err)
 	}

@@ -7,12 +7,9 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -25,8 +22,6 @@ const (
 	pieceWithin = time.Minute
 	// startsMost is how often a backup is restarted because a leader has changed.
 	startsMost = 10
-	// syncEvery is the maximum number of written but unsynced bytes of a file.
-	syncEvery = 32 << 20
 
 	pauseFirst = 50 * time.Millisecond
 	pauseLast  = 2 * time.Second
@@ -52,51 +47,31 @@ func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 func (t *taker) repeatsAlone(err error) bool { return t.m.Token == 0 && errors.Is(err, errGone) }
 
 func (t *taker) receiveOnce(ctx context.Context, partition int) (*File, error) {
-	path := filepath.Join(t.dir, fileName(partition))
-	out, err := t.fs.Create(path + tmpSuffix)
+	r := &reception{t: t, partition: partition, sum: sha256.New()}
+	taken := t.o.Now().UTC().Truncate(time.Second)
+	err := t.dir.Put(fileName(partition), func(out io.Writer) error {
+		r.out = out
+		return r.run(ctx)
+	})
 	if err != nil {
+		t.received(-r.off)
 		return nil, err
 	}
-	r := &reception{t: t, partition: partition, out: out, sum: sha256.New()}
-	taken := t.o.Now().UTC().Truncate(time.Second)
-	err = r.run(ctx)
-	if err == nil && !mutant.On(mutant.UnsyncedBackup) { // bug: written data counts as durable
-		err = out.Sync()
-	}
-	if cerr := out.Close(); err == nil {
-		err = cerr
-	}
 	f := r.file(taken)
-	if err == nil {
-		err = checkSnapshot(t.fs, path+tmpSuffix, t.m, f)
+	if err := checkSnapshot(t.dir, t.m, f); err != nil { // what was stored, not what was sent
+		t.received(-r.off)
+		return nil, errors.Join(err, t.dir.Remove(f.Name))
 	}
-	if err == nil {
-		err = t.fs.Rename(path+tmpSuffix, path)
-	}
-	if err == nil {
-		return f, t.fs.SyncDir(t.dir)
-	}
-	t.received(-r.off)
-	if rerr := t.fs.Remove(path + tmpSuffix); rerr != nil && !errors.Is(rerr, os.ErrNotExist) {
-		err = errors.Join(err, rerr)
-	}
-	return nil, err
-}
-
-// output is where a received file goes. A vfs.File is one.
-type output interface {
-	io.Writer
-	Sync() error
+	return f, nil
 }
 
 // reception is the state of a file that is being received.
 type reception struct {
 	t         *taker
 	partition int
-	out       output
+	out       io.Writer
 	sum       hash.Hash
 	off       int64
-	unsynced  int
 	piece     wire.BackupPiece // last piece; all pieces have the same token, size, index and entries
 }
 
@@ -137,11 +112,6 @@ func (r *reception) write(data []byte) error {
 	r.sum.Write(data)
 	r.off += int64(len(data))
 	r.t.received(int64(len(data)))
-	r.unsynced += len(data)
-	if r.unsynced >= syncEvery {
-		r.unsynced = 0
-		return r.out.Sync()
-	}
 	return nil
 }
 

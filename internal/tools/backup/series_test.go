@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,7 +42,7 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	db, fs := serve(t, 2), vfs.NewMem()
 	fill(t, db, 10)
 	for day := 1; day <= 3; day++ {
-		if _, _, err := backup.TakeNext(t.Context(), db, fs, "/b", 2, daily(day)); err != nil {
+		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 2, daily(day)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -53,17 +55,17 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	}}
 	o := daily(4)
 	o.Parallel = 1
-	path, _, err := backup.TakeNext(t.Context(), failing, fs, "/b", 1, o)
+	path, _, err := backup.TakeNext(t.Context(), failing, backup.Local(fs, "/b"), 1, o)
 	if err == nil {
 		t.Fatal("the backup has succeeded")
 	}
-	if _, err := backup.Open(fs, path); !errors.Is(err, backup.ErrIncomplete) {
+	if _, err := backup.Open(path); !errors.Is(err, backup.ErrIncomplete) {
 		t.Fatal(err)
 	}
 	open(t, fs, "/b/2030-01-02T040000Z")
 	open(t, fs, "/b/2030-01-03T040000Z")
 
-	if _, _, err := backup.TakeNext(t.Context(), db, fs, "/b", 2, daily(5)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 2, daily(5)); err != nil {
 		t.Fatal(err)
 	}
 	wantSeries(t, fs, "2030-01-03T040000Z", "2030-01-05T040000Z")
@@ -71,14 +73,14 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 
 func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	db, other, fs := serve(t, 1), serve(t, 1), vfs.NewMem()
-	if _, _, err := backup.TakeNext(t.Context(), other, fs, "/b", 1, daily(1)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), other, backup.Local(fs, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := backup.Take(t.Context(), db, fs, "/b/before-the-upgrade", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b/before-the-upgrade"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	for day := 2; day <= 4; day++ {
-		if _, _, err := backup.TakeNext(t.Context(), db, fs, "/b", 1, daily(day)); err != nil {
+		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(day)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -88,32 +90,66 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	if _, err := fs.Create("/b/2030-01-04T040000Z/notes.txt"); err != nil {
 		t.Fatal(err)
 	}
-	path, m, err := backup.TakeNext(t.Context(), db, fs, "/b", 1, daily(5))
+	path, m, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(5))
 	if !errors.Is(err, backup.ErrNotEmpty) || m == nil {
 		t.Fatal(m, err)
 	}
-	open(t, fs, path)
+	open(t, fs, path.String())
 	open(t, fs, "/b/2030-01-04T040000Z")
 }
 
 func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	db, fs := serve(t, 1), vfs.NewMem()
 	second := hooked{db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
-		if _, _, err := backup.TakeNext(t.Context(), db, fs, "/b", 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
+		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
 			t.Errorf("a second backup at the same time: %v", err)
 		}
 		return false, nil
 	}}
-	if _, _, err := backup.TakeNext(t.Context(), second, fs, "/b", 1, daily(1)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), second, backup.Local(fs, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// withoutLock is a folder as in object storage.
+type withoutLock struct{ backup.Folder }
+
+func (withoutLock) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
+
+func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
+	db, fs := serve(t, 2), vfs.NewMem()
+	dir := withoutLock{backup.Local(fs, "/b")}
+	takeOn := func(day int) {
+		if _, _, err := backup.TakeNext(t.Context(), db, dir, 5, daily(day)); err != nil {
+			t.Error(err)
+		}
+	}
+	var once sync.Once
+	slow := hooked{db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+		if partition == 1 {
+			once.Do(func() { takeOn(2) })
+		}
+		return false, nil
+	}}
+	o := daily(1)
+	o.Parallel = 1
+	if _, _, err := backup.TakeNext(t.Context(), slow, dir, 5, o); err != nil {
+		t.Fatal(err)
+	}
+	wantSeries(t, fs, "2030-01-01T040000Z", "2030-01-02T040000Z")
+
+	if err := dir.Sub("2030-01-01T040000Z").Rename(backup.ManifestName, backup.PartialName); err != nil {
+		t.Fatal(err)
+	}
+	takeOn(9) // a week later, it is abandoned
+	wantSeries(t, fs, "2030-01-02T040000Z", "2030-01-09T040000Z")
 }
 
 // TestSeries_PowerCutKeepsACompleteBackup cuts the power before each change of the disk while a new backup replaces an old one.
 func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 	db, disk := serve(t, 2), vfs.NewMem()
 	fill(t, db, 10)
-	if _, _, err := backup.TakeNext(t.Context(), db, disk, "/b", 1, daily(1)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(disk, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)
 	}
 	var clones []*vfs.Mem
@@ -123,13 +159,13 @@ func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 		}
 		return nil
 	})
-	if _, _, err := backup.TakeNext(t.Context(), db, fs, "/b", 1, daily(2)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); err != nil {
 		t.Fatal(err)
 	}
 	for i, clone := range clones {
 		whole := 0
 		for day := 1; day <= 2; day++ {
-			b, err := backup.Open(clone, fmt.Sprintf("/b/2030-01-%02dT040000Z", day))
+			b, err := backup.Open(backup.Local(clone, fmt.Sprintf("/b/2030-01-%02dT040000Z", day)))
 			if errors.Is(err, backup.ErrIncomplete) || errors.Is(err, backup.ErrNoBackup) {
 				continue
 			}
@@ -146,7 +182,7 @@ func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
 		}
 	}
 	// The next run removes the rest.
-	if _, _, err := backup.TakeNext(t.Context(), db, clones[len(clones)-1], "/b", 1, daily(3)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(clones[len(clones)-1], "/b"), 1, daily(3)); err != nil {
 		t.Fatal(err)
 	}
 	wantSeries(t, clones[len(clones)-1], "2030-01-03T040000Z")

@@ -53,7 +53,7 @@ func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
 	want := fill(t, db, 500)
 	split(t, db, "0")
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), db, fs, "/after", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/after"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	equal(t, contents(t, open(t, fs, "/after")), want)
@@ -68,13 +68,13 @@ func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
 			return false, nil
 		}}
 	}
-	if _, err := backup.Take(t.Context(), splitting("1"), fs, "/during", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), splitting("1"), backup.Local(fs, "/during"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	equal(t, contents(t, open(t, fs, "/during")), want)
 
 	// With older nodes, a file may be of a time after the split.
-	if _, err := backup.Take(t.Context(), olderNodes{splitting("2")}, fs, "/old", backup.Options{}); !errors.Is(err, backup.ErrSplit) {
+	if _, err := backup.Take(t.Context(), olderNodes{splitting("2")}, backup.Local(fs, "/old"), backup.Options{}); !errors.Is(err, backup.ErrSplit) {
 		t.Errorf("a backup without the new partition: %v", err)
 	}
 	if _, err := backup.Stream(t.Context(), olderNodes{splitting("3")}, io.Discard, backup.Options{}); !errors.Is(err, backup.ErrSplit) {

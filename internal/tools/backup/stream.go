@@ -19,7 +19,7 @@ import (
 // If the leader of a partition changes, the files are sent again under the same names, and tar keeps the last.
 // Options.Parallel and Options.Resume have no effect.
 func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifest, error) {
-	t := newTaker(db, nil, "", o)
+	t := newTaker(db, nil, o)
 	topology, err := db.Topology(ctx)
 	if err != nil {
 		return nil, err
@@ -112,9 +112,6 @@ func (m *member) Write(data []byte) (int, error) {
 	}
 	return m.archive.Write(data)
 }
-
-// Sync does nothing: the receiver stores the archive.
-func (m *member) Sync() error { return nil }
 
 // pad fills a file that will not be continued, because the archive's next header is expected at its end.
 func (m *member) pad() error {

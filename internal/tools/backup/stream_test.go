@@ -64,7 +64,7 @@ func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
 	equal(t, contents(t, open(t, fs, "/b")), want)
 
 	_ = extract(t, bytes.NewReader(whole[:len(whole)*9/10]), fs, "/cut") // a cut between two files is no error for tar
-	if _, err := backup.Open(fs, "/cut"); err == nil {
+	if _, err := backup.Open(backup.Local(fs, "/cut")); err == nil {
 		t.Error("an archive that was cut off is taken for a backup")
 	}
 }

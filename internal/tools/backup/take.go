@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -50,9 +47,9 @@ type Options struct {
 // Take writes a backup of the cluster to dir. dir must be empty or missing, unless an interrupted backup is
 // resumed. Take returns the manifest when everything is durable. After an error, dir contains an incomplete
 // backup, or, if no partition was complete, its previous content. Errors: ErrComplete, ErrIncomplete,
-// ErrNotEmpty, ErrSplit, errors of the cluster (*client.Error) and of the disk.
-func Take(ctx context.Context, db Cluster, fs vfs.FS, dir string, o Options) (*Manifest, error) {
-	t := newTaker(db, fs, dir, o)
+// ErrNotEmpty, ErrSplit, errors of the cluster (*client.Error) and of dir.
+func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, error) {
+	t := newTaker(db, dir, o)
 	if err := t.begin(ctx); err != nil {
 		return nil, err
 	}
@@ -63,7 +60,7 @@ func Take(ctx context.Context, db Cluster, fs vfs.FS, dir string, o Options) (*M
 		return nil, err
 	}
 	if err := t.addFunctions(ctx); err != nil {
-		return nil, errors.Join(err, t.m.write(t.fs, t.dir, partialName))
+		return nil, errors.Join(err, t.m.write(t.dir, partialName))
 	}
 	return t.finish()
 }
@@ -82,8 +79,8 @@ func (t *taker) checkSplits(ctx context.Context) error {
 }
 
 // newTaker applies the defaults of the options.
-func newTaker(db Cluster, fs vfs.FS, dir string, o Options) *taker {
-	t := &taker{db: db, fs: fs, dir: dir, o: o}
+func newTaker(db Cluster, dir Folder, o Options) *taker {
+	t := &taker{db: db, dir: dir, o: o}
 	if t.o.Parallel <= 0 {
 		t.o.Parallel = 2
 	}
@@ -104,8 +101,7 @@ func (t *taker) newManifest(topology *client.Topology) *Manifest {
 // taker is the state of one call of Take.
 type taker struct {
 	db  Cluster
-	fs  vfs.FS
-	dir string
+	dir Folder // nil in Stream
 	o   Options
 	// made is true if Take has created dir.
 	made bool
@@ -122,7 +118,7 @@ const noteEvery = time.Second
 
 // begin creates the directory and its partial manifest, or resumes an existing backup.
 func (t *taker) begin(ctx context.Context) error {
-	st, err := look(t.fs, t.dir)
+	st, err := look(t.dir)
 	switch {
 	case err != nil:
 		return err
@@ -145,18 +141,16 @@ func (t *taker) begin(ctx context.Context) error {
 		t.m = t.newManifest(&topology)
 	}
 	t.progress = Progress{Partitions: len(t.m.Files), Of: t.m.Partitions}
-	if _, err := t.fs.Stat(t.dir); errors.Is(err, os.ErrNotExist) {
-		t.made = true
-	}
-	if err := vfs.MkdirAllSync(t.fs, t.dir); err != nil {
+	t.made, err = t.dir.Make()
+	if err != nil {
 		return fmt.Errorf("make %s: %w", t.dir, err)
 	}
-	return t.m.write(t.fs, t.dir, partialName)
+	return t.m.write(t.dir, partialName)
 }
 
 // resume keeps the files that are complete and valid.
 func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
-	m, err := readManifest(t.fs, filepath.Join(t.dir, partialName))
+	m, err := readManifest(t.dir, partialName)
 	if err != nil {
 		return err
 	}
@@ -169,7 +163,7 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 			t.dir, m.ClusterID, m.Partitions, topology.ClusterID, len(topology.Partitions))
 	}
 	for _, f := range append([]File(nil), m.Files...) {
-		err := checkFile(ctx, t.fs, t.dir, m, &f, nil)
+		err := checkFile(ctx, t.dir, m, &f, nil)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -218,17 +212,13 @@ func (t *taker) giveUp(ctx context.Context, err error) error {
 		t.release(ctx)
 		return errors.Join(err, t.undo())
 	}
-	return errors.Join(err, t.m.write(t.fs, t.dir, partialName))
+	return errors.Join(err, t.m.write(t.dir, partialName))
 }
 
 // undo reverts the changes of begin. If another file of the backup is left, it leaves the partial
-// manifest too: without one, nobody could tell to what the file belongs. This also applies to a
-// file whose removal a power cut would revert, hence SyncDir.
+// manifest too: without one, nobody could tell to what the file belongs.
 func (t *taker) undo() error {
-	if err := t.fs.SyncDir(t.dir); err != nil {
-		return err
-	}
-	names, err := t.fs.List(t.dir)
+	names, err := t.dir.List()
 	if err != nil {
 		return err
 	}
@@ -237,9 +227,9 @@ func (t *taker) undo() error {
 			return nil
 		}
 	}
-	err = t.fs.Remove(filepath.Join(t.dir, partialName))
+	err = t.dir.Remove(partialName)
 	if err == nil && t.made {
-		err = t.fs.Remove(t.dir)
+		err = t.dir.Delete()
 	}
 	return err
 }
@@ -260,7 +250,7 @@ func (t *taker) one(ctx context.Context, partition int) error {
 		return nil
 	}
 	t.written = now
-	return t.m.write(t.fs, t.dir, partialName)
+	return t.m.write(t.dir, partialName)
 }
 
 // received adds n received bytes. n is negative if bytes are discarded.
@@ -282,15 +272,11 @@ func (t *taker) tell() {
 func (t *taker) finish() (*Manifest, error) {
 	t.m.Token = 0
 	t.m.Completed = t.o.Now().UTC().Truncate(time.Second)
-	if err := t.m.write(t.fs, t.dir, manifestName); err != nil {
+	if err := t.m.write(t.dir, manifestName); err != nil {
 		return nil, err
 	}
 	// The backup is complete, even if removing this file fails.
-	err := t.fs.Remove(filepath.Join(t.dir, partialName))
-	if err == nil {
-		err = t.fs.SyncDir(t.dir)
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := t.dir.Remove(partialName); err != nil {
 		return nil, fmt.Errorf("the backup is complete; remove %s from %s by hand: %w", partialName, t.dir, err)
 	}
 	return t.m, nil

@@ -33,7 +33,7 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	db := serve(t, 1)
 	fill(t, db, 10)
 	fs := vfs.NewMem()
-	m, err := backup.Take(t.Context(), db, fs, "/b", backup.Options{})
+	m, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 	do(from, "XREADGROUP", "GROUP", "group", "me", "COUNT", "5", "STREAMS", "stream3000", ">")
 
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), from, fs, "/b", backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), from, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	b := open(t, fs, "/b")

@@ -9,9 +9,7 @@ import (
 	"io"
 	"iter"
 	"os"
-	"path/filepath"
 
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -30,7 +28,7 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 	}
 	for i := range b.Files {
 		f := &b.Files[i]
-		err := checkFile(ctx, b.fs, b.dir, &b.Manifest, f, tell)
+		err := checkFile(ctx, b.dir, &b.Manifest, f, tell)
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -46,9 +44,9 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 
 // checkFile compares a file with the manifest, and verifies it as a snapshot. read (optional) receives the
 // number of bytes read.
-func checkFile(ctx context.Context, fs vfs.FS, dir string, m *Manifest, f *File, read func(int64)) error {
-	path := filepath.Join(dir, f.Name)
-	in, err := fs.Open(path)
+func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(int64)) error {
+	path := dir.Path(f.Name)
+	in, err := dir.Open(f.Name)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s is missing: %w", path, ErrDamaged)
 	}
@@ -63,7 +61,7 @@ func checkFile(ctx context.Context, fs vfs.FS, dir string, m *Manifest, f *File,
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		n, err := in.Read(buf)
+		n, err := in.ReadAt(buf, total)
 		sum.Write(buf[:n])
 		total += int64(n)
 		if read != nil {
@@ -80,7 +78,7 @@ func checkFile(ctx context.Context, fs vfs.FS, dir string, m *Manifest, f *File,
 		return fmt.Errorf("%s is %w: it has %d bytes, the manifest says %d", path, ErrDamaged, total, f.Bytes)
 	}
 	// The checksums of the snapshot format show where the file is damaged.
-	if err := checkSnapshot(fs, path, m, f); err != nil {
+	if err := checkSnapshot(dir, m, f); err != nil {
 		return err
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != f.SHA256 {
@@ -90,8 +88,13 @@ func checkFile(ctx context.Context, fs vfs.FS, dir string, m *Manifest, f *File,
 }
 
 // checkSnapshot verifies a file as the expected snapshot.
-func checkSnapshot(fs vfs.FS, path string, m *Manifest, f *File) error {
-	info, err := snapshot.Verify(fs, path)
+func checkSnapshot(dir Folder, m *Manifest, f *File) error {
+	path := dir.Path(f.Name)
+	in, err := dir.Open(f.Name)
+	if err != nil {
+		return err
+	}
+	info, err := snapshot.VerifyFile(in)
 	if errors.Is(err, snapshot.ErrCorrupt) {
 		return fmt.Errorf("%s is %w: %w", path, ErrDamaged, err)
 	}
@@ -107,7 +110,7 @@ func checkSnapshot(fs vfs.FS, path string, m *Manifest, f *File) error {
 func (b *Backup) Readable() error {
 	for i := range b.Files {
 		if kind := b.Files[i].maxKind; types.Table().TypeOf(kind) == nil {
-			return errKind(filepath.Join(b.dir, b.Files[i].Name), kind)
+			return errKind(b.dir.Path(b.Files[i].Name), kind)
 		}
 	}
 	return nil
@@ -169,7 +172,11 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 }
 
 func (b *Backup) walk(ctx context.Context, f *File, yield func(Entry, error) bool) error {
-	path := filepath.Join(b.dir, f.Name)
+	path := b.dir.Path(f.Name)
+	in, err := b.dir.Open(f.Name)
+	if err != nil {
+		return err
+	}
 	j := joiner{path: path, pass: func(e *store.Entry, value []byte) error {
 		switch {
 		case ctx.Err() != nil:
@@ -187,7 +194,7 @@ func (b *Backup) walk(ctx context.Context, f *File, yield func(Entry, error) boo
 		return nil
 	}}
 	defer j.close()
-	_, err := snapshot.Load(b.fs, path, func(s snapshot.Meta) (snapshot.Sink, error) {
+	_, err = snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
 		return snapshot.Each(j.take), checkMeta(path, &s, &b.Manifest, f)
 	})
 	if err == nil {

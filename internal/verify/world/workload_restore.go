@@ -27,7 +27,7 @@ func (w *World) restoreElsewhere() {
 		// their values exceed the usual limit
 		return
 	}
-	from, err := backup.Open(l.disk, l.newest)
+	from, err := backup.Open(backup.Local(l.disk, l.newest))
 	if err != nil {
 		w.fail("%s cannot be opened any more: %v", l.newest, err)
 		return

@@ -1,0 +1,120 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// partBytes is the size of the parts of an upload, of which S3 allows 10,000.
+const partBytes = 16 << 20
+
+// folder implements backup.Folder. It exists as long as an object has its prefix.
+type folder struct {
+	ctx    context.Context
+	client *minio.Client
+	bucket string
+	prefix string // empty, or with a slash at its end
+}
+
+func (f folder) String() string          { return strings.TrimSuffix(f.Path(""), "/") }
+func (f folder) Path(name string) string { return Scheme + f.bucket + "/" + f.prefix + name }
+
+func (f folder) Sub(name string) backup.Folder {
+	f.prefix += name + "/"
+	return f
+}
+
+func (f folder) Make() (made bool, err error) { return false, nil }
+func (f folder) Delete() error                { return nil }
+
+// Lock is not supported: nothing would end the lock of a process that was killed.
+func (f folder) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
+
+func (f folder) List() (names []string, err error) {
+	for object := range f.client.ListObjectsIter(f.ctx, f.bucket, minio.ListObjectsOptions{Prefix: f.prefix}) {
+		if object.Err != nil {
+			return nil, f.explain(object.Err)
+		}
+		name := strings.TrimSuffix(strings.TrimPrefix(object.Key, f.prefix), "/")
+		if name != "" { // consoles create an empty object for a folder
+			names = append(names, name)
+		}
+	}
+	if err := f.ctx.Err(); err != nil { // the listing may have ended early
+		return nil, err
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// errAbandoned ends an upload. The library would take io.EOF and io.ErrUnexpectedEOF, which a failed write
+// may return, for the end of the file.
+var errAbandoned = errors.New("the upload was abandoned")
+
+func (f folder) Put(name string, write func(io.Writer) error) error {
+	in, out := io.Pipe()
+	uploaded := make(chan error, 1)
+	go func() {
+		options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true}
+		_, err := f.client.PutObject(f.ctx, f.bucket, f.prefix+name, in, -1, options)
+		err = f.explain(err)
+		in.CloseWithError(err) // write gets it
+		uploaded <- err
+	}()
+	if err := write(out); err != nil {
+		out.CloseWithError(errAbandoned)
+		<-uploaded
+		return err
+	}
+	out.Close()
+	return <-uploaded
+}
+
+func (f folder) Rename(from, to string) error {
+	_, err := f.client.CopyObject(f.ctx,
+		minio.CopyDestOptions{Bucket: f.bucket, Object: f.prefix + to},
+		minio.CopySrcOptions{Bucket: f.bucket, Object: f.prefix + from})
+	if err != nil {
+		return f.explain(err)
+	}
+	return f.Remove(from)
+}
+
+func (f folder) Remove(name string) error {
+	err := f.explain(f.client.RemoveObject(f.ctx, f.bucket, f.prefix+name, minio.RemoveObjectOptions{}))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// explain adds what a user can do about an error of the library. It returns nil for nil.
+func (f folder) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	store := f.client.EndpointURL()
+	switch code := minio.ToErrorResponse(err).Code; code {
+	case minio.NoSuchKey:
+		return os.ErrNotExist
+	case minio.NoSuchBucket:
+		return fmt.Errorf("%s has no bucket %s", store, f.bucket)
+	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
+		return fmt.Errorf("%s refuses the request (%s): check the credentials and their rights to %s", store, code, f)
+	case minio.PreconditionFailed:
+		return errors.New("the object was replaced while it was read")
+	case "": // not an answer of the store. No %w: an io.EOF of a connection is not the end of a file
+		return fmt.Errorf("%s: %v", store, err)
+	default:
+		return fmt.Errorf("%s: %s: %v", store, code, err)
+	}
+}

@@ -1,0 +1,140 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// Scheme begins the URL of a folder.
+const Scheme = "s3://"
+
+const (
+	// stallTime is how long a connection may make no progress.
+	stallTime = time.Minute
+	// cleanUpTime is how long requests go on after the end of Open's context.
+	cleanUpTime = 3 * time.Second
+	// roleTime limits a request for the credentials of a role. Outside of a cloud, nobody answers it.
+	roleTime = 5 * time.Second
+)
+
+// ErrInvalid means that a URL or a setting is wrong or missing. The error has no part of a URL that may be
+// a password.
+var ErrInvalid = errors.New("cannot use object storage")
+
+// Open returns the folder s3://BUCKET/PREFIX. It does not contact the store yet. Requests fail from a few
+// seconds after the end of ctx on, so an interrupted backup can still record what it has.
+func Open(ctx context.Context, place string) (backup.Folder, error) {
+	bucket, prefix, err := parseURL(place)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	client, err := newClient()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	requests, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() { time.AfterFunc(cleanUpTime, cancel) })
+	return folder{ctx: requests, client: client, bucket: bucket, prefix: prefix}, nil
+}
+
+// parseURL returns a prefix that is empty or ends with a slash. As in Amazon's tools, nothing is unescaped.
+func parseURL(place string) (bucket, prefix string, err error) {
+	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(place, Scheme), "/")
+	if s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") {
+		return "", "", errors.New("want s3://BUCKET/PREFIX; credentials and the store's address are " +
+			"taken from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")
+	}
+	prefix = strings.TrimSuffix(prefix, "/")
+	if prefix == "" {
+		return bucket, "", nil
+	}
+	// Stores that keep objects as files list such keys under other names.
+	unsafe := func(part string) bool { return part == "" || part == "." || part == ".." }
+	if slices.ContainsFunc(strings.Split(prefix, "/"), unsafe) {
+		return "", "", errors.New(`the prefix must not have "//", "." or ".."`)
+	}
+	return bucket, prefix + "/", nil
+}
+
+func newClient() (*minio.Client, error) {
+	endpoint, err := url.Parse(
+		cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" ||
+		endpoint.Host == "" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
+		return nil, errors.New("AWS_ENDPOINT_URL must be https://HOST[:PORT] or http://HOST[:PORT]")
+	}
+	secure := endpoint.Scheme == "https"
+	transport, err := newTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	keys := credentials.NewChainCredentials([]credentials.Provider{
+		&credentials.EnvAWS{},
+		&credentials.FileAWSCredentials{},
+		&credentials.IAM{Client: &http.Client{Timeout: roleTime}},
+	})
+	if value, err := keys.GetWithContext(nil); err != nil || value.AccessKeyID == "" {
+		return nil, errors.New("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
+	return minio.New(endpoint.Host, &minio.Options{
+		Creds:     keys,
+		Secure:    secure,
+		Transport: transport,
+		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+	})
+}
+
+func newTransport(secure bool) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	dial := transport.DialContext
+	transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return impatientConn{conn}, nil
+	}
+	if bundle := os.Getenv("AWS_CA_BUNDLE"); bundle != "" && secure {
+		text, err := os.ReadFile(bundle)
+		if err != nil {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+		}
+		transport.TLSClientConfig.RootCAs = x509.NewCertPool()
+		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate", bundle)
+		}
+	}
+	return transport, nil
+}
+
+// impatientConn fails after stallTime without progress. net/http has no such limit for bodies.
+type impatientConn struct{ net.Conn }
+
+func (c impatientConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(stallTime)) // a closed connection fails in the next line
+	return c.Conn.Read(p)
+}
+
+func (c impatientConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(stallTime))
+	return c.Conn.Write(p)
+}

@@ -1,0 +1,75 @@
+package s3
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+func useStore(t *testing.T, url, secret string) {
+	t.Setenv("AWS_ENDPOINT_URL_S3", url)
+	t.Setenv("AWS_REGION", "us-east-1")
+	t.Setenv("AWS_ACCESS_KEY_ID", "tester")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", secret)
+	t.Setenv("AWS_SESSION_TOKEN", "")
+}
+
+func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
+	useStore(t, "http://127.0.0.1:1", "secret")
+	for place, want := range map[string]string{
+		"s3://bucket":             "s3://bucket/file",
+		"s3://bucket/":            "s3://bucket/file",
+		"s3://bucket/a b/c%20/":   "s3://bucket/a b/c%20/file",
+		"s3://":                   "",
+		"s3://bucket/a//b":        "",
+		"s3://bucket/../b":        "",
+		"s3://host:9000/bucket":   "",
+		"s3://key:hunter2@bucket": "",
+	} {
+		dir, err := Open(t.Context(), place)
+		switch {
+		case want == "" && (!errors.Is(err, ErrInvalid) || strings.Contains(err.Error(), "hunter2")):
+			t.Errorf("%s: the error is %v", place, err)
+		case want != "" && (err != nil || dir.Path("file") != want):
+			t.Errorf("%s: %v, %v; want %s", place, dir, err, want)
+		}
+	}
+	useStore(t, "127.0.0.1:9000", "secret")
+	if _, err := Open(t.Context(), "s3://bucket"); !errors.Is(err, ErrInvalid) {
+		t.Errorf("an endpoint without a scheme: %v", err)
+	}
+}
+
+func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
+	var completed, aborted atomic.Bool
+	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		switch {
+		case r.URL.Query().Has("uploads"):
+			fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+		case r.Method == http.MethodPost:
+			completed.Store(true)
+		case r.Method == http.MethodDelete:
+			aborted.Store(true)
+			w.WriteHeader(http.StatusNoContent)
+		}
+	}))
+	defer store.Close()
+	useStore(t, store.URL, "secret")
+	dir, err := Open(t.Context(), "s3://bucket/x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = dir.Put("file", func(w io.Writer) error {
+		fmt.Fprint(w, "one half")
+		return io.ErrUnexpectedEOF
+	})
+	if !errors.Is(err, io.ErrUnexpectedEOF) || completed.Load() || !aborted.Load() {
+		t.Errorf("error: %v; completed: %t; aborted: %t", err, completed.Load(), aborted.Load())
+	}
+}
