@@ -82,11 +82,11 @@ func (p *pattern) matches(name []byte) bool {
 	return hasPrefix(name, p.prefix)
 }
 
-func (p *pattern) quick() glob.Quick {
+func (p *pattern) compiled() *glob.Pattern {
 	if p.glob != nil {
-		return p.glob.Quick()
+		return p.glob
 	}
-	return glob.QuickPrefix([]byte(p.prefix))
+	return glob.Prefix([]byte(p.prefix))
 }
 
 // covers reports whether the pattern certainly matches all names that begin with prefix.

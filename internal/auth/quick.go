@@ -11,9 +11,9 @@ import (
 
 // quickRight is one pattern of keys.
 type quickRight struct {
-	glob.Quick
-	databases uint32
-	commands  *commandSet
+	glob.Pattern // a copy saves a load
+	databases    uint32
+	commands     *commandSet
 }
 
 func (u *User) deriveQuickRights() {
@@ -31,7 +31,7 @@ func (u *User) deriveQuickRights() {
 		}
 		for i := range s.keys {
 			p := &s.keys[i]
-			u.quick = append(u.quick, quickRight{p.quick(), databases, &commands[p.use]})
+			u.quick = append(u.quick, quickRight{*p.compiled(), databases, &commands[p.use]})
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestRules_AreRefusedWithTheReasonOfRedis(t *testing.T) {
 		"~* ~a": errAfterKey, "&* &a": errAfterChannel, "(+get": errUnmatched,
 		"<p": errNoPassword, ">q !" + hashOfP: errNoPassword, "#00": errHash, "#" + strings.ToUpper(hashOfP): errHash,
 		strings.Repeat("+get ", maxRules+1): errTooManyRules,
-		"~" + strings.Repeat("?", 100_000):  errTooManyRules,
+		"~" + strings.Repeat("[a]", 50_000): errTooManyRules,
 	} {
 		_, err := fast().edit("u", nil, strings.Fields(rules))
 		if e, ok := errors.AsType[*RuleError](err); !ok || e.Err != want {

@@ -3,6 +3,4 @@
 //
 //	p, err := glob.Compile([]byte("user:*"))
 //	p.Match([]byte("user:42")) // true
-//
-// Quick is a faster form of a pattern, for the checks of rights.
 package glob

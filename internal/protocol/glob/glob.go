@@ -2,33 +2,77 @@ package glob
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Pattern is a pattern of KEYS and SCAN that is ready to be matched with many keys: * stands for
-// any bytes, ? for one, [a-c] and [^a] for one of a set, and \ makes the next byte stand for
-// itself. Nil matches everything.
+// Pattern is a pattern that is ready to be matched with many keys: * stands for any bytes, ? for
+// one, [a-c] and [^a] for one of a set, and \ makes the next byte stand for itself.
 //
 // The pattern is divided at its stars. The first and the last part have fixed places in a key.
 // Those between are searched for one after another, each at the first place behind the one before
 // it: a later place could gain nothing. So the time to match is proportional to the length of the
-// key. Shared use is safe.
+// key. Literal bytes are compared 8 at a time. Shared use is safe.
 type Pattern struct {
-	parts []globPart // at least one; a star between each two
+	head word // the first 8 elements of the first part
+	// A match has from least to least+spare bytes.
+	least, spare uint
+	// Decided is true if Begins is all that is needed, as for user:* or a pattern without special bytes.
+	Decided bool
+
+	// If each part behind the first is literal and fits into a word, as in app:*:cache:*, these words are all
+	// that is compared. Otherwise general is set.
+	general bool
+	tail    word // the last part, in the high bytes
+	short   []shortPart
+
+	first  part
+	middle []part
+	last   part // empty if the pattern has no star, or ends with one
 }
 
-// globPart is a part of a pattern without a star.
-type globPart struct {
-	text []byte    // when every element is one certain byte
-	sets []byteSet // otherwise: the bytes that match each element
-	// masks has, for parts that are searched for, a bit for each element that a byte matches.
-	masks *[256]globMask
+// part is a part of a pattern without a star.
+type part struct {
+	size int // the number of its elements
+	// words has the literal bytes of the first or last part. The last word may overlap the one before,
+	// so that it ends with the part. The first part lacks its first word, which is Pattern.head.
+	words []placedWord
+	sets  []placedSet // the elements [...]
+
+	// A part between two stars has one of these.
+	text  []byte     // its elements, if all are literal
+	masks *[256]mask // for each byte, a bit for each element that it matches
+}
+
+// shortPart is a literal part of at most 8 bytes between two stars.
+type shortPart struct {
+	word
+	firsts uint64 // its first byte, 8 times
+	size   int
+}
+
+const (
+	wordBytes = 8
+	ones      = 0x0101010101010101 // 1 in each byte of a word
+)
+
+// word is up to 8 elements in little-endian order. mask selects the literal ones.
+type word struct{ bytes, mask uint64 }
+
+type placedWord struct {
+	word
+	at int
+}
+
+type placedSet struct {
+	byteSet
+	at int
 }
 
 type (
-	byteSet  [4]uint64
-	globMask [maxSearched / 64]uint64
+	byteSet [4]uint64
+	mask    [maxSearched / 64]uint64
 )
 
 // maxSearched is how many elements the parts between two stars may have together, of those in which
@@ -48,80 +92,87 @@ func (s *byteSet) has(c byte) bool { return s[c>>6]>>(c&63)&1 != 0 }
 
 // Compile prepares a pattern, of which it keeps nothing.
 func Compile(pattern []byte) (*Pattern, *resp.Error) {
-	p := &Pattern{}
-	for {
-		part, n := parsePart(pattern)
-		p.parts = append(p.parts, part)
-		if n == len(pattern) {
-			break
-		}
-		for pattern = pattern[n:]; len(pattern) > 0 && pattern[0] == '*'; {
-			pattern = pattern[1:]
-		}
-	}
-	searched := 0
-	for i := 1; i < len(p.parts)-1; i++ {
-		searched += len(p.parts[i].sets)
-		if searched > maxSearched {
+	first, rest := parsePart(pattern)
+	p := beginWith(first, len(rest) > 0)
+	for searched := 0; len(rest) > 0; {
+		var e elements
+		e, rest = parsePart(bytes.TrimLeft(rest, "*"))
+		p.least += uint(len(e.text))
+		p.Decided = p.Decided && len(e.text) == 0
+		p.general = p.general || len(e.text) > wordBytes || !e.allLiteral()
+		switch w := e.wordAt(0).word; {
+		case len(rest) == 0:
+			p.last = e.placed()
+			shift := 8 * max(wordBytes-len(e.text), 0)
+			p.tail = word{w.bytes << shift, w.mask << shift}
+		case e.allLiteral():
+			p.middle = append(p.middle, part{size: len(e.text), text: e.text})
+			p.short = append(p.short, shortPart{w, w.bytes & 0xff * ones, len(e.text)})
+		case searched+len(e.text) > maxSearched:
 			return nil, errPattern
+		default:
+			searched += len(e.text)
+			p.middle = append(p.middle, part{size: len(e.text), masks: e.masks()})
 		}
-		p.parts[i].prepareSearch()
 	}
 	return p, nil
 }
 
+// Prefix returns the Pattern for all texts that begin with a prefix.
+func Prefix(prefix []byte) *Pattern {
+	return beginWith(elements{text: prefix, literal: bytes.Repeat([]byte{0xff}, len(prefix))}, true)
+}
+
+// beginWith returns the Pattern with only a first part, and perhaps a star behind it.
+func beginWith(first elements, star bool) *Pattern {
+	p := &Pattern{first: first.placed(), least: uint(len(first.text)), Decided: first.sets == nil}
+	if len(first.text) > 0 {
+		p.head, p.first.words = p.first.words[0].word, p.first.words[1:]
+	}
+	if star {
+		p.spare = math.MaxInt
+	}
+	return p
+}
+
 // PatternBytes returns an upper bound of the memory that Compile keeps for a pattern. It
-// allocates nothing. Example: each byte of a part with a ? becomes a set of 32 bytes.
+// allocates nothing.
 func PatternBytes(pattern []byte) int {
-	const partBytes, setBytes, maskBytes = 64, 32, 256 * maxSearched / 8
+	const partBytes, literalBytes, setBytes, maskBytes = 160, 3, 40, 256 * maxSearched / 8
 	const growth = 2 // append may double a slice
-	stars := bytes.Count(pattern, []byte("*"))
-	size := growth * ((stars+1)*partBytes + len(pattern))
-	if sets := bytes.Count(pattern, []byte("?")) + bytes.Count(pattern, []byte("[")); sets > 0 {
-		size += growth*setBytes*len(pattern) + min(sets, max(stars-1, 0), maxSearched)*maskBytes
-	}
-	return size
+	stars, sets := bytes.Count(pattern, []byte("*")), bytes.Count(pattern, []byte("["))
+	searched := min(sets+bytes.Count(pattern, []byte("?")), max(stars-1, 0), maxSearched)
+	return growth*((stars+1)*partBytes+literalBytes*len(pattern)+setBytes*sets) + searched*maskBytes
 }
 
-// parsePart parses up to the first star and returns the length of what it has parsed.
-func parsePart(pattern []byte) (part globPart, i int) {
-	for i < len(pattern) && pattern[i] != '*' {
-		c := pattern[i]
+// elements is a parsed part. Both slices of bytes have one for each element.
+type elements struct {
+	text    []byte // 0 for ? and [...]
+	literal []byte // 0 for these, otherwise 0xff
+	sets    []placedSet
+}
+
+// parsePart parses up to the first star, with which rest begins.
+func parsePart(pattern []byte) (e elements, rest []byte) {
+	for len(pattern) > 0 && pattern[0] != '*' {
+		c, n := pattern[0], 1
+		literal := byte(0xff)
 		switch {
-		case c == '?', c == '[':
-			set := byteSet{^uint64(0), ^uint64(0), ^uint64(0), ^uint64(0)}
-			n := 1
-			if c == '[' {
-				set, n = parseSet(pattern[i:])
-			}
-			part.textToSets()
-			part.sets = append(part.sets, set)
-			i += n
-			continue
-		case c == '\\' && i+1 < len(pattern):
-			i++
-			c = pattern[i]
+		case c == '?':
+			literal = 0
+		case c == '[':
+			set := placedSet{at: len(e.text)}
+			set.byteSet, n = parseSet(pattern)
+			e.sets = append(e.sets, set)
+			literal = 0
+		case c == '\\' && len(pattern) > 1:
+			c, n = pattern[1], 2
 		}
-		i++
-		if part.sets == nil {
-			part.text = append(part.text, c)
-			continue
-		}
-		var set byteSet
-		set.add(c, c)
-		part.sets = append(part.sets, set)
+		e.text = append(e.text, c&literal)
+		e.literal = append(e.literal, literal)
+		pattern = pattern[n:]
 	}
-	return part, i
-}
-
-// textToSets turns text into sets.
-func (p *globPart) textToSets() {
-	for _, c := range p.text {
-		var set byteSet
-		set.add(c, c)
-		p.sets = append(p.sets, set)
-	}
-	p.text = nil
+	return e, pattern
 }
 
 // parseSet parses the set at the front of a pattern and returns its length. As in Redis a set that
@@ -152,89 +203,37 @@ func parseSet(pattern []byte) (set byteSet, i int) {
 	return set, min(i+1, len(pattern))
 }
 
-func (p *globPart) len() int { return max(len(p.text), len(p.sets)) }
+func (e *elements) allLiteral() bool { return bytes.IndexByte(e.literal, 0) < 0 }
 
-// prepareSearch makes the masks of a part with sets.
-func (p *globPart) prepareSearch() {
-	if p.sets == nil {
-		return
+func (e *elements) wordAt(at int) placedWord {
+	return placedWord{word{Head(e.text[at:]), Head(e.literal[at:])}, at}
+}
+
+// placed returns the part for a fixed place.
+func (e *elements) placed() part {
+	p := part{size: len(e.text), sets: e.sets}
+	for next := 0; next < p.size; next += wordBytes {
+		p.words = append(p.words, e.wordAt(max(min(next, p.size-wordBytes), 0)))
 	}
-	p.masks = new([256]globMask)
-	for i := range p.sets {
-		for c := range p.masks {
-			if p.sets[i].has(byte(c)) {
-				p.masks[c][i>>6] |= 1 << (i & 63)
+	return p
+}
+
+// masks returns the table for a search.
+func (e *elements) masks() *[256]mask {
+	masks, sets := new([256]mask), e.sets
+	for i := range e.text {
+		isSet := len(sets) > 0 && sets[0].at == i
+		for c := range masks {
+			if byte(c)&e.literal[i] == e.text[i] && (!isSet || sets[0].has(byte(c))) {
+				masks[c][i>>6] |= 1 << (i & 63)
 			}
 		}
+		if isSet {
+			sets = sets[1:]
+		}
 	}
+	return masks
 }
-
-// begins reports whether the part matches the beginning of s.
-func (p *globPart) begins(s []byte) bool {
-	if len(s) < p.len() {
-		return false
-	}
-	for i := range p.sets {
-		if !p.sets[i].has(s[i]) {
-			return false
-		}
-	}
-	return bytes.HasPrefix(s, p.text)
-}
-
-// find returns where the first match of the part ends in s, or -1. With sets it is the Shift-And
-// algorithm (Baeza-Yates and Gonnet, A New Approach to Text Searching, 1992): bit i of state is set
-// when the last i+1 bytes match the first i+1 elements.
-func (p *globPart) find(s []byte) int {
-	if p.sets == nil {
-		if i := bytes.Index(s, p.text); i >= 0 {
-			return i + len(p.text)
-		}
-		return -1
-	}
-	last, bit := (len(p.sets)-1)>>6, uint64(1)<<((len(p.sets)-1)&63)
-	var state globMask
-	for i, c := range s {
-		carry := uint64(1)
-		for w := 0; w <= last; w++ {
-			state[w], carry = (state[w]<<1|carry)&p.masks[c][w], state[w]>>63
-		}
-		if state[last]&bit != 0 {
-			return i + 1
-		}
-	}
-	return -1
-}
-
-// Match reports whether the whole of s matches.
-func (p *Pattern) Match(s []byte) bool {
-	if p == nil {
-		return true
-	}
-	first, last := &p.parts[0], &p.parts[len(p.parts)-1]
-	if !first.begins(s) {
-		return false
-	}
-	s = s[first.len():]
-	if len(p.parts) == 1 {
-		return len(s) == 0
-	}
-	if len(s) < last.len() || !last.begins(s[len(s)-last.len():]) {
-		return false
-	}
-	s = s[:len(s)-last.len()]
-	for i := 1; i < len(p.parts)-1; i++ {
-		end := p.parts[i].find(s)
-		if end < 0 {
-			return false
-		}
-		s = s[end:]
-	}
-	return true
-}
-
-// MayMatch is a quick look at the beginning of a key: false means that Match would say so, too.
-func (p *Pattern) MayMatch(s []byte) bool { return p == nil || bytes.HasPrefix(s, p.parts[0].text) }
 
 // Match matches a pattern with one string. A pattern that is too complex matches nothing.
 func Match(pattern, s []byte) bool {

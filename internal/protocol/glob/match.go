@@ -1,0 +1,144 @@
+package glob
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/bits"
+)
+
+// Match reports whether the whole of s matches. A nil Pattern matches everything. A caller with several
+// patterns can take these steps itself, and compute Head once: the compiler inlines Begins, where most texts
+// that do not match fail.
+func (p *Pattern) Match(s []byte) bool {
+	return p == nil || p.Begins(s, Head(s)) && (p.Decided || p.MatchRest(s))
+}
+
+// MayMatch is a quick look at the beginning of a key: false means that Match would say so, too.
+func (p *Pattern) MayMatch(s []byte) bool { return p == nil || p.Begins(s, Head(s)) }
+
+// Head returns the first 8 bytes of a text as a little-endian number. Missing ones are zero.
+func Head(s []byte) (head uint64) {
+	switch n := len(s); {
+	case n >= 8:
+		return binary.LittleEndian.Uint64(s)
+	case n >= 4: // the two halves overlap
+		return uint64(binary.LittleEndian.Uint32(s)) | uint64(binary.LittleEndian.Uint32(s[n-4:]))<<(8*(n-4)&63)
+	}
+	for i, c := range s {
+		head |= uint64(c) << (8 * i & 63)
+	}
+	return head
+}
+
+// Begins reports whether a text has a possible length, and the literal bytes before the first star.
+// head is Head(s).
+func (p *Pattern) Begins(s []byte, head uint64) bool {
+	if head&p.head.mask != p.head.bytes || uint(len(s))-p.least > p.spare {
+		return false
+	}
+	for _, w := range p.first.words {
+		if binary.LittleEndian.Uint64(s[w.at:w.at+wordBytes])&w.mask != w.bytes {
+			return false
+		}
+	}
+	return true
+}
+
+// MatchRest reports whether a text matches. Begins must have returned true for it.
+func (p *Pattern) MatchRest(s []byte) bool {
+	if !p.first.hasSets(s, 0) {
+		return false
+	}
+	if p.general {
+		return p.matchLaterParts(s[p.first.size:])
+	}
+	lastAt := len(s) - wordBytes
+	var last uint64 // the last 8 bytes; if there are fewer, the low ones are zero
+	if lastAt >= 0 {
+		last = binary.LittleEndian.Uint64(s[lastAt:])
+	} else {
+		last = Head(s) << (-8 * lastAt & 63)
+	}
+	if last&p.tail.mask != p.tail.bytes {
+		return false
+	}
+	at := p.first.size
+	for i := range p.short {
+		m := &p.short[i]
+		for limit := len(s) - p.last.size - m.size; ; {
+			if at > limit {
+				return false
+			}
+			var next uint64
+			if at < lastAt {
+				next = binary.LittleEndian.Uint64(s[at : at+wordBytes])
+			} else {
+				next = last >> (8 * (at - lastAt) & 63)
+			}
+			if next&m.mask == m.bytes {
+				break
+			}
+			// Skip to the next byte that begins the part: the lowest zero byte of others.
+			others := next ^ m.firsts | 0xff
+			at += bits.TrailingZeros64((others-ones)&^others&(0x80*ones)) / 8
+		}
+		at += m.size
+	}
+	return true
+}
+
+// matchLaterParts reports whether s, the text behind the first part, has all other parts in their order.
+func (p *Pattern) matchLaterParts(s []byte) bool {
+	end := len(s) - p.last.size
+	for _, w := range p.last.words {
+		if Head(s[end+w.at:])&w.mask != w.bytes {
+			return false
+		}
+	}
+	if !p.last.hasSets(s, end) {
+		return false
+	}
+	s = s[:end]
+	for i := range p.middle {
+		next := p.middle[i].find(s)
+		if next < 0 {
+			return false
+		}
+		s = s[next:]
+	}
+	return true
+}
+
+// hasSets reports whether the sets of a part match, if it begins at a place of s.
+func (p *part) hasSets(s []byte, at int) bool {
+	for i := range p.sets {
+		if set := &p.sets[i]; !set.has(s[at+set.at]) {
+			return false
+		}
+	}
+	return true
+}
+
+// find returns where the first match of the part ends in s, or -1. With sets it is the Shift-And
+// algorithm (Baeza-Yates and Gonnet, A New Approach to Text Searching, 1992): bit i of state is set
+// when the last i+1 bytes match the first i+1 elements.
+func (p *part) find(s []byte) int {
+	if p.masks == nil {
+		if i := bytes.Index(s, p.text); i >= 0 {
+			return i + p.size
+		}
+		return -1
+	}
+	last, bit := (p.size-1)>>6, uint64(1)<<((p.size-1)&63)
+	var state mask
+	for i, c := range s {
+		carry := uint64(1)
+		for w := 0; w <= last; w++ {
+			state[w], carry = (state[w]<<1|carry)&p.masks[c][w], state[w]>>63
+		}
+		if state[last]&bit != 0 {
+			return i + 1
+		}
+	}
+	return -1
+}

@@ -1,0 +1,115 @@
+package glob
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+	"unsafe"
+)
+
+// randomMatch returns a pattern, and a text that matches it unless it has an empty set.
+func randomMatch(random *rand.Rand) (pattern, s []byte) {
+	const letters = "ab:\x00\x01\x80\xff"
+	letter := func() byte { return letters[random.IntN(len(letters))] }
+	sets := []struct{ text, member string }{
+		{"?", "b"}, {"[a-b]", "a"}, {"[^a]", "\x00"}, {"[:]", ":"}, {"[]", "a"}, {`\*`, "*"},
+	}
+	for part := range 1 + random.IntN(4) {
+		if part > 0 {
+			pattern = append(pattern, '*')
+			for range random.IntN(1 << random.IntN(6)) {
+				s = append(s, letter())
+			}
+		}
+		for range random.IntN(1 << random.IntN(6)) {
+			if c := letter(); random.IntN(12) > 0 {
+				pattern, s = append(pattern, c), append(s, c)
+				continue
+			}
+			set := sets[random.IntN(len(sets))]
+			pattern, s = append(pattern, set.text...), append(s, set.member...)
+		}
+	}
+	return pattern, s
+}
+
+// byTable is the function recursive without its exponential time. ends[i] says whether the elements so far
+// match s[:i].
+func byTable(pattern, s []byte) bool {
+	ends := make([]bool, len(s)+1)
+	ends[0] = true
+	for len(pattern) > 0 {
+		if pattern[0] == '*' {
+			for i := range s {
+				ends[i+1] = ends[i+1] || ends[i]
+			}
+			pattern = pattern[1:]
+			continue
+		}
+		for i := len(s); i > 0; i-- {
+			ends[i] = ends[i-1]
+			if ends[i] {
+				_, ends[i] = matchOne(pattern, s[i-1])
+			}
+		}
+		ends[0] = false
+		n, _ := matchOne(pattern, 0)
+		pattern = pattern[n:]
+	}
+	return ends[len(s)]
+}
+
+func TestMatch_AgreesWithTheDefinitionOnLongPatterns(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 400 {
+		pattern, text := randomMatch(random)
+		p, err := Compile(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		prefix := text[:random.IntN(len(text)+1)]
+		ofPrefix := Prefix(prefix)
+		check := func(parts ...[]byte) {
+			s := bytes.Join(parts, nil)
+			if got := p.Match(s); got != byTable(pattern, s) {
+				t.Fatalf("%q and %q: %v", pattern, s, got)
+			}
+			if got := ofPrefix.Match(s); got != bytes.HasPrefix(s, prefix) {
+				t.Fatalf("prefix %q and %q: %v", prefix, s, got)
+			}
+		}
+		check(text)
+		check(text, []byte{0})
+		for i := range text {
+			check(text[:i])
+			check(text[i:])
+			check(text[:i], text[i+1:])
+			check(text[:i], []byte{text[i] ^ 1<<random.IntN(8)}, text[i+1:])
+		}
+	}
+}
+
+// Rights and subscriptions are charged with PatternBytes.
+func TestPatternBytes_IsAnUpperBound(t *testing.T) {
+	for _, piece := range []string{"a", "?", "[a]", "*a", "*?", "*[a]", "*abcdefghi", "a*"} {
+		for _, n := range []int{1, 3, 100} {
+			pattern := bytes.Repeat([]byte(piece), n)
+			p, err := Compile(pattern)
+			if err != nil {
+				t.Fatal(err)
+			}
+			kept := unsafe.Sizeof(*p) + bytesOf(p.short) + bytesOf(p.middle)
+			for _, x := range append(p.middle, p.first, p.last) {
+				kept += bytesOf(x.words) + bytesOf(x.sets) + bytesOf(x.text)
+				if x.masks != nil {
+					kept += unsafe.Sizeof(*x.masks)
+				}
+			}
+			if bound := PatternBytes(pattern); int(kept) > bound {
+				t.Errorf("%d times %q: %d bytes, but the bound is %d", n, piece, kept, bound)
+			}
+		}
+	}
+}
+
+func bytesOf[T any](s []T) uintptr { return uintptr(cap(s)) * unsafe.Sizeof(s[0]) }
