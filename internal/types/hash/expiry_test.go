@@ -84,3 +84,13 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 		t.Fatalf("EXISTS: %q", got)
 	}
 }
+
+func TestSort_DoesNotSeeAnExpiredField(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	x.Line("RPUSH l 1")
+	x.Line("HSETEX h1 PX 10 FIELDS 1 f x")
+	x.Now += 10
+	if got := x.Line("SORT l BY h*->f GET h*->f"); got != "*1\r\n$-1\r\n" {
+		t.Errorf("%q", got)
+	}
+}

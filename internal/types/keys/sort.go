@@ -344,5 +344,8 @@ func lookUpPattern(c *command.Call, pattern, element []byte) (value []byte, foun
 		return nil, false
 	}
 	e, ok := hash.Get(field)
-	return e.Value, ok
+	if !ok || command.Expired(e.ExpireAt, c.Now) {
+		return nil, false
+	}
+	return e.Value, true
 }
