@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -114,14 +115,15 @@ func (f *Libraries) checkSize(all, before []library) error {
 
 // find returns the compiled form of a library with the same code; nil: there is none.
 func (s *librarySet) find(l node.Library) *script.Library {
-	if s != nil {
-		for _, old := range s.all {
-			if old.Name == l.Name && string(old.source.Code) == string(l.Code) {
-				return old.Library
-			}
-		}
+	if s == nil {
+		return nil
 	}
-	return nil
+	byName := func(old library, name string) int { return strings.Compare(old.Name, name) }
+	at, found := slices.BinarySearchFunc(s.all, l.Name, byName)
+	if !found || !bytes.Equal(s.all[at].source.Code, l.Code) {
+		return nil
+	}
+	return s.all[at].Library
 }
 
 func (s *librarySet) add(l library) {
