@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -30,6 +31,15 @@ type Wait struct {
 
 // UsesOneKey reports whether the command uses only the first key that has something, as BLPOP does.
 func (w *Wait) UsesOneKey() bool { return w.Sources == 0 && w.Kind != store.KindStream }
+
+// SourcesOf returns the keys that a request waits for.
+func (w *Wait) SourcesOf(spec *Spec, args [][]byte) (sources [][]byte) {
+	keys := spec.KeysOf(args)
+	for i := range min(cmp.Or(w.Sources, keys.Len()), keys.Len()) {
+		sources = append(sources, keys.At(i))
+	}
+	return sources
+}
 
 // Narrow returns a valid request of a command that waits for only some of the keys. keep has their
 // numbers among the keys, ascending. Example: BLPOP a b c 0 with 0 and 2 becomes BLPOP a c 0. Keys that

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"cmp"
+	"bytes"
 	"maps"
 	"slices"
 	"sync"
@@ -47,6 +47,22 @@ func (w *waiter) init(c *Conn, cmd *request.Command, wake func()) {
 	w.conn = c
 	w.cmd = request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}
 	w.ticket.Wake = wake
+	// A command that Wait.Narrow has made names its source as the destination.
+	keys, sources := cmd.Spec.KeysOf(w.cmd.Args), cmd.Spec.Wait.Sources
+	if sources > 0 && keys.Len() > sources && !bytes.Equal(keys.At(sources), keys.At(0)) {
+		w.ticket.Target = keys.At(sources)
+	}
+}
+
+// failChecksOfTargets lets the checks of the keys fail to which a woken BLMOVE is about to move an element.
+// Redis serves that command before any other, so an EXEC after the push must not overtake it.
+func (e *Engine) failChecksOfTargets(checks []request.Check) {
+	const noVersion = request.FirstTicket - 1
+	for i := range checks {
+		if e.queues.IsTarget(checks[i].Key) {
+			checks[i].Version = noVersion
+		}
+	}
 }
 
 // Next implements request.Waiter.
@@ -95,7 +111,7 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	if refusal != nil || !w.observes {
 		return nil, refusal
 	}
-	e.queues.Wait(&w.ticket, spec.Wait.Kind, sourcesOf(&w.cmd))
+	e.queues.Wait(&w.ticket, spec.Wait.Kind, spec.Wait.SourcesOf(spec, w.cmd.Args))
 	if found.Args == nil && found.N > 0 {
 		e.queues.Decline(&w.ticket, found.N)
 	}
@@ -111,15 +127,6 @@ func (w *waiter) stopTimer() {
 		w.due.Stop()
 		w.due = nil
 	}
-}
-
-// sourcesOf returns the keys that a blocking command waits for.
-func sourcesOf(cmd *request.Command) (sources [][]byte) {
-	keys := cmd.Spec.KeysOf(cmd.Args)
-	for i := range cmp.Or(cmd.Spec.Wait.Sources, keys.Len()) {
-		sources = append(sources, keys.At(i))
-	}
-	return sources
 }
 
 // Waits implements request.Waiter.
@@ -335,7 +342,7 @@ func (a *await) end(keepsTicket bool) {
 // wakes the next remote waiter of the key, whose command therefore comes after this one. It returns
 // the ticket that has kept the element, or nil.
 func (e *Engine) attemptArrived(cmd *request.Command) *keyqueue.Ticket {
-	for _, key := range sourcesOf(cmd) {
+	for _, key := range cmd.Spec.Wait.SourcesOf(cmd.Spec, cmd.Args) {
 		if ticket := e.queues.Arrived(cmd.Spec.Wait.Kind, key); ticket != nil {
 			return ticket
 		}

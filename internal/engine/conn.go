@@ -78,6 +78,7 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	}
 	if len(r.Checks) > 0 && c.plan.Scope == optimistic.OnePartition { // otherwise the job asks the leaders
 		c.engine.absences.redeem(r.Checks)
+		c.engine.failChecksOfTargets(r.Checks)
 	}
 	switch strategy := c.plan.strategy; {
 	case c.plan.oneKey && strategy == strategyRead:

@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"fmt"
+	"math"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -361,10 +362,11 @@ func TestXRead_ConsumersWaitForEntries(t *testing.T) {
 type busyNode struct {
 	dataset.Node
 	refusals atomic.Int32
+	after    atomic.Int32 // the number of writes that it accepts first
 }
 
 func (n *busyNode) Submit(p *node.Partition, now int64, entry []byte, sink node.Waiter) (uint64, error) {
-	if n.refusals.Add(-1) >= 0 {
+	if n.after.Add(-1) < 0 && n.refusals.Add(-1) >= 0 {
 		return 0, wal.ErrBusy
 	}
 	return n.Node.Submit(p, now, entry, sink)
@@ -456,4 +458,23 @@ func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 	if left := busy.refusals.Load(); left > 0 {
 		t.Errorf("%d refusals are left", left)
 	}
+}
+
+func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
+	h, busy := listenOnBusyNode(t)
+	mover, watcher, pusher := h.talker(t), h.talker(t), h.talker(t)
+	mover.say("BRPOPLPUSH {t}from {t}to 0\r\n")
+	h.awaitBlocked(1)
+	const transaction = "MULTI\r\nGET other\r\nEXEC\r\n"
+	watcher.asks("WATCH {t}to\r\n"+transaction, "+OK", "+OK", "+QUEUED", "*1", "$-1")
+
+	watcher.asks("WATCH {t}to\r\n", "+OK")
+	busy.after.Store(1)
+	busy.refusals.Store(math.MaxInt32) // the move stays on its way
+	pusher.asks("LPUSH {t}from a\r\n", ":1")
+	watcher.asks(transaction, "+OK", "+QUEUED", "*-1")
+
+	busy.refusals.Store(0)
+	mover.hears("a")
+	watcher.asks("WATCH {t}to\r\n"+transaction, "+OK", "+OK", "+QUEUED", "*1", "$-1")
 }

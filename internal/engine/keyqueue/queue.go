@@ -20,6 +20,9 @@ type Queues struct {
 	filled [4096]atomic.Int32
 	mu     sync.Mutex
 	queues map[name]*queue // guarded by mu, with everything in it and in the tickets
+	// targets counts the trying tickets by their Target. It is guarded by mu. anyTarget is set unless it is empty.
+	targets   map[string]int
+	anyTarget atomic.Bool
 }
 
 // name is the name of a queue. Requests for a list do not wait in the queue of those for a sorted set.
@@ -28,8 +31,10 @@ type name struct {
 	key  string
 }
 
+// queue exists while it has a place, or a ticket that tries.
 type queue struct {
 	name
+	all         *Queues
 	first, last *place
 	trying      int // tickets that were woken for this key, and those that are removing elements
 	// elements is the length of the key after its last change, as far as it is known.
@@ -54,6 +59,8 @@ type Ticket struct {
 	// Remote is set if the request comes back over the network to fetch its element. Later tickets are
 	// woken only when it has arrived, because they could overtake it.
 	Remote bool
+	// Target is the key to which the request moves its element, as BLMOVE does; nil: none.
+	Target []byte
 
 	places  []place
 	waiting bool
@@ -86,7 +93,7 @@ func (q *Queues) Wait(t *Ticket, kind uint8, keys [][]byte) {
 			if q.queues == nil {
 				q.queues = map[name]*queue{}
 			}
-			to = &queue{name: n}
+			to = &queue{name: n, all: q}
 			q.queues[n] = to
 			q.slot(n.key).Add(1)
 		}
@@ -115,7 +122,10 @@ func (q *Queues) Keys(kind uint8) (all, ofKind int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	keys := make(map[string]struct{}, len(q.queues))
-	for n := range q.queues {
+	for n, of := range q.queues {
+		if of.first == nil {
+			continue
+		}
 		keys[n.key] = struct{}{}
 		if n.kind == kind {
 			ofKind++
@@ -139,9 +149,8 @@ func (q *Queues) Take(t *Ticket, kind uint8, key []byte, n int) bool {
 			t.stopTrying()
 			was.wake(was.trying + 1)
 		}
-		t.trying = of
 		if of != nil {
-			of.trying++
+			t.startTrying(of)
 		}
 	}
 	t.waiting = false
@@ -199,10 +208,40 @@ func (q *Queues) remove(p *place) {
 	} else {
 		from.last = p.prev
 	}
-	if from.first == nil {
-		delete(q.queues, from.name)
-		q.slot(from.key).Add(-1)
+	from.dropIfUnused()
+}
+
+func (of *queue) dropIfUnused() {
+	if of.first == nil && of.trying == 0 {
+		delete(of.all.queues, of.name)
+		of.all.slot(of.key).Add(-1)
 	}
+}
+
+// IsTarget reports whether a woken request is about to move an element to a key. While there is no such
+// request, it costs one atomic load.
+func (q *Queues) IsTarget(key []byte) bool {
+	if !q.anyTarget.Load() {
+		return false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.targets[string(key)] > 0
+}
+
+func (q *Queues) countTarget(key []byte, change int) {
+	if key == nil {
+		return
+	}
+	if q.targets == nil {
+		q.targets = map[string]int{}
+	}
+	name := string(key)
+	q.targets[name] += change
+	if q.targets[name] == 0 {
+		delete(q.targets, name)
+	}
+	q.anyTarget.Store(len(q.targets) > 0)
 }
 
 // Changed must be called after a key was changed, and before it is unlocked. kind is that of its
@@ -245,8 +284,7 @@ func (of *queue) wake(most int) {
 	for p := of.first; p != nil && of.trying < most; p = p.next {
 		if t := p.ticket; t.waiting && t.notBefore <= of.changes {
 			t.waiting = false
-			t.trying = of
-			of.trying++
+			t.startTrying(of)
 			if t.Remote || len(of.turns) > 0 {
 				of.turns = append(of.turns, t)
 			}
@@ -257,12 +295,22 @@ func (of *queue) wake(most int) {
 	}
 }
 
+func (t *Ticket) startTrying(of *queue) {
+	t.trying = of
+	of.trying++
+	of.all.countTarget(t.Target, 1)
+}
+
 func (t *Ticket) stopTrying() {
-	if t.trying != nil {
-		t.trying.trying--
-		t.trying.endTurn(t)
-		t.trying = nil
+	of := t.trying
+	if of == nil {
+		return
 	}
+	t.trying = nil
+	of.trying--
+	of.all.countTarget(t.Target, -1)
+	of.endTurn(t)
+	of.dropIfUnused()
 }
 
 // endTurn removes a ticket from the turns. If it was the first, the next ones are woken.

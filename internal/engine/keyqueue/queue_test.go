@@ -69,6 +69,36 @@ func (w *world) handle(i int) {
 	w.look(r)
 }
 
+func TestTarget_CountsFromTheWakeUpUntilTheTicketLeaves(t *testing.T) {
+	var q Queues
+	source, target := []byte("source"), []byte("target")
+	ticket := &Ticket{Wake: func() {}, Remote: true, Target: target}
+	expect := func(when string, want bool) {
+		t.Helper()
+		if q.IsTarget(target) != want || q.IsTarget(source) {
+			t.Fatalf("%s: the target counts: %v, want %v", when, q.IsTarget(target), want)
+		}
+	}
+	q.Wait(ticket, store.KindList, [][]byte{source})
+	expect("waiting", false)
+	q.Changed(store.KindList, source, 1, false)
+	expect("woken", true)
+	q.Wait(ticket, store.KindList, [][]byte{source})
+	expect("waiting again", false)
+	q.Changed(store.KindList, source, 1, false)
+	q.Take(ticket, store.KindList, source, 1)
+	q.Keep(ticket)
+	expect("answered", true)
+	if q.Arrived(store.KindList, source) != ticket {
+		t.Fatal("the request does not find the ticket that has kept its element")
+	}
+	q.Leave(ticket, false)
+	expect("served", false)
+	if len(q.queues) > 0 {
+		t.Errorf("%d queues are left", len(q.queues))
+	}
+}
+
 func TestQueue_NoRequestWaitsBesideAnElement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{lists: map[string]int{}, vague: rapid.Bool().Draw(t, "vague")}
