@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/redis/clients"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // blocked is a command such as BLPOP that waits until one of its keys has something for it. The steps
 // are the same with both backends: see request.Waiter. Only the session's goroutine uses the fields,
-// except events.
+// except events. spec and args never change.
 type blocked struct {
 	s       *frontEnd
 	spec    *command.Spec
@@ -104,6 +105,19 @@ func (s *frontEnd) signalBlocked(event uint32) bool {
 		b.signal(event)
 	}
 	return b != nil
+}
+
+// keysOfBlockedClients counts the keys for which the RESP clients of this process wait.
+func (s *Service) keysOfBlockedClients() (all, streams int) {
+	keys := clients.AwaitedKeys{}
+	for _, conn := range s.Sessions.Open() {
+		if front := frontEndOf(conn); front != nil {
+			if b := front.blocked.Load(); b != nil {
+				keys.Add(b.spec, b.args)
+			}
+		}
+	}
+	return len(keys), keys.Streams()
 }
 
 func (b *blocked) handleEvents() {

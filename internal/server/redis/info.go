@@ -24,6 +24,7 @@ import (
 type infoView struct {
 	*Service
 	asCluster bool // see clusterMode
+	viaProxy  bool // other nodes may have the keys of the client that asks
 	// databases has the figures of the whole cluster. nil: the section Keyspace is about this node.
 	databases []wire.DatabaseCount
 }
@@ -58,7 +59,7 @@ func handleInfo(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if s.shared.Engine != nil {
 		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // it counts keys
 	}
-	view := infoView{Service: s.service, asCluster: s.clusterMode()}
+	view := infoView{Service: s.service, asCluster: s.clusterMode(), viaProxy: s.conn.UsesProxy()}
 	withSizes := asksForKeySizes(args) && s.shared.Engine != nil && s.shared.Local.Ready()
 	ofCluster := s.conn.UsesProxy() && wantedSections(args).include(infoSection{Name: "Keyspace"})
 	if s.withinExec || !withSizes && !ofCluster {
@@ -130,7 +131,9 @@ func infoClients(s infoView, b *infoText) {
 	b.Field("blocked_clients", s.CountBlocked())
 	b.Field("tracking_clients", s.Hub.TrackingClients())
 	var keys, streams int
-	if s.Engine != nil {
+	if s.viaProxy {
+		keys, streams = s.keysOfBlockedClients()
+	} else if s.Engine != nil {
 		keys, streams = s.Engine.AwaitedKeys(store.KindStream)
 	}
 	b.Field("total_blocking_keys", keys)

@@ -51,7 +51,7 @@ var mayImport = map[string]string{
 	"server/router":  "auth request server/... client command/... types",
 
 	"server/redis/cluster":  "cluster/ring request",
-	"server/redis/clients":  "command request server/metrics server/pubsub server/session",
+	"server/redis/clients":  "command request server/metrics server/pubsub server/session storage/store",
 	"server/redis/hotkeys":  "cluster/ring request server/metrics",
 	"server/redis/settings": "request server/proxy server/session",
 
