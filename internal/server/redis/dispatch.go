@@ -228,7 +228,7 @@ var errLoading = &resp.Error{Code: "LOADING", Text: "VegaDB is loading the datas
 
 // mayRefuse reports whether refuse can return an error at all.
 func (s *frontEnd) mayRefuse() bool {
-	return s.conn.Login.User == nil || !s.conn.Ready || s.conn.Busy || s.subscribed()
+	return s.conn.Login.User == nil || !s.conn.Ready || s.conn.Busy.On || s.subscribed()
 }
 
 // refuse returns an error if the state of the connection or of the server does not allow a command.
@@ -238,7 +238,7 @@ func (s *frontEnd) refuse(spec *command.Spec) error {
 		return errNoAuth
 	case !s.conn.Ready && !mayRunWhileLoading(spec):
 		return errLoading
-	case s.conn.Busy && spec.Flags&command.FlagAllowBusy == 0:
+	case s.conn.Busy.On && spec.Flags&command.FlagAllowBusy == 0:
 		return request.ErrBusyScript
 	case s.subscribed() && s.conn.Out.Proto == 2:
 		return refuseWhileSubscribed(spec)

@@ -150,6 +150,7 @@ func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool)
 	}
 	if note.spec != nil && runsProgram(note.spec) && s.programs > 0 {
 		s.programs--
+		s.conn.Busy.NoteEndOfScript(s.conn.Now)
 	}
 	if u := s.subscriber.Load(); u != nil {
 		u.writeMessages() // those that have arrived while a script was running

@@ -59,7 +59,7 @@ type Session struct {
 	// Values that refresh has read.
 	Now              int64 // unix ms
 	Ready, Clustered bool
-	Busy             bool // a script has exceeded busy-reply-threshold
+	Busy             Busy
 
 	// The present request. These are fields, so that they need no allocation.
 	Request request.Request
@@ -114,7 +114,7 @@ func (s *Session) Refresh() {
 	s.Now = shared.NowMs()
 	s.Ready = shared.Local.Ready()
 	s.Clustered = shared.Local.Clustered()
-	s.Busy = shared.Engine != nil && shared.Engine.ScriptOverdue(s.Proxy != nil)
+	s.Busy.update(shared.Engine != nil && shared.Engine.ScriptOverdue(s.Proxy != nil), s.Now)
 	s.RequestReusable = false
 	s.Login.CurrentUser()
 	if s.Proxy != nil || s.Clustered || s.dataPort != nil {
