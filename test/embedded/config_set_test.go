@@ -88,6 +88,30 @@ func TestConfigSet_GivesRequirePassToAllNodes(t *testing.T) {
 	})
 }
 
+func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
+	t.Parallel()
+	addr := vegadbtest.Start(t).Addr()
+	router := dialRESP3(t, startRouter(t, addr))
+	dialRESP3(t, addr).expect("ACL SETUSER default -config|get -flushall", "OK")
+	for _, command := range []string{"CONFIG GET maxmemory-policy", "FLUSHALL"} {
+		if got := router.ask(command); !strings.HasPrefix(got, "NOPERM") {
+			t.Errorf("%s: %s", command, got)
+		}
+	}
+}
+
+func TestInfo_CountsTheKeysOfBlockedClientsAtARouter(t *testing.T) {
+	t.Parallel()
+	addr := startRouter(t, vegadbtest.Start(t).Addr())
+	dialRESP3(t, addr).conn.Send("BLPOP a b 0")
+	dialRESP3(t, addr).conn.Send("XREAD BLOCK 0 STREAMS b c 0 0")
+	c := dialRESP3(t, addr)
+	soon(t, "3 total_blocking_keys_on_nokey:2", func() string {
+		_, rest, _ := strings.Cut(c.ask("INFO clients"), "total_blocking_keys:")
+		return strings.Join(strings.Fields(rest), " ")
+	})
+}
+
 func TestEval_CausesBusyAtTheProxyPortOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	cluster := vegadbtest.StartCluster(t, 2)

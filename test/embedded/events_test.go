@@ -74,7 +74,10 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 	if err := cluster.Stop(t.Context(), 2); err != nil {
 		t.Fatal(err)
 	}
-	c.expect("CONFIG SET notify-keyspace-events El", "OK")
+	// As in Redis, letters may be repeated, also more often than the cluster could store them.
+	if got := c.conn.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
+		t.Fatalf("%.200s", got)
+	}
 	restarted, err := cluster.Restart(2)
 	if err != nil {
 		t.Fatal(err)

@@ -43,6 +43,12 @@ func (v eventsValue) Set(text string) error {
 // CheckKeyspaceEvents returns an error unless text is a value of keyspace-events.
 func CheckKeyspaceEvents(text string) error { return eventsValue{new(string)}.Set(text) }
 
+// ShortKeyspaceEvents returns a value of keyspace-events with each letter once; "" if it is invalid.
+func ShortKeyspaceEvents(text string) (letters string) {
+	_ = eventsValue{&letters}.Set(text)
+	return letters
+}
+
 func (v eventsValue) String() string { return *v.p }
 func (v eventsValue) Type() string   { return "letters" }
 func (v eventsValue) check() error   { return nil }

@@ -192,9 +192,9 @@ func clientStatus(e *client.Error) (wire.Status, string) {
 	switch {
 	case errors.Is(e, client.ErrUnknownOutcome):
 		return wire.UnknownOutcome, wire.UnknownText(e.Message)
-	case errors.Is(e, client.ErrUnavailable),
-		errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrPermission),
-		errors.Is(e, client.ErrProtocol):
+	case errors.Is(e, client.ErrPermission): // no repetition helps, and the end client's own rights suffice
+		return wire.PermissionDenied, "the nodes refuse this to the router's cluster-user: " + e.Message
+	case errors.Is(e, client.ErrUnavailable), errors.Is(e, client.ErrUnauthenticated), errors.Is(e, client.ErrProtocol):
 		// The end client is not at fault if this process cannot log in at a node.
 		status = wire.Unavailable
 	case errors.Is(e, client.ErrCanceled), errors.Is(e, client.ErrClosed):

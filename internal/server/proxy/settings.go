@@ -34,14 +34,26 @@ func (c *Cluster) ForwardToEach(ctx context.Context, req *wire.Request) (replies
 	if to == nil {
 		return nil, 0, ErrNotConnected
 	}
+	view := c.recentView(ctx, *to)
+	if view == nil {
+		return nil, 0, ErrNotConnected
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.RequestTimeout())
 	defer cancel()
-	view, err := (*to).View(ctx)
-	if err != nil {
-		return nil, 0, err
-	}
 	replies, err = (*to).ForwardToAll(ctx, req)
 	return replies, view.Nodes, err
+}
+
+// recentView asks for a View, which has the nodes that have just joined. The node that is asked may hang,
+// so after a part of the request timeout the last View is enough. nil: there is none.
+func (c *Cluster) recentView(ctx context.Context, to Client) *View {
+	const parts = 5
+	limited, cancel := context.WithTimeout(ctx, c.RequestTimeout()/parts)
+	defer cancel()
+	if view, err := to.View(limited); err == nil {
+		return view
+	}
+	return c.awaitView(ctx)
 }
 
 // IsDenied reports whether the nodes have refused a request because the user of this process lacks a right.

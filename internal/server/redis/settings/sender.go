@@ -59,9 +59,11 @@ func (x *Sender) setOnNodes(ctx context.Context, pairs []config.Pair) *resp.Erro
 		return nil
 	}
 	args := [][]byte{[]byte("config"), []byte("set")}
-	for _, p := range pairs {
+	for i, p := range pairs {
 		if IsEvents(p) {
-			p.Name = Events // older nodes accept only this name
+			// Older nodes accept only this name, and the cluster stores only short values.
+			p = config.Pair{Name: Events, Value: config.ShortKeyspaceEvents(p.Value)}
+			pairs[i] = p
 		}
 		args = append(args, []byte(p.Name), []byte(p.Value))
 	}
