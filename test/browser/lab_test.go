@@ -186,6 +186,22 @@ func TestLab_PhoneShowsLabelsAndBeginsAtTheTitle(t *testing.T) {
 	p.Wait("document.title.startsWith('How old') && scrollY === 0")
 }
 
+func TestLab_PhoneShowsNoLabelOverAMark(t *testing.T) {
+	p := Open(t, laboratory+"#/13")
+	p.do(chromedp.EmulateViewport(390, 3000))
+	p.Click("[data-guess]")
+	toTheEnd(p, 13, "0,0")
+	p.Wait("[...document.querySelectorAll('.label')].some(e => e.textContent === 'FENCE')")
+	const overlaps = `[...document.querySelectorAll('#diagram .label text')].flatMap(label =>
+		[...document.querySelectorAll('#diagram .mark:has(.in)')].filter(mark => {
+			const a = label.getBoundingClientRect(), b = mark.getBoundingClientRect();
+			return a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+		}).map(mark => label.textContent + ' over ' + mark.textContent)).join()`
+	if got := Value[string](p, overlaps); got != "" {
+		t.Error(got)
+	}
+}
+
 func TestLab_LinksShowTheCodeOfTheCheckout(t *testing.T) {
 	p := Open(t, laboratory+"#/1")
 	p.Click("[data-guess]")

@@ -28,11 +28,13 @@ function places(story, arrows, marks, narrow) {
   }
   for (const m of marks) want(m.t, m.text ? 22 : 9);
   for (const s of story.spans) { want(s.t, 28); if (s.u) want(s.u, 14); }
+  // On a phone, the text of a message reaches into the lanes beside it. So it needs room below a mark.
+  const marked = new Set(marks.filter(m => m.text).map(m => m.t)), labelled = new Set(arrows.filter(a => a.text).map(a => a.t));
   const times = [...room.keys()].sort((a, b) => a - b), ys = [], folds = [];
   let y = 34, was = times[0];
   for (const t of times) {
     if (t - was > foldMs) { folds.push({ t: t - .001, y: y + 25, ms: Math.round(t - was) }); y += 52; }
-    y += t === times[0] ? 0 : room.get(t);
+    y += t === times[0] ? 0 : Math.max(room.get(t), narrow && marked.has(was) && labelled.has(t) ? 26 : 0);
     ys.push(y);
     was = t;
   }
