@@ -172,14 +172,14 @@ test-move: old-servers ## KEYS keys of all types from Redis 8 and Valkey 9 into 
 programs: ## real programs that people run on Redis, on one node and on a cluster (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
-	$(GO) -C test/programs run . --tools $(PROGRAMS) $(ARGS)
+	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 $(ARGS)
 
 .PHONY: programs-failover
-programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, proxy, redis, redis-calm)
+programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, proxy, redis, redis-calm)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
-	$(GO) -C test/programs run . --tools $(PROGRAMS) --redis $(REDIS)/bin/redis-server --failover 1m $(ARGS)
+	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 --redis $(REDIS)/bin/redis-server --failover 1m $(ARGS)
 
 .PHONY: test-valkey
 test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name; NODES=3: at a proxy port, with 12 partitions)

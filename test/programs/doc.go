@@ -28,9 +28,9 @@
 // make programs-failover tests queues instead. Producers enqueue jobs and workers run them, while
 // one node after the other, mostly the leader, is killed and started again 3 seconds later. A job
 // is lost if the producer's library has accepted it and it never runs. The groups are VegaDB
-// through a router (router) and through the nodes' proxy ports (proxy), and Redis with a replica
-// and Sentinel: with the same killing (redis), and when the next node is only killed after the
-// replica has all data again (redis-calm).
+// through a router (router), through the proxy port of a node that is not killed (spared) and through
+// all proxy ports (proxy), and Redis with a replica and Sentinel: with the same killing (redis), and
+// when the next node is only killed after the replica has all data again (redis-calm).
 //
 // make bench-peers ROWS=jobs and make bench-cluster ROWS=cluster-jobs run the same producers and
 // workers without failures, and compare jobs per second.

@@ -24,6 +24,7 @@ type replicated struct {
 	stop   func()
 	leader func(context.Context) string // data address; "": nobody knows
 	target func() string                // where clients connect
+	spared *node                        // is never killed; nil: none
 	whole  func(context.Context) error  // an error: wait before the next node is killed; nil: never wait
 
 	mu   sync.Mutex
@@ -33,6 +34,7 @@ type replicated struct {
 // groups are the kinds of groups by name.
 var groups = map[string]func(ctx context.Context, o options, dir string) (*replicated, error){
 	"proxy":      startVegaDB,
+	"spared":     startSpared,
 	"router":     startRouter,
 	"redis":      startRedis,
 	"redis-calm": startRedisCalm,
@@ -58,6 +60,19 @@ func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error
 	}
 	g.target = func() string { return g.running().proxy }
 	return g, err
+}
+
+// startSpared is startVegaDB with clients that use the proxy port of one node, which is not killed. A job that
+// is lost only at the other proxy ports was therefore in a reply when its connection ended.
+func startSpared(ctx context.Context, o options, dir string) (*replicated, error) {
+	g, err := startVegaDB(ctx, o, dir)
+	if err != nil {
+		return g, err
+	}
+	g.spared = g.nodes[len(g.nodes)-1]
+	g.name = strings.Replace(g.name, "proxy ports", "spared node", 1)
+	g.target = func() string { return g.spared.proxy }
+	return g, nil
 }
 
 // startRouter is startVegaDB with clients that use a router, which runs beside them and is not killed.
@@ -195,6 +210,9 @@ func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leade
 		victim := g.running()
 		if i := slices.IndexFunc(g.nodes, func(n *node) bool { return n.data == leader }); i >= 0 && kills%3 < 2 {
 			victim = g.nodes[i]
+		}
+		for victim == g.spared {
+			victim = g.running()
 		}
 		if victim.data == leader {
 			leaders++
