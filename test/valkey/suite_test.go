@@ -34,8 +34,9 @@ const all = "type/string type/incr type/hash type/list type/list-3 type/set type
 	"type/stream-cgroups expire hashexpire scan sort geo bitops bitfield hyperloglog keyspace multi " +
 	"pubsub tracking scripting functions acl acl-v2"
 
-// perFile is the time limit for a file. Most take some seconds.
-const perFile = 10 * time.Minute
+// perFile is the time limit for a file. Most take some seconds, but scripting and functions load
+// thousands of libraries, each of which all nodes must confirm.
+const perFile = 30 * time.Minute
 
 // outcome maps the name of each test to its failure, or to "" if it has passed. A test that runs several times has to
 // pass each time.
@@ -77,7 +78,9 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 					good++
 					continue
 				}
-				if !slices.ContainsFunc(differences, func(d *regexp.Regexp) bool { return d.MatchString(file + " " + name) }) {
+				if slices.ContainsFunc(differences, func(d *regexp.Regexp) bool { return d.MatchString(file + " " + name) }) {
+					t.Logf("listed: %s", name)
+				} else {
 					t.Errorf("%s\n%s", name, failure)
 				}
 			}
