@@ -16,6 +16,9 @@ var (
 		Status: wire.MemoryLimit,
 		Text:   "the memory limit is reached; delete entries or raise memory-limit",
 	}
+	// A proxy passes this text to its RESP client, which may look for the words of Redis.
+	errCommandMemoryLimit = &wire.Error{Status: wire.MemoryLimit, Text: request.ErrOutOfMemory.Text}
+
 	errNotDurable = &wire.Error{
 		Status: wire.Unsupported,
 		Text:   "an in-memory node cannot provide the requested durability",
@@ -124,7 +127,7 @@ func (c *Conn) checkMemory(r *request.Request) error {
 	case r.Form == request.Transaction:
 		return request.Aborted(request.ErrOutOfMemory)
 	}
-	return errMemoryLimit
+	return errCommandMemoryLimit
 }
 
 // admitFrame checks the options in the header of a native request.

@@ -147,3 +147,12 @@ func TestMulti_QueuedWriteGetsOOMAtAProxyPortWithoutAReplica(t *testing.T) {
 		})
 	}
 }
+
+func TestOOM_HasTheTextOfRedisAtARouter(t *testing.T) {
+	t.Parallel()
+	c := dialRESP3(t, startRouter(t, vegadbtest.Start(t).Addr()))
+	c.expect("CONFIG SET maxmemory 1", "OK")
+	for _, command := range []string{"RPUSH l a", "FUNCTION LOAD x", "SET k v"} {
+		soon(t, "OOM command not allowed when used memory > 'maxmemory'.", func() string { return c.ask(command) })
+	}
+}
