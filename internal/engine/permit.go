@@ -205,20 +205,17 @@ func (c *Conn) levelOf(r *request.Request, p *node.Partition) (level wire.Consis
 
 // seenIndex returns the log index that a read of p at the level SessionReads must include.
 func (c *Conn) seenIndex(p *node.Partition) uint64 {
-	if c.seen == nil {
-		// The connection has used only this node so far, so it has seen no more than this node has applied.
-		e := c.engine
-		c.seen = make([]uint64, len(e.Partitions))
-		for i, p := range e.Partitions {
-			c.seen[i] = e.Node.Applied(p)
-		}
+	// The connection has used only this node so far, so it has seen no more than this node has applied.
+	e := c.engine
+	for count := max(len(e.Present()), p.Number+1); len(c.seen) < count; {
+		c.seen = append(c.seen, e.Node.Applied(e.Partitions[len(c.seen)]))
 	}
 	return c.seen[p.Number]
 }
 
 // noteSeen records that the connection may have seen everything that p has applied.
 func (c *Conn) noteSeen(p *node.Partition) {
-	if c.seen != nil && p != nil {
+	if p != nil && p.Number < len(c.seen) {
 		c.seen[p.Number] = max(c.seen[p.Number], c.engine.Node.Applied(p))
 	}
 }

@@ -25,7 +25,7 @@ const (
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
 // its leader changes it, and it only increases.
-const settingAgreed = "peer-protocol"
+const settingAgreed = meta.SettingProtocol
 
 // agreedVersion returns the highest protocol version that all members support. Features of newer versions
 // must not be sent to peers or proposed to a group.

@@ -79,6 +79,7 @@ func (r *remover) quarantine(
 		return false, err.Error()
 	}
 	p := r.partitions[g.Group()-1]
+	p.open()
 	p.reset()
 	r.lost.setDamaged(g.Group(), lost)
 	r.logger.Error("a replica on this node is damaged and cannot be repaired: other nodes will replace it",

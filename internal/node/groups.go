@@ -168,6 +168,7 @@ func (g *groups) createOnFirstMessage(m *replica.Message) {
 		!reconfig.ShouldCreate(pl, g.self, to, gone) {
 		return
 	}
+	p.open()
 	if err := g.addRaft(p, replica.HardState{Replica: to}, nil, false, false); err != nil {
 		g.fatal("create a replica", err)
 	}

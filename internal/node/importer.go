@@ -33,7 +33,6 @@ type importer struct {
 	file       string
 	partitions []*Partition
 	slots      *ring.Table
-	newTable   func(sizeHint int) *store.Table
 	memory     *store.Memory
 	files      *snapshotFiles
 	progress   *loadProgress
@@ -57,7 +56,6 @@ func (n *Node) importer() *importer {
 		file:       n.opts.Import,
 		partitions: n.present(),
 		slots:      n.slots.Load(),
-		newTable:   n.newTable,
 		memory:     n.memory,
 		files:      n.files,
 		progress:   &n.progress,

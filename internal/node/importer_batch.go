@@ -115,7 +115,7 @@ func (i *importer) divide(
 func (i *importer) presize(keys uint64) {
 	for _, p := range i.partitions {
 		p.Table.Close()
-		p.Table = i.newTable(int(keys) / len(i.partitions))
+		p.Table = p.newTable(int(keys) / len(i.partitions))
 	}
 }
 

@@ -55,11 +55,10 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 	n.makeParts()
 	n.dir, n.fs = dir, files
 	n.clusterID, n.nodeID = dir.Cluster.String(), dir.Node.String()
-	defer func() {
-		for _, p := range n.partitions {
-			p.Table.Close()
-		}
-	}()
+	for _, p := range n.partitions {
+		p.open()
+	}
+	defer n.closeTables()
 	sideloaded := sideload.New() // the node's own instance would write missing files
 	defer sideloaded.Close()
 	sideloaded.FS, sideloaded.Dir = files, dir.SideloadDir()

@@ -14,7 +14,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -178,27 +177,7 @@ func (n *Node) makeParts() {
 	if n.opts.Dir != "" {
 		room = ring.Room(room)
 	}
-	n.partitions = make([]*Partition, room)
-	for i := range n.partitions {
-		p := &Partition{
-			Number:           i,
-			backups:          &n.backups,
-			group:            replica.NewGroup(n.opts.Commands, groupID(i), replica.State{}),
-			nodeClientMemory: &n.clientMemory,
-		}
-		p.commands = n.opts.Commands
-		p.estimator = command.NewEstimator(p.commands)
-		if i < n.opts.Partitions {
-			p.Table = n.newTable(0)
-		} else {
-			p.Table = n.tableWith(stripesFor(room), 0)
-			p.mode.Store(modeAbsent)
-		}
-		p.reading.Init(func() int64 { return n.worker.nowMs() }, func() bool {
-			return n.cluster.leaders.noOther(groupID(i), n.cluster.self)
-		})
-		n.partitions[i] = p
-	}
+	n.makePartitions(room)
 	n.meta = newMetaReplica()
 	n.meta.rand, n.meta.now = n.opts.Rand, n.Now
 	n.topology.number.Store(1)
@@ -211,7 +190,6 @@ func (n *Node) makeParts() {
 		logger:     n.logger,
 		partitions: n.partitions,
 		meta:       n.meta,
-		newTable:   n.newTable,
 		progress:   &n.progress,
 	}
 	n.files = &snapshotFiles{
@@ -294,28 +272,10 @@ func (n *Node) openDataDir() error {
 // groupID returns the group of partition p in the log and in snapshots. Group 0 is the meta group.
 func groupID(p int) uint32 { return uint32(p) + 1 }
 
-func (n *Node) newTable(sizeHint int) *store.Table {
-	return n.tableWith(stripesFor(n.opts.Partitions), sizeHint)
-}
-
-func (n *Node) tableWith(stripes, sizeHint int) *store.Table {
-	return store.New(store.Options{Stripes: stripes, Memory: n.memory, SizeHint: sizeHint, Observation: &n.observation})
-}
-
 // Observation reports the changes of keys on this node: on the leader of a partition and on every
 // other replica. Set its observer before Load. On a single node, changes are reported before they
 // are safe in the log: see Partition.Found.
 func (n *Node) Observation() *store.Observation { return &n.observation }
-
-// stripesFor returns the number of stripes per partition. There are about 256 in total, which is enough for
-// any number of CPUs and does not waste memory in small partitions.
-func stripesFor(partitions int) int {
-	stripes := 64
-	for stripes > 1 && stripes*partitions > 256 {
-		stripes /= 2
-	}
-	return stripes
-}
 
 // fatal reports an error after which the node must not continue. Only the first one is reported, because
 // later ones are usually its consequences.
@@ -354,11 +314,7 @@ func (n *Node) close() error {
 	n.wg.Wait()
 	n.snapshots.close()
 	n.files.sideloaded.Close()
-	for _, p := range n.partitions {
-		p.mu.Lock() // so that Submit sees that the node is not ready, before the table is removed
-		p.Table.Close()
-		p.mu.Unlock()
-	}
+	n.closeTables()
 	if n.dir != nil {
 		errs = append(errs, n.dir.Close())
 	}

@@ -19,6 +19,9 @@ type Partition struct {
 	Number int
 	Table  *store.Table
 
+	tables *tableMaker
+	opened sync.Once // see open
+
 	mu        sync.Mutex
 	group     *replica.Group // guarded by mu
 	rec       wal.Record     // guarded by mu; reused, so that an append allocates no memory

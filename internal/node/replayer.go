@@ -69,6 +69,9 @@ func (r *replayer) add(rec *wal.Record) error {
 		return fmt.Errorf("log record of group %d, but this data directory has %d partitions",
 			rec.Group, len(r.groups)-1)
 	}
+	if rec.Group > 0 {
+		r.partitions[rec.Group-1].open()
+	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
 	ops := replica.Sideloads(rec)
 	if len(rec.Payload) > replayBatchBytes || ops != nil {

@@ -19,7 +19,6 @@ type restorer struct {
 	logger     *slog.Logger
 	partitions []*Partition
 	meta       *metaReplica
-	newTable   func(sizeHint int) *store.Table
 	progress   *loadProgress
 }
 
@@ -56,6 +55,9 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 			continue
 		}
 		p := r.partitions[l.Group-1]
+		if p.Table == p.tables.unused {
+			continue
+		}
 		p.group, err = replica.RestoreGroup(p.commands, l.Group, state, l.Meta.State)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", l.Path, err)
@@ -79,8 +81,9 @@ func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 		return nil, fmt.Errorf("snapshot of group %d, but this data directory has %d partitions",
 			m.Group, len(r.partitions))
 	}
+	r.partitions[p].open()
 	r.partitions[p].Table.Close()
-	t := r.newTable(int(m.Entries))
+	t := r.partitions[p].newTable(int(m.Entries))
 	t.SetTime(m.Stamp)
 	r.partitions[p].Table = t
 	return t.LoadAll, nil
@@ -110,7 +113,7 @@ func (r *restorer) alone() bool {
 	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
 }
 
-// reset empties the partition. No other goroutine may use it.
+// reset empties the partition, which is open. No other goroutine may use it.
 func (p *Partition) reset() {
 	for _, f := range p.forks {
 		f.Image.Close()

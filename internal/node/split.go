@@ -53,12 +53,17 @@ func (s *splitter) resume() {
 }
 
 // addSplitTo adds a new partition to the table of slots, and reports whether it was unknown.
-func addSplitTo(slots *atomic.Pointer[ring.Table], split command.Split) (isNew bool, err error) {
+func addSplitTo(
+	slots *atomic.Pointer[ring.Table], partitions []*Partition, split command.Split,
+) (isNew bool, err error) {
 	for {
 		old := slots.Load()
 		next, err := old.Split(split.At, split.Into)
 		if err != nil || next == old {
 			return false, err
+		}
+		for _, p := range partitions[:next.Len()] {
+			p.open()
 		}
 		if slots.CompareAndSwap(old, next) {
 			return true, nil
@@ -72,7 +77,7 @@ func (n *Node) addRecoveredSplits() error {
 	self := ring.NodeID(n.dir.Node)
 	for _, p := range n.partitions {
 		for _, split := range p.group.Splits() {
-			if _, err := addSplitTo(&n.slots, split); err != nil {
+			if _, err := addSplitTo(&n.slots, n.partitions, split); err != nil {
 				return err
 			}
 		}
@@ -85,7 +90,7 @@ func (n *Node) addRecoveredSplits() error {
 
 // addSplit adds a new partition to the table of slots.
 func (c *cluster) addSplit(split command.Split) {
-	isNew, err := addSplitTo(c.slots, split)
+	isNew, err := addSplitTo(c.slots, c.partitions, split)
 	if err != nil {
 		c.fatal("split a partition", err)
 	}
@@ -130,6 +135,7 @@ func (s *splitter) proposeSplit(into int, from *meta.SplitFrom) {
 // begin executes a split. On the worker, or before it runs.
 func (s *splitter) begin(parent *Partition, f *fork) {
 	q := s.partitions[f.Into]
+	q.open()
 	id := f.Group.Configuration().ReplicaOn(s.self)
 	forms := s.mayForm(q, id)
 	if forms {

@@ -2,7 +2,6 @@ package request
 
 import (
 	"math"
-	"math/bits"
 	"strconv"
 	"strings"
 
@@ -14,24 +13,6 @@ import (
 )
 
 // The arguments and replies of commands that list keys. Both backends need them.
-
-// CursorBits is the number of bits below the partition in a scan cursor: see docs/protocol.md.
-const CursorBits = 48
-
-// CursorPartition returns the partition of a scan cursor.
-func CursorPartition(cursor uint64) int { return int(cursor >> CursorBits) }
-
-// maxCursor is the largest cursor for RESP clients: 2^53 - 1. JavaScript clients such as node-redis 4
-// convert cursors to numbers, which are exact only up to there. With larger cursors they would scan
-// forever.
-const maxCursor = 1<<53 - 1
-
-// CursorSpare returns how many of the lowest bits are always 0 in the cursors of a scan with this
-// number of partitions. RESP clients get cursors without these bits, so that they do not exceed 2^53.
-func CursorSpare(partitions int) int {
-	const exact = 53
-	return max(0, bits.Len(uint(partitions-1))+CursorBits-exact)
-}
 
 // ScanPageBytes is the size at which a page of a scan ends.
 const ScanPageBytes = 1 << 20
@@ -52,12 +33,12 @@ type Scan struct {
 }
 
 // ParseScan parses the arguments of SCAN.
-func ParseScan(args [][]byte, partitions int) (s Scan, err *resp.Error) {
+func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
 	cursor, bad := strconv.ParseUint(string(args[1]), 10, 64)
 	if bad != nil || cursor > maxCursor {
 		return s, &resp.Error{Code: "ERR", Text: "invalid cursor"}
 	}
-	s = Scan{Cursor: cursor << CursorSpare(partitions), Count: defaultScanCount}
+	s = Scan{Cursor: nativeCursor(cursor), Count: defaultScanCount}
 	for rest := args[2:]; len(rest) > 0 && err == nil; rest = rest[2:] {
 		if len(rest) < 2 {
 			return s, ErrSyntax
@@ -153,9 +134,9 @@ func (l *KeyList) Write(w *resp.Writer) {
 }
 
 // WriteScan writes the reply of SCAN: the next cursor and the keys.
-func (l *KeyList) WriteScan(w *resp.Writer, next uint64, partitions int) {
+func (l *KeyList) WriteScan(w *resp.Writer, next uint64) {
 	w.Array(2)
-	w.BulkString(strconv.FormatUint(next>>CursorSpare(partitions), 10))
+	w.BulkString(strconv.FormatUint(respCursor(next), 10))
 	l.Write(w)
 }
 
@@ -183,7 +164,7 @@ func ListedSlot(slots *ring.Table, spec *command.Spec, args [][]byte) (uint16, e
 	case "keys":
 		pattern = args[1]
 	case "scan":
-		scan, _ := ParseScan(args, 1) // the command itself reports wrong arguments
+		scan, _ := ParseScan(args) // the command itself reports wrong arguments
 		pattern = scan.Pattern
 	}
 	prefix := glob.LiteralPrefix(pattern)

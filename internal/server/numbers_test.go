@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // mostExact is the largest integer that JavaScript's numbers, which some clients parse replies into, hold exactly.
@@ -59,12 +57,6 @@ func TestScan_LargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
 	c := h.connect()
 	if got := c.send("SCAN 9007199254740992\r\n"); got != "-ERR invalid cursor\r\n" {
 		t.Errorf("a cursor of 2^53: %q", got)
-	}
-	for _, partitions := range []int{1, 2, 64, 4096, ring.Slots} {
-		last := uint64(partitions)<<request.CursorBits - 1
-		if largest := last >> request.CursorSpare(partitions); largest > mostExact {
-			t.Errorf("the last of %d partitions has cursors up to %d", partitions, largest)
-		}
 	}
 }
 

@@ -2,7 +2,9 @@ package meta
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -41,7 +43,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 	if len(from.Target) < minSplitReplicas {
 		return false, refuse(NotNow, "partition %d has a single replica: it can be split when it has more", c.Partition)
 	}
-	if into >= ring.Room(s.initialPartitions()) {
+	if into >= s.Room() {
 		return false, refuse(LimitReached, "a cluster that began with %d partitions can have at most %d",
 			s.initialPartitions(), into)
 	}
@@ -58,6 +60,21 @@ func (c *Split) apply(s *State) (bool, Result) {
 		From:     &SplitFrom{c.Partition, c.At},
 	})
 	return true, refuse(OK, "partition %d gets the slots from %d on", into, c.At)
+}
+
+// SettingProtocol is the highest version of the peer protocol that all members support.
+const SettingProtocol = "peer-protocol"
+
+// Room returns the most partitions that the cluster can have. Nodes with a peer protocol below 14
+// allow only 32, or the next power of two. All replicas must decide alike, also when they replay an
+// old log, so that limit holds until the state records a newer version.
+func (s *State) Room() int {
+	const oldLimit, raisedIn = 32, 14
+	founding := s.initialPartitions()
+	if version, _ := strconv.Atoi(s.Setting(SettingProtocol)); version < raisedIn { // error: not set yet
+		return max(oldLimit, 1<<bits.Len(uint(founding-1)))
+	}
+	return ring.Room(founding)
 }
 
 // minSplitReplicas is 2, because the partitions of a node without peers have no Raft group that could split.
@@ -85,12 +102,15 @@ func (s *State) initialPartitions() int {
 func (s *State) Slots() *ring.Table { return s.slots(false) }
 
 func (s *State) slots(reserved bool) *ring.Table {
-	t := ring.Even(s.initialPartitions())
-	for p := t.Len(); p < len(s.Placements); p++ {
+	founding := s.initialPartitions()
+	firsts := ring.EvenFirsts(founding)
+	for p := founding; p < len(s.Placements); p++ {
 		if pl := &s.Placements[p]; reserved || !pl.Splitting() {
-			t, _ = t.Split(pl.From.At, p) // checked when the command was applied or the state was read
+			firsts = append(firsts, slices.Repeat([]uint16{ring.NoSlots}, p-len(firsts))...)
+			firsts = append(firsts, pl.From.At)
 		}
 	}
+	t, _ := ring.FromFirsts(len(firsts), firsts) // checked when the command was applied or the state was read
 	return t
 }
 
@@ -103,7 +123,7 @@ const minInitialPartitions = 12
 func (p *planner) planSplit() {
 	members, have := p.members(), len(p.s.Placements)
 	if have >= p.v.PerNode*len(members) || p.s.initialPartitions() < minInitialPartitions ||
-		have >= ring.Room(p.s.initialPartitions()) || p.s.Paused || len(p.targets) > 0 {
+		have >= p.s.Room() || p.s.Paused || len(p.targets) > 0 {
 		return
 	}
 	for i := range p.s.Placements {

@@ -131,3 +131,17 @@ func TestSplit_PartitionsAreSplitWhenThereAreFewForTheNodes(t *testing.T) {
 		t.Errorf("a cluster that began with few partitions is split: %+v", got.Commands)
 	}
 }
+
+func TestSplit_ReachesMaxPartitionsOnceAllNodesAreUpgraded(t *testing.T) {
+	for _, founding := range []int{1, 12, 64} {
+		m := replicated(t, founding)
+		if got, want := m.Room(), max(founding, 32); got != want {
+			t.Errorf("%d partitions, old nodes: room for %d, not %d", founding, got, want)
+		}
+		m.must(t, &SetSetting{Key: SettingProtocol, Value: "14"})
+		if got := m.Room(); got != ring.MaxPartitions {
+			t.Errorf("%d partitions: room for %d", founding, got)
+		}
+		m.must(t, &Split{0, 1})
+	}
+}

@@ -31,23 +31,25 @@ type slotRange struct{ first, last uint16 }
 // NoSlots is the first slot of a partition that has none, because this node has not heard of its split yet.
 const NoSlots = 1<<16 - 1
 
-// Room returns the most partitions that a cluster can ever have if it began with founding ones: 32,
-// or the next power of two. The cursors of SCAN depend on it: with more partitions, one would mean
-// another place than before.
-func Room(founding int) int { return max(32, 1<<bits.Len(uint(founding-1))) }
+// MaxPartitions is the number of partitions to which splits can bring any cluster.
+const MaxPartitions = 1024
+
+// Room returns the most partitions that a cluster can ever have if it began with founding ones:
+// MaxPartitions, or the next power of two.
+func Room(founding int) int { return max(MaxPartitions, 1<<bits.Len(uint(founding-1))) }
 
 // Even returns the table of n partitions of the same size in ascending order, 1 ≤ n ≤ Slots. Their
 // sizes differ by at most one. Every cluster begins with it.
 func Even(n int) *Table {
-	t, err := tableOf(evenFirsts(n))
+	t, err := tableOf(EvenFirsts(n))
 	if err != nil {
 		panic(err) // n is out of range
 	}
 	return t
 }
 
-// evenFirsts makes partition p begin at the first slot s with s·n/Slots = p.
-func evenFirsts(n int) []uint16 {
+// EvenFirsts returns the first slots of Even(n). Partition p begins at the first slot s with s·n/Slots = p.
+func EvenFirsts(n int) []uint16 {
 	firsts := make([]uint16, n)
 	for p := range firsts {
 		firsts[p] = uint16((p*Slots + n - 1) / n)
@@ -134,7 +136,7 @@ func (t *Table) Middle(p int) uint16 {
 
 // Firsts returns the first slot of each partition, or nil if the table is Even.
 func (t *Table) Firsts() []uint16 {
-	if firsts := t.firsts(); !slices.Equal(firsts, evenFirsts(len(firsts))) {
+	if firsts := t.firsts(); !slices.Equal(firsts, EvenFirsts(len(firsts))) {
 		return firsts
 	}
 	return nil
@@ -154,12 +156,12 @@ func (t *Table) firsts() []uint16 {
 // Split returns the table after partition into was split off at slot at: it has the slots from
 // there to the end of the partition that had them. A table that has this split already is returned itself.
 func (t *Table) Split(at uint16, into int) (*Table, error) {
+	if into < t.Len() && t.ranges[into].first == at && at <= t.ranges[into].last {
+		return t, nil
+	}
 	firsts := t.firsts()
 	for len(firsts) <= into {
 		firsts = append(firsts, NoSlots)
-	}
-	if firsts[into] == at {
-		return t, nil
 	}
 	if firsts[into] != NoSlots {
 		return nil, fmt.Errorf("partition %d begins at slot %d, not %d", into, firsts[into], at)

@@ -59,7 +59,7 @@ func (d *Dataset) Partition(key []byte) *node.Partition {
 // LatestPosition returns the log position of the newest write to any partition. A reply that shows
 // something about all keys depends on it.
 func (d *Dataset) LatestPosition() (position uint64) {
-	for _, p := range d.Partitions {
+	for _, p := range d.Present() {
 		position = max(position, p.Latest())
 	}
 	return position

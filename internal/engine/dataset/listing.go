@@ -173,7 +173,7 @@ func (d *Dataset) ListKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from Key
 
 // ScanKeys executes SCAN. COUNT is only a hint: a page with large keys ends earlier.
 func (d *Dataset) ScanKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from KeySource) error {
-	scan, invalid := request.ParseScan(args, len(d.Partitions))
+	scan, invalid := request.ParseScan(args)
 	if invalid != nil {
 		return invalid
 	}
@@ -182,7 +182,7 @@ func (d *Dataset) ScanKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from Key
 	if err := from.Failure(); err != nil {
 		return err
 	}
-	list.WriteScan(w, cursor, len(d.Partitions))
+	list.WriteScan(w, cursor)
 	return nil
 }
 

@@ -13,13 +13,13 @@ import (
 //	63     48 47 34 33            0
 //	partition | tag | place in table
 //
-// The place is the upper part of the table's own cursor. It is rounded down, so some entries may be
-// returned twice. Each table has its own order, and the tag says to which table a place belongs. If
+// The place is the upper part of the table's own cursor; a page ends where the lower part is 0.
+// Each table has its own order, and the tag says to which table a place belongs. If
 // the tag does not match, the scan starts the partition again, so that no entry is missed. This happens
 // after a restart, or if another node continues the scan. So clients can use a cursor on every node.
 //
 // At the start of a partition, tag and place are 0. Cursor 0 starts a scan, and as a result it means
-// the end. With many partitions, the last bits of a place are 0: see request.CursorSpare.
+// the end. From partition 32 on, the last bits of a place are 0: see request.CursorSpare.
 const (
 	placeBits = 34
 	placeMask = 1<<placeBits - 1
@@ -36,7 +36,7 @@ func tagOf(t *store.Table) uint64 { return t.Hash(nil)>>(64-tagBits) | 1 }
 // locked, and also gets expired entries.
 func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 	number := request.CursorPartition(cursor)
-	table, spare := d.Partitions[number].Table, request.CursorSpare(len(d.Partitions))
+	table := d.Partitions[number].Table
 	own := func(entry *store.Entry) {
 		if d.belongs(entry, number) {
 			visit(entry)
@@ -46,15 +46,12 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 	if cursor&innerMask>>placeBits == tagOf(table) {
 		from = cursor & placeMask
 	}
-	for at := from << tagBits; ; {
-		at = table.ScanOnly(only, at, max(limit, 1), own)
-		if at == 0 {
-			return d.cursorAfter(number)
-		}
-		if next := at >> tagBits >> spare << spare; next > from { // otherwise the scan would make no progress
-			return uint64(number)<<request.CursorBits | tagOf(table)<<placeBits | next
-		}
+	at := table.ScanOnly(only, from<<tagBits, max(limit, 1), own)
+	at = table.ScanToMultiple(only, at, 1<<(tagBits+request.CursorSpare(number)), own)
+	if at == 0 {
+		return d.cursorAfter(number)
 	}
+	return uint64(number)<<request.CursorBits | tagOf(table)<<placeBits | at>>tagBits
 }
 
 // cursorAfter returns the start of the partition after this one; 0 after the last.

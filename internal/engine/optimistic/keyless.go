@@ -59,7 +59,7 @@ func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
 // answerFromAnyPartition answers a job if one of the partitions that this node leads has executed it
 // before. Otherwise it returns notFound.
 func (e *Runner) answerFromAnyPartition(j *job, notFound error) error {
-	for _, p := range e.Partitions {
+	for _, p := range e.Present() {
 		if !e.Node.Leads(p) {
 			continue
 		}

@@ -233,8 +233,8 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			verdict: Damaged, stuck: true, says: []string{"unknown type 99", "you can: use the version of VegaDB that wrote it"},
 		},
 		"a group that this directory does not have": {
-			damage:  adding(entries(40, 1, 1, 2)...),
-			verdict: Damaged, stuck: true, says: []string{"2 records of group 40, which a directory of 4 partitions does not have"},
+			damage:  adding(entries(2000, 1, 1, 2)...),
+			verdict: Damaged, stuck: true, says: []string{"2 records of group 2000, which a directory of 4 partitions does not have"},
 		},
 		"the log is damaged": {
 			damage:  func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },

@@ -161,7 +161,7 @@ func (k *walk) prefix() []byte {
 
 // scan executes SCAN.
 func (k *walk) scan(ctx context.Context, w *resp.Writer, args [][]byte) (err error) {
-	scan, invalid := request.ParseScan(args, k.slots.Len())
+	scan, invalid := request.ParseScan(args)
 	if invalid != nil {
 		return invalid
 	}
@@ -177,7 +177,7 @@ func (k *walk) scan(ctx context.Context, w *resp.Writer, args [][]byte) (err err
 			break
 		}
 	}
-	list.WriteScan(w, cursor, k.slots.Len())
+	list.WriteScan(w, cursor)
 	return nil
 }
 

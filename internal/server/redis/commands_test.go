@@ -111,16 +111,16 @@ func TestClientSetName_NamesAreVisibleASCII(t *testing.T) {
 func TestScan_ChecksItsArguments(t *testing.T) {
 	for line, want := range map[string]string{
 		"SCAN 0":                               "0 10  ",
-		"SCAN 9007199254740991 COUNT 1":        "18014398509481982 1  ",
+		"SCAN 9007199254740991 COUNT 1":        "9007199254740991 1  ",
 		"SCAN 9007199254740992":                "ERR invalid cursor",
-		"scan 5 match a* count 99999 type set": "10 10000 a* set",
+		"scan 5 match a* count 99999 type set": "45035996273704960 10000 a* set",
 		"SCAN -1":                              "ERR invalid cursor",
 		"SCAN 0 COUNT":                         "ERR syntax error",
 		"SCAN 0 COUNT 0":                       "ERR syntax error",
 		"SCAN 0 COUNT x":                       request.ErrNotInteger.Error(),
 		"SCAN 0 LIMIT 3":                       "ERR syntax error",
 	} {
-		o, err := request.ParseScan(argsOf(line), 64)
+		o, err := request.ParseScan(argsOf(line))
 		got := fmt.Sprintf("%d %d %s %s", o.Cursor, o.Count, o.Pattern, o.Type)
 		if err != nil {
 			got = err.Error()

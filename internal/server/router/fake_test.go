@@ -504,7 +504,7 @@ func (f *fakeCluster) scan(partition int, req *wire.Request, lim *wire.Limits) (
 		}
 	}
 	sort.Strings(keys)
-	at := int(scan.Cursor & (1<<cursorBits - 1))
+	at := int(scan.Cursor & (begun - 1) >> spareBits)
 	page := wire.BeginScanPage(nil)
 	n := 0
 	for ; at < len(keys) && n < int(scan.Limit); at++ {
@@ -518,7 +518,7 @@ func (f *fakeCluster) scan(partition int, req *wire.Request, lim *wire.Limits) (
 		}
 		n++
 	}
-	next := startOf(partition) | uint64(at)
+	next := startOf(partition) | begun | uint64(at)<<spareBits
 	if at >= len(keys) {
 		if next = startOf(partition + 1); partition+1 >= f.slots.Len() {
 			next = 0
@@ -551,7 +551,7 @@ func (f *fakeCluster) keyIn(partition, i int) string {
 }
 
 // A cursor's upper bits are the partition that comes next, the lower ones a place in it (docs/protocol.md, SCAN).
-const cursorBits = 48
+const cursorBits, begun, spareBits = 48, 1 << 34, 9
 
 func startOf(partition int) uint64  { return uint64(partition) << cursorBits }
 func partitionOf(cursor uint64) int { return int(cursor >> cursorBits) }

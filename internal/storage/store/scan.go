@@ -1,6 +1,8 @@
 package store
 
 import (
+	"math"
+
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
@@ -35,17 +37,12 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 	cursor &= 1<<cellBits - 1
 	n = max(n, 1)
 	homes := 4*n + 64
-	now := t.time.Load()
-	live := func(e *Entry) {
-		if e.ExpireAt == 0 || e.ExpireAt > now {
-			fn(e)
-		}
-	}
+	live := t.unexpired(fn)
 	var e Entry // once per call: fn makes it escape
 	for most := f.Skipped + MaxSkipped; n > 0 && homes > 0 && f.Skipped < most; {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(f, cursor, &n, &homes, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, 1<<cellBits, &n, &homes, &e, live)
 		s.Unlock()
 		if cursor >= 1<<cellBits {
 			return 0
@@ -54,8 +51,35 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 	return cursor
 }
 
-// scanSegment continues the scan in one segment until the segment ends or a budget is used up.
-func (s *shard) scanSegment(f *Filter, cell uint64, n, homes *int, e *Entry, fn func(e *Entry)) uint64 {
+// ScanToMultiple continues a scan up to the next multiple of unit, which is a power of two. So a
+// caller can leave out the last bits of a cursor, and no entry is visited twice. The cursor 0 stays.
+func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)) (next uint64) {
+	until := (cursor + unit - 1) &^ (unit - 1)
+	live := t.unexpired(fn)
+	n, homes := math.MaxInt, math.MaxInt
+	var e Entry
+	for cursor < until {
+		s := t.Stripe(cursor << hashRest)
+		s.Lock()
+		cursor = s.shard.scanSegment(f, cursor, until, &n, &homes, &e, live)
+		s.Unlock()
+	}
+	return until & (1<<cellBits - 1)
+}
+
+// unexpired returns a function that calls fn for the entries that have not expired by the log's time.
+func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
+	now := t.time.Load()
+	return func(e *Entry) {
+		if e.ExpireAt == 0 || e.ExpireAt > now {
+			fn(e)
+		}
+	}
+}
+
+// scanSegment continues the scan in one segment until the segment ends or a budget is used up. It
+// visits no entry from the cell until on.
+func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Entry, fn func(e *Entry)) uint64 {
 	g, at, ok := s.segmentAt(cell)
 	wanted := ^uint16(0)
 	if f.Database != database.All {
@@ -77,6 +101,9 @@ func (s *shard) scanSegment(f *Filter, cell uint64, n, homes *int, e *Entry, fn 
 	mixed := g.header().databases&^wanted != 0
 	var refs [homeMost]uint32
 	for home := homeOf(cell, at.shift, s.homes); home < s.homes; home++ {
+		if at.homeStart(home, s.homes) >= until {
+			return until
+		}
 		if *n <= 0 || *homes <= 0 {
 			if mutant.On(mutant.SkippingScan) { // bug: the page ends after a home that was not visited
 				home++
@@ -91,8 +118,9 @@ func (s *shard) scanSegment(f *Filter, cell uint64, n, homes *int, e *Entry, fn 
 		// The cursor points into the middle of a home if segments were merged since the last call. The
 		// first entries of this home were then visited already.
 		within := at.homeStart(home, s.homes) < cell
+		last := at.homeStart(home+1, s.homes) > until
 		for _, ref := range refs[:s.refsOfHome(g, at, home, &refs)] {
-			if within && cellOf(s.hashOf(ref)) < cell {
+			if within && cellOf(s.hashOf(ref)) < cell || last && cellOf(s.hashOf(ref)) >= until {
 				continue
 			}
 			if mixed && databaseBit(s.block(ref).key()) != wanted {
