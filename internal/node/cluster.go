@@ -176,6 +176,7 @@ const (
 
 	callChangeDatabases = 11 // to the coordinator: see wholebatch.go
 	callWrites          = 12 // the node's recent wire.TransactionCounts
+	callSplitReady      = 13 // has the node copied the keys for a split? See split_copy.go
 )
 
 // openCluster starts to listen for peers.
@@ -260,7 +261,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	c.meta.worker = c.worker
 	parts := clusterParts{
 		cluster: c, worker: c.worker, members: &membership{cluster: c}, requests: &raftRequests{c, &n.opts},
-		splitter: &splitter{cluster: c, files: n.files, now: &n.now},
+		splitter: &splitter{cluster: c, files: n.files, now: &n.now, copies: map[int]*earlyCopy{}},
 		remover:  &remover{cluster: c, files: n.files},
 		sender:   &snapshotSender{cluster: c, files: n.files, slots: make(chan struct{}, maxSending)},
 	}

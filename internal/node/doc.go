@@ -198,7 +198,7 @@
 //	node, lifecycle, aligned_clock    from Open to Close
 //	recover*, restore, replay*        loading snapshots and log at a start
 //	importer*, oldkeys                data from a snapshot of Redis, or from an older release
-//	partition, submit, solo,          writes without a cluster
+//	partition*, submit, solo,         writes without a cluster
 //	positions, hold
 //	sideloads                         large collections that move between partitions
 //	worker*, requests, propose,       writes and reads in Raft groups, with package raftloop
@@ -216,7 +216,7 @@
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas
 //	participant, coordinator          transactions across partitions
-//	split*, fork                      splits of partitions
+//	fork, split*                      splits of partitions
 //	snapsend, snapreceive             snapshots between nodes
 //	snapfiles, snapshotter,           snapshots and truncation of the log
 //	truncation*, reserved_space

@@ -11,36 +11,48 @@ import (
 
 // Splits make new partitions from the upper slots of others.
 //
-// A split is an entry in the log of the old partition, the parent (replica.Group, Fork). Every
-// replica that applies it does this:
+// The new partition, the child, is born on the nodes of the old one, the parent, by one entry of the parent's
+// log (replica.Group.Fork). No key passes through the log or the network.
 //
-//  1. It takes an image of the parent's table, and from now on refuses the keys of these slots.
-//     Requests for them go to the new partition.
-//  2. It copies the entries from the image to the table of the new partition (fork.fill), and
-//     writes them to a snapshot.
-//  3. The replica of the new partition begins. It has the id of the parent's replica, and its first
-//     index is that of the split.
-//  4. When it has applied a later entry, a majority has the snapshot. Only now is the split
-//     complete here: the parent deletes the entries (dropKeys).
+//  1. When the meta group has reserved the split, each replica copies the moving keys to the child's table,
+//     and keeps the copies up to date (split_copy.go). The parent serves them meanwhile.
+//  2. When all replicas are ready, the parent's leader proposes the entry.
+//  3. A replica that applies it copies the keys that have changed last, refuses the moved slots from now
+//     on, and starts the child's replica. That has the id of the parent's replica, and its first index is
+//     that of the split. The leader's node starts the election, and requests wait for its end.
+//  4. In the background, the node writes the child's first snapshot. Until then a restart gets the child's
+//     first data from the parent's snapshot and log (replica.RecordFork, replayer.addFork).
+//  5. When the child has applied a later entry, a majority has it. The parent deletes the moved keys.
+//
+// A replica may meet the entry without a copy: after a restart, if it lags, or in the log of an older version.
+// Then it copies from an image (fork.fill), and writes the first snapshot before the child's replica starts.
 //
 // Invariants:
 //
-//   - A replica of the new partition votes and acknowledges entries only after its first snapshot
-//     is durable. So it never loses its first data.
-//   - The parent writes and sends no snapshot between the split and its completion. So after a
-//     restart its log still has the split, and recovery repeats it. And a replica of the parent
-//     that skips the split, because it gets a snapshot, can get the new partition's entries from a
-//     majority.
-//   - The parent's entries of these slots do not change after the split. So a read that has found
-//     the parent before the split may return them, but not after the new partition has them: see
-//     package server, reads.go.
+//   - Whatever a replica of the child has voted for or acknowledged, a restart finds the data before it: in
+//     a snapshot of the child, or in the parent's snapshot and log. So while the child has no snapshot
+//     (Partition.unsaved), the parent neither writes nor accepts one, and is not removed.
+//   - The parent writes and sends no snapshot between the split and step 5 (Partition.splitting). So a
+//     replica of the parent that skips the split, because it gets a snapshot, can get the child's entries
+//     from a majority.
+//   - No entry changes a moved key of the parent after the split. So a read that has found the parent before
+//     the split may return it, but not after the child has it: see Engine.endRead.
 
-// fork is a new partition until its replica begins. Close its Image.
+// fork is a new partition until its replica begins.
 type fork struct {
 	command.Split
 	First replica.State  // the position of the split, with which it begins
 	Group *replica.Group // its state
-	Image *store.Image   // of the parent's table at the split
+	Image *store.Image   // of the parent's table at the split; the owner of the fork closes it
+	// filled is set if the child's table has its first data, and restored if recovery has started the child too.
+	filled, restored bool
+	copies           duplicates
+}
+
+// movingKeys returns a function that reports whether a key of a group has a slot from at on.
+func movingKeys(at uint16, g *replica.Group) func(key []byte) bool {
+	moved := g.Moved()
+	return func(key []byte) bool { return ring.Slot(key) >= at && !moved(key) }
 }
 
 // applyAndFork is replica.Group.Apply. f is the partition that begins with the entry; nil: none.
@@ -50,7 +62,7 @@ func applyAndFork(
 	err = g.Apply(t, index, term, entry, sink)
 	if group := g.Fork(); group != nil {
 		split, _ := command.SplitOf(entry)
-		f = &fork{split, group.State(), group, t.Image()}
+		f = &fork{Split: split, First: group.State(), Group: group, Image: t.Image()}
 	}
 	return f, err
 }
@@ -59,12 +71,10 @@ func applyAndFork(
 // regularly, and ends with its error.
 func (f *fork) fill(t *store.Table, pause func() error) error {
 	t.SetTime(f.First.Stamp)
-	moved := f.Group.Moved()
+	moves := movingKeys(f.At, f.Group)
 	var some []store.Entry
 	for some = f.Image.Next(some); len(some) > 0; some = f.Image.Next(some) {
-		err := t.LoadAll(slices.DeleteFunc(some, func(e store.Entry) bool {
-			return ring.Slot(e.Key) < f.At || moved(e.Key)
-		}))
+		err := t.LoadAll(slices.DeleteFunc(some, func(e store.Entry) bool { return !moves(e.Key) }))
 		if err != nil {
 			return err
 		}
@@ -85,8 +95,8 @@ func (f *fork) complete(applied uint64) bool {
 // dropAtOnce is the number of entries that dropKeys examines before it calls pause.
 const dropAtOnce = 256
 
-// dropKeys deletes the entries that a split has moved to another partition. moved is from
-// replica.Group.Moved. dropKeys calls pause regularly, and ends with its error.
+// dropKeys deletes the entries that a split has moved to another partition. It
+// calls pause regularly, and ends with its error.
 func dropKeys(t *store.Table, moved func(key []byte) bool, pause func() error) error {
 	for { // SWAPDB renames keys, so a pass beside it misses some
 		before := t.LastSwap()
@@ -117,4 +127,16 @@ func dropKeysOnce(t *store.Table, moved func(key []byte) bool, pause func() erro
 		}
 	}
 	return nil
+}
+
+// duplicates are the entries that both tables have during a split. They count once for the memory limit:
+// otherwise a split of a full cache would evict as many keys as it moves.
+type duplicates struct {
+	memory *store.Memory
+	bytes  int64
+}
+
+func (d *duplicates) set(bytes int64) {
+	d.memory.Discount(bytes - d.bytes)
+	d.bytes = bytes
 }

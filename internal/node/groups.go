@@ -73,7 +73,7 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 		p.mode.Store(modeAbsent)
 		g.clustered.Store(true)
 	case statusRaft:
-		return g.addRaft(p, hard, r.Tail(), r.Diverged(), false)
+		return g.addRaft(p, replica.RaftConfig{Hard: hard, Entries: r.Tail(), Diverged: r.Diverged()})
 	case statusAbsent:
 		if p.Number >= g.dir.Partitions && r.Last() == 0 && r.Gone() == 0 {
 			return nil // the partition does not exist yet, at least on this node
@@ -88,8 +88,8 @@ func (g *groups) setUpPartition(r *recoveringGroup, f replicaStatus) error {
 }
 
 // addRaft adds p as a Raft group. Either the worker is not running yet, or it calls addRaft itself.
-// With leads, this node starts an election if the group has no leader yet.
-func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.Entry, diverged, leads bool) error {
+// Of start, it uses Hard, Entries, Diverged, Parent and Campaign.
+func (g *groups) addRaft(p *Partition, start replica.RaftConfig) error {
 	p.mu.Lock()
 	st := p.group.State()
 	conf := p.group.Configuration()
@@ -101,19 +101,20 @@ func (g *groups) addRaft(p *Partition, hard replica.HardState, tail []replica.En
 	g.clustered.Store(true)
 	return g.worker.host.Add(replica.RaftConfig{
 		Group:       p.group.ID(),
-		Hard:        hard,
+		Hard:        start.Hard,
 		Conf:        conf,
 		Machine:     &partitionMachine{cluster: g.cluster, splitter: g.splitter, now: g.now, p: p},
 		Applied:     st.Index,
 		AppliedTerm: st.Term,
-		Entries:     tail,
-		Diverged:    diverged,
+		Entries:     start.Entries,
+		Diverged:    start.Diverged,
+		Parent:      start.Parent,
 		Stamp:       stamp,
 		StampAt:     entryStampAt,
 		Locks:       &p.batch.PublishedLocks,
 		Commands:    p.commands,
 		Batches:     true,
-		Campaign:    leads || slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
+		Campaign:    start.Campaign || slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0,
 	})
 }
 
@@ -157,8 +158,11 @@ func (g *groups) beginCluster(ctx context.Context) error {
 func (g *groups) createOnFirstMessage(m *replica.Message) {
 	view := g.meta.view.Load()
 	to := m.Raft.GetTo()
-	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil ||
-		m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote {
+	if m.Group == 0 || int(m.Group) > len(g.partitions) || view == nil {
+		return
+	}
+	if m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote {
+		g.splitter.keepVote(m)
 		return
 	}
 	p := g.partitions[m.Group-1]
@@ -169,7 +173,7 @@ func (g *groups) createOnFirstMessage(m *replica.Message) {
 		return
 	}
 	p.open()
-	if err := g.addRaft(p, replica.HardState{Replica: to}, nil, false, false); err != nil {
+	if err := g.addRaft(p, replica.RaftConfig{Hard: replica.HardState{Replica: to}}); err != nil {
 		g.fatal("create a replica", err)
 	}
 }

@@ -193,6 +193,9 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 			learn(split.Into, meta.SplitFrom{Partition: p.Number, At: split.At})
 		}
 		for _, f := range p.forks {
+			if f.restored {
+				continue
+			}
 			made = append(made, f.Into)
 			if q := r.partitions[f.Into]; q.group.State().Index == 0 {
 				q.group = f.Group

@@ -40,8 +40,8 @@ func (w *worker) maintain() {
 	moving := false
 	for group := range uint32(min(len(view.Placements), len(w.n.partitions)) + 1) {
 		pl := view.Group(uint64(group))
-		if pl.Splitting() {
-			w.n.splitter.proposeSplit(int(group)-1, pl.From)
+		if pl.From != nil {
+			w.n.splitter.maintain(int(group)-1, pl, now)
 		}
 		if group > 0 {
 			p := w.n.partitions[group-1]
@@ -281,20 +281,20 @@ func (w *worker) startRaft(p *Partition) error {
 	if err != nil {
 		return err
 	}
-	return w.n.groups.addRaft(p, hard, nil, false, false)
+	return w.n.groups.addRaft(p, replica.RaftConfig{Hard: hard})
 }
 
 // removeReplica removes a replica that its group has removed.
 func (w *worker) removeReplica(st *replica.Status, pl *meta.Placement) {
 	n := w.n
-	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || n.partitions[st.Group-1].splitting.Load() > 0 {
+	p := n.partitions[st.Group-1]
+	if !reconfig.Unwanted(st, pl, n.cluster.self) || st.Applying || p.splitting.Load() > 0 || p.unsaved.Load() > 0 {
 		return
 	}
 	err := w.driver.Record(replica.GoneRecord(st.Group, st.Replica))
 	if errors.Is(err, wal.ErrNoSpace) {
 		return // try again later
 	}
-	p := n.partitions[st.Group-1]
 	n.logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
 	n.cluster.lost.dropped.Add(1)
 	p.reading.Drop() // reads in progress must not return data that is about to be deleted

@@ -63,14 +63,19 @@ type Partition struct {
 
 	positions positions // log positions that replies wait for
 
-	// splitting is the number of splits that are not complete here: see splitter.
-	splitting atomic.Int32
+	// splitting is the number of splits whose keys the table still has. unsaved is the number of new
+	// partitions that need this partition's log, because they have no snapshot. See fork.go.
+	splitting, unsaved atomic.Int32
+	mirror             *mirror // guarded by mu; nil: no keys are being copied for a split
+	forkedAt           uint64  // guarded by mu; the index of the split that has made the replica in this process
+	receivedUpTo       uint64  // the highest index of a snapshot from a leader; used by the worker
 	// lastLeaderAt is when the replica last had a leader or offered a snapshot; used by the worker.
 	// offers counts the offered snapshots in flight. See split_offer.go.
 	lastLeaderAt    time.Time
 	offers          atomic.Int32
-	forks           []*fork   // splits that recovery has replayed; used by Load
-	splitProposedAt time.Time // used by the worker
+	restoredFrom    *Partition // the parent, if recovery has made the replica from its log; used by Load
+	forks           []*fork    // splits that recovery has replayed; used by Load
+	splitProposedAt time.Time  // used by the worker
 	reads           readCounters
 }
 

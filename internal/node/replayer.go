@@ -72,6 +72,9 @@ func (r *replayer) add(rec *wal.Record) error {
 	if rec.Group > 0 {
 		r.partitions[rec.Group-1].open()
 	}
+	if rec.Type == replica.RecordFork && rec.Group > 0 {
+		return r.addFork(rec)
+	}
 	w := r.workers[int(rec.Group)%len(r.workers)]
 	ops := replica.Sideloads(rec)
 	if len(rec.Payload) > replayBatchBytes || ops != nil {
@@ -104,6 +107,53 @@ func (r *replayer) addSideloads(rec *wal.Record, ops []command.Sideload) error {
 	t := r.partitions[rec.Group-1].Table
 	defer r.sideloads.After(rec.Group, rec.Index, t, ops)
 	return r.groups[rec.Group].AddWith(rec, func() error { return r.sideloads.Before(rec.Group, t, ops) })
+}
+
+// addFork adds the first record of a partition that was split off. If the partition has no snapshot, it
+// gets its first data from its parent, whose records before this one end with the split.
+func (r *replayer) addFork(rec *wal.Record) error {
+	for _, w := range r.workers {
+		w.drain()
+	}
+	if failed := r.failed.Load(); failed != nil {
+		return *failed
+	}
+	g, q := r.groups[rec.Group], r.partitions[rec.Group-1]
+	origin, err := replica.DecodeOrigin(rec)
+	if err != nil || !g.NeedsParent(rec) {
+		return g.Add(rec)
+	}
+	f := r.forkOf(origin, q)
+	if f == nil { // the parent is damaged, or a later record removes this replica
+		g.SetMissingParent(origin)
+		if g.Damage == nil {
+			g.Damage = replica.NewDamage(rec.Group, origin.Index, origin.Index)
+		}
+		return g.Add(rec)
+	}
+	q.Table.Clear() // it may have a part of a damaged snapshot
+	if err := f.fill(q.Table, func() error { return nil }); err != nil {
+		return err
+	}
+	f.Image.Close()
+	f.restored = true
+	f.copies.set(q.Table.Stats().Data)
+	q.setFork(f)
+	q.restoredFrom = r.partitions[origin.Parent-1]
+	return g.Add(rec)
+}
+
+// forkOf returns the replayed split that has made q; nil: none.
+func (r *replayer) forkOf(origin replica.Origin, q *Partition) *fork {
+	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
+		return nil
+	}
+	for _, f := range r.partitions[origin.Parent-1].forks {
+		if f.Into == q.Number && f.First.Index == origin.Index && !f.restored {
+			return f
+		}
+	}
+	return nil
 }
 
 func (w *replayWorker) send() {

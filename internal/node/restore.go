@@ -117,8 +117,10 @@ func (r *restorer) alone() bool {
 func (p *Partition) reset() {
 	for _, f := range p.forks {
 		f.Image.Close()
+		f.copies.set(0)
 	}
 	p.forks = nil
+	p.forkedAt, p.restoredFrom = 0, nil
 	p.splitting.Store(0)
 	p.Table.Clear()
 	p.Table.SetTime(0)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
@@ -79,14 +80,17 @@ const noSnapshot = math.MaxUint64
 
 // imageOf returns a consistent image of p and its metadata. It returns no image while p is being
 // replaced or split, or if p is still at index known, for which a snapshot exists. Pass noSnapshot
-// to always get an image. p.snapshotting is held until the image is closed.
+// for an image that does not stay on this node. p.snapshotting is held until the image is closed.
 func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *store.Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	state := p.group.State()
-	if p.replacing || p.splitting.Load() > 0 || state.Index == known {
+	logNeeded := known != noSnapshot && p.unsaved.Load() > 0 && !mutant.On(mutant.EarlyParentSnapshot)
+	if p.replacing || p.splitting.Load() > 0 || logNeeded || state.Index == known {
 		return snapshot.Meta{}, nil
 	}
+	// At the index of its split, the first hard state of a new replica may not be in the log yet.
+	raft := p.mode.Load() == modeRaft && (state.Index != p.forkedAt || known == noSnapshot)
 	return snapshot.Meta{
 		Group:       groupID(p.Number),
 		Term:        state.Term,
@@ -95,7 +99,7 @@ func (f *snapshotFiles) imageOf(p *Partition, known uint64) (snapshot.Meta, *sto
 		Partitions:  uint32(f.opts.Partitions),
 		Cluster:     f.dir.Cluster,
 		State:       p.group.AppendState(nil),
-		Raft:        p.mode.Load() == modeRaft,
+		Raft:        raft,
 		KeepExpired: p.group.Watched() != nil,
 	}, p.Table.Image()
 }

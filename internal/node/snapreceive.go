@@ -130,12 +130,20 @@ var errUpToDate = errors.New("the replica has all of it already")
 func (t *snapshotReceiver) checkWanted(group uint32, to, term, index uint64) error {
 	wanted := false
 	upToDate := false
-	waits := false
+	waits, logNeeded := false, false
 	t.worker.doAndWait(func() {
 		waits = t.worker.driver.HasBacklog()
 		st, ok := t.worker.host.Status(group)
 		wanted = ok && st.Replica == to && !st.Installing && st.Term <= term
 		upToDate = wanted && st.Commit >= index
+		if !wanted || upToDate || waits || group == 0 {
+			return
+		}
+		p := t.partitions[group-1]
+		logNeeded = p.unsaved.Load() > 0
+		if !logNeeded && index != math.MaxUint64 {
+			p.receivedUpTo = max(p.receivedUpTo, index)
+		}
 	})
 	switch {
 	case !wanted:
@@ -144,6 +152,8 @@ func (t *snapshotReceiver) checkWanted(group uint32, to, term, index uint64) err
 		return errUpToDate
 	case waits:
 		return fmt.Errorf("node %s has to write down other things first: %w", t.self, wal.ErrNoSpace)
+	case logNeeded:
+		return fmt.Errorf("node %s has to write the first snapshot of a new partition first", t.self)
 	}
 	return nil
 }

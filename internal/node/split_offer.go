@@ -33,7 +33,7 @@ const (
 // offerAfter. On the worker.
 func (t *snapshotSender) offer(st *replica.Status, now time.Time) {
 	p := t.partitions[st.Group-1]
-	if st.Leader != 0 || p.lastLeaderAt.IsZero() || p.offers.Load() > 0 || p.snapshotIndex.Load() == 0 {
+	if st.Leader != 0 || p.lastLeaderAt.IsZero() || p.offers.Load() > 0 || !p.reading.Readable() {
 		p.lastLeaderAt = now
 	}
 	if now.Sub(p.lastLeaderAt) < offerAfter {
@@ -77,6 +77,9 @@ var errLoaded = errors.New("the snapshot is loaded")
 // the replica's first hard state, recovery would take such a file for proof of lost votes, and
 // refuse to start. So the node writes its own first snapshot, as after a split.
 func (t *snapshotReceiver) adopt(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
+	if group > 0 && uint64(group) <= uint64(len(t.partitions)) {
+		t.splitter.stopCopy(int(group) - 1)
+	}
 	lacks, reserved := false, false
 	if !t.worker.doAndWait(func() { lacks = t.missesReplica(group, id) }) || !lacks {
 		return t.unwantedError(group, id)

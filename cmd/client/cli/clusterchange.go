@@ -277,8 +277,8 @@ func (a *app) clusterSplitCommand() *cobra.Command {
 		Use:   "split PARTITION",
 		Short: "Split a partition into two",
 		Long: `Give the upper half of a partition's slots to a new partition, so that more nodes can share the
-work. Requests for these slots wait until the new partition has a copy of their entries and a
-leader. A split cannot be undone. The cluster can also split partitions by itself when it grows:
+work. The nodes copy the entries in the background, and requests only wait for an
+election. A split cannot be undone. The cluster can also split partitions by itself when it grows:
 see "vega-client cluster settings partitions-per-node".`,
 		Example: `  vega-client cluster split 3 --wait`,
 		Args:    exactly("PARTITION"),

@@ -61,8 +61,9 @@
 //     with command.StepBack (docs/decisions/0023).
 //   - While a batch is pending, its keys do not change, and the time of the table stands still.
 //   - A record refused by the log leaves no trace.
-//   - The first record of a Raft group is a hard state. It is durable before a snapshot of the group is put
-//     in place. So if there is a snapshot of a Raft group but no hard state, records are lost.
+//   - The first record of a Raft group is a hard state, or a RecordFork that stands for one.
+//     It is durable before a snapshot of the group is put in place.
+//     So if there is a snapshot of a Raft group but no hard state, records are lost.
 //   - A replica sends its vote and its term to others only after they are durable. It asks for votes only
 //     after its own vote is durable.
 //   - Messages of other replicas cannot make Raft panic. Impossible messages are refused. If such a message

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // Message is a Raft message between two replicas of a group, or a Round between two nodes.
@@ -14,6 +15,9 @@ type Message struct {
 	Raft  *raftpb.Message
 	Round *Round // if not nil, there is no Raft message
 }
+
+// Clone returns a copy of a message of Raft that shares no memory with it.
+func (m *Message) Clone() *Message { return &Message{Group: m.Group, Raft: proto.CloneOf(m.Raft)} }
 
 // A frame between nodes holds several messages, each encoded as
 //

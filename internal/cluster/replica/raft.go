@@ -192,6 +192,9 @@ type RaftConfig struct {
 	// Diverged is set if the log after Applied belongs to a different history. Entries does not contain it.
 	// Before any other record, the replica records that the snapshot replaces the log.
 	Diverged bool
+	// Parent is the group whose split at index Applied has just made this replica, if the replica has no
+	// snapshot; otherwise 0. The host must have that group.
+	Parent uint32
 	// Campaign lets the replica start an election at once, and again with each tick until there is
 	// a leader: the other voters may not have begun yet.
 	Campaign bool
@@ -412,6 +415,13 @@ func (r *Raft) hardState(h HardState, mustRecord bool, fx *Effects) {
 
 // firstRecords appends the records that must come before all others of this replica or this start.
 func (r *Raft) firstRecords(recs []wal.Record) []wal.Record {
+	if parent := r.host.rafts[r.c.Parent]; r.c.Parent != 0 && !mutant.On(mutant.UnrecordedFork) {
+		// Recovery must apply the split before it reads the records of this replica.
+		hard := parent.written
+		hard.Commit = max(hard.Commit, r.c.Applied)
+		origin := Origin{Parent: r.c.Parent, Term: r.c.AppliedTerm, Index: r.c.Applied, Replica: r.c.Hard.Replica}
+		recs = append(recs, StateRecord(r.c.Parent, hard), ForkRecord(r.c.Group, origin))
+	}
 	recs = append(recs, StateRecord(r.c.Group, r.written))
 	if r.c.Diverged {
 		recs = append(recs, ResetRecord(r.c.Group, r.applied, r.appliedTerm))

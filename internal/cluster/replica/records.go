@@ -26,6 +26,9 @@ const (
 	// RecordGone records that the replica was removed from its group and its data deleted. A replica with
 	// this id or a lower one must not come back.
 	RecordGone uint8 = 6
+	// RecordFork is the first record of a replica that begins without a snapshot, after a split. It stands for
+	// its first hard state, and names the group from whose log recovery gets its first data.
+	RecordFork uint8 = 7
 )
 
 // IsEntry reports whether records of this type are entries of a group's log.
@@ -91,4 +94,37 @@ func decodeNumber(rec *wal.Record) (uint64, error) {
 			rec.Group, rec.Type, len(rec.Payload), resetBytes)
 	}
 	return binary.LittleEndian.Uint64(rec.Payload), nil
+}
+
+// Origin is the content of a RecordFork.
+type Origin struct {
+	Parent      uint32 // the group that was split
+	Term, Index uint64 // of the split
+	Replica     uint64
+}
+
+// originBytes is the payload size of RecordFork: parent u32, index u64, replica u64. The term is that of
+// the record.
+const originBytes = 20
+
+// ForkRecord returns the first record of a replica that begins without a snapshot.
+func ForkRecord(group uint32, o Origin) wal.Record {
+	b := binary.LittleEndian.AppendUint32(make([]byte, 0, originBytes), o.Parent)
+	b = binary.LittleEndian.AppendUint64(b, o.Index)
+	b = binary.LittleEndian.AppendUint64(b, o.Replica)
+	return wal.Record{Group: group, Type: RecordFork, Term: o.Term, Payload: b}
+}
+
+// DecodeOrigin reads a RecordFork.
+func DecodeOrigin(rec *wal.Record) (Origin, error) {
+	if len(rec.Payload) != originBytes {
+		return Origin{}, fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
+			rec.Group, rec.Type, len(rec.Payload), originBytes)
+	}
+	return Origin{
+		Parent:  binary.LittleEndian.Uint32(rec.Payload),
+		Term:    rec.Term,
+		Index:   binary.LittleEndian.Uint64(rec.Payload[4:]),
+		Replica: binary.LittleEndian.Uint64(rec.Payload[12:]),
+	}, nil
 }

@@ -61,6 +61,7 @@ type Recovery struct {
 	termAtBase uint64
 	diverged   bool
 
+	forked  bool // base comes from a RecordFork
 	anyTerm bool // the term of the snapshot's last entry is unknown: see Damage
 
 	returned uint64 // entries up to this index were returned, or are in the snapshot
@@ -103,6 +104,8 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 		apply, err = r.entry(rec)
 	case rec.Type == RecordState:
 		err = r.state(rec)
+	case rec.Type == RecordFork:
+		err = r.fork(rec)
 	case rec.Type == RecordReset:
 		err = r.reset(rec)
 	default:
@@ -192,6 +195,33 @@ func (r *Recovery) state(rec *wal.Record) error {
 	return nil
 }
 
+// NeedsParent reports whether the group begins with rec, a RecordFork. Then the caller must give the
+// replica the parent's state at the split before it calls Add, or call SetMissingParent.
+func (r *Recovery) NeedsParent(rec *wal.Record) bool {
+	return rec.Type == RecordFork && r.gap == nil && r.last == 0 && r.hard.Replica == 0
+}
+
+// SetMissingParent records that the parent's snapshot and log do not lead to the split. That is a gap.
+func (r *Recovery) SetMissingParent(o Origin) {
+	r.gap = r.gapError("it has no snapshot, and the log of group %d does not lead to its split at index %d; %s",
+		o.Parent, o.Index, advice)
+}
+
+// fork lets a group without a snapshot begin at the split that has made it.
+func (r *Recovery) fork(rec *wal.Record) error {
+	o, err := DecodeOrigin(rec)
+	if err != nil || !r.NeedsParent(rec) {
+		return err
+	}
+	r.base.Index, r.base.Term = o.Index, o.Term
+	r.base.Source = fmt.Sprintf("the split of group %d", o.Parent)
+	r.returned, r.last = o.Index, o.Index
+	r.seen = o.Index
+	r.hard = HardState{Replica: o.Replica, Term: o.Term, Commit: o.Index}
+	r.raft, r.forked = true, true
+	return nil
+}
+
 // reset drops the entries that were recorded before a snapshot was installed. The snapshot was in place
 // before this record was written, so it or a later one must exist.
 func (r *Recovery) reset(rec *wal.Record) error {
@@ -231,7 +261,7 @@ func (r *Recovery) remove(rec *wal.Record) error {
 // Invalidates reports whether rec makes everything that was applied so far invalid, because the replica was
 // removed. A snapshot after which no entry was applied belongs to a later replica, so it stays valid.
 func (r *Recovery) Invalidates(rec *wal.Record) bool {
-	return rec.Type == RecordGone && (r.returned > r.base.Index || r.base.Index == 0)
+	return rec.Type == RecordGone && (r.returned > r.base.Index || r.base.Index == 0 || r.forked)
 }
 
 // Next returns the next entry that was held back and is now committed, or nil.

@@ -42,7 +42,12 @@ func (g *Group) MaySplit(s command.Split) bool {
 	return s.At > 0 && s.At < ring.Slots && (g.borders.end == 0 || s.At < g.borders.end) &&
 		s.Into >= 0 && s.Into < ring.Slots &&
 		!g.conf.Joint() && len(g.conf.Learners) == 0 &&
-		!slices.ContainsFunc(g.borders.splits, func(o command.Split) bool { return o.Into == s.Into })
+		!g.HasSplit(s.Into)
+}
+
+// HasSplit reports whether a split of this group has made the partition into.
+func (g *Group) HasSplit(into int) bool {
+	return slices.ContainsFunc(g.borders.splits, func(s command.Split) bool { return s.Into == into })
 }
 
 // split gives slots to a new group, which begins with the members, the sessions and the watches of

@@ -258,7 +258,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	if g.unreadable != nil {
 		return
 	}
-	g.replica = g.replica || r.Type == replica.RecordState || r.Type == replica.RecordReset
+	g.replica = g.replica || r.Type == replica.RecordState || r.Type == replica.RecordReset ||
+		r.Type == replica.RecordFork
 	if g.damage != nil {
 		g.damage.Add(r)
 	}

@@ -28,9 +28,10 @@ func (c *Collection) touch() (f *found, ok bool) {
 }
 
 // inPlace reports whether c.block is short, still has the entry, and may be changed without a look
-// at images. Most writes then need no second search, and no new header.
+// at images or a mirror. Most writes then need no second search, and no new header.
 func (c *Collection) inPlace() bool {
-	ok := c.block.p != nil && c.stripe.newest == 0 && c.moves == c.stripe.shard.moves && c.block.short()
+	s := c.stripe
+	ok := c.block.p != nil && s.newest == 0 && s.mirror == nil && c.moves == s.shard.moves && c.block.short()
 	if invariants.Enabled && ok {
 		f, found := c.stripe.shard.find(c.hash, c.key)
 		invariants.Check(found && c.stripe.shard.block(f.ref) == c.block,

@@ -75,6 +75,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 	case total:
 		t.ClearLocked()
 	default:
+		t.breakMirror()
 		for i := range t.stripes {
 			t.stripes[i].clearDatabase(i, db)
 		}

@@ -46,7 +46,7 @@ type shard struct {
 	// Memory.Data counts bytes + extra: it adds trees, and leaves out the blocks that only images keep.
 	extra         int64
 	unbookedExtra int64
-	cleared       bool   // the shard is no data any more
+	cleared       bool   // the shard is no data: it was replaced, or a Mirror fills it
 	uses          int64  // not yet added to mem; see countUses
 	holds         int    // number of users: the stripe, and each image that reads the shard
 	shrunk        bool   // entries were deleted: segments may be worth merging
@@ -107,6 +107,12 @@ func (s *shard) addData(n int64) {
 func (s *shard) clearData() {
 	s.addData(s.unbooked - s.bytes + s.unbookedExtra - s.extra)
 	s.cleared = true
+}
+
+// countData undoes clearData.
+func (s *shard) countData() {
+	s.cleared = false
+	s.addData(s.bytes - s.unbooked + s.extra - s.unbookedExtra)
 }
 
 // index returns the directory entry of a cell.

@@ -137,6 +137,9 @@ func (s *Stripe) Delete(h uint64, key []byte) bool {
 // touch finds a key that is about to be written, and first saves its home for the images that do not have
 // it yet.
 func (s *Stripe) touch(h uint64, key []byte) (f found, ok bool) {
+	if s.mirror != nil {
+		s.mirror.record(key)
+	}
 	f, ok = s.shard.find(h, key)
 	if ok && s.shard.mem.counting.Load() {
 		s.shard.use(s.shard.block(f.ref))

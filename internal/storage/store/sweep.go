@@ -170,6 +170,9 @@ func (s *Stripe) sweepSegment(g segment, at place, limit SweepLimit, stamp, wall
 				if s.newest != 0 {
 					s.save(g, at, f.home)
 				}
+				if s.mirror != nil {
+					s.mirror.record(d.layout.shown(d.block(ref).key()))
+				}
 				if o := s.table.Observer(); o != nil {
 					o.KeyChanged(&Change{
 						Key:   d.layout.shown(d.block(ref).key()),

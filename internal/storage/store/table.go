@@ -72,7 +72,8 @@ type Stripe struct {
 	views  []*view // images that still read shard, by ascending number
 	newest uint32  // number of the last view; 0: none
 	copied int64   // bytes of trees that PutCopy has shared, until Unlock
-	_      [128 - 8 - 8 - 8 - 24 - 8 - 8]byte
+	mirror *Mirror // records the keys that change; nil: none
+	_      [128 - 8 - 8 - 8 - 24 - 8 - 8 - 8]byte
 }
 
 // New returns an empty table. Its memory grows as it is filled. Close frees all of it.
@@ -262,6 +263,7 @@ func (t *Table) Clear() {
 func (t *Table) ClearLocked() { t.replaceShards(t.src) }
 
 func (t *Table) replaceShards(src source) {
+	t.breakMirror()
 	keep := src != nil && t.nodes.lent.Load() > 0 // only this table's Sweep frees nodes in it
 	if keep {
 		t.nodes.holds.Add(int32(len(t.stripes)))

@@ -60,8 +60,8 @@ func (s *shard) tidyChunk(c uint32, budget int) (moved int) {
 	return moved
 }
 
-// freeGarbage frees all deleted trees, and unmaps all memory that Clear has left.
-func (t *Table) freeGarbage() {
+// FreeGarbage frees all deleted trees, and unmaps all memory that Clear has left. Sweep does that in steps.
+func (t *Table) FreeGarbage() {
 	for more := true; more; {
 		t.sweepMu.Lock()
 		more = t.emptyRetired() || t.bury(buryChunks)

@@ -31,6 +31,8 @@ type disk struct {
 	cutAt  int           // the power is cut at the cutAt-th change from now; 0: never
 	cut    func()        // does it
 
+	snapshotted map[int]bool // the groups of which the running process has begun a snapshot
+
 	shortage bool // the process has no descriptors left
 	damaged  bool // a file was damaged; the node may refuse to start
 }
@@ -42,6 +44,7 @@ func newDisk(w *World, number int) *disk {
 // use returns the disk for a new process.
 func (d *disk) use() vfs.FS {
 	d.failed, d.shortage = false, false
+	d.snapshotted = map[int]bool{}
 	return process{vfs.Inject(d.mem, d.before), d}
 }
 
@@ -85,6 +88,9 @@ func (d *disk) before(op vfs.Op) error {
 	}
 	if !op.Kind.Changes() {
 		return nil
+	}
+	if op.Kind == vfs.OpCreate {
+		d.delayFirstSnapshot(op.Name)
 	}
 	if d.cutAt > 0 {
 		d.cutAt--

@@ -12,7 +12,7 @@
 //	machine.go  power, processes, pauses        disk.go      slow, full and failing disks
 //	clock.go    clocks that drift and jump      damage.go    flipped bits
 //	plague.go   chooses the faults              operator.go  administers the cluster
-//	traps.go    faults at the steps of a batch  router.go    a vega-router
+//	traps.go    faults at steps of a protocol   router.go    a vega-router
 //
 // # A run
 //

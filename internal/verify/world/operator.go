@@ -43,7 +43,7 @@ var actions = []struct {
 	{featureSettings, 2500, (*operator).changeSetting},
 	{featureAddresses, 3000, (*operator).readdress},
 	{featureTransfers, 1000, (*operator).transfer},
-	{featureSplits, 3000, (*operator).split},
+	{featureSplits, 1200, (*operator).split},
 	{featureVersions, 1500, (*operator).upgrade},
 	{featureLimits, 1000, (*operator).writeAboveLimit},
 }
@@ -132,9 +132,12 @@ func (o *operator) transfer(m *machine) {
 	_ = o.ask(wire.AdminRequest{Op: wire.AdminTransfer, Node: m.id, Partition: new(o.rng.IntN(o.w.cfg.Partitions))})
 }
 
-// split splits one of the first partitions, or the first new one.
+// split splits one of the first partitions, or of the first three new ones.
 func (o *operator) split(*machine) {
-	_ = o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(o.rng.IntN(o.w.cfg.Partitions + 1)), Force: true})
+	partition := o.rng.IntN(o.w.cfg.Partitions + 1 + o.rng.IntN(3))
+	if o.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: &partition, Force: true}) == nil {
+		o.w.witness.batches.reached(stepCopy)
+	}
 }
 
 // upgrade restarts a node with the newest peer protocol.

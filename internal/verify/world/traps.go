@@ -12,23 +12,23 @@ import (
 )
 
 // A batch takes about a millisecond, so faults at random times rarely hit one. A trap is a fault that
-// waits for a step of a batch.
+// waits for a step of a batch, or of a split (splits.go).
 
-// batchStep is a moment in the life of a batch: the first replica of a partition has applied a message.
-type batchStep string
+// trapStep is a moment in the life of a batch or a split. Most begin when a replica has applied an entry.
+type trapStep string
 
 const (
-	stepSomeVotes    batchStep = "after some votes"
-	stepAllVotes     batchStep = "after all votes"
-	stepSomeFinished batchStep = "between two FINISH entries"
-	stepFence        batchStep = "after a FENCE" // in a partition with a pending batch
-	stepRecovery     batchStep = "between two FINISH entries of a recovery"
+	stepSomeVotes    trapStep = "after some votes"
+	stepAllVotes     trapStep = "after all votes"
+	stepSomeFinished trapStep = "between two FINISH entries"
+	stepFence        trapStep = "after a FENCE" // in a partition with a pending batch
+	stepRecovery     trapStep = "between two FINISH entries of a recovery"
 )
 
-var batchSteps = []batchStep{stepSomeVotes, stepAllVotes, stepSomeFinished, stepFence, stepRecovery}
+var batchSteps = []trapStep{stepSomeVotes, stepAllVotes, stepSomeFinished, stepFence, stepRecovery}
 
 type trap struct {
-	step batchStep
+	step trapStep
 	fault
 }
 
@@ -60,9 +60,12 @@ func (w *World) setTraps(ctx context.Context) {
 	if !w.cfg.uses(featureTraps) || len(usual) == 0 {
 		return
 	}
-	v := &w.witness.batches
+	v, steps := &w.witness.batches, batchSteps
+	if w.cfg.uses(featureSplits) {
+		steps = slices.Concat(batchSteps, splitSteps)
+	}
 	for sleepAbout(ctx, w.fate, 400) {
-		t := trap{pick(w.fate, batchSteps), pick(w.fate, usual)}
+		t := trap{pick(w.fate, steps), pick(w.fate, usual)}
 		if len(special) > 0 && w.fate.IntN(3) > 0 {
 			t.fault = pick(w.fate, special)
 		}
@@ -72,7 +75,7 @@ func (w *World) setTraps(ctx context.Context) {
 }
 
 // reached lets the trap of a step strike the coordinator, or the node that has applied the message.
-func (v *batches) reached(step batchStep) {
+func (v *batches) reached(step trapStep) {
 	w := v.w
 	i := slices.IndexFunc(v.traps, func(t trap) bool { return t.step == step })
 	if i < 0 {
@@ -80,7 +83,7 @@ func (v *batches) reached(step batchStep) {
 	}
 	t, victim := v.traps[i], w.running()
 	v.traps = slices.Delete(v.traps, i, i+1)
-	if w.fate.IntN(2) == 0 {
+	if victim == nil || w.fate.IntN(2) == 0 {
 		victim = v.coordinator
 	}
 	// With a delay, the next message may be on its way, or in a log and not yet committed.

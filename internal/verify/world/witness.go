@@ -26,6 +26,7 @@ type witness struct {
 	owners   map[*store.Table]seeded.Machine // its process
 	open     map[*replica.Group]*watched     // the entry that a replica is applying
 	batches  batches
+	splitAt  time.Time // when a replica has last applied a split
 	// duration returns how long a replica needs for an entry; nil: no time. See long_entries.go.
 	duration func(entry []byte) time.Duration
 }
@@ -70,6 +71,7 @@ func (v *witness) Applies(
 		v.batches.coordinator = v.w.running()
 	}
 	v.open[g] = o
+	v.reachSplitSteps(g, entry)
 	m := messageOf(entry)
 	if m == nil || e.early {
 		return o

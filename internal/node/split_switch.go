@@ -1,0 +1,173 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// What a node does when it has applied a split: steps 3 to 5 of fork.go.
+
+// begin executes a split. On the worker, or before it runs.
+func (s *splitter) begin(parent *Partition, f *fork) {
+	q := s.partitions[f.Into]
+	q.open()
+	var room int64
+	var vote *replica.Message
+	if c := s.copies[f.Into]; c != nil {
+		room, vote = c.release(), c.vote
+	}
+	hard := replica.HardState{
+		Replica: f.Group.Configuration().ReplicaOn(s.self), Term: f.First.Term, Commit: f.First.Index,
+	}
+	forms := s.mayForm(q, hard.Replica)
+	switch {
+	// A snapshot of the parent that is about to be installed would replace the log that q needs.
+	case forms && f.filled && parent.receivedUpTo < f.First.Index:
+		s.switchOver(parent, q, f, hard, vote)
+		forms = false
+	case forms:
+		q.mode.Store(modeForming)
+	case f.filled:
+		q.Table.Clear()
+		f.copies.set(0)
+	}
+	s.addSplit(f.Split)
+	s.wg.Go(func() {
+		defer s.reserved.Add(-room)
+		defer f.copies.set(0)
+		formed := !forms || s.form(parent, q, f, hard)
+		f.Image.Close()
+		if formed && s.awaitMajority(q, f) && s.dropMoved(parent, q, f) == nil {
+			parent.splitting.Add(-1)
+			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
+		}
+	})
+}
+
+// mayForm reports whether this node has never had the replica of a new partition with this id. On
+// the worker, or before it runs.
+func (c *cluster) mayForm(q *Partition, id uint64) bool {
+	group := groupID(q.Number)
+	return q.mode.Load() == modeAbsent && id > c.lost.goneUpTo(group) && c.lost.damagedIn(group) == nil
+}
+
+// switchOver starts the replica of a new partition whose table is filled, without a snapshot. vote is a
+// request that has arrived for it; nil: none. On the worker.
+func (s *splitter) switchOver(parent, q *Partition, f *fork, hard replica.HardState, vote *replica.Message) {
+	q.setFork(f)
+	q.reading.BeginTransfer(s.worker.nowMs() + electionTicks*tickMs) // requests wait for the first leader
+	start := replica.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
+	if err := s.groups.addRaft(q, start); err != nil {
+		s.fatal("begin a new partition", err)
+		return
+	}
+	s.saveLater(parent, q)
+	if vote == nil {
+		return
+	}
+	if from, ok := f.Group.Configuration().Node(vote.Raft.GetFrom()); ok {
+		s.worker.host.Receive(from, vote)
+	}
+}
+
+// setFork gives a new partition its first state.
+func (p *Partition) setFork(f *fork) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.Table.SetTime(f.First.Stamp)
+	p.group, p.forkedAt = f.Group, f.First.Index
+}
+
+// saveLater writes the first snapshot of a new partition that is running. The parent keeps its log until then.
+func (s *splitter) saveLater(parent, q *Partition) {
+	parent.unsaved.Add(1)
+	s.wg.Go(func() {
+		if s.writeFirst(q) {
+			parent.unsaved.Add(-1)
+		}
+	})
+}
+
+// form makes this node's replica of a new partition in the background. It returns false if the node closes.
+func (s *splitter) form(parent, q *Partition, f *fork, hard replica.HardState) bool {
+	copied := func() error {
+		f.copies.set(q.Table.Stats().Data)
+		return s.ctx.Err()
+	}
+	if !f.filled {
+		if err := f.fill(q.Table, copied); err != nil {
+			if s.ctx.Err() == nil {
+				s.fatal("copy the entries of a new partition", err)
+			}
+			return false
+		}
+	}
+	q.setFork(f)
+	return s.writeFirst(q) && s.run(q, hard, parent.leads())
+}
+
+// writeFirst waits until a new partition has a snapshot, or is removed. It returns false if the node closes.
+func (s *splitter) writeFirst(q *Partition) bool {
+	for {
+		_, err := s.files.writePartition(s.ctx, q)
+		if err == nil && q.snapshotIndex.Load() > 0 || q.mode.Load() == modeAbsent {
+			return true
+		}
+		pause := pollAtLeast // it is being replaced or split itself
+		if err != nil && s.ctx.Err() == nil {
+			s.logger.Error("cannot write the first snapshot of a new partition; it is tried again",
+				"partition", q.Number, "err", err)
+			pause = splitAgainAfter
+		}
+		if !timeutil.Sleep(s.ctx, pause) {
+			return false
+		}
+	}
+}
+
+// run starts the replica of a new partition, whose first snapshot is durable. It returns false if
+// the node closes.
+func (s *splitter) run(q *Partition, hard replica.HardState, leads bool) bool {
+	return s.worker.do(func() {
+		if err := s.groups.addRaft(q, replica.RaftConfig{Hard: hard, Campaign: leads}); err != nil {
+			s.fatal("begin a new partition", err)
+		}
+	})
+}
+
+// splitAgainAfter is the pause after a failure: the disk may be full, or the leader may have changed.
+const splitAgainAfter = time.Second
+
+// awaitMajority waits until the split is complete, or until the new partition's replica here was
+// removed. A replica can only be removed by an entry after the first one. It returns false if the
+// node closes.
+func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
+	for !f.complete(q.reading.Applied()) && q.mode.Load() != modeAbsent {
+		if !timeutil.Sleep(s.ctx, 10*time.Millisecond) {
+			return false
+		}
+	}
+	return true
+}
+
+// dropMoved deletes the entries that the parent has given to q. An error means that the node closes.
+func (s *splitter) dropMoved(parent, q *Partition, f *fork) error {
+	duty := snapshot.NewDuty(time.Now)
+	bytes, keys := float64(f.copies.bytes), float64(max(q.Table.Len(), 1))
+	dropped := 0.0
+	moved := func(key []byte) bool {
+		if ring.Slot(key) < f.At {
+			return false
+		}
+		dropped++
+		return true
+	}
+	return dropKeys(parent.Table, moved, func() error {
+		f.copies.set(int64(bytes * max(1-dropped/keys, 0)))
+		return duty.Rest(s.ctx)
+	})
+}

@@ -1,0 +1,137 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"testing"
+)
+
+// mirrored describes every entry of a table that has an even last byte.
+func mirrored(t *Table) map[string]string {
+	all := map[string]string{}
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		cursor = t.Scan(cursor, 100, func(e *Entry) {
+			value := e.Value
+			if !IsBlob(e.Kind) {
+				var c Collection
+				c.View(e)
+				value = c.AppendTo(nil)
+			}
+			if evenKey(e.Key) {
+				all[string(e.Key)] = fmt.Sprint(e.Kind, e.Version, e.ExpireAt, string(value))
+			}
+		})
+	}
+	return all
+}
+
+func evenKey(key []byte) bool { return key[len(key)-1]%2 == 0 }
+
+// changeAtRandom makes one write of any kind, as the entry with an index would.
+func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
+	key, m := fmt.Appendf(nil, "string %d", rng.IntN(1500)), Meta{Version: index}
+	kind := rng.IntN(10)
+	if kind >= 7 {
+		key = fmt.Appendf(nil, "hash %d", rng.IntN(8))
+	}
+	h := t.Hash(key)
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	switch kind {
+	case 0:
+		s.Delete(h, key)
+	case 1:
+		s.Append(h, key, make([]byte, 1<<rng.IntN(16)), m)
+	case 2:
+		m.ExpireAt = int64(index) + 200
+		s.SetMeta(h, key, m)
+	case 3, 4, 5, 6:
+		s.Put(h, key, fmt.Append(nil, index), m)
+	default: // the first hashes stay packed, and are changed in place
+		var c Collection
+		c.Open(s, h, key, KindHash, true)
+		c.Set(fmt.Append(nil, rng.IntN(1<<(2*(key[5]-'0')))), fmt.Appendf(nil, "%020d", index))
+		c.Close(m)
+	}
+}
+
+func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
+	for seed := range uint64(3) {
+		rng, mem := rand.New(rand.NewPCG(seed, 0)), NewMemory(0)
+		from, to := New(Options{Memory: mem}), New(Options{Memory: mem, Stripes: 8})
+		index := uint64(0)
+		change := func(times int) {
+			for range times {
+				index++
+				changeAtRandom(from, rng, index)
+			}
+			from.SetTime(int64(index))
+			from.Sweep(int64(index), 500)
+		}
+		change(4000)
+		for range seed { // the keys are stored under other names than they have
+			from.LockMask(from.AllStripes())
+			from.SwapLocked(0, 1, index)
+			from.UnlockMask(from.AllStripes())
+			change(1000)
+		}
+		m := from.Mirror(to, evenKey)
+		for m.Scan() {
+			change(200)
+			m.CopyChanged()
+		}
+		for m.CopyChanged() > 0 {
+		}
+		change(300)
+		before, counted := mem.Data(), int64(0)
+		m.Complete(func(bytes int64) { counted = bytes })
+		to.SetTime(int64(index))
+		want := mirrored(from)
+		if grown := mem.Data() - before; counted != to.Stats().Data || grown < counted/2 {
+			t.Errorf("Data has grown by %d bytes, %d were announced", grown, counted)
+		}
+		change(1000) // the tables share the nodes of large hashes
+		from.Clear()
+		if got := mirrored(to); !maps.Equal(got, want) || len(got) == 0 {
+			t.Errorf("seed %d: the %d copies differ from the %d entries", seed, len(got), len(want))
+		}
+		to.Close()
+		from.Close()
+		if mem.Used() != 0 || mem.Data() != 0 {
+			t.Errorf("%d bytes and %d bytes of data are left", mem.Used(), mem.Data())
+		}
+	}
+}
+
+func TestMirror_BreaksWhenAllKeysChange(t *testing.T) {
+	for name, change := range map[string]func(*Table){
+		"clear":          (*Table).ClearLocked,
+		"swap":           func(t *Table) { t.SwapLocked(0, 1, 2) },
+		"clear database": func(t *Table) { t.ClearDatabaseLocked(0) },
+	} {
+		mem := NewMemory(0)
+		from, to := New(Options{Memory: mem}), New(Options{Memory: mem})
+		for _, key := range []string{"key 0", "\x00db1key 0"} {
+			if err := from.Load(&Entry{Key: []byte(key), Version: 1}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m := from.Mirror(to, evenKey)
+		for m.Scan() {
+		}
+		from.LockMask(from.AllStripes())
+		change(from)
+		from.UnlockMask(from.AllStripes())
+		if !m.Broken() || to.Len() != 2 {
+			t.Errorf("%s: broken %v, %d copies", name, m.Broken(), to.Len())
+		}
+		m.Abort()
+		if to.Len() != 0 {
+			t.Errorf("%s: %d copies are left", name, to.Len())
+		}
+		to.Close()
+		from.Close()
+	}
+}
