@@ -32,7 +32,7 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 		return nil, err
 	}
 	loaded, err := snapshot.LoadAll(ctx, r.fs, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
-		Workers: runtime.GOMAXPROCS(0),
+		Workers: runtime.GOMAXPROCS(0), ConcurrentSinks: true,
 		Cluster: r.dir.Cluster, Partitions: uint32(r.dir.Partitions),
 		Open: r.openForLoad,
 		Progress: func(done, total int64) {

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -33,7 +34,7 @@ func Each(fn func(*store.Entry) error) Sink {
 // read, so the Sink may receive entries before damage is found in a later block. After any error the caller
 // must discard all of them.
 func Load(fs vfs.FS, path string, open func(Meta) (Sink, error)) (Meta, error) {
-	return load(context.Background(), fs, path, nil, open, nil)
+	return load(context.Background(), fs, path, nil, open, nil, 0)
 }
 
 // File is an open snapshot file, which need not be on a disk. A vfs.File is one.
@@ -51,7 +52,7 @@ func LoadFile(f File, open func(Meta) (Sink, error)) (Meta, error) {
 		return Meta{}, err
 	}
 	defer r.Close()
-	return r.load(context.Background(), open, nil)
+	return r.load(context.Background(), open, nil, 0)
 }
 
 // VerifyFile is Verify for an open file, which it closes.
@@ -93,9 +94,10 @@ func (r *fileReader) verify(ctx context.Context, duty *Duty) (Info, error) {
 	return info, nil
 }
 
-// load is Load with an optional check of the header, a context and progress.
+// load is Load with an optional check of the header, a context, progress, and a number of
+// further goroutines that call the Sink.
 func load(ctx context.Context, fs vfs.FS, path string, check func(string, Meta) error,
-	open func(Meta) (Sink, error), progress func(int64),
+	open func(Meta) (Sink, error), progress func(int64), helpers int,
 ) (Meta, error) {
 	r, err := openReader(fs, path)
 	if err != nil {
@@ -107,10 +109,12 @@ func load(ctx context.Context, fs vfs.FS, path string, check func(string, Meta) 
 			return Meta{}, err
 		}
 	}
-	return r.load(ctx, open, progress)
+	return r.load(ctx, open, progress, helpers)
 }
 
-func (r *fileReader) load(ctx context.Context, open func(Meta) (Sink, error), progress func(int64)) (Meta, error) {
+func (r *fileReader) load(
+	ctx context.Context, open func(Meta) (Sink, error), progress func(int64), helpers int,
+) (Meta, error) {
 	if err := r.readState(ctx); err != nil {
 		return Meta{}, err
 	}
@@ -121,7 +125,14 @@ func (r *fileReader) load(ctx context.Context, open func(Meta) (Sink, error), pr
 	if err != nil {
 		return Meta{}, err
 	}
-	if err := r.each(ctx, sink, progress); err != nil {
+	if helpers > 0 {
+		r.helpers = startHelpers(helpers, sink)
+	}
+	err = r.each(ctx, sink, progress)
+	if helpers > 0 {
+		err = cmp.Or(err, r.helpers.finish())
+	}
+	if err != nil {
 		return Meta{}, err
 	}
 	return r.h.Meta, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -17,6 +18,9 @@ type LoadOptions struct {
 	// Workers is the number of files that are read at the same time; less than 1 means 1. A single worker
 	// runs in the caller's goroutine.
 	Workers int
+	// ConcurrentSinks allows several calls of one Sink at the same time. Then a large file gets its share of
+	// the Workers. The parts of a collection still come in their order.
+	ConcurrentSinks bool
 	// Cluster and Partitions must match those of the files. Zero values match any file.
 	Cluster    [16]byte
 	Partitions uint32
@@ -170,7 +174,7 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 		meta, err := load(ctx, l.fs, c.Path, l.check, l.o.Open, func(n int64) {
 			left -= n
 			l.progress(n, 0)
-		})
+		}, l.helpersFor(c.Bytes))
 		l.progress(left, 0) // header and footer, or the unread part of a damaged file
 		if err == nil {
 			p.Meta, p.Path = meta, c.Path
@@ -193,6 +197,18 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 		p.Bad = max(p.Bad, c.Index)
 	}
 	return nil
+}
+
+// helpersFor returns the number of goroutines that a file of this size gets beside its reader.
+func (l *loader) helpersFor(bytes int64) int {
+	const most = 15 // a reader cannot keep more of them busy
+	if !l.o.ConcurrentSinks || l.o.Workers <= 1 {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	share := float64(bytes) / float64(max(l.total, 1))
+	return min(max(int(math.Ceil(share*float64(l.o.Workers)))-1, 0), most)
 }
 
 // check returns an error if a file belongs to another cluster or data directory. That is an operator's

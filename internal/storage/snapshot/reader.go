@@ -48,6 +48,8 @@ type fileReader struct {
 
 	plain []byte // a decompressed body
 	large []byte // a large entry, assembled from its pieces
+
+	helpers *helpers // nil: the reader passes all entries to the sink itself
 }
 
 // openReader reads and verifies header and footer, and checks that the file's name matches its header.
@@ -274,6 +276,21 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, room []store
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")
 	}
+	if b := r.helpers.take(); b != nil {
+		b.body = append(b.body[:0], body...)
+		err := r.decode(at, bh, b.body, room, func(some []store.Entry) error {
+			b.entries = append(b.entries, some...)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		return r.helpers.give(b)
+	}
+	return r.decode(at, bh, body, room, sink)
+}
+
+func (r *fileReader) decode(at int64, bh blockHeader, body []byte, room []store.Entry, sink Sink) error {
 	count, some := uint32(0), room[:0]
 	for rest := body; len(rest) > 0; count++ {
 		some = some[:len(some)+1]

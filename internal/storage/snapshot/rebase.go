@@ -34,7 +34,7 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 				}
 				return nil
 			}, nil
-		}, nil)
+		}, nil, 0)
 	})
 	defer stop()
 	src.next = next

@@ -1,0 +1,96 @@
+package snapshot
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// helpers are goroutines that call the Sink of one file. Storing an entry takes about ten times as long
+// as reading it, so one reader keeps several of them busy. The reader calls the Sink itself if all are
+// busy, and for the parts of large collections, which must stay in their order.
+type helpers struct {
+	sink   Sink
+	full   chan *decodedBlock
+	free   chan *decodedBlock
+	wg     sync.WaitGroup
+	failed atomic.Pointer[error]
+}
+
+// decodedBlock has the entries of one block, which are views into body.
+type decodedBlock struct {
+	body    []byte
+	entries []store.Entry
+}
+
+// blocksPerHelper limits the memory: one block that the helper works on, and two that wait.
+const blocksPerHelper = 3
+
+func startHelpers(count int, sink Sink) *helpers {
+	blocks := count * blocksPerHelper
+	h := &helpers{sink: sink, full: make(chan *decodedBlock, blocks), free: make(chan *decodedBlock, blocks)}
+	for range blocks {
+		h.free <- new(decodedBlock)
+	}
+	for range count {
+		h.wg.Go(func() {
+			for b := range h.full {
+				if err := b.pass(sink); err != nil {
+					h.failed.CompareAndSwap(nil, &err)
+				}
+				h.free <- b
+			}
+		})
+	}
+	return h
+}
+
+func (b *decodedBlock) pass(sink Sink) error {
+	for some := range slices.Chunk(b.entries, sinkEntries) {
+		if err := sink(some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take returns an unused block; nil if the helpers have enough work, or if h is nil.
+func (h *helpers) take() *decodedBlock {
+	if h == nil {
+		return nil
+	}
+	select {
+	case b := <-h.free:
+		b.entries = b.entries[:0]
+		return b
+	default:
+		return nil
+	}
+}
+
+// give passes the entries of a block from take to the Sink, now or later.
+func (h *helpers) give(b *decodedBlock) error {
+	if slices.ContainsFunc(b.entries, func(e store.Entry) bool { return e.Part != store.Whole }) {
+		err := b.pass(h.sink)
+		h.free <- b
+		return err
+	}
+	h.full <- b
+	return h.err()
+}
+
+func (h *helpers) err() error {
+	if failed := h.failed.Load(); failed != nil {
+		return *failed
+	}
+	return nil
+}
+
+// finish waits for the helpers, and returns the first error of the Sink.
+func (h *helpers) finish() error {
+	close(h.full)
+	h.wg.Wait()
+	return h.err()
+}

@@ -1,0 +1,64 @@
+package snapshot
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
+	const keys = 20_000
+	table, back := store.New(store.Options{}), store.New(store.Options{})
+	defer table.Close()
+	defer back.Close()
+	fill(table, "large ", 8000)
+	for i := range keys {
+		key := fmt.Appendf(nil, "key %d", i)
+		check(t, table.Load(&store.Entry{Key: key, Value: key, Version: 1}))
+	}
+	img := table.Image()
+	defer img.Close()
+	fs := newMem(t)
+	path := write(t, fs, testMeta(1, 10), img).Path
+	load := func(sink Sink) error {
+		open := func(Meta) (Sink, error) { return sink, nil }
+		_, err := LoadAll(t.Context(), fs, filepath.Dir(path), []uint32{1},
+			LoadOptions{Workers: 4, ConcurrentSinks: true, Open: open})
+		return err
+	}
+
+	check(t, load(back.LoadAll))
+	if back.Len() != table.Len() {
+		t.Errorf("%d of %d entries come back", back.Len(), table.Len())
+	}
+	for cursor, more := uint64(0), true; more; more = cursor != 0 {
+		cursor = back.Scan(cursor, 100, func(e *store.Entry) {
+			if e.Kind == store.KindString && !bytes.Equal(e.Key, e.Value) {
+				t.Errorf("%s has the value %q", e.Key, e.Value)
+			}
+		})
+	}
+	for name, kind := range collectionKinds {
+		var want, got []byte
+		collection(table, "large "+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })
+		collection(back, "large "+name, kind, func(c *store.Collection) { got = c.AppendTo(nil) })
+		if !bytes.Equal(got, want) {
+			t.Errorf("%s has other elements", name)
+		}
+	}
+
+	refused := errors.New("refused")
+	err := load(Each(func(e *store.Entry) error {
+		if string(e.Key) == "key 7" {
+			return refused
+		}
+		return nil
+	}))
+	if !errors.Is(err, refused) {
+		t.Errorf("the error of the sink became %v", err)
+	}
+}
