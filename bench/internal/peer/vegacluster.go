@@ -110,6 +110,7 @@ type VegaPartition struct {
 	Number   int
 	Leader   string // a node's id
 	Moving   bool
+	Keys     uint64
 	Replicas []struct{ Node, Role string }
 	Target   []string // nodes, the one that is to lead first
 }
@@ -133,6 +134,26 @@ func admin(ctx context.Context, addrs []string, request string) (reply []byte, e
 	}
 	defer c.Close()
 	return c.Admin(ctx, []byte(request))
+}
+
+// Split splits the only partition of a VegaDB cluster, which has so many keys. It waits until each key is
+// in one partition again, and looks every so often.
+func (c *Cluster) Split(ctx context.Context, keys uint64, every time.Duration) error {
+	if _, err := admin(ctx, c.Addrs(), `{"op":"split","partition":0,"force":true}`); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	return c.Nodes[0].Proc.Wait(ctx, every, func() error {
+		s, err := AskVega(ctx, c.Addrs()...)
+		if err != nil {
+			return err
+		}
+		if p := s.Partitions; len(p) < 2 || p[1].Keys == 0 || p[0].Keys+p[1].Keys != keys {
+			return errors.New("the split has not ended")
+		}
+		return nil
+	})
 }
 
 // Roles returns the leader of a VegaDB cluster's first partition, and one of its followers.

@@ -62,6 +62,7 @@ func Cluster() []Row {
 		backupRow(),
 		failoverRow(),
 		joinRow(),
+		splitRow(),
 		dialsRow(),
 	}
 }

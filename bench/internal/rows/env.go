@@ -57,6 +57,7 @@ func All() []Row {
 		everysecRow(),
 		snapshotRow(),
 		restartRow(),
+		restartPartitionsRow(),
 		importRow(),
 		growthRow(),
 		idleRow(),
