@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -50,7 +51,7 @@ func TestSplit_DividesTheEntries(t *testing.T) {
 	if err := f.fill(child, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	if err := dropKeys(parent, g.Moved(), func() error { return nil }); err != nil {
+	if err := new(movedKeys).drop(parent, g.Moved(), func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if parent.Len() != 0 {
@@ -84,7 +85,42 @@ func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 	if err := f.fill(into, func() error { return stop }); err != stop {
 		t.Errorf("fill: %v", err)
 	}
-	if err := dropKeys(table, func([]byte) bool { return false }, func() error { return stop }); err != stop {
-		t.Errorf("dropKeys: %v", err)
+	if err := new(movedKeys).drop(table, func([]byte) bool { return false }, func() error { return stop }); err != stop {
+		t.Errorf("drop: %v", err)
+	}
+}
+
+func TestPartition_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
+	p, child := &Partition{Table: store.New(store.Options{})}, store.New(store.Options{})
+	defer p.Table.Close()
+	defer child.Close()
+	moves := func(key []byte) bool { return ring.Slot(key) >= ring.Slots/2 }
+	var want [database.Count]store.Count
+	for i := range 4 * dropAtOnce {
+		db, expiring := i%3, i%2
+		e := store.Entry{Key: fmt.Append(database.Prefix(db), "key", i), Version: 1, ExpireAt: int64(expiring)}
+		err := p.Table.Load(&e)
+		if moves(e.Key) {
+			err = errors.Join(err, child.Load(&e))
+		} else {
+			want[db].Entries++
+			want[db].Expiring += expiring
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func() error {
+		if got := p.Databases(); got != want || p.Len() != 4*dropAtOnce-child.Len() {
+			return fmt.Errorf("%d keys: %v, not %v", p.Len(), got, want)
+		}
+		return nil
+	}
+	p.splitting.Add(1)
+	p.moved.add(child)
+	err := errors.Join(check(), p.moved.drop(p.Table, moves, check))
+	p.endSplit()
+	if err := errors.Join(err, check()); err != nil {
+		t.Error(err)
 	}
 }

@@ -205,7 +205,7 @@ func (r *restorer) completeSplits() (splitOff []*meta.SplitFrom, made []int, err
 		}
 		p.forks = nil
 		p.splitting.Store(0)
-		err = errors.Join(err, dropKeys(p.Table, p.group.Moved(), ready))
+		err = errors.Join(err, p.moved.drop(p.Table, p.group.Moved(), ready))
 	}
 	if i := slices.Index(splitOff, nil); i >= 0 {
 		err = errors.Join(err,

@@ -66,6 +66,7 @@ type Partition struct {
 	// splitting is the number of splits whose keys the table still has. unsaved is the number of new
 	// partitions that need this partition's log, because they have no snapshot. See fork.go.
 	splitting, unsaved atomic.Int32
+	moved              movedKeys
 	mirror             *mirror // guarded by mu; nil: no keys are being copied for a split
 	forkedAt           uint64  // guarded by mu; the index of the split that has made the replica in this process
 	receivedUpTo       uint64  // the highest index of a snapshot from a leader; used by the worker

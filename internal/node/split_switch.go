@@ -42,7 +42,7 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 		formed := !forms || s.form(parent, q, f, hard)
 		f.Image.Close()
 		if formed && s.awaitMajority(q, f) && s.dropMoved(parent, q, f) == nil {
-			parent.splitting.Add(-1)
+			parent.endSplit()
 			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
 		}
 	})
@@ -59,6 +59,7 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 // request that has arrived for it; nil: none. On the worker.
 func (s *splitter) switchOver(parent, q *Partition, f *fork, hard replica.HardState, vote *replica.Message) {
 	q.setFork(f)
+	parent.moved.add(q.Table)
 	q.reading.BeginTransfer(s.worker.nowMs() + electionTicks*tickMs) // requests wait for the first leader
 	start := replica.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
@@ -107,6 +108,7 @@ func (s *splitter) form(parent, q *Partition, f *fork, hard replica.HardState) b
 		}
 	}
 	q.setFork(f)
+	parent.moved.add(q.Table)
 	return s.writeFirst(q) && s.run(q, hard, parent.leads())
 }
 
@@ -166,7 +168,7 @@ func (s *splitter) dropMoved(parent, q *Partition, f *fork) error {
 		dropped++
 		return true
 	}
-	return dropKeys(parent.Table, moved, func() error {
+	return parent.moved.drop(parent.Table, moved, func() error {
 		f.copies.set(int64(bytes * max(1-dropped/keys, 0)))
 		return duty.Rest(s.ctx)
 	})

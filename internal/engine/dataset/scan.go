@@ -112,7 +112,7 @@ func (d *Dataset) CountKeys(db int, includes func(*node.Partition) bool) (n int6
 	}
 	for _, p := range d.Present() {
 		if includes(p) {
-			n += int64(p.Table.Len())
+			n += int64(p.Len())
 		}
 	}
 	return n
@@ -138,7 +138,7 @@ func (d *Dataset) countDatabases(includes func(*node.Partition) bool) (all [data
 			if !includes(p) {
 				continue
 			}
-			for db, n := range p.Table.Databases() {
+			for db, n := range p.Databases() {
 				all[db].Entries += n.Entries
 				all[db].Expiring += n.Expiring
 			}
