@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -63,7 +64,7 @@ type Watcher struct {
 	prefix bool
 
 	mu    sync.Mutex
-	parts []watchedPartition // guarded by mu; the partitions never change
+	parts []watchedPartition // guarded by mu; a split adds one
 }
 
 type watchedPartition struct {
@@ -157,6 +158,7 @@ func (w *Watcher) request(
 ) error {
 	if w.prefix {
 		flags |= wire.WatchPrefix
+		w.c.searchPartition(ctx, p.number) // it may have just been split off
 	} else if r := w.c.routes.Load(); r != nil {
 		p.number = r.slots.Of([]byte(w.key)) // it may have been split since
 	}
@@ -196,10 +198,11 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 		var all sync.WaitGroup
 		defer all.Wait()
 		defer cancel()
-		for i := range w.parts {
-			all.Go(func() { w.fetch(ctx, i, pages) })
-		}
-		for {
+		for fetched := 0; ; {
+			for ; fetched < len(w.parts); fetched++ { // only this goroutine changes w.parts
+				part, p := fetched, w.parts[fetched]
+				all.Go(func() { w.fetch(ctx, part, p, pages) })
+			}
 			select {
 			case page := <-pages:
 				if !w.yieldPage(&page, yield) {
@@ -215,8 +218,7 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 
 // fetch sends the pages of one partition to a channel, until ctx ends or there is a permanent
 // error. It fetches a page when the loop has taken the previous one, so a slow loop needs little memory.
-func (w *Watcher) fetch(ctx context.Context, part int, pages chan<- watchPage) {
-	p := w.parts[part]
+func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages chan<- watchPage) {
 	for {
 		var reply wire.Response
 		page := watchPage{part: part}
@@ -257,6 +259,11 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 			break
 		}
 		at := wire.Place{Index: c.At.Index, Seen: c.At.Seen + 1}
+		if c.Type == wire.ChangeSplit {
+			w.addPartition(int(c.Previous), c.At.Index)
+			w.advance(page.part, at)
+			continue
+		}
 		if !w.prefix && c.Type != wire.ChangeExpire {
 			at = wire.Place{Index: c.At.Index + 1} // an entry of the log changes a key once
 		}
@@ -300,6 +307,19 @@ func (w *Watcher) changeOf(c *wire.Change) Change {
 	return change
 }
 
+// addPartition follows a partition from the index at which it was split off.
+func (w *Watcher) addPartition(number int, index uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.follows(number) {
+		w.parts = append(w.parts, watchedPartition{number, wire.Place{Index: index + 1}})
+	}
+}
+
+func (w *Watcher) follows(partition int) bool {
+	return slices.ContainsFunc(w.parts, func(p watchedPartition) bool { return p.number == partition })
+}
+
 func (w *Watcher) advance(part int, at wire.Place) {
 	w.mu.Lock()
 	w.parts[part].at = at
@@ -325,29 +345,27 @@ func (w *Watcher) Position() string {
 	return strings.Join(texts, ",")
 }
 
+// setPosition reads a Position. That of a prefix lacks the partitions that were split off later: the
+// changes of their parents name them.
 func (w *Watcher) setPosition(text string) error {
-	texts := []string{"0:" + text}
-	if w.prefix {
-		texts = strings.Split(text, ",")
-	}
-	if w.prefix && strings.Contains(text, ":") && len(texts) < len(w.parts) {
-		return &Error{
-			Op:      wire.OpWatch.Name(),
-			Key:     w.key,
-			Status:  Status(wire.Compacted),
-			Message: "partitions were split since: read the keys again, and begin a new watch",
+	invalid := w.invalidArgument(fmt.Sprintf("%q is not a position of this watch", text))
+	if !w.prefix {
+		at, err := placeOf(text)
+		if err != nil {
+			return invalid
 		}
+		w.parts[0].at = at
+		return nil
 	}
-	if len(texts) != len(w.parts) {
-		return w.invalidArgument(fmt.Sprintf("the position %q is not one of this prefix in this cluster", text))
-	}
-	for i := range w.parts {
-		number, place, _ := strings.Cut(texts[i], ":")
-		at, err := placeOf(place)
-		if err != nil || w.prefix && number != strconv.Itoa(i) {
-			return w.invalidArgument(fmt.Sprintf("%q is not a position of a Watcher", text))
+	w.parts = nil
+	for part := range strings.SplitSeq(text, ",") {
+		name, place, _ := strings.Cut(part, ":")
+		number, badNumber := strconv.ParseUint(name, 10, 16)
+		at, badPlace := placeOf(place)
+		if badNumber != nil || badPlace != nil || w.follows(int(number)) {
+			return invalid
 		}
-		w.parts[i].at = at
+		w.parts = append(w.parts, watchedPartition{int(number), at})
 	}
 	return nil
 }

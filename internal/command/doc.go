@@ -85,7 +85,7 @@
 //	15 watch        [flag 1: all keys that begin with key] expire at i64
 //	16 swap         no key; must be the only op of its entry. The flags are the numbers of two
 //	                databases, four bits each
-//	17 split        no key; new partition << 16 | its first slot, i64
+//	17 split        no key; new partition << 16 | its first slot, i64; flag 1: watches of prefixes go on
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn

@@ -72,6 +72,9 @@ const storeCompact OpFlags = 1
 // watchPrefix is the option of watch: all keys that begin with the key.
 const watchPrefix OpFlags = 1
 
+// splitWatches is the option of split: watches of prefixes go on in both partitions.
+const splitWatches OpFlags = 1
+
 // Option of flush.
 const (
 	// flushOne: only the database in the lower four bits.
@@ -120,7 +123,7 @@ var formats = [...]struct {
 	opOnce:    {onceCut | onceAfter, hasSession | hasValue},
 	opWatch:   {watchPrefix, hasKey | hasTime},
 	opSwap:    {swapBits, 0},
-	opSplit:   {0, hasDelta},
+	opSplit:   {splitWatches, hasDelta},
 	opLend:    {0, hasKey | hasDelta},
 	opTake:    {hasExpiry, hasKey | mayExpire | hasKind | hasDelta},
 

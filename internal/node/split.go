@@ -168,8 +168,11 @@ func (s *splitter) propose(into int, from *meta.SplitFrom) {
 	}
 	defer p.lockWrites().Unlock()
 	p.splitProposedAt = time.Now()
-	err := s.requests.propose(p, s.now.Now(), command.AppendSplit(command.Begin(nil), split), false, nil)
-	if err != nil {
+	entry := command.AppendSplit(command.Begin(nil), split)
+	if s.meta.agreedVersion() >= versionGrowth {
+		command.KeepWatches(entry)
+	}
+	if err := s.requests.propose(p, s.now.Now(), entry, false, nil); err != nil {
 		s.logger.Debug("a split was not proposed; it is tried again", "partition", p.Number, "err", err)
 	}
 }

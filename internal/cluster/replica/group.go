@@ -229,7 +229,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		g.stamp = g.appliedStamp
 	}
 	if s, ok := command.SplitOf(entry); ok {
-		return g.split(s)
+		return g.split(s, command.KeepsWatches(entry))
 	}
 	return nil
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // ErrMoved refuses an entry with a key that a split has moved to another group. Nothing of the
@@ -53,7 +55,7 @@ func (g *Group) HasSplit(into int) bool {
 // split gives slots to a new group, which begins with the members, the sessions and the watches of
 // this one, and at the same index. So versions and session tokens do not go back, and a repeated
 // write is found.
-func (g *Group) split(s command.Split) error {
+func (g *Group) split(s command.Split, keepWatches bool) error {
 	if !g.MaySplit(s) {
 		return nil
 	}
@@ -73,14 +75,31 @@ func (g *Group) split(s command.Split) error {
 	g.fork = fork
 	g.borders = borders{s.At, append(slices.Clip(g.borders.splits), s)}
 	if g.watches != nil {
-		g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
-		// A watch of a prefix must be restarted, also in the new partition.
-		g.watches.dropChanges(func(w *keyWatch) bool { return w.Prefix }, g.applied)
-		if g.watches.none() {
-			g.watches = nil
-		}
+		g.splitWatches(s, keepWatches)
 	}
 	return nil
+}
+
+// splitWatches ends the watches of the keys that have moved. Watches of prefixes either end too, or get
+// a change that names the new partition, where their clients go on after this index.
+func (g *Group) splitWatches(s command.Split, keep bool) {
+	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
+	isPrefix := func(w *keyWatch) bool { return w.Prefix }
+	if keep {
+		c := wire.Change{Type: wire.ChangeSplit, At: wire.Place{Index: g.applied}, Previous: uint64(s.Into)}
+		body := c.Append(nil)
+		for _, w := range g.watches.sorted() {
+			if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
+				g.watches.push(w, change{c.At, body})
+			}
+		}
+		g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them
+	} else {
+		g.watches.dropChanges(isPrefix, g.applied)
+	}
+	if g.watches.none() {
+		g.watches = nil
+	}
 }
 
 // Fork returns the group that began with the last applied entry; nil: none. Its table has the

@@ -126,6 +126,7 @@
 //	   package auth: stored users with the rules of Redis's ACL, and VEGA AS RULES
 //	14 packages meta and ring: up to ring.MaxPartitions partitions, whatever the cluster began with
 //	   package node: callSplitReady; a replica can begin with a replica.RecordFork in its own log
+//	   package command: KeepWatches
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that

@@ -69,6 +69,9 @@ const (
 	ChangeDelete ChangeType = 2
 	ChangeExpire ChangeType = 3
 	ChangeClear  ChangeType = 4 // all keys of the database were deleted together; there is no key
+	// ChangeSplit is only for a prefix, and has no key. The partition with the number in Change.Previous was split
+	// off, and has the later changes of some keys.
+	ChangeSplit ChangeType = 5
 )
 
 // Change is one change of a key.

@@ -134,7 +134,8 @@ func (c *Conn) forwardWatch(r *request.Request, slots *ring.Table) (pending bool
 	}
 	partition := slots.Of(body.Key)
 	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
-		if uint64(body.Partition) >= uint64(slots.Len()) {
+		// This proxy may not have heard yet of a split that the client knows from its watch.
+		if uint64(body.Partition) >= uint64(ring.Room(slots.Len())) {
 			return false, request.ErrNoPartition
 		}
 		partition = int(body.Partition)

@@ -93,6 +93,8 @@ var withinPartitions = []entry{
 	{mutant.EarlyParentSnapshot, "a partition writes a snapshot while a new one still needs its log",
 		"node `snapshotFiles.imageOf`",
 		"node", "TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut", false},
+	{mutant.UnannouncedSplit, "a watch of a prefix does not learn of a new partition", "replica `Group.splitWatches`",
+		"cluster/replica", "TestSplit_WatchOfAPrefixGoesOnInBothPartitions", false},
 	{mutant.UncheckedCommit, "a transaction is executed although a watched key has changed",
 		"command `Applier.several`",
 		"cluster/replica", "TestSession_EntryWithARepeatedWriteIsNotExecuted", false},

@@ -75,6 +75,7 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.StaleCopy:           "-partitions 1 -nodes 3 -faults none -features splits",
 	mutant.UnrecordedFork:      "-partitions 1 -nodes 3 -faults kill,power -features splits,traps",
 	mutant.EarlyParentSnapshot: "-partitions 1 -nodes 3 -faults kill,power -features splits,traps",
+	mutant.UnannouncedSplit:    "-partitions 1 -nodes 3 -faults none -features splits,watches",
 	mutant.SecondCluster:       "-faults none -features wiped",
 	mutant.StuckClock:          "-faults none -features wrong-clock",
 	mutant.FollowerLimit:       "-faults none -features limits",

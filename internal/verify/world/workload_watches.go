@@ -107,12 +107,12 @@ func (f *watcher) see(c client.Change) {
 	f.values[c.Key] = counted(c.Value)
 }
 
-// ended checks the reason why a watch has ended. Only a split or a wrong clock lets a cluster
+// ended checks the reason why a watch has ended. Only a wrong clock lets a cluster
 // forget changes within a run.
 func (f *watcher) ended(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
-	case errors.Is(err, client.ErrCompacted) && (f.w.cfg.uses(featureSplits) || f.w.skew != skew{}):
+	case errors.Is(err, client.ErrCompacted) && f.w.skew != skew{}:
 		f.w.happened("watches: begun anew")
 	default:
 		f.w.fail("the watch of %s ends: %v", f.key, err)
