@@ -144,8 +144,8 @@ $(REDIS_7)/bin/redis-server:
 	micromamba create -y -q -p $(REDIS_7) -c conda-forge redis-server=7.2
 
 .PHONY: test-scripts
-test-scripts: $(REDIS_7)/bin/redis-server ## generated scripts in the engine and in a real redis-server 7.2, CHECKS of each kind (micromamba installs it in REDIS_7 if it is missing)
-	REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS)
+test-scripts: $(REDIS_7)/bin/redis-server ## generated scripts in the engine, a node and a real redis-server 7.2, CHECKS of each kind (micromamba installs it in REDIS_7 if it is missing; NODES=3: at a proxy port, with 12 partitions)
+	REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES)
 
 .PHONY: test-redis
 test-redis: $(REDIS)/bin/redis-server ## CHECKS generated sequences of commands in VegaDB and in a real redis-server 8.8 (micromamba installs it in REDIS if it is missing): replies and data (SEED=1234 CHECKS=1 for one of them; NODES=3: at a proxy port, with 12 partitions)

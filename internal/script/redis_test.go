@@ -29,6 +29,7 @@ type bench struct {
 	redis  *realredis.Conn
 	data   [4]*realredis.Conn // for the engine, by RESP version
 	engine *Engine
+	server *realredis.Conn // a VegaDB that takes the place of the engine; nil: none
 	resp   int
 }
 
@@ -45,7 +46,11 @@ func newBench(t *testing.T, version int) *bench {
 // replies runs a script in both and returns what the client gets.
 func (b *bench) replies(source string, keys []string, args ...string) (redis, ours string) {
 	command := append([]string{"EVAL", source, strconv.Itoa(len(keys))}, keys...)
-	redis = b.redis.Do(append(command, args...)...)
+	command = append(command, args...)
+	redis = b.redis.Do(command...)
+	if b.server != nil {
+		return redis, b.server.Do(command...)
+	}
 
 	w := resp.Writer{Proto: b.resp}
 	s, err := b.engine.Load(source)
@@ -125,8 +130,9 @@ func equivalent(redis, ours string) bool {
 var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 
 // TestExpressions_GiveTheResultsOfRedis compares generated expressions:  go test -tags redis -run Expressions -rapid.checks 10000
-func TestExpressions_GiveTheResultsOfRedis(t *testing.T) {
-	b := newBench(t, 2)
+func TestExpressions_GiveTheResultsOfRedis(t *testing.T) { newBench(t, 2).compareExpressions(t) }
+
+func (b *bench) compareExpressions(t *testing.T) {
 	for _, name := range sortedKeys(kinds) {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
@@ -148,18 +154,45 @@ func TestExpressions_GiveTheResultsOfRedis(t *testing.T) {
 func TestPrograms_GiveTheResultsOfRedis(t *testing.T) {
 	for version := 2; version <= 3; version++ {
 		b := newBench(t, version)
-		rapid.Check(t, func(t *rapid.T) {
-			b.redis.Do("FLUSHALL")
-			source := gen{t}.program()
-			redis, ours := b.replies(source, []string{"a", "b"}, "1", "x", "2.50")
-			if !equivalent(redis, ours) {
-				t.Fatalf("%s\nRedis %q\nours  %q", source, redis, ours)
+		b.comparePrograms(t, b.data[version])
+	}
+}
+
+// showKey is a script that returns the type and the value of a key.
+const showKey = `local key = KEYS[1]
+local kind = redis.call('TYPE', key).ok
+local read = {none = {'GET', key}, string = {'GET', key}, list = {'LRANGE', key, 0, -1}, hash = {'HGETALL', key},
+	set = {'SORT', key, 'ALPHA'}, zset = {'ZRANGE', key, 0, -1, 'WITHSCORES'}}
+return {kind, redis.call(unpack(read[kind]))}`
+
+// comparePrograms needs a connection to the data that our scripts change.
+func (b *bench) comparePrograms(t *testing.T, data *realredis.Conn) {
+	rapid.Check(t, func(t *rapid.T) {
+		b.redis.Do("FLUSHALL")
+		data.Do("DEL", "a", "b", "c")
+		source := gen{t}.program()
+		redis, ours := b.replies(source, []string{"a", "b"}, "1", "x", "2.50")
+		if !equivalent(redis, ours) {
+			t.Fatalf("%s\nRedis %q\nours  %q", source, redis, ours)
+		}
+		for _, key := range []string{"a", "b", "c"} {
+			redis, ours := b.redis.Do("EVAL", showKey, "1", key), data.Do("EVAL", showKey, "1", key)
+			if redis[0] != '*' || !equivalent(redis, ours) {
+				t.Fatalf("%s\n%s in Redis %q\nours %q", source, key, redis, ours)
 			}
-			for _, key := range []string{"a", "b", "c"} {
-				if redis, ours := b.redis.Do("DUMP", key), b.data[version].Do("DUMP", key); !equivalent(redis, ours) {
-					t.Fatalf("%s\n%s in Redis %q\nours %q", source, key, redis, ours)
-				}
-			}
-		})
+		}
+	})
+}
+
+// CompareServer runs the generated scripts in Redis and in the VegaDB at an address. It is for package
+// script_test, which alone can import the server.
+func CompareServer(t *testing.T, address string) {
+	for version := 2; version <= 3; version++ {
+		b := newBench(t, version)
+		b.server = realredis.Dial(t, address, fmt.Sprintf("HELLO %d", version))
+		if version == 2 {
+			b.compareExpressions(t)
+		}
+		b.comparePrograms(t, b.server)
 	}
 }
