@@ -124,9 +124,9 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		}
 	}
 	c := newHarness(t, harnessOptions{}).connect()
-	got := c.send(encoded("PSUBSCRIBE", strings.Repeat("?", 1<<20)))
+	got := c.send(encoded("PSUBSCRIBE", strings.Repeat("[a]", 1<<20/3)))
 	if !strings.HasPrefix(got, "-ERR too many subscriptions") {
-		t.Errorf("a pattern that compiles to 32 MiB: %.80q", got)
+		t.Errorf("a pattern of 1 MiB that compiles to more than 13 MiB: %.80q", got)
 	}
 }
 
