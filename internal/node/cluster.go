@@ -40,6 +40,7 @@ type ClusterOptions struct {
 
 	KeepBytes       int64 // log of each group in memory, for slow followers; 0: 256 KiB
 	GroupCommitFrom int   // see raftloop.Options
+	LargeFrom       int   // members from which the cluster is large (relay.go); 0: 13
 	KeepLeaders     bool  // no transfers to preferred leaders; for the laboratory's scenarios
 	SecretCreated   bool  // Secret was created at this start, so no other node can have it
 	TLS             *tls.Config
@@ -88,6 +89,7 @@ type cluster struct {
 	addr, adminAddr string
 
 	leaders     leaders
+	relay       relayer
 	users       atomic.Value // string: the document of the last call of Changed
 	metaCurrent atomic.Bool  // the meta state has been confirmed as current since the start
 
@@ -159,6 +161,8 @@ const (
 	kindLeaders  = 2
 	kindDamaged  = 3
 	kindExchange = 4
+	kindReport   = 8 // see package relay
+	kindUpdate   = 9
 )
 
 // Kinds of calls between nodes.
@@ -208,6 +212,7 @@ func (n *Node) openCluster() error {
 		Refused:       c.refusedByPeer,
 		WrongCluster:  c.peerOfAnotherCluster,
 		Lost:          c.framesLost,
+		ManyPeers:     c.relay.large.Load,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.
 		Limits: transport.Limits{
 			FrameBytes: wal.FormatRecordBytes + raftloop.SendBytes, QueueBytes: n.opts.messageBytes(),
@@ -256,6 +261,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	c.peers.init()
 	n.clientMemory.peers.Store(&c.peers)
 	c.lost.init()
+	c.relay.c = c
 	c.leaders.init(len(n.partitions) + 1)
 	c.worker = newWorker(n, boot>>8)
 	c.meta.worker = c.worker

@@ -96,7 +96,7 @@ func (c *controller) run(stop <-chan struct{}) {
 		case <-c.worker.clock.next(controlEvery):
 		case <-c.wakeController:
 			select { // wait a moment, so that several changes are handled together
-			case <-time.After(controlDelay):
+			case <-time.After(c.pauseFor(controlDelay)):
 			case <-stop:
 				return
 			}

@@ -154,6 +154,7 @@
 //	Partition.mu → pendingBatch.mu, backups.adding
 //	metaReplica.snapshotting → metaReplica.mu
 //	topology.mu → leaders.mu
+//	relayer.receiving → leaders.mu, peerStates.mu
 //
 // Several partitions are locked in ascending order. lifecycle.mu, which protects Load and Close, is never held
 // together with these locks. No other lock is taken while one of the remaining locks is held (those of
@@ -212,7 +213,7 @@
 //	rediscover
 //	meta, membership, controller,     the meta group: members, placement, function libraries
 //	libraries
-//	leaders, topology, mover          leaders; moves of replicas, with package reconfig
+//	leaders, relay, topology, mover   leaders; moves of replicas, with package reconfig
 //	groups, damaged_replicas,         creation and removal of replicas
 //	lostreplicas
 //	participant, coordinator          transactions across partitions

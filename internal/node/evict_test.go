@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -95,7 +96,7 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	c.stop(2)
 	for _, n := range c.nodes[:2] {
 		eventually(t, "the others notice that a node is dead", func() bool { return n.cluster.peers.silent(c.ids[2]) })
-		n.cluster.peers.setFlags(c.ids[2], leadersOverMemory)
+		n.cluster.peers.setNewerFlags(c.ids[2], math.MaxUint64, leadersOverMemory)
 		n.SetEviction("allkeys-random")
 		n.evictor.notify()
 	}

@@ -1,19 +1,23 @@
 package node
 
 import (
+	"bytes"
 	"encoding/binary"
 	"sync"
-	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // leaders stores the last known leader of each group. Each node broadcasts the groups that it
 // leads, and the highest term counts. A wrong entry only costs a redirect.
 type leaders struct {
-	mu            sync.RWMutex
-	byGroup       []leadership // index: group; guarded by mu
-	lastBroadcast time.Time    // only used by the worker
+	mu      sync.RWMutex
+	byGroup []leadership // index: group; guarded by mu
+
+	// The last frame that this node has broadcast, and its number. Only used by the worker.
+	broadcast []byte
+	sequence  uint64
 }
 
 type leadership struct {
@@ -66,6 +70,8 @@ func (l *leaders) noOther(group uint32, self ring.NodeID) bool {
 // reached its memory limit; 8: writes should wait for its memory; the upper bits: see memoryFlags),
 // the sender's peer address (length u8, bytes), then for each group that it leads: group u32, term
 // u64. The flags scriptOverdue and repliesFull are sent last, as groups that older nodes ignore.
+// The first group is of the same kind: its term numbers the sender's different frames, because a
+// relayed frame can arrive after a newer one.
 const (
 	leadersDeclining  = 1
 	leadersDiskFull   = 2
@@ -77,18 +83,50 @@ const (
 
 	repliesFullGroup   = 1<<31 - 1
 	scriptOverdueGroup = 1<<31 - 2
+	sequenceGroup      = 1<<31 - 3
 )
 
-// broadcastLeaders sends the groups that this node leads to all other members. On the worker.
+// broadcastLeaders makes the groups that this node leads known to all other members: directly, or
+// through the relay. On the worker.
 func (c *cluster) broadcastLeaders() {
 	view := c.meta.view.Load()
 	if view == nil {
 		return
 	}
-	c.leaders.lastBroadcast = time.Now()
+	l := &c.leaders
+	changed := !bytes.Equal(c.leadersFrame(view), l.broadcast)
+	if changed {
+		l.sequence++
+		l.broadcast = c.leadersFrame(view)
+	}
+	for i := range view.Members {
+		if id := view.Members[i].ID; id != c.self && c.relay.sendsDirectly(id, changed) {
+			c.transport.SendUrgent(id, l.broadcast)
+		}
+	}
+	c.relay.report(l.broadcast[1:])
+}
+
+// sendLeaders sends the groups that this node leads to a peer that has connected. On the worker.
+func (c *cluster) sendLeaders(to ring.NodeID) {
+	view := c.meta.view.Load()
+	if view == nil || view.Member(to) == nil {
+		return
+	}
+	if !bytes.Equal(c.leadersFrame(view), c.leaders.broadcast) {
+		c.broadcastLeaders()
+		return
+	}
+	c.transport.SendUrgent(to, c.leaders.broadcast)
+}
+
+// leadersFrame returns this node's frame of leaders, with the present number. On the worker.
+func (c *cluster) leadersFrame(view *meta.State) []byte {
 	frame := []byte{kindLeaders, c.flags()}
 	addr := c.o.AdvertisePeer[:min(len(c.o.AdvertisePeer), 255)]
 	frame = append(append(frame, byte(len(addr))), addr...)
+	frame = binary.LittleEndian.AppendUint32(frame, sequenceGroup)
+	frame = binary.LittleEndian.AppendUint64(frame, c.leaders.sequence)
 	c.worker.host.Groups(func(group uint32) {
 		if st, ok := c.worker.host.Status(group); ok && st.Leads {
 			frame = binary.LittleEndian.AppendUint32(frame, group)
@@ -111,20 +149,19 @@ func (c *cluster) broadcastLeaders() {
 		frame = binary.LittleEndian.AppendUint32(frame, repliesFullGroup)
 		frame = binary.LittleEndian.AppendUint64(frame, 0)
 	}
-	for i := range view.Members {
-		if id := view.Members[i].ID; id != c.self {
-			c.transport.SendUrgent(id, frame)
-		}
-	}
+	return frame
 }
 
-// receiveLeaders processes a frame of leaders.
-func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) {
+// receiveLeaders processes a frame of leaders. It returns false if the frame is malformed or outdated.
+func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 	if len(b) < 2 || len(b) < 2+int(b[1]) || (len(b)-2-int(b[1]))%leaderBytes != 0 {
-		return
+		return false
 	}
 	groups := 2 + int(b[1]) // start of the groups
-	c.peers.setAddr(from, string(b[2:groups]))
+	var sequence uint64     // older nodes send none
+	if len(b) > groups && binary.LittleEndian.Uint32(b[groups:]) == sequenceGroup {
+		sequence = binary.LittleEndian.Uint64(b[groups+4:])
+	}
 	flags := uint16(b[0])
 	if last := len(b) - leaderBytes; last >= groups && binary.LittleEndian.Uint32(b[last:]) == repliesFullGroup {
 		flags, b = flags|repliesFull, b[:last]
@@ -132,7 +169,10 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) {
 	if last := len(b) - leaderBytes; last >= groups && binary.LittleEndian.Uint32(b[last:]) == scriptOverdueGroup {
 		flags, b = flags|scriptOverdue, b[:last]
 	}
-	c.peers.setFlags(from, flags)
+	if !c.peers.setNewerFlags(from, sequence, flags) {
+		return false
+	}
+	c.peers.setAddr(from, string(b[2:groups]))
 	if b[0]&leadersOverMemory != 0 {
 		c.evictor.notify()
 	}
@@ -144,4 +184,5 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) {
 	if changed {
 		c.topology.changed()
 	}
+	return true
 }

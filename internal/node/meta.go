@@ -147,15 +147,21 @@ func (m *metaReplica) Apply(index, term uint64, entry []byte, _ command.Sink) er
 	}
 	m.group.Advance(index, term, nil)
 	m.view.Store(m.state.Clone())
-	if id, _, err := meta.DecodeCommand(entry[metaStampBytes:]); err == nil {
-		if w := m.waiting[id]; w != nil {
-			delete(m.waiting, id)
-			w <- result
-		}
-	}
+	m.answerProposer(entry[metaStampBytes:], result)
 	m.mu.Unlock()
 	m.changed()
 	return nil
+}
+
+// answerProposer passes the result of a command on, if this node has proposed it. mu is held.
+func (m *metaReplica) answerProposer(encoded []byte, result meta.Result) {
+	if len(m.waiting) == 0 {
+		return // nearly always in a large cluster, and decoding takes half of the time of an entry
+	}
+	if id, _, err := meta.DecodeCommand(encoded); err == nil && m.waiting[id] != nil {
+		m.waiting[id] <- result
+		delete(m.waiting, id)
+	}
 }
 
 // Advance records an entry without a command.

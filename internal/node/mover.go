@@ -17,15 +17,21 @@ import (
 // Moves of replicas. Package reconfig decides the next step for each group that this node leads, and this
 // file executes it.
 
-// minMaintainInterval is the minimum time between two calls of maintain.
+// minMaintainInterval is the minimum time between two calls of maintain, before pauseFor.
 const minMaintainInterval = 5 * time.Millisecond
+
+// pauseFor lengthens a pause between two passes over all partitions: with 1,000, to eleven times. Each
+// pass takes longer then, and more changes share an entry of the meta group, which every node applies.
+func (c *cluster) pauseFor(pause time.Duration) time.Duration {
+	return pause * time.Duration(1+len(c.present())/100)
+}
 
 // maintain runs the periodic work of all groups: moves, leader transfers, and the removal of
 // unwanted replicas. On the worker.
 func (w *worker) maintain() {
 	now := time.Now()
 	passed := now.Sub(w.lastMaintained)
-	if passed < reconfig.Every && (passed < minMaintainInterval || !w.maintainSoon.Load()) {
+	if passed < reconfig.Every && (!w.maintainSoon.Load() || passed < w.n.cluster.pauseFor(minMaintainInterval)) {
 		return
 	}
 	w.maintainSoon.Store(false)
@@ -37,7 +43,7 @@ func (w *worker) maintain() {
 	w.checkImpeded()
 	others := w.peerView()
 	var reports []meta.GroupReport
-	moving := false
+	moving, anyDamaged := false, len(w.n.cluster.lost.damagedGroups()) > 0
 	for group := range uint32(min(len(view.Placements), len(w.n.partitions)) + 1) {
 		pl := view.Group(uint64(group))
 		if pl.From != nil {
@@ -48,6 +54,9 @@ func (w *worker) maintain() {
 			if p.mode.Load() <= modeConverting {
 				w.convertToRaft(p, pl)
 				continue
+			}
+			if _, here := w.host.Has(group); !here && !anyDamaged {
+				continue // most partitions of a large cluster
 			}
 		}
 		st, here := w.host.Status(group)
@@ -299,6 +308,7 @@ func (w *worker) removeReplica(st *replica.Status, pl *meta.Placement) {
 	n.cluster.lost.dropped.Add(1)
 	p.reading.Drop() // reads in progress must not return data that is about to be deleted
 	w.host.Remove(st.Group)
+	n.cluster.relay.requestAll()
 	n.cluster.lost.setGone(st.Group, st.Replica)
 	if err != nil {
 		n.logger.Error("cannot record that a replica is gone", "err", err)

@@ -27,6 +27,10 @@ func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 		n.worker.frame(from, slices.Clone(frame[1:]))
 	case kindLeaders:
 		n.cluster.receiveLeaders(from, frame[1:])
+	case kindReport:
+		n.cluster.relay.receiveReport(from, frame[1:])
+	case kindUpdate:
+		n.cluster.relay.receiveUpdate(from, frame[1:])
 	case kindExchange:
 		n.transactions.Exchange.Receive(from, frame[1:])
 	case kindDamaged:
@@ -39,7 +43,7 @@ func (h *peerHandler) PeerUp(node ring.NodeID, boot uint64) {
 	n := (*Node)(h)
 	n.cluster.peers.connected(node, boot)
 	if n.ready.Load() {
-		n.worker.do(n.cluster.broadcastLeaders)
+		n.worker.do(func() { n.cluster.sendLeaders(node) })
 	}
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,12 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// peerStates is the information about other nodes from their own messages: the last contact, their
-// addresses, full disks and damaged replicas. It is lost when the node stops (soft state, see
+// peerStates is the information about other nodes from their own messages or from the relay: the last
+// contact, their addresses, full disks and damaged replicas. It is lost when the node stops (soft state, see
 // docs/decisions/0017-soft-state.md). The facts on which all nodes agree are in the meta group.
 type peerStates struct {
 	began time.Time // see steadyMs
-	heard sync.Map  // ring.NodeID → *sign
+	heard sync.Map  // ring.NodeID → *peerContact
 	// joined holds the peer addresses that this node got when it joined, and hints possible addresses of silent
 	// peers, see rediscover.go. Both: ring.NodeID → string.
 	joined, hints sync.Map
@@ -30,10 +31,15 @@ type peerStates struct {
 
 // peerContact is the last contact with a node. boot identifies the run of its process.
 type peerContact struct {
-	boot uint64
-	at   atomic.Int64           // time in steadyMs
-	addr atomic.Pointer[string] // peer address that the node itself has sent; nil: none yet
+	boot      uint64
+	at        atomic.Int64           // steadyMs of its last message to this node
+	relayedAt atomic.Int64           // steadyMs at which the relay still heard it; see relay.go
+	sequence  uint64                 // of its newest frame of leaders; guarded by peerStates.mu
+	addr      atomic.Pointer[string] // peer address that the node itself has sent; nil: none yet
 }
+
+// last returns the time of the last sign of life.
+func (c *peerContact) last() int64 { return max(c.at.Load(), c.relayedAt.Load()) }
 
 // damagedPeer is a damaged replica on another node, and the time when this node learned of it.
 type damagedPeer struct {
@@ -56,18 +62,59 @@ func (s *peerStates) steadyMs() int64 {
 	return s.began.UnixMilli() + time.Since(s.began).Milliseconds()
 }
 
-// connected records that a peer has connected. If the peer has restarted, the flags of its earlier
-// process are outdated and are cleared. After a mere reconnect the flags stay: a node that declines
-// leadership must not get groups in between.
+// connected records that a peer has connected.
 func (s *peerStates) connected(node ring.NodeID, boot uint64) {
-	now := &peerContact{boot: boot}
-	now.at.Store(s.steadyMs())
-	if before, ok := s.heard.Swap(node, now); !ok || before.(*peerContact).boot != boot {
-		s.mu.Lock()
-		delete(s.damaged, node)
-		s.mu.Unlock()
-		s.setFlags(node, 0)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.setBootLocked(node, boot).at.Store(s.steadyMs())
+}
+
+// relayed records which process of a peer is running according to the relay. It returns false if this
+// node itself hears another one, because the relay's entry may be older.
+func (s *peerStates) relayed(node ring.NodeID, boot uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.inContact(node) && s.contactWith(node).boot != boot {
+		return false
 	}
+	s.setBootLocked(node, boot).relayedAt.Store(s.steadyMs())
+	return true
+}
+
+// setBootLocked returns the contact with a process of a peer. If the peer has restarted, the flags of its
+// earlier process are outdated and are cleared. After a mere reconnect the flags stay: a node that declines
+// leadership must not get groups in between.
+func (s *peerStates) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
+	if before := s.contactWith(node); before != nil && before.boot == boot {
+		return before
+	}
+	contact := &peerContact{boot: boot}
+	contact.relayedAt.Store(s.lastHeard(node)) // readers take no lock, and must not see a silence
+	s.heard.Store(node, contact)
+	delete(s.damaged, node)
+	s.setFlagsLocked(node, 0)
+	return contact
+}
+
+// recordRelayed records that the relay hears all members except for the silent ones.
+func (s *peerStates) recordRelayed(view *meta.State, silent []ring.NodeID) {
+	now := s.steadyMs()
+	for i := range view.Members {
+		id := view.Members[i].ID
+		switch contact := s.contactWith(id); {
+		case contact == nil:
+		case slices.Contains(silent, id):
+			contact.relayedAt.Store(min(contact.relayedAt.Load(), now-silentMs))
+		default:
+			contact.relayedAt.Store(now)
+		}
+	}
+}
+
+// inContact reports whether a node has sent a message to this node itself within the last few seconds.
+func (s *peerStates) inContact(node ring.NodeID) bool {
+	contact := s.contactWith(node)
+	return contact != nil && s.steadyMs()-contact.at.Load() < silentMs
 }
 
 // contactWith returns the last contact with a node, or nil.
@@ -85,19 +132,19 @@ func (s *peerStates) recordContact(node ring.NodeID) {
 	}
 }
 
-// isAlive reports whether this run of a node has sent a message within the last few seconds.
+// isAlive reports whether this run of a node has given a sign of life within the last few seconds.
 func (s *peerStates) isAlive(node ring.NodeID, boot uint64) bool {
 	at := s.contactWith(node)
-	return at != nil && at.boot == boot && s.steadyMs()-at.at.Load() < silentMs
+	return at != nil && at.boot == boot && s.steadyMs()-at.last() < silentMs
 }
 
-// silent reports whether a node has sent no message for a few seconds.
+// silent reports whether neither this node nor the relay has heard a node for a few seconds.
 func (s *peerStates) silent(node ring.NodeID) bool { return s.steadyMs()-s.lastHeard(node) >= silentMs }
 
 // lastHeard returns the steadyMs time of the last contact with a node; 0: never.
 func (s *peerStates) lastHeard(node ring.NodeID) int64 {
 	if at := s.contactWith(node); at != nil {
-		return at.at.Load()
+		return at.last()
 	}
 	return 0
 }
@@ -160,10 +207,22 @@ func (s *peerStates) setAddr(node ring.NodeID, addr string) {
 	}
 }
 
-// setFlags records the flags of a peer's last frame of leaders, such as leadersDiskFull.
-func (s *peerStates) setFlags(node ring.NodeID, flags uint16) {
+// setNewerFlags records the flags of a peer's frame of leaders, such as leadersDiskFull. It returns false
+// if a frame with a higher number has arrived before.
+func (s *peerStates) setNewerFlags(node ring.NodeID, sequence uint64, flags uint16) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if contact := s.contactWith(node); contact != nil {
+		if sequence < contact.sequence {
+			return false
+		}
+		contact.sequence = sequence
+	}
+	s.setFlagsLocked(node, flags)
+	return true
+}
+
+func (s *peerStates) setFlagsLocked(node ring.NodeID, flags uint16) {
 	if s.flags[node] == flags {
 		return
 	}

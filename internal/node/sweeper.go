@@ -17,6 +17,10 @@ const (
 	sweepEvery      = 100 * time.Millisecond
 	sweepBatch      = 256
 	clockEntryEvery = time.Second
+	// restAfter is the number of rounds in which a partition is still swept after its replica has left,
+	// so that the table frees its memory. Then it is swept once in that many rounds: in a large cluster,
+	// most partitions are on other nodes.
+	restAfter = 600
 )
 
 // sweeper deletes expired entries in small steps, on a goroutine of its own.
@@ -29,6 +33,7 @@ type sweeper struct {
 func (s *sweeper) run() {
 	n := s.n
 	clockEntryAt := make([]time.Time, len(n.partitions))
+	rests := make([]rest, len(n.partitions))
 	next, full := 0, false
 	for {
 		select {
@@ -51,9 +56,12 @@ func (s *sweeper) run() {
 		s.forwardAcks(all)
 		for range all {
 			p := all[next]
-			if p.Stalled() { // the other partitions must not wait for it
+			skipped := rests[next].skips(p.mode.Load() == modeAbsent)
+			switch {
+			case skipped:
+			case p.Stalled(): // the other partitions must not wait for it
 				full = full || n.limit.full.Load()
-			} else {
+			default:
 				s.sweep(p, &clockEntryAt[next], began)
 				full = full || p.Table.Full()
 			}
@@ -62,11 +70,24 @@ func (s *sweeper) run() {
 				n.limit.full.Store(full)
 				next, full = 0, false
 			}
-			if n.opts.Clock().Sub(began) > n.opts.SweepBudget {
+			if !skipped && n.opts.Clock().Sub(began) > n.opts.SweepBudget {
 				break
 			}
 		}
 	}
+}
+
+// rest counts the rounds of the sweeper for one partition.
+type rest struct{ busy, rounds int }
+
+// skips reports whether the partition needs no sweep in this round.
+func (r *rest) skips(absent bool) bool {
+	if !absent {
+		r.busy = restAfter
+	}
+	r.busy = max(r.busy-1, 0)
+	r.rounds++
+	return r.busy == 0 && r.rounds%restAfter != 0
 }
 
 // sweep deletes expired entries of p and frees unused memory of its table. It deletes only entries that are

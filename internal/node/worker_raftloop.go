@@ -66,6 +66,7 @@ func (s *raftloopNode) BadFrame(from ring.NodeID, err error) {
 func (s *raftloopNode) Refusal(group uint32) error { return s.n.requests.refusal(group) }
 
 func (s *raftloopNode) Maintain() {
+	s.n.cluster.relay.maintain()
 	s.n.cluster.broadcastOwnState()
 	(*worker)(s).maintain()
 }

@@ -110,7 +110,9 @@ func (r *Raft) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	if isPlainHeartbeat(m) {
-		r.host.heartbeats.add(node, r.c.Group, m)
+		if !r.skipsHeartbeat(m) {
+			r.host.heartbeats.add(node, r.c.Group, m)
+		}
 		return
 	}
 	if r.isForSpare(m) && !isLarge(m) {

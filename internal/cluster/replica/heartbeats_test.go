@@ -80,3 +80,60 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 		}
 	}
 }
+
+// heartbeatTicks returns the ticks, of 100, with which a leader with fewer heartbeats sends one to each
+// replica. All answer. check is called after each tick.
+func heartbeatTicks(b *byHand, check func()) map[uint64][]int {
+	b.h.SetFewerHeartbeats(true)
+	b.pass(200)
+	b.sent(raftpb.MsgHeartbeat)
+	at := map[uint64][]int{}
+	for tick := range 100 {
+		b.pass(50)
+		for _, m := range b.sent(raftpb.MsgHeartbeat) {
+			at[m.GetTo()] = append(at[m.GetTo()], tick)
+			b.hear(newMessage(raftpb.MsgHeartbeatResp, m.GetTo(), m.GetTerm()))
+		}
+		b.work()
+		check()
+	}
+	return at
+}
+
+// isEvery reports whether there is one tick in each period, of 100 ticks.
+func isEvery(period int, ticks []int) bool {
+	return len(ticks) == 100/period &&
+		!slices.ContainsFunc(ticks, func(tick int) bool { return tick%period != ticks[0]%period })
+}
+
+func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
+	for phase := range 4 { // of the group's heartbeats, against the batches
+		conf := voters(3)
+		conf.Learners, conf.nodes = []uint64{4}, append(conf.nodes, replicaNode{4, nodeID(4)})
+		b := newByHand(t, conf, nil)
+		b.h.heartbeats.ticks += phase
+		b.lead()
+		b.acksOf(2, 3, 4)
+		at := heartbeatTicks(b, func() {
+			b.h.Progress(testGroup, func(p Progress) {
+				if !p.CaughtUp {
+					t.Fatalf("replica %d does not count as caught up", p.ID)
+				}
+			})
+		})
+		if !isEvery(4, at[2]) || !isEvery(4, at[3]) || !isEvery(20, at[4]) || !b.status().Leads {
+			t.Errorf("heartbeats with the ticks %v; leads: %v", at, b.status().Leads)
+		}
+	}
+}
+
+func TestHeartbeats_LearnerThatLacksEntriesGetsAsManyAsAVoter(t *testing.T) {
+	conf := voters(3)
+	conf.Learners, conf.nodes = []uint64{4}, append(conf.nodes, replicaNode{4, nodeID(4)})
+	b := newByHand(t, conf, nil)
+	b.lead()
+	b.acksOf(2, 3)
+	if at := heartbeatTicks(b, func() {}); !isEvery(4, at[4]) {
+		t.Errorf("heartbeats with the ticks %v", at[4])
+	}
+}

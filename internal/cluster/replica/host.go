@@ -166,7 +166,7 @@ func (h *Host) Now(ms int64) { h.now = max(h.now, ms) }
 
 // Tick advances the time of every group by one tick. Call it at most MaxTicks times in a row.
 func (h *Host) Tick() {
-	h.heartbeats.tick(h.o.HeartbeatTicks)
+	h.heartbeats.tick(h.batchTicks())
 	h.overKeepLimit = h.LogBytes() > h.o.TotalKeepBytes
 	for _, r := range h.order {
 		r.tick()

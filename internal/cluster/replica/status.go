@@ -110,8 +110,7 @@ func (r *Raft) recordActive() {
 		r.lastActive = r.lastActive[:0]
 		return
 	}
-	old := r.host.now - r.host.electionMs()
-	r.lastActive = slices.DeleteFunc(r.lastActive, func(h activeAt) bool { return h.at < old })
+	r.lastActive = slices.DeleteFunc(r.lastActive, func(h activeAt) bool { return h.at < r.host.now-r.activeMs(h.id) })
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if !pr.RecentActive || id == r.c.Hard.Replica {
 			return

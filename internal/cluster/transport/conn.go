@@ -84,13 +84,14 @@ func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) 
 	ctx, cancel := context.WithCancel(ctx)
 	var beat sync.WaitGroup
 	beat.Go(func() {
-		ticker := time.NewTicker(c.t.limits.Keepalive)
-		defer ticker.Stop()
+		timer := time.NewTimer(c.t.keepaliveEvery())
+		defer timer.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-ticker.C:
+			case <-timer.C:
+				timer.Reset(c.t.keepaliveEvery())
 			}
 			if err := c.send(keepalive[:]); err != nil {
 				cancel()

@@ -41,7 +41,11 @@
 // the other frames. Their connection exists only while the peer's connection for the other frames exists.
 //
 // Both sides send at least one message per Limits.Keepalive, and close the connection after Limits.Idle
-// without one. So both sides notice the problem, even if only one direction is cut.
+// without one. So both sides notice the problem, even if only one direction is cut. With Options.ManyPeers,
+// the interval is half of Limits.Idle.
+//
+// After Limits.Unused without a frame for a peer, the node closes its connections to that peer, or stops
+// dialling. The next frame opens them again.
 //
 // # Layout
 //
@@ -127,6 +131,7 @@
 //	14 packages meta and ring: up to ring.MaxPartitions partitions, whatever the cluster began with
 //	   package node: callSplitReady; a replica can begin with a replica.RecordFork in its own log
 //	   package command: KeepWatches
+//	   packages node and relay: reports and updates in large clusters; frames of leaders have a number
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that

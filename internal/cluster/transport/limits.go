@@ -27,6 +27,7 @@ type Limits struct {
 	Write     time.Duration // for each piece of at most 512 KiB; default 10 s
 	Keepalive time.Duration // time without data after which a keepalive is sent; default 1 s
 	Idle      time.Duration // time without data after which a connection is closed; default 5 s
+	Unused    time.Duration // time without frames for a peer after which its connections are closed; default 15 s
 	Call      time.Duration // maximum duration of an incoming call; default 60 s
 	PauseMin  time.Duration // pause between the first attempts to connect; default 50 ms
 	PauseMax  time.Duration // pause between later attempts; default 1 s
@@ -51,7 +52,7 @@ func (l *Limits) setDefaults() {
 	}{
 		{&l.Dial, 2 * time.Second}, {&l.Handshake, 5 * time.Second}, {&l.Frame, 30 * time.Second},
 		{&l.Write, 10 * time.Second}, {&l.Keepalive, time.Second}, {&l.Idle, 5 * time.Second},
-		{&l.Call, time.Minute},
+		{&l.Unused, 15 * time.Second}, {&l.Call, time.Minute},
 		{&l.PauseMin, 50 * time.Millisecond}, {&l.PauseMax, time.Second},
 	} {
 		if *d.field == 0 {

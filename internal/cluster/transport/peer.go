@@ -23,6 +23,8 @@ type peer struct {
 	stop  context.CancelFunc // guarded by t.mu; stops run
 	ended chan struct{}      // guarded by t.mu; closed when the last run has ended
 
+	usage usage // only used by run
+
 	version atomic.Uint32 // protocol version of the last handshake; 0: none yet
 
 	sentFrames, sentBytes, receivedFrames, receivedBytes, dropped atomic.Uint64
@@ -48,7 +50,8 @@ func newPeer(t *Transport, node ring.NodeID) *peer {
 	return p
 }
 
-// run connects, and connects again after failures, until ctx ends or no address is known.
+// run connects, and connects again after failures, until ctx ends or no address is known. It waits
+// without a connection while the peer is unused.
 func (p *peer) run(ctx context.Context) {
 	t := p.t
 	defer p.discard(&p.queue)
@@ -56,6 +59,7 @@ func (p *peer) run(ctx context.Context) {
 	pause := t.limits.PauseMin
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	p.usage.at = time.Now()
 	for ctx.Err() == nil {
 		addr, ok := t.options.Resolve(p.node)
 		if !ok {
@@ -79,9 +83,16 @@ func (p *peer) run(ctx context.Context) {
 			p.failed(addr, ErrClosed)
 			return
 		}
-		was := p.failed(addr, err)
-		if lost := p.discard(&p.queue); (lost || was) && t.options.Lost != nil {
-			t.options.Lost(p.node)
+		if err != errUnused {
+			was := p.failed(addr, err)
+			if lost := p.discard(&p.queue); (lost || was) && t.options.Lost != nil {
+				t.options.Lost(p.node)
+			}
+		}
+		if err == errUnused || p.unused() {
+			p.awaitFrame(ctx)
+			pause = t.limits.PauseMin
+			continue
 		}
 		timer.Reset(time.Duration((0.5 + 0.5*t.random()) * float64(pause)))
 		pause = min(2*pause, t.limits.PauseMax)
@@ -174,22 +185,27 @@ func (p *peer) write(c *conn, readErr chan error, q *queue) error {
 	if err := c.send(keepalive[:]); err != nil { // the first keepalive confirms that this process is alive
 		return err
 	}
-	ticker := time.NewTicker(p.t.limits.Keepalive)
-	defer ticker.Stop()
-	busy := false
+	timer := time.NewTimer(p.t.keepaliveEvery())
+	defer timer.Stop()
+	wrote := time.Now()
 	for {
 		select {
 		case err := <-readErr:
 			readErr <- err
 			return nil
-		case <-ticker.C:
+		case <-timer.C:
 			q.trim()
-			if !busy {
+			if q == &p.queue && p.unused() {
+				return errUnused
+			}
+			every := p.t.keepaliveEvery()
+			if time.Since(wrote) >= every {
 				if err := c.send(keepalive[:]); err != nil {
 					return err
 				}
+				wrote = time.Now()
 			}
-			busy = false
+			timer.Reset(every - time.Since(wrote))
 			continue
 		case <-q.wake:
 		}
@@ -199,7 +215,7 @@ func (p *peer) write(c *conn, readErr chan error, q *queue) error {
 				q.done()
 				break
 			}
-			busy = true
+			wrote = time.Now()
 			for _, chunk := range chunks {
 				chunk.seal()
 				err := c.send(chunk.b)

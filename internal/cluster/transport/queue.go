@@ -108,10 +108,15 @@ func (q *queue) count(size int) {
 	q.bytes += size
 	q.frames++
 	if q.frames == 1 {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		q.notify()
+	}
+}
+
+// notify wakes the sender.
+func (q *queue) notify() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
 	}
 }
 

@@ -30,7 +30,7 @@ type PeerStats struct {
 	ReceivedFrames, ReceivedBytes uint64
 	Dropped                       uint64 // frames that Send refused, or that were queued when a connection broke
 
-	LastError   string // why there is no connection; "" if there is one
+	LastError   string // why there is no connection; "" if there is one, or none is needed
 	LastErrorAt time.Time
 }
 

@@ -76,6 +76,9 @@ type Options struct {
 	// Lost, if not nil, is called when accepted frames for a node were lost, or may have been. The call
 	// comes from a goroutine of the transport.
 	Lost func(node ring.NodeID)
+	// ManyPeers, if not nil, reports whether the cluster is large. Keepalives are then as rare as
+	// Limits.Idle allows.
+	ManyPeers func() bool
 
 	Limits Limits
 	Logger *slog.Logger     // nil: no log
@@ -163,6 +166,14 @@ func (t *Transport) keepAlive() net.KeepAliveConfig {
 		Interval: max(time.Second, t.limits.Keepalive),
 		Count:    3,
 	}
+}
+
+// keepaliveEvery returns the time without data after which a keepalive is sent.
+func (t *Transport) keepaliveEvery() time.Duration {
+	if t.options.ManyPeers != nil && t.options.ManyPeers() {
+		return max(t.limits.Keepalive, t.limits.Idle/2)
+	}
+	return t.limits.Keepalive
 }
 
 // Addr returns the address of the peer port, with the actual port if port 0 was requested; "" without a

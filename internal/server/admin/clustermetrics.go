@@ -163,7 +163,8 @@ func reportTransfers(s Scrape, c *Cluster) {
 
 func reportPeers(s Scrape, peers []Peer) {
 	for _, p := range peers {
-		s.Gauge("peer_connected", "1 if this node can send messages to the node.", Truth(p.Connected), "peer", p.ID)
+		s.Gauge("peer_connected", "1 if this node is connected to the node. Above 12 nodes, only some are.",
+			Truth(p.Connected), "peer", p.ID)
 		s.Gauge("peer_last_heard_timestamp_seconds", "Time of the last message from the node; 0: none since the start.",
 			timestamp(p.LastHeard), "peer", p.ID)
 		s.Gauge("peer_queue_bytes", "Frames that wait to be sent to the node.", float64(p.QueueBytes), "peer", p.ID)

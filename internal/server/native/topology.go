@@ -1,6 +1,7 @@
 package native
 
 import (
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -52,10 +53,24 @@ func (s *frontEnd) wantPushes(version uint64) {
 // pushEvery is the minimum time between two topologies to the same client.
 const pushEvery = 100 * time.Millisecond
 
+// manyNodes is the size of a cluster above which pushPause is not zero.
+const manyNodes = 12
+
+// pushPause returns how much longer than pushEvery a node waits between two topologies. A client gets
+// them from every node to which it is connected, so the pause grows with the nodes. It is random, so
+// that some node is soon.
+func pushPause(nodes int) time.Duration {
+	if nodes <= manyNodes {
+		return 0
+	}
+	return rand.N(2 * pushEvery * time.Duration(nodes) / manyNodes)
+}
+
 // RunPusher sends new topologies to clients.
 func (s *Service) RunPusher() {
 	pause := time.NewTicker(pushEvery)
 	defer pause.Stop()
+	var next time.Time // of the next push
 	for behind := false; ; {
 		if !behind {
 			select {
@@ -64,7 +79,17 @@ func (s *Service) RunPusher() {
 			case <-s.topologyChanged:
 			}
 		}
-		behind = s.PushToAll()
+		if time.Now().Before(next) {
+			s.RefreshEpoch()
+			s.onTopology()
+			behind = true
+		} else {
+			behind = s.PushToAll()
+			if behind {
+				t, _ := s.Local.Topology()
+				next = time.Now().Add(pushPause(len(t.Nodes)))
+			}
+		}
 		pause.Reset(pushEvery)
 		select {
 		case <-s.Ctx.Done():

@@ -114,6 +114,7 @@ var mustNotImport = map[string]string{
 	"command types/... script/... cluster/replica": sockets + diskFiles + randomness,
 	"protocol/resp protocol/wire":                  sockets + diskFiles + randomness,
 	"cluster/raftloop cluster/reconfig":            sockets + diskFiles + randomness + "sync",
+	"cluster/relay":                                sockets + diskFiles + randomness + "time sync",
 	"cluster/meta cluster/ring cluster/txn":        sockets + diskFiles + randomness + "time",
 	"retry":                                        sockets + diskFiles + randomness + "sync context",
 	"storage/snapshot storage/wal":                 sockets + "math/rand",

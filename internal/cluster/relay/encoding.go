@@ -1,0 +1,79 @@
+package relay
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// Sizes of the fixed parts, in bytes.
+const (
+	idBytes     = len(ring.NodeID{})
+	reportBytes = 16
+	updateBytes = 28
+	entryBytes  = idBytes + 12
+)
+
+// ErrCutOff is the error for a message that is shorter than its lengths require.
+var ErrCutOff = errors.New("a message of the relay is cut off")
+
+// Append appends the encoding of r.
+func (r *Report) Append(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, r.Cursor.Source)
+	dst = binary.LittleEndian.AppendUint64(dst, r.Cursor.Version)
+	return append(dst, r.State...)
+}
+
+// DecodeReport decodes a report. Its state points into b.
+func DecodeReport(b []byte) (Report, error) {
+	if len(b) < reportBytes {
+		return Report{}, ErrCutOff
+	}
+	return Report{Cursor{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}, b[reportBytes:]}, nil
+}
+
+// Append appends the encoding of u.
+func (u *Update) Append(dst []byte) []byte {
+	for _, number := range [...]uint64{u.Source, u.From, u.To} {
+		dst = binary.LittleEndian.AppendUint64(dst, number)
+	}
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(u.Silent)))
+	for _, node := range u.Silent {
+		dst = append(dst, node[:]...)
+	}
+	for _, e := range u.Entries {
+		dst = append(dst, e.Node[:]...)
+		dst = binary.LittleEndian.AppendUint64(dst, e.Boot)
+		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.State)))
+		dst = append(dst, e.State...)
+	}
+	return dst
+}
+
+// DecodeUpdate decodes an update. The states of its entries point into b.
+func DecodeUpdate(b []byte) (Update, error) {
+	if len(b) < updateBytes {
+		return Update{}, ErrCutOff
+	}
+	le := binary.LittleEndian
+	u := Update{Source: le.Uint64(b), From: le.Uint64(b[8:]), To: le.Uint64(b[16:])}
+	silent := le.Uint32(b[24:])
+	b = b[updateBytes:]
+	if uint64(silent) > uint64(len(b)/idBytes) {
+		return Update{}, ErrCutOff
+	}
+	for range silent {
+		u.Silent = append(u.Silent, ring.NodeID(b))
+		b = b[idBytes:]
+	}
+	for len(b) > 0 {
+		if len(b) < entryBytes || uint64(le.Uint32(b[idBytes+8:])) > uint64(len(b)-entryBytes) {
+			return Update{}, ErrCutOff
+		}
+		end := entryBytes + int(le.Uint32(b[idBytes+8:]))
+		u.Entries = append(u.Entries, Entry{ring.NodeID(b), le.Uint64(b[idBytes:]), b[entryBytes:end]})
+		b = b[end:]
+	}
+	return u, nil
+}

@@ -1,0 +1,127 @@
+package relay
+
+import (
+	"bytes"
+	"maps"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+func everyNode(ring.NodeID) bool { return true }
+
+// receiver is a node that applies updates.
+type receiver struct {
+	cursor Cursor
+	states map[ring.NodeID]string
+}
+
+func (r *receiver) take(t *testing.T, sent Update) (complete bool) {
+	t.Helper()
+	u, err := DecodeUpdate(sent.Append(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.cursor, complete = r.cursor.After(&u)
+	if complete {
+		for _, e := range u.Entries {
+			r.states[e.Node] = string(e.State)
+		}
+	}
+	return complete
+}
+
+func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		table, want := NewTable(1), map[ring.NodeID]string{}
+		r := &receiver{states: map[ring.NodeID]string{}}
+		var onTheWay []Update
+		for range 100 {
+			switch rng.IntN(20) {
+			case 0: // another node relays, and all report to it
+				table = NewTable(table.source + 1)
+				for node, state := range want {
+					table.Set(Entry{node, 1, []byte(state)})
+				}
+			case 1, 2, 3, 4, 5:
+				if u, ok := table.News(); ok {
+					onTheWay = append(onTheWay, u)
+				}
+			case 6, 7:
+				onTheWay = append(onTheWay, table.Since(r.cursor))
+			case 8, 9, 10, 11, 12:
+				if len(onTheWay) > 0 {
+					r.take(t, onTheWay[rng.IntN(len(onTheWay))])
+				}
+			default:
+				e := Entry{ring.NodeID{byte(rng.IntN(8))}, 1, []byte{byte(rng.IntN(3))}}
+				table.Set(e)
+				want[e.Node] = string(e.State)
+			}
+		}
+		if !r.take(t, table.Since(r.cursor)) || !maps.Equal(r.states, want) {
+			t.Fatalf("seed %d: the node has %q instead of %q", seed, r.states, want)
+		}
+	}
+}
+
+func TestTable_RepeatedReportsAreNoNews(t *testing.T) {
+	table := NewTable(1)
+	report := func() {
+		for node := range byte(100) {
+			table.Set(Entry{ring.NodeID{node}, 1, []byte("state")})
+		}
+		table.SetMembers(everyNode, nil)
+	}
+	report()
+	first, _ := table.News()
+	cursor, _ := Cursor{}.After(&first)
+	report()
+	if u, ok := table.News(); ok {
+		t.Errorf("news without a change: %+v", u)
+	}
+	if u := table.Since(cursor); len(u.Append(nil)) != updateBytes {
+		t.Errorf("the answer to a node that lacks nothing is %+v", u)
+	}
+	table.Set(Entry{ring.NodeID{7}, 2, []byte("state")})
+	if u, _ := table.News(); len(u.Entries) != 1 || u.Entries[0].Boot != 2 {
+		t.Errorf("the news after a restart is %+v", u)
+	}
+}
+
+func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
+	table := NewTable(1)
+	heard, silent, removed := ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
+	for _, node := range []ring.NodeID{heard, silent, removed} {
+		table.Set(Entry{Node: node})
+	}
+	table.News()
+	table.SetMembers(func(node ring.NodeID) bool { return node != removed }, []ring.NodeID{silent})
+	if u, ok := table.News(); !ok || len(u.Silent) != 1 || u.Silent[0] != silent {
+		t.Errorf("the news of a silent node is %+v", u)
+	}
+	if u := table.Since(Cursor{}); len(u.Entries) != 1 || u.Entries[0].Node != heard {
+		t.Errorf("a new node gets %+v", u.Entries)
+	}
+	table.Heard(silent)
+	if u, ok := table.News(); !ok || len(u.Silent) != 0 {
+		t.Errorf("the news of a node that is back is %+v", u)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	whole := (&Update{1, 2, 3, []ring.NodeID{{4}}, []Entry{{ring.NodeID{5}, 6, []byte("state")}}}).Append(nil)
+	for length := range len(whole) + 1 {
+		f.Add(whole[:length])
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if u, err := DecodeUpdate(b); err == nil && !bytes.Equal(u.Append(nil), b) {
+			t.Errorf("%x is decoded as %+v", b, u)
+		}
+		if r, err := DecodeReport(b); err == nil && !bytes.Equal(r.Append(nil), b) {
+			t.Errorf("%x is decoded as %+v", b, r)
+		}
+	})
+}
