@@ -90,7 +90,7 @@ fmt-check: ## fail when a file is not gofmt-ed
 .PHONY: vet
 vet: ## go vet, of the modules of benchmarks and examples too
 	$(GO) vet ./...
-	$(GO) vet -tags invariants,mutants,faultfs,long,seaweedfs ./...
+	$(GO) vet -tags invariants,mutants,faultfs,long,seaweedfs,scale ./...
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) build -tags faultfs -o /dev/null ./cmd/server
 	$(GO) -C bench vet ./...
@@ -234,6 +234,10 @@ sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS pr
 .PHONY: sim-short
 sim-short: ## 200 simulated clusters with assertions, as CI does it; each commit has its own seeds
 	$(GO) run ./internal/verify/world/cmd -tags invariants -from $(FIRST_SEED) -seeds 200 -workers 2
+
+.PHONY: sim-scale
+sim-scale: ## 100 simulated nodes with 1,000 partitions through joins, the loss of a zone and drains, and their idle cost beside that of 10 (minutes)
+	$(GO) test -count=1 -timeout 0 -v -tags scale ./internal/verify/world/runner -run '^TestScale_'
 
 .PHONY: soak
 soak: ## fresh simulated clusters until one fails, in WORKERS processes

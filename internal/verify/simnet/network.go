@@ -98,12 +98,11 @@ func (n *Network) after(d time.Duration, do func()) { n.at(n.now()+d, do) }
 func (n *Network) run() {
 	defer close(n.ended)
 	timer := time.NewTimer(0)
-	defer timer.Stop()
+	defer func() { timer.Stop() }()
 	for {
+		timer.Stop()
 		if next, some := n.due(); some {
-			timer.Reset(next)
-		} else {
-			timer.Stop()
+			timer = time.NewTimer(next) // after Reset, the runtime would look through the timers of all machines
 		}
 		select {
 		case <-timer.C:

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -30,6 +31,12 @@ type Config struct {
 	Features string
 	Mutant   string // the name of a known bug to switch on; needs the build tag mutants
 	Verbose  bool
+	// Scale replaces the drawn faults by joins, the loss of a zone and drains, and measures the idle
+	// cluster. The defaults are then 100 nodes, ten partitions for each, and transactions across them.
+	Scale bool
+
+	// CPU returns the processor time of the process, for [Idle]. Scale needs it.
+	CPU func() time.Duration `json:"-"`
 
 	// These have no flags.
 	Observe  bool      // record Result.Events
@@ -51,6 +58,8 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.StringVar(&c.Features, "features", c.Features,
 		"optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
 	fs.StringVar(&c.Mutant, "mutant", c.Mutant, "put a known bug into the product")
+	fs.BoolVar(&c.Scale, "scale", c.Scale,
+		"a large cluster (default: 100 nodes) through joins, the loss of a zone and drains, and its idle cost")
 	fs.BoolVar(&c.Verbose, "v", c.Verbose, "print the logs of the nodes")
 }
 
@@ -77,6 +86,13 @@ func checkNames(what, list string, known []string) error {
 // withDefaults draws what is not set. It always draws everything, so setting one field does not
 // change the others.
 func (c Config) withDefaults() Config {
+	if c.Scale {
+		c.Nodes = cmp.Or(c.Nodes, 100)
+		c.Partitions = cmp.Or(c.Partitions, 10*c.Nodes)
+		c.Keys = cmp.Or(c.Keys, 64)
+		c.Faults = "none"
+		c.Features = cmp.Or(c.Features, featureSerial+","+featureAcross)
+	}
 	if c.Features == "" {
 		c.Features = c.drawFeatures()
 	}

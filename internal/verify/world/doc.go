@@ -99,6 +99,12 @@
 //	backups       a backup is complete or marked as incomplete, also after a power cut. It has all writes that were acknowledged
 //	              before it began. A second cluster of another size holds the same entries after a restore with faults
 //
+// # Large clusters
+//
+// With [Config.Scale], a run has other phases (scale.go; `make sim-scale`). A hundred machines in three
+// zones form a cluster, and their idle cost is measured. Then clients work while ten machines join, a
+// whole zone loses power and comes back, and twenty nodes are removed. The same rules hold.
+//
 // # Scenarios and events
 //
 // A [Scenario] lists operations and faults instead of drawing them (scenario*.go). With

@@ -12,6 +12,7 @@ const (
 	featureTransfers = "transfers" // leader transfers
 	featureSplits    = "splits"    // partitions are split
 	featureVersions  = "versions"  // nodes begin with an older peer protocol, and are upgraded one by one
+	featureRelay     = "relay"     // nodes behave as in a large cluster: a relay, and fewer heartbeats
 
 	// nodes have different limits for values, and a client writes values between them
 	featureLimits = "limits"
@@ -51,6 +52,7 @@ var clusterFeatures = []feature{
 	{featureLongCommand, 30, "single,versions"},
 	{featureMissedSplit, 30, "single,versions,wrong-clock"},
 	{featureBlackHole, 30, "single,versions,wrong-clock"},
+	{featureRelay, 8, ""},
 }
 
 // onePartition leaves the work to the neighbours.

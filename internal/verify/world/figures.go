@@ -20,6 +20,33 @@ type Figures struct {
 	Events      map[string]int `json:"events"` // elections, joins, backups and the like
 	Operations  map[string]int `json:"operations"`
 	Outcomes    map[string]int `json:"outcomes"` // of operations: ok, failed, unknown
+
+	// These are of the last run with [Config.Scale].
+	Idle   Idle         `json:"idle,omitzero"`
+	Phases []TimedPhase `json:"phases,omitempty"`
+}
+
+// TimedPhase is a change of a large cluster, from its cause until its end.
+type TimedPhase struct {
+	Name        string `json:"name"`
+	Ms          int64  `json:"ms"`
+	MetaChanges uint64 `json:"meta_changes"` // entries that have changed the state of the meta group
+}
+
+// Idle is the cost of a cluster without clients, for each node and simulated second.
+type Idle struct {
+	Messages     float64 `json:"messages"` // writes to sockets, including keepalives
+	MostMessages float64 `json:"most_messages"`
+	Bytes        float64 `json:"bytes"`
+	Peers        float64 `json:"peers"` // nodes to which a node sends anything
+	// CPUMs is real processor time, including that of the simulator. It differs between equal runs.
+	CPUMs float64 `json:"cpu_ms"`
+}
+
+// String returns the figures as text for people.
+func (i Idle) String() string {
+	return fmt.Sprintf("per node and second: %.0f messages (the busiest node: %.0f) with %.0f bytes to %.1f peers, "+
+		"%.2f ms of a processor", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
 }
 
 func (f *Figures) count(m *map[string]int, what string, n int) {
@@ -51,6 +78,9 @@ func (f *Figures) Add(o *Figures) {
 	f.Failed = f.Failed + o.Failed
 	f.Hash = f.Hash + o.Hash
 	f.SimulatedMs, f.Lives = f.SimulatedMs+o.SimulatedMs, f.Lives+o.Lives
+	if o.Phases != nil {
+		f.Idle, f.Phases = o.Idle, o.Phases
+	}
 	sums := f.tallies()
 	for i, t := range o.tallies() {
 		for what, n := range *t.counts {
@@ -68,6 +98,13 @@ func (f *Figures) String() string {
 		if len(*t.counts) > 0 {
 			text += t.String() + "\n"
 		}
+	}
+	if f.Idle != (Idle{}) {
+		text += fmt.Sprintf("%-11s %v\n", "idle", f.Idle)
+	}
+	for _, s := range f.Phases {
+		text += fmt.Sprintf("%-11s %s: %.1f s, %d changes of the meta state\n",
+			"phase", s.Name, float64(s.Ms)/1000, s.MetaChanges)
 	}
 	return text
 }

@@ -14,12 +14,15 @@ import (
 )
 
 // placementPatience limits the time until a cluster without faults reaches its target. A silent
-// learner is given up after 15 s, and a lost node must first be detected and removed.
+// learner is given up after 15 s, and a lost node must first be detected and removed. Ten
+// partitions add a second.
 const placementPatience = 90 * time.Second
 
 // settles waits until the status shows a whole cluster at its target, and stores that status in w.placed.
 func (w *World) settles() bool {
-	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(250*time.Millisecond + time.Since(began)/4) {
+	patience := placementPatience + time.Duration(w.cfg.Partitions/10)*time.Second
+	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
+	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
 		wrong := fmt.Sprint("no status: ", err)
 		if err == nil {
@@ -31,8 +34,8 @@ func (w *World) settles() bool {
 			return true
 		}
 		w.log.Debug("not settled: " + wrong)
-		if time.Since(began) > placementPatience {
-			w.fail("the cluster has not settled within %v: %s\n%+v", placementPatience, wrong, *st)
+		if time.Since(began) > patience {
+			w.fail("the cluster has not settled within %v: %s\n%+v", patience, wrong, *st)
 		}
 	}
 	return false

@@ -46,7 +46,12 @@ func (m *machine) config(l *life) vegadb.Config {
 		c.MemoryLimit, c.Eviction = cacheLimit, "volatile-lru"
 	}
 	if run.uses(featureZones) {
-		c.Zone, c.Capacity = fmt.Sprint("zone-", m.number%3), 1+m.number%2
+		c.Zone, c.Capacity = m.zone(), 1+m.number%2
+	}
+	if run.Scale { // a node has many groups, and the entries of the meta group are large
+		c.Zone = m.zone()
+		c.LogSegmentBytes, c.LogQueueBytes = 1<<20, 1<<20
+		c.SnapshotLogBytes = 2 << 20
 	}
 	c.Logger = m.w.log.With(slog.Int("node", m.number))
 	c.OnFatal = func(err error) { m.fatal(l, err) }
@@ -60,11 +65,19 @@ func (m *machine) config(l *life) vegadb.Config {
 	return c
 }
 
+func (m *machine) zone() string { return fmt.Sprint("zone-", m.number%3) }
+
 // adjust sets the options that a server has no setting for.
 func (m *machine) adjust(o *node.Options) {
 	o.MaxRecordBytes = m.valueLimit() + 6<<10
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.KeepBytes, o.Cluster.NewestVersion = 8<<10, m.version
+	if m.w.cfg.uses(featureRelay) {
+		o.Cluster.LargeFrom = 3
+	}
+	if m.w.cfg.Scale {
+		o.MaxRecordBytes, o.Cluster.KeepBytes = 256<<10, 0
+	}
 }
 
 func (m *machine) valueLimit() int64 {

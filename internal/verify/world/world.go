@@ -55,9 +55,12 @@ func Run(cfg Config) *Result {
 	mutant.Switch(bug)
 	w := newWorld(cfg)
 	w.observe()
-	if cfg.Scenario != nil {
+	switch {
+	case cfg.Scenario != nil:
 		w.play()
-	} else {
+	case cfg.Scale:
+		w.scale()
+	default:
 		w.live()
 	}
 	w.result.Events = w.observer.all()
@@ -140,6 +143,11 @@ func (w *World) live() {
 	if !w.settles() || !w.serves() {
 		return
 	}
+	w.end()
+}
+
+// end checks the workloads and the replicas of a settled cluster.
+func (w *World) end() {
 	w.phase("end")
 	w.checkWorkloads()
 	w.readAll()
@@ -211,7 +219,14 @@ func (w *World) addresses(port string) (all []string) {
 	return all
 }
 
-func (w *World) seeds() string { return strings.Join(w.addresses(peerPort), ",") }
+// seeds returns the value of --join.
+func (w *World) seeds() string {
+	all := w.addresses(peerPort)
+	if w.cfg.Scale {
+		all = all[:min(len(all), 3)]
+	}
+	return strings.Join(all, ",")
+}
 
 // logs writes the nodes' logs with the simulated time.
 type logs struct {

@@ -8,16 +8,21 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"syscall"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/verify/world"
 )
 
 func main() {
 	debug.SetGCPercent(400) // a run is short, and needs little memory
-	var c world.Config
+	c := world.Config{CPU: cpuTime}
 	c.Bind(flag.CommandLine)
 	flag.Uint64Var(&c.Seed, "seed", 0, "the seed")
 	flag.Parse()
+	if c.Scale {
+		debug.SetGCPercent(100)
+	}
 	r := world.Run(c)
 	if c.Verbose || r.Failed() {
 		fmt.Fprintln(os.Stderr, r)
@@ -26,4 +31,11 @@ func main() {
 	if r.Failed() {
 		os.Exit(1)
 	}
+}
+
+// cpuTime returns the processor time that the process has used.
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it cannot fail with these arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

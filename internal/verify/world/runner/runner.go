@@ -8,6 +8,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +21,9 @@ import (
 
 // patience is the real time after which a run counts as hanging. Most take less than a second.
 const patience = 3 * time.Minute
+
+// scalePatience replaces it for a run with the flag -scale, which takes minutes.
+const scalePatience = time.Hour
 
 // Program is the built simulator.
 type Program struct {
@@ -72,7 +76,11 @@ func (r *Run) Why() string {
 
 // Run runs one seed with flags of world.Config.
 func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	limit := patience
+	if slices.Contains(flags, "-scale") || slices.Contains(flags, "-scale=true") {
+		limit = scalePatience
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	flags = append([]string{"-seed", strconv.FormatUint(seed, 10)}, flags...)
 	var figures, report bytes.Buffer

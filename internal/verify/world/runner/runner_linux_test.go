@@ -53,6 +53,15 @@ func TestSeeds_PassWithMembership(t *testing.T) {
 	}
 }
 
+// With one partition, most pairs of nodes share no group.
+func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
+	const nodes = 7
+	idle := pass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle
+	if idle.Peers == 0 || idle.Peers > nodes/2 {
+		t.Errorf("among %d nodes, %v", nodes, idle)
+	}
+}
+
 func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 	if sum := pass(t, 5, "-nodes 3 -faults none -features missed-split -safety-ms 100"); sum.Events["split"] == 0 {
 		t.Errorf("no split:\n%v", &sum)
