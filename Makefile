@@ -181,6 +181,13 @@ programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on Veg
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-router ./cmd/router
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 --redis $(REDIS)/bin/redis-server --failover 1m $(ARGS)
 
+.PHONY: programs-growth
+programs-growth: ## ioredis, phpredis and bullmq while a cluster with default settings grows to five nodes (ARGS=bullmq: one of them)
+	./test/programs/install.sh $(PROGRAMS)
+	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
+	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-client ./cmd/client
+	$(GO) -C test/programs run . --tools $(PROGRAMS) --growth --rate 5s $(ARGS)
+
 .PHONY: test-valkey
 test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name; NODES=3: at a proxy port, with 12 partitions)
 	@command -v tclsh >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tcl; }

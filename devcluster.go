@@ -155,7 +155,8 @@ func (c *DevCluster) Addrs() []string {
 }
 
 // WaitSettled waits until, according to every running node, every partition has its replicas and a leader.
-// If no node is stopped, it also waits until the leaders are on the nodes where they will stay.
+// If no node is stopped, it also waits for the splits that the number of nodes causes, and until the leaders
+// are on the nodes where they will stay. A partition with keys is split only after 10 seconds of observation.
 func (c *DevCluster) WaitSettled(ctx context.Context) error {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -175,7 +176,11 @@ func (c *DevCluster) settled() bool {
 	nodes := c.Nodes()
 	complete := !slices.Contains(nodes, nil)
 	for _, node := range nodes {
-		if node != nil && (!node.app.Settled() || complete && !node.app.LeadersPlaced()) {
+		if node == nil {
+			continue
+		}
+		// The splits come first, because each one is followed by moves.
+		if complete && (node.app.ExpectsSplits() || !node.app.LeadersPlaced()) || !node.app.Settled() {
 			return false
 		}
 	}

@@ -11,12 +11,18 @@ import (
 // stopWithin is the time limit for stopping a node at the end of a test.
 const stopWithin = 10 * time.Second
 
+// nodePartitions are those of an in-memory node, so that a test meets the partitions of a cluster that has grown.
+const nodePartitions = 12
+
 // Start runs an in-memory node on a free loopback port, without the admin API, and stops it when the test
 // ends. options may change its configuration. For a durable node, set InMemory to false and DataDir to
-// t.TempDir().
+// t.TempDir(). An in-memory node has 12 partitions unless options set a number.
 func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	cfg := configuration(t, options)
+	if cfg.InMemory && cfg.Partitions == 0 {
+		cfg.Partitions = nodePartitions
+	}
 	node, err := vegadb.Start(cfg)
 	if err != nil {
 		t.Fatalf("vegadb: %v", err)

@@ -333,6 +333,9 @@ func (n *Node) Settled() bool { return n.node.Settled() }
 // LeadersPlaced reports whether no leader transfer is planned; see node.Node.LeadersPlaced.
 func (n *Node) LeadersPlaced() bool { return n.node.LeadersPlaced() }
 
+// ExpectsSplits reports whether partitions will be split for the nodes; see node.Node.ExpectsSplits.
+func (n *Node) ExpectsSplits() bool { return n.node.ExpectsSplits() }
+
 // Done is closed when Close has finished.
 func (n *Node) Done() <-chan struct{} { return n.closed }
 

@@ -53,6 +53,7 @@ type Conn struct {
 	jobs *optimistic.Conn // nil until the first one
 
 	awaits awaitSet
+	sample dataset.Sample
 }
 
 // plan says where and how a request is executed.
@@ -79,6 +80,9 @@ func (c *Conn) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	if len(r.Checks) > 0 && c.plan.Scope == optimistic.OnePartition { // otherwise the job asks the leaders
 		c.engine.absences.redeem(r.Checks)
 		c.engine.failChecksOfTargets(r.Checks)
+	}
+	if r.Clustered && c.sample.Begin(c.plan.strategy <= strategyDirect) { // a job reports itself
+		c.sample.End(c.engine.Dataset, r)
 	}
 	switch strategy := c.plan.strategy; {
 	case c.plan.oneKey && strategy == strategyRead:

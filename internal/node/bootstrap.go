@@ -32,12 +32,6 @@ const (
 	seedsLogEvery = time.Minute // minimum time between two log lines about addresses that do not answer
 )
 
-// A new cluster of up to smallClusterNodes nodes gets at most as many partitions as a machine with
-// smallClusterCPUs. On a single node, more CPUs need more partitions, because each write locks its
-// partition. In a cluster, one goroutine of each node applies all writes, so more partitions only
-// add work. See docs/decisions/0028-number-of-partitions.md.
-const smallClusterNodes, smallClusterCPUs = 12, 16
-
 // clusterInfo is the answer to callInfo.
 type clusterInfo struct {
 	Cluster    ring.NodeID `json:"cluster"` // zero: none yet, because the node is new
@@ -47,7 +41,7 @@ type clusterInfo struct {
 }
 
 // findCluster asks the --join addresses for the cluster that a new node must join, and stores it in want.
-// If this node must create the cluster, only the number of partitions in want may change.
+// If this node must create the cluster, want does not change.
 func findCluster(opts *Options, want *datadir.Want) error {
 	o := opts.Cluster
 	if o == nil || len(o.Join) == 0 {
@@ -77,13 +71,10 @@ func findCluster(opts *Options, want *datadir.Want) error {
 		return err
 	}
 	if info == nil { // this node creates the cluster
-		if len(o.Join) <= smallClusterNodes {
-			want.CPUs = min(want.CPUs, smallClusterCPUs)
-		}
 		return nil
 	}
 	if want.Partitions != 0 && want.Partitions != info.Partitions {
-		return fmt.Errorf("the cluster %v has %d partitions, not %d: leave --partitions out",
+		return fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
 			info.Cluster, info.Partitions, want.Partitions)
 	}
 	want.Cluster, want.Partitions = datadir.ID(info.Cluster), info.Partitions

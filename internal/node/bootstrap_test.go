@@ -35,20 +35,10 @@ func seeded(addr string, seeds []string) Options {
 	return o
 }
 
-// The machines have different numbers of CPUs, and so would choose different numbers of partitions. The first node decides.
+// Machines with peers begin with one partition, however many CPUs they have.
 func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 	t.Parallel()
-	beginTogether(t, []int{2, 16, 64}, 12)
-}
-
-// A single node with 64 CPUs gets 64 partitions.
-func TestBootstrap_ClusterOfLargeMachinesHasFewPartitions(t *testing.T) {
-	beginTogether(t, []int{64, 2}, 24)
-}
-
-// beginTogether starts new nodes with one list of seeds, and checks that they begin one cluster with so many partitions.
-func beginTogether(t *testing.T, cpus []int, partitions int) {
-	t.Helper()
+	cpus := []int{64, 16, 2}
 	addrs := freeAddrs(t, len(cpus))
 	nodes := make([]*Node, len(addrs))
 	var all sync.WaitGroup
@@ -77,8 +67,8 @@ func beginTogether(t *testing.T, cpus []int, partitions int) {
 		if n.clusterID != nodes[0].clusterID {
 			t.Errorf("node %d is in cluster %s, the first one in %s", i, n.clusterID, nodes[0].clusterID)
 		}
-		if len(n.present()) != partitions {
-			t.Errorf("node %d has %d partitions, want %d as the first node", i, len(n.present()), partitions)
+		if len(n.present()) != 1 {
+			t.Errorf("node %d has %d partitions", i, len(n.present()))
 		}
 	}
 }

@@ -38,11 +38,12 @@ type ClusterOptions struct {
 	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it lower
 	NewestVersion uint8
 
-	KeepBytes       int64 // log of each group in memory, for slow followers; 0: 256 KiB
-	GroupCommitFrom int   // see raftloop.Options
-	LargeFrom       int   // members from which the cluster is large (relay.go); 0: 13
-	KeepLeaders     bool  // no transfers to preferred leaders; for the laboratory's scenarios
-	SecretCreated   bool  // Secret was created at this start, so no other node can have it
+	KeepBytes       int64         // log of each group in memory, for slow followers; 0: 256 KiB
+	GroupCommitFrom int           // see raftloop.Options
+	LargeFrom       int           // members from which the cluster is large (relay.go); 0: 13
+	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
+	SecretCreated   bool          // Secret was created at this start, so no other node can have it
+	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crossing.Period
 	TLS             *tls.Config
 	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
 	// Requests serves a connection on which another node forwards requests of its clients; see
@@ -79,6 +80,7 @@ type cluster struct {
 	fatal      func(doing string, err error)
 
 	o         ClusterOptions
+	autoSplit bool // the setting of a cluster that this node begins
 	transport *transport.Transport
 	boot      uint64
 	self      ring.NodeID
@@ -103,6 +105,7 @@ type cluster struct {
 	ctx            context.Context // ends with Close
 	cancel         context.CancelFunc
 	mover          *reconfig.Mover // only used by the worker
+	sharding       *Sharding
 }
 
 // ownState is the state that this node reports to its peers: whether it can lead, and whether it
@@ -151,6 +154,7 @@ type clusterParts struct {
 	receiver *snapshotReceiver // snapshots from other nodes
 
 	transactions *Transactions // across partitions
+	sharding     *Sharding     // automatic splits
 }
 
 // Kinds of frames between nodes: the first byte.
@@ -181,6 +185,7 @@ const (
 	callChangeDatabases = 11 // to the coordinator: see wholebatch.go
 	callWrites          = 12 // the node's recent wire.TransactionCounts
 	callSplitReady      = 13 // has the node copied the keys for a split? See split_copy.go
+	callUsage           = 16 // the node's usageReport
 )
 
 // openCluster starts to listen for peers.
@@ -251,6 +256,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 		wg:             &n.wg,
 		fatal:          n.fatal,
 		o:              *n.opts.Cluster,
+		autoSplit:      n.byDefault,
 		boot:           boot,
 		self:           ring.NodeID(n.dir.Node),
 		wakeController: make(chan struct{}, 1),
@@ -283,6 +289,8 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	parts.splitter.groups, parts.splitter.requests = parts.groups, parts.requests
 	crossings := &parts.transactions.Crossings
 	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, crossings}}
+	c.sharding = newSharding(c, parts.admin.status)
+	parts.sharding = c.sharding
 	return parts
 }
 
@@ -331,12 +339,18 @@ func (c *cluster) metaChanged() {
 		c.addSplitsFrom(view)
 		if len(view.Members) > 1 {
 			c.clustered.Store(true)
+			c.sharding.beginCounting()
 		}
 	}
+	c.sharding.metaChanged()
 	c.publishUsers()
 	c.topology.changed()
 	c.worker.maintainSoon.Store(true)
 	c.worker.notify()
+	c.notifyController()
+}
+
+func (c *cluster) notifyController() {
 	select {
 	case c.wakeController <- struct{}{}:
 	default: // the controller will run anyway
@@ -453,6 +467,10 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	}
 	n.meta.changed = n.cluster.metaChanged
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
+	n.sharding.metaChanged()
+	if n.clustered.Load() {
+		n.sharding.beginCounting()
+	}
 	n.worker.begin()
 	n.worker.start()
 	if n.meta.view.Load() == nil {
@@ -465,6 +483,7 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	n.wg.Go(func() { n.members.run(n.stop) })
 	n.wg.Go(func() { n.transactions.Coordinator.Run(n.cluster.ctx) })
 	n.wg.Go(func() { n.transactions.Crossings.run(n.stop) })
+	n.wg.Go(func() { n.sharding.run(n.stop) })
 	n.wg.Go(func() { (&controller{n.cluster}).run(n.stop) })
 	return nil
 }

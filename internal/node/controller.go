@@ -18,6 +18,10 @@ const (
 	settingMaxMoves     = "max-moves"
 	settingReplaceAfter = "replace-after"
 	settingPerNode      = "partitions-per-node"
+	settingAutoSplit    = "auto-split"
+	settingSplitBytes   = "split-bytes"
+	settingSplitRate    = "split-rate"
+	settingOneShard     = "one-shard"
 	settingLeaders      = "leaders"
 	settingEvents       = "keyspace-events"
 )
@@ -36,8 +40,17 @@ func clusterSettings() []clusterSetting {
 			checkInt(0, 1<<40)},
 		{settingMaxMoves, "4", "partitions that are moved at the same time", checkInt(1, 1024)},
 		{settingReplaceAfter, "10m", "how long a node may be down before other nodes get new replicas", checkDuration},
+		{settingAutoSplit, switchOff,
+			"split partitions for balance, size and load; on in a cluster that began without --partitions",
+			checkOneOf(switchOn, switchOff)},
+		{settingSplitBytes, "1073741824", "auto-split divides a partition of this size; 0: never", checkInt(0, 1<<50)},
+		{settingSplitRate, "100000",
+			"auto-split divides a partition with so many requests per second; 0: never", checkInt(0, 1<<30)},
 		{settingPerNode, "0",
-			"partitions are split when there are fewer for each node; 0: only by command", checkInt(0, 16)},
+			"split until each node has so many partitions, whatever the requests are", checkInt(0, 16)},
+		{settingOneShard, switchAuto,
+			"on: ioredis and phpredis see one shard; auto: it becomes on if they use the only partition",
+			checkOneOf(switchAuto, switchOn, switchOff)},
 		{settingLeaders, placeAuto,
 			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
 			checkLeaders},
@@ -89,6 +102,7 @@ type controller struct{ *cluster }
 // run is the controller's goroutine. It ends when stop is closed.
 func (c *controller) run(stop <-chan struct{}) {
 	var since time.Time // start of this node's leadership
+	var askedAt uint64  // the epoch in which the controller has last asked for the usage
 	for {
 		select {
 		case <-stop:
@@ -122,12 +136,16 @@ func (c *controller) run(stop <-chan struct{}) {
 		}
 		c.fillAlive(&v, view, time.Since(since) < newLeaderGrace)
 		v.MaxMoves, _ = strconv.Atoi(settingOf(view, settingMaxMoves))
-		v.PerNode, _ = strconv.Atoi(settingOf(view, settingPerNode))
+		v.Splits, v.Usage = splitRules(view), c.sharding.take(view)
 		v.LeadersTogether = wantsLeadersTogether(view)
 		if grace, err := time.ParseDuration(settingOf(view, settingReplaceAfter)); err == nil {
 			v.GraceMs = grace.Milliseconds()
 		}
 		plan := meta.Plan(view, &v)
+		if plan.WantsUsage && askedAt != view.Epoch { // otherwise it comes with the next period
+			askedAt = view.Epoch
+			c.sharding.notify()
+		}
 		if op := c.raiseVersion(view); op != nil {
 			plan.Commands = append(plan.Commands, op)
 		}
@@ -171,6 +189,9 @@ func (c *controller) executePlan(d meta.Decision) {
 		cancel()
 		if err != nil {
 			return // leadership or the majority is lost
+		}
+		if split, ok := op.(*meta.Split); ok && result.Code == meta.OK {
+			c.logger.Info("automatic split", "partition", split.Partition, "slot", split.At, "for", d.SplitReason)
 		}
 		c.logger.Debug("controller", "command", op.Type(), "result", result.Code, "text", result.Text)
 	}

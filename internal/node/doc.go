@@ -117,8 +117,9 @@
 //	              apply, a new goroutine becomes the worker (package watchdog)
 //	membership    announces this node's address, and broadcasts the groups that it leads
 //	controller    on the leader of the meta group: executes what meta.Plan proposes
+//	sharding      on that leader: collects the sizes and requests of partitions for the controller
 //
-// The last three exist only with Options.Cluster. There are also short-lived goroutines: one for
+// The last four exist only with Options.Cluster. There are also short-lived goroutines: one for
 // each split, for each snapshot that is sent (two at a time) or installed, for each replica that is
 // removed, and for each report to the meta group. The transport has its own goroutines, which call
 // peerHandler. They put frames into the worker's inbox. If a peer has filled the inbox, the node

@@ -145,8 +145,11 @@ func (g *groups) beginCluster(ctx context.Context) error {
 		ID: d.ID, Addr: d.Addr, PeerAddr: d.PeerAddr, AdminAddr: d.AdminAddr, Zone: d.Zone, Capacity: d.Capacity,
 		Version: d.Version, Boot: d.Boot, JoinedMs: g.meta.now(),
 	}
-	g.meta.bootstrap(meta.Bootstrap(ring.NodeID(g.dir.Cluster), self, g.dir.Partitions, g.o.Replicas),
-		replica.Alone(g.self), g.meta.now())
+	state := meta.Bootstrap(ring.NodeID(g.dir.Cluster), self, g.dir.Partitions, g.o.Replicas)
+	if g.autoSplit {
+		state.Settings = []meta.Setting{{Key: settingAutoSplit, Value: switchOn}}
+	}
+	g.meta.bootstrap(state, replica.Alone(g.self), g.meta.now())
 	if err := g.files.writeMeta(ctx); err != nil {
 		return fmt.Errorf("begin the cluster's state: %w", err)
 	}

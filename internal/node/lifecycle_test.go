@@ -181,7 +181,7 @@ func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
 	for _, tc := range []struct {
 		dir        string
 		want, have int
-	}{{"new", 0, 64}, {"chosen", 7, 7}, {"chosen", 0, 7}, {"", 0, 64}, {"", 3, 3}} {
+	}{{"new", 0, 16}, {"chosen", 7, 7}, {"chosen", 0, 7}, {"", 0, 16}, {"", 3, 3}} {
 		o := smallOptions(disk, wal.Always)
 		o.Dir, o.Partitions, o.CPUs = tc.dir, tc.want, 64
 		n := open(t, o)

@@ -56,8 +56,8 @@ type Options struct {
 	Dir    string // data directory; "": store nothing on disk
 	Import string // a snapshot file of Redis or Valkey with the first data of a new node
 
-	// Partitions is fixed when the directory is created. 0 means the existing number, the cluster's
-	// number, or datadir.DefaultPartitions.
+	// Partitions is the number with which the directory begins. 0 means the existing number, the
+	// cluster's number, or a default with automatic splits.
 	Partitions int
 
 	CPUs       int // sets the default number of partitions; 0: GOMAXPROCS
@@ -99,6 +99,7 @@ type Node struct {
 	logger    *slog.Logger
 	nodeID    string
 	clusterID string
+	byDefault bool // nobody has chosen the number of partitions
 	startedAt time.Time
 	now       monoclock.Clock
 
@@ -222,7 +223,7 @@ func withDefaults(o Options) Options {
 		o.CPUs = runtime.GOMAXPROCS(0)
 	}
 	if o.Partitions == 0 && o.Dir == "" {
-		o.Partitions = datadir.DefaultPartitions(o.CPUs)
+		o.Partitions = o.defaultPartitions()
 	}
 	if o.LogQueueBytes <= 0 {
 		o.LogQueueBytes = defaultQueueBytes
@@ -251,7 +252,7 @@ func (n *Node) openDataDir() error {
 	}
 	want := datadir.Want{
 		Partitions: n.opts.Partitions,
-		CPUs:       n.opts.CPUs,
+		Default:    n.opts.defaultPartitions(),
 		Import:     n.opts.Import != "",
 		Rand:       n.opts.Rand,
 		Now:        n.opts.Clock,
@@ -264,6 +265,7 @@ func (n *Node) openDataDir() error {
 		return err
 	}
 	n.dir = dir
+	n.byDefault = n.opts.Partitions == 0 && dir.Partitions == want.Default
 	n.opts.Partitions = dir.Partitions
 	n.nodeID, n.clusterID = dir.Node.String(), dir.Cluster.String()
 	return nil

@@ -95,6 +95,8 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 		return json.Marshal(n.transactions.Crossings.lastPeriod())
 	case callSplitReady:
 		return n.splitter.handleReady(view, body)
+	case callUsage:
+		return json.Marshal(n.sharding.local())
 	case callReport:
 		if report := n.cluster.o.Report; report != nil {
 			return report(body)

@@ -23,9 +23,6 @@ const (
 	measureEvery = 10 * time.Second
 )
 
-// hasRoomToSplit reports whether this node has memory for a copy of half of a partition.
-func (n *Node) hasRoomToSplit(p *Partition) bool { return n.splitter.fits(p.Table.Stats().Data / 2) }
-
 func (s *splitter) fits(bytes int64) bool {
 	limit := s.limit.memory.Limit()
 	return limit < minMemoryLimit || s.limit.memory.Data()+s.reserved.Load()+bytes <= ceiling(limit)

@@ -31,6 +31,7 @@ type nodeReport struct {
 	Sends      []sendReport           `json:"sends,omitempty"`
 
 	Transactions *wire.TransactionStatus `json:"transactions,omitempty"`
+	Usage        *usageReport            `json:"usage,omitempty"`
 }
 
 // sendReport describes a snapshot that the node is sending.
@@ -45,6 +46,11 @@ type sendReport struct {
 // local returns this node's part of a cluster status.
 func (c *statusCollector) local() nodeReport {
 	r := nodeReport{Sends: c.sender.reports(), Transactions: c.crossings.local()}
+	if view := c.meta.view.Load(); view != nil {
+		if rules := splitRules(view); rules.Auto || rules.PerNode > 0 {
+			r.Usage = c.sharding.local()
+		}
+	}
 	r.Node.Admission, r.Node.ClockJumps = c.admission(), c.clockJumps.Load()
 	if settings := c.o.Settings; settings != nil {
 		r.Node.Settings = settings()
@@ -203,6 +209,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.Transactions = mergeTransactions(view, reports)
 	s.MovesWaiting = meta.Waiting(view)
+	s.Splits = splitStatus(view, reports)
 	return s
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // ParseSlot parses the number of a slot.
@@ -193,4 +194,31 @@ type KeySizes struct {
 	Kind     uint8
 	// Keys is indexed by the number of bits of the size: Keys[3] counts the sizes 4 to 7.
 	Keys [41]int64
+}
+
+// histogramNames has the types that Redis has histograms of, by kind. Read only.
+var histogramNames = map[uint8]string{
+	store.KindString: "strings_sizes", store.KindList: "lists_items", store.KindSet: "sets_items",
+	store.KindSorted: "zsets_items", store.KindHash: "hashes_items",
+}
+
+// Field returns the line of INFO keysizes, such as db0_distrib_strings_sizes and 0=1,16=4,2K=1. known is
+// false for a type without a histogram.
+func (sizes *KeySizes) Field() (name, value string, known bool) {
+	name, known = histogramNames[sizes.Kind]
+	if !known {
+		return "", "", false
+	}
+	var bins []string
+	for bin, keys := range sizes.Keys {
+		if keys == 0 {
+			continue
+		}
+		least := "0"
+		if power := bin - 1; power >= 0 {
+			least = strconv.Itoa(1<<(power%10)) + []string{"", "K", "M", "G"}[power/10]
+		}
+		bins = append(bins, fmt.Sprint(least, "=", keys))
+	}
+	return fmt.Sprintf("db%d_distrib_%s", sizes.Database, name), strings.Join(bins, ","), true
 }

@@ -42,6 +42,10 @@ var (
 
 const anyVersion = "*"
 
+// BundleName is how a proxy spells EXEC in the envelope of commands that need not be atomic together.
+// Real transactions have capitals. Only statistics depend on it, so nodes of all versions accept both.
+const BundleName = "exec"
+
 // IsEnvelope reports whether a command is VEGA EXEC, VEGA COMMIT or VEGA AS.
 func IsEnvelope(spec *command.Spec) bool {
 	return spec.Kind == command.KindEngine && spec.Parent != nil && spec.Keyed()
@@ -68,6 +72,7 @@ func (r *Request) Unwrap(table *command.Table, users *auth.Users) error {
 		}
 	}
 	r.Form = Transaction
+	r.Bundled = string(outer.Args[1]) == BundleName
 	if outer.Spec.Name == "commit" {
 		r.Form = AllOrNothing
 	}
@@ -187,7 +192,7 @@ func (r *Request) Wrap() [][]byte {
 		return r.Commands[0].Args
 	}
 	number := func(n uint64) []byte { return strconv.AppendUint(nil, n, 10) }
-	args := [][]byte{[]byte("vega"), []byte("exec"), nil}
+	args := [][]byte{[]byte("vega"), []byte("EXEC"), nil} // see BundleName
 	if r.Form == AllOrNothing {
 		args[1] = []byte("commit")
 	}

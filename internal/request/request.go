@@ -44,6 +44,8 @@ type Request struct {
 	// Frame is the native request that the client has sent; nil for RESP. It has the idempotency key,
 	// the deadline and the wishes for durability and receipts.
 	Frame *wire.Request
+	// Bundled is set by Unwrap: the commands are in one transaction only to save requests. See BundleName.
+	Bundled bool
 	Caller
 }
 

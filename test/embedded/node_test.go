@@ -1,14 +1,12 @@
 package embedded
 
 import (
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -38,7 +36,7 @@ func TestNode_PartitionsShownAreThoseOfTheDirectory(t *testing.T) {
 		vegadbtest.Stop(t, node)
 	}
 	node := vegadbtest.Start(t)
-	if got, want := node.Settings().Partitions, datadir.DefaultPartitions(runtime.GOMAXPROCS(0)); got != want {
+	if got, want := node.Settings().Partitions, node.Facts().Node.Partitions; got != want || got == 0 {
 		t.Errorf("in memory: %d partitions, want %d", got, want)
 	}
 }

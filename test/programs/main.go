@@ -12,8 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/test/programs/golang"
 	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/prakashpandey/vegadb/test/programs/golang"
 )
 
 func main() {
@@ -41,6 +42,8 @@ func main() {
 		"with --failover: end as soon as the queues together have accepted this many jobs")
 	flag.DurationVar(&o.rate, "rate", 0,
 		"with --addr: print the jobs per second that the named queue runs in this time, instead of the programs")
+	flag.BoolVar(&o.growth, "growth", false,
+		"run ioredis, phpredis and bullmq on clusters that grow, instead of the programs; bullmq needs --rate")
 	flag.StringVar(&o.redis, "redis", "", "with --failover: a redis-server, to do the same with")
 	flag.Parse()
 	o.names = flag.Args()
@@ -61,7 +64,7 @@ type options struct {
 	tools, addr       string
 	limit             time.Duration
 	nodes, partitions int
-	kill              bool
+	kill, growth      bool
 	json, updateDocs  bool
 	names             []string // empty: all programs
 	failover          time.Duration
@@ -78,6 +81,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.failover > 0 {
 		return failover(ctx, o)
+	}
+	if o.growth {
+		return growth(ctx, o)
 	}
 	if o.rate > 0 {
 		return printRate(ctx, o)

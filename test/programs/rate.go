@@ -35,7 +35,7 @@ func printRate(ctx context.Context, o options) error {
 	if i < 0 {
 		return fmt.Errorf("there is no queue %q", o.names[0])
 	}
-	rate, err := queues[i].rate(ctx, o, o.addr)
+	rate, err := queues[i].rate(ctx, o, o.addr, func() error { return nil })
 	if err != nil {
 		return err
 	}
@@ -43,8 +43,9 @@ func printRate(ctx context.Context, o options) error {
 	return s.client.FlushAll(ctx).Err()
 }
 
-// rate returns how many jobs run in a second while the producer enqueues more.
-func (q *queue) rate(ctx context.Context, o options, addr string) (float64, error) {
+// rate returns how many jobs run in a second while the producer enqueues more. It first calls
+// underLoad.
+func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func() error) (float64, error) {
 	for _, role := range []string{"produce", "work"} {
 		cmd, err := q.start(o, addr, role)
 		if err != nil {
@@ -54,6 +55,9 @@ func (q *queue) rate(ctx context.Context, o options, addr string) (float64, erro
 		defer syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	}
 	if err := wait(ctx, q.name, q.works); err != nil {
+		return 0, err
+	}
+	if err := underLoad(); err != nil {
 		return 0, err
 	}
 	time.Sleep(o.rate / 4) // warm-up

@@ -44,7 +44,7 @@ func serverArgs() []string {
 
 // Run runs it. It stops at the first thing that must not happen to the cluster, with what is known so far.
 func Run(ctx context.Context, o Options) (r *Result, err error) {
-	kind := peer.VegaCluster{Program: o.Server, Args: serverArgs()}
+	kind := peer.VegaCluster{Program: o.Server, Args: serverArgs()}.WithPartitions(12)
 	cluster, err := kind.Start(ctx, o.Dir)
 	if err != nil {
 		return nil, err

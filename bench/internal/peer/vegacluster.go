@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,6 +28,12 @@ const (
 	LeadersSpread   = "spread"
 	LeadersTogether = "together"
 )
+
+// WithPartitions returns the same cluster with a fixed number of partitions.
+func (v VegaCluster) WithPartitions(n int) VegaCluster {
+	v.Args = append(slices.Clip(v.Args), "--partitions", strconv.Itoa(n))
+	return v
+}
 
 // Name implements ClusterKind.
 func (VegaCluster) Name() string { return "VegaDB" }

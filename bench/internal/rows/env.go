@@ -63,8 +63,8 @@ func All() []Row {
 		idleRow(),
 		memcachedRow(),
 	}
-	rows = append(append(rows, typeRows()...), pauseRow(), commandsRow())
-	return append(rows, scriptsRow(), luaRow(), largeValuesRow(), manyKeysRow(), tlsRow(), jobsRow())
+	rows = append(append(rows, typeRows()...), inPartitions(pauseRow()), commandsRow())
+	return append(rows, scriptsRow(), luaRow(), largeValuesRow(), inPartitions(manyKeysRow()), tlsRow(), jobsRow())
 }
 
 // measureFor is how long one side runs in one round.

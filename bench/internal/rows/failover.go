@@ -28,7 +28,7 @@ func failoverRow() Row {
 		Name:  name,
 		Title: "leader killed: first write that succeeds again",
 		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-			cluster, err := env.Clusters.Vega.Start(ctx, env.Dir)
+			cluster, err := env.Clusters.Vega.WithPartitions(manyPartitions).Start(ctx, env.Dir)
 			if err != nil {
 				return nil, err
 			}
@@ -38,7 +38,7 @@ func failoverRow() Row {
 				return nil, err
 			}
 			defer func() { err = errors.Join(err, vega.Close()) }()
-			keys := keyOfEach(defaultPartitions)
+			keys := keyOfEach(manyPartitions)
 			w := startWriters(ctx, len(keys), func(ctx context.Context, partition int) error {
 				return vega.Set(ctx, keys[partition], clusterValue())
 			})

@@ -3,20 +3,36 @@ package rows
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/bench/internal/load"
+	"github.com/prakashpandey/vegadb/bench/internal/peer"
 	"github.com/prakashpandey/vegadb/bench/internal/stats"
 )
+
+// inPartitions returns a row about one node in which that node has manyPartitions.
+func inPartitions(row Row) Row {
+	run := row.Run
+	row.Run = func(ctx context.Context, env *Env) ([]stats.Result, error) {
+		divided := *env
+		if ours, ok := env.Ours.(peer.Vega); ok {
+			ours.More = append(slices.Clip(ours.More), "--partitions", strconv.Itoa(manyPartitions))
+			divided.Ours = ours
+		}
+		return run(ctx, &divided)
+	}
+	return row
+}
 
 // groupsRow shows what the number of Raft groups costs.
 func groupsRow() Row {
 	const name = "groups"
 	return Row{
 		Name:  name,
-		Title: "quorum writes with 1 and with 64 partitions, beside the default",
+		Title: "quorum writes with 12 and with 64 partitions, beside the default",
 		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-			for _, partitions := range []int{1, 64} {
+			for _, partitions := range []int{manyPartitions, 64} {
 				some, err := env.withPartitions(ctx, name, partitions)
 				if err != nil {
 					return nil, err
@@ -29,8 +45,7 @@ func groupsRow() Row {
 }
 
 func (e *Env) withPartitions(ctx context.Context, row string, partitions int) (results []stats.Result, err error) {
-	other := e.Clusters.Vega
-	other.Args = []string{"--partitions", strconv.Itoa(partitions)}
+	other := e.Clusters.Vega.WithPartitions(partitions)
 	sides, closeAll, err := e.clusterSides(ctx, other, e.Clusters.Vega)
 	if err != nil {
 		return nil, err

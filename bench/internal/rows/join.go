@@ -56,7 +56,7 @@ type joinRounds struct {
 }
 
 func (m *joinRounds) round(ctx context.Context, env *Env, entries uint64) (err error) {
-	cluster, err := env.Clusters.Vega.Start(ctx, env.Dir)
+	cluster, err := env.Clusters.Vega.WithPartitions(manyPartitions).Start(ctx, env.Dir)
 	if err != nil {
 		return err
 	}

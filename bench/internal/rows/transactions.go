@@ -15,14 +15,14 @@ import (
 
 // The rows about transactions across partitions. Each checks its data at the end.
 const (
-	defaultPartitions  = 12
+	manyPartitions     = 12 // for all rows that need several
 	transactionCallers = 256
 	hotAccountCallers  = 64
 )
 
-// partitionTags returns a hash tag for each partition of a default cluster.
+// partitionTags returns a hash tag for each of manyPartitions.
 func partitionTags() []string {
-	tags := keyOfEach(defaultPartitions)
+	tags := keyOfEach(manyPartitions)
 	for i, key := range tags {
 		tags[i] = "{" + key + "}"
 	}
@@ -56,7 +56,7 @@ func (e *Env) withBanks(
 			return nil, err
 		}
 		defer func() { err = errors.Join(err, b.ledger.Close()) }()
-		b.Bank, err = load.OpenBank(ctx, b.ledger, partitionTags(), int(e.scaled(clusterKeys))/defaultPartitions)
+		b.Bank, err = load.OpenBank(ctx, b.ledger, partitionTags(), int(e.scaled(clusterKeys))/manyPartitions)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", kind.Name(), err)
 		}
@@ -125,10 +125,10 @@ func (r rounds) inverse() rounds {
 // ourKinds returns our cluster with a setting for its leaders. With --against, the other build follows:
 // it runs the work within one partition, for which the last kind is used.
 func (e *Env) ourKinds(leaders string) []peer.ClusterKind {
-	ours := e.Clusters.Vega
+	ours := e.Clusters.Vega.WithPartitions(manyPartitions)
 	ours.Leaders = leaders
 	if other, ok := e.Clusters.Etcd.(peer.VegaCluster); ok {
-		return []peer.ClusterKind{ours, other}
+		return []peer.ClusterKind{ours, other.WithPartitions(manyPartitions)}
 	}
 	return []peer.ClusterKind{ours}
 }
@@ -233,7 +233,9 @@ func beforeRow() Row {
 			if err != nil {
 				return nil, err
 			}
-			kinds := []peer.ClusterKind{env.Clusters.Vega, before}
+			kinds := []peer.ClusterKind{
+				env.Clusters.Vega.WithPartitions(manyPartitions), before.WithPartitions(manyPartitions),
+			}
 			return env.withBanks(ctx, kinds, func(banks []*bankSide) ([]stats.Result, error) {
 				return env.besideBefore(ctx, name, banks[0], banks[1])
 			})

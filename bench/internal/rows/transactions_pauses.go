@@ -32,14 +32,14 @@ func coordinatorRow() Row {
 }
 
 func (e *Env) killCoordinators(ctx context.Context, row string, b *bankSide) ([]stats.Result, error) {
-	w := startWriters(ctx, defaultPartitions, func(ctx context.Context, writer int) error {
+	w := startWriters(ctx, manyPartitions, func(ctx context.Context, writer int) error {
 		// A transfer that is cancelled has an unknown outcome, so the accounts could not be checked.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
-		to := load.Account{Tag: (writer + 1) % defaultPartitions, Number: 1}
+		to := load.Account{Tag: (writer + 1) % manyPartitions, Number: 1}
 		return b.Transfer(ctx, load.Account{Tag: writer}, to)
 	})
-	all := make([]int, defaultPartitions)
+	all := make([]int, manyPartitions)
 	for i := range all {
 		all[i] = i
 	}
@@ -66,7 +66,7 @@ func backupRow() Row {
 		Name:  name,
 		Title: "pause of writes during a backup, beside the time of a write",
 		Run: func(ctx context.Context, env *Env) (results []stats.Result, err error) {
-			cluster, err := env.Clusters.Vega.Start(ctx, env.Dir)
+			cluster, err := env.Clusters.Vega.WithPartitions(manyPartitions).Start(ctx, env.Dir)
 			if err != nil {
 				return nil, err
 			}
@@ -76,7 +76,7 @@ func backupRow() Row {
 				return nil, err
 			}
 			defer func() { err = errors.Join(err, vega.Close()) }()
-			keys := keyOfEach(defaultPartitions)
+			keys := keyOfEach(manyPartitions)
 			if err := vega.SetBatch(ctx, keys, clusterValue()); err != nil {
 				return nil, err
 			}

@@ -278,8 +278,8 @@ func (a *app) clusterSplitCommand() *cobra.Command {
 		Short: "Split a partition into two",
 		Long: `Give the upper half of a partition's slots to a new partition, so that more nodes can share the
 work. The nodes copy the entries in the background, and requests only wait for an
-election. A split cannot be undone. The cluster can also split partitions by itself when it grows:
-see "vega-client cluster settings partitions-per-node".`,
+election. A split cannot be undone. A cluster that began without --partitions splits them
+by itself: see "vega-client cluster settings auto-split".`,
 		Example: `  vega-client cluster split 3 --wait`,
 		Args:    exactly("PARTITION"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -106,6 +106,12 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		fmt.Fprintf(w, "  files    temporary; --data-dir keeps them\n")
 	}
 	replicas := min(c.Replicas, len(cluster.Nodes()))
+	partitions := cluster.Nodes()[0].Facts().Node.Partitions
+	if partitions > 1 {
+		fmt.Fprintf(w, "  keys     spread over %d partitions, each on %d nodes\n", partitions, replicas)
+	} else if c.Partitions == 0 {
+		fmt.Fprintf(w, "  keys     in one partition, which is fastest; --dev 5 spreads them over the nodes\n")
+	}
 	fmt.Fprintf(w, "  promise  a write is on the disks of %d of %d nodes before its reply (fsync %s)\n",
 		replicas/2+1, replicas, c.Fsync)
 	first := cluster.Nodes()[0].Addr()
@@ -122,4 +128,8 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 		"Ready after %s. Try, and stop it with Ctrl-C:\n"+
 			"  %s cluster status\n  %s set greeting hello\n  %s get greeting\n",
 		took.Round(time.Millisecond), client, client, redis)
+	if partitions > 1 {
+		fmt.Fprintf(w, "To see which nodes get which keys:\n"+
+			"  %s bench --records 10000 --duration 1s --keep\n  %s cluster partitions\n", client, client)
+	}
 }

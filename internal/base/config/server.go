@@ -24,7 +24,7 @@ type Server struct {
 	DataDir        string
 	InMemory       bool
 	Fsync          string // FsyncAlways, FsyncEverySec or FsyncNever
-	Partitions     int    // 0: as in the data directory; a new one gets them by the number of CPUs
+	Partitions     int    // 0: as in the data directory; a new one splits by itself
 	MemoryLimit    int64  // 0: none
 	Eviction       string // see EvictionPolicies
 	KeyspaceEvents string // as notify-keyspace-events in Redis

@@ -142,12 +142,11 @@ func dataSettings() []*Setting {
 		},
 		{
 			Name: "partitions", Group: groupData, Example: "16",
-			Help: "number of partitions at the beginning; 0: chosen by the number of CPUs",
-			Detail: "With 0, a new data directory gets 12 on a machine with up to 8 CPUs, " +
-				"24 with up to 16, 64 with more; nodes that begin a cluster together get at most 24. " +
-				"A node that joins a cluster always gets the cluster's number. " +
-				"12 are enough for a cluster of 6 nodes, 24 for 12, 64 for some dozens: a cluster that grows can " +
-				"split them. The server does not start if the directory began with another number of partitions.",
+			Help: "number of partitions, without automatic splits; 0: the cluster decides",
+			Detail: "Leave it out. A new node then begins with one partition, and the cluster splits it when that helps. " +
+				"Two kinds of node cannot split, and begin with 16: one without a peer address on more than 8 CPUs, " +
+				"and one with replicas 1. With a number, the cluster's setting auto-split begins as off. " +
+				"The server does not start if its directory or its cluster began with another number.",
 			bind: func(c *Server) value { return intValue{&c.Partitions, 0, 4096} },
 		},
 		{

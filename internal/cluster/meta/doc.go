@@ -2,12 +2,13 @@
 // which the whole cluster must agree: the members, the placement of each partition, the settings and the
 // users. Every node has a replica, so it can read this data locally.
 //
-// It has three parts, without goroutines, clocks, randomness, files or sockets:
+// It has four parts, without goroutines, clocks, randomness, files or sockets:
 //
 //   - State with its method Apply executes the commands of the log. Encode and Decode convert it to and
 //     from a snapshot.
 //   - Plan is the controller. It compares the desired state with the present state, and returns commands
 //     that reduce the difference. The leader of the meta group calls it.
+//   - JudgeSplits is the policy of automatic splits, which Plan follows (splitpolicy.go).
 //   - Moves lists the running moves for people.
 //
 // # Placement

@@ -33,8 +33,10 @@ type View struct {
 
 	MaxMoves int   // partitions that may move at the same time; 0: DefaultMaxMoves
 	GraceMs  int64 // how long a node may be down before its replicas are replaced; 0: DefaultGraceMs
-	// PerNode is the number of partitions per node below which partitions are split. 0: never.
-	PerNode int
+	// Splits has the settings of automatic splits, and Usage the measurements, by partition. A partition
+	// without Usage is not split.
+	Splits SplitRules
+	Usage  map[int]*Usage
 	// LeadersTogether prefers the node of partition 0's leader for all partitions with a replica there.
 	LeadersTogether bool
 }
@@ -46,6 +48,10 @@ type Decision struct {
 	Commands []Op
 	// Notes explain to people why the controller is waiting.
 	Notes []string
+	// SplitReason belongs to the Split among the commands.
+	SplitReason SplitReason
+	// WantsUsage is set if a split waits for View.Usage.
+	WantsUsage bool
 }
 
 // maxReorders is the maximum number of partitions that get another preferred leader in one command.
@@ -71,9 +77,9 @@ func Plan(s *State, v *View) Decision {
 		p.graceMs = DefaultGraceMs
 	}
 	p.planMarks()
+	p.planSplit()
 	p.planPartitions()
 	p.planMetaGroup()
-	p.planSplit()
 	if len(p.targets) > 0 {
 		p.Commands = append(p.Commands, &SetTargets{Groups: p.targets})
 	}

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // The meta group has fewVoters voters. With manyVoters nodes or more it has manyVoters voters, and so
-// survives the loss of two. All other nodes are learners.
+// survives the loss of two, unless it would then depend on one zone. All other nodes are learners.
 const (
 	fewVoters  = 3
 	manyVoters = 5
@@ -85,22 +86,33 @@ func (p *planner) setVoters(voters []Replica) {
 // final number of voters.
 func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {
 	var eligible []ring.Member
-	nodes := 0
+	nodes, inZone := 0, map[string]int{}
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
 		if !p.wanted(m.ID) {
 			continue
 		}
 		nodes++
+		inZone[m.Zone]++
 		if onNode(now, m.ID) || p.alive(m.ID) && p.caughtUp(m.ID) {
 			eligible = append(eligible, ring.Member{ID: m.ID, Zone: m.Zone})
 		}
 	}
 	count := fewVoters
-	if nodes >= manyVoters {
+	if nodes >= manyVoters && !onlyFewSurviveAZone(inZone) {
 		count = manyVoters
 	}
 	return ring.Place(eligible, 1, count, [][]ring.NodeID{nodesOf(now)})[0], min(count, nodes)
+}
+
+// onlyFewSurviveAZone reports whether manyVoters would have their majority in one zone, while fewVoters
+// would not. That is so with three zones of which two have a single node. inZone counts the nodes.
+func onlyFewSurviveAZone(inZone map[string]int) bool {
+	places := 0
+	for _, nodes := range inZone {
+		places += min(nodes, manyVoters/2)
+	}
+	return len(inZone) >= fewVoters && places < manyVoters && !mutant.On(mutant.MetaInOneZone)
 }
 
 func (p *planner) caughtUp(id ring.NodeID) bool {

@@ -2,8 +2,10 @@ package meta
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -195,6 +197,9 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	drops := slices.DeleteFunc(slices.Clone(from), func(r Replica) bool { return slices.Contains(desired, r.Node) })
 	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
 	add, drop := len(adds) > 0, len(drops) > 0
+	if add && drop && !mutant.On(mutant.StepIgnoresZones) {
+		p.keepZones(from, adds, drops)
+	}
 	why = growing
 	if drop {
 		why = p.urgencyOf(drops[0])
@@ -218,6 +223,39 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	place := func(r Replica) int { return rankIn(desired, r.Node) }
 	slices.SortStableFunc(target, func(a, b Replica) int { return cmp.Compare(place(a), place(b)) })
 	return target, why
+}
+
+// keepZones puts the pair of an added and a dropped replica first that leaves the fewest replicas in one
+// zone. With any other, a partition that needs several steps could depend on one zone in between. The
+// urgency of the first drop stays.
+func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica) {
+	zoneOf := func(id ring.NodeID) string {
+		if m := p.s.Member(id); m != nil {
+			return m.Zone
+		}
+		return ""
+	}
+	inZone := map[string]int{}
+	for _, r := range from {
+		inZone[zoneOf(r.Node)]++
+	}
+	bestAdd, bestDrop := 0, 0
+	best := math.MaxInt
+	for d, drop := range drops {
+		for a, add := range adds {
+			// The change of the sum of the squares of inZone, halved.
+			change := inZone[zoneOf(add)] - inZone[zoneOf(drop.Node)] + 1
+			if zoneOf(add) == zoneOf(drop.Node) {
+				change = 0
+			}
+			if change < best && p.urgencyOf(drop) == p.urgencyOf(drops[0]) {
+				bestAdd, bestDrop = a, d
+				best = change
+			}
+		}
+	}
+	adds[0], adds[bestAdd] = adds[bestAdd], adds[0]
+	drops[0], drops[bestDrop] = drops[bestDrop], drops[0]
 }
 
 func (p *planner) allAlive(list []Replica) bool {

@@ -3,6 +3,8 @@ package meta
 import (
 	"flag"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"testing"
 
@@ -23,9 +25,13 @@ type sim struct {
 	moves   int // most partitions on the move that are allowed
 	created int // replicas that groups have added
 	next    int // number of the next node that joins
-	oneZone bool
 	// together is View.LeadersTogether.
 	together bool
+	rules    SplitRules
+	// zone returns the zone of a node that joins; nil: one of three, in turn.
+	zone func(node int) string
+	// check is called after each step of a group; it may be nil.
+	check func()
 }
 
 // simGroup is a group with what its log would remember.
@@ -54,6 +60,10 @@ func (s *sim) live(list []Replica) bool {
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.moves}
 	v.LeadersTogether = s.together
+	v.Splits, v.Usage = s.rules, map[int]*Usage{}
+	for i := range s.Placements {
+		v.Usage[i] = &Usage{Room: math.MaxInt64}
+	}
 	for id, up := range s.up {
 		v.Alive[id] = up
 	}
@@ -66,7 +76,7 @@ func (s *sim) view() *View {
 // moving counts the partitions that are on the move and can get on. What only has to drop a learner is not moving.
 func (s *sim) moving() (count int) {
 	for i := range s.Placements {
-		if pl := &s.Placements[i]; votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
+		if pl := &s.Placements[i]; !pl.Splitting() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
 			count++
 		}
 	}
@@ -94,6 +104,10 @@ func (s *sim) control() bool {
 		}
 		s.StampMs = s.nowMs - 1000 // do adds a second
 		s.must(s.t, op)
+		if split, ok := op.(*Split); ok {
+			parent := s.groups[split.Partition+1]
+			s.groups = append(s.groups, &simGroup{config: parent.config, index: parent.index + 1, used: maps.Clone(parent.used)})
+		}
 	}
 	if after := s.moving(); after > max(before, s.moves) {
 		s.t.Fatalf("%d partitions are on the move, there were %d and at most %d should be", after, before, s.moves)
@@ -186,6 +200,9 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 		s.t.Fatalf("group %d: from %v to %v at once", group, g.config, next)
 	}
 	g.config = next
+	if s.check != nil {
+		s.check()
+	}
 	g.index += 1 + uint64(s.draw(5))
 }
 
@@ -193,7 +210,7 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 func (s *sim) settled() {
 	s.t.Helper()
 	quiet := 0
-	for range 200 + 200*len(s.Placements) {
+	for range 200 + 200*max(len(s.Placements), 2*len(s.Members)) {
 		s.tick()
 		if wants := s.control(); wants || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Settled() }) || !s.Meta.Settled() {
 			quiet = 0
@@ -209,11 +226,11 @@ func (s *sim) settled() {
 func (s *sim) checkSettled() {
 	s.t.Helper()
 	var members []ring.Member
-	zones := map[string]bool{}
+	zones := map[string]int{}
 	for i := range s.Members {
 		if m := &s.Members[i]; m.State == Active {
 			members = append(members, ring.Member{ID: m.ID, Capacity: m.Capacity, Zone: m.Zone})
-			zones[m.Zone] = true
+			zones[m.Zone]++
 		} else if m.State != Draining {
 			s.t.Fatalf("node %v is still %v", m.ID, m.State)
 		}
@@ -235,7 +252,7 @@ func (s *sim) checkSettled() {
 	}
 	voting := votersOf(s.Meta.Target)
 	want := min(len(members), fewVoters)
-	if len(members) >= manyVoters {
+	if len(members) >= manyVoters && !onlyFewSurviveAZone(zones) {
 		want = manyVoters
 	}
 	voterZones := map[string]bool{}
@@ -250,8 +267,8 @@ func (s *sim) checkSettled() {
 func (s *sim) joinNext() ring.NodeID {
 	s.t.Helper()
 	node := describe(s.next)
-	if s.oneZone {
-		node.Zone = ""
+	if s.zone != nil {
+		node.Zone = s.zone(s.next)
 	}
 	s.must(s.t, &Join{Cluster: testCluster, Node: node})
 	id := node.ID
@@ -270,7 +287,7 @@ func grow(t tb, draw func(int) int, n, partitions, replicas int) *sim {
 func growInOneZone(t tb, n, partitions, replicas int) *sim {
 	t.Helper()
 	s := newSim(t, seeded(1), partitions, replicas)
-	s.oneZone = true
+	s.zone = func(int) string { return "" }
 	s.Members[0].Zone = ""
 	return s.grow(n)
 }
@@ -317,6 +334,7 @@ func (l labelled) Fatalf(format string, args ...any) {
 
 func anything(t tb, draw func(int) int) {
 	s := newSim(t, draw, 1+draw(12), 1+draw(5))
+	s.rules.Auto = draw(2) == 0
 	for range draw(80) {
 		s.event()
 		for range draw(12) {

@@ -114,36 +114,6 @@ func (s *State) slots(reserved bool) *ring.Table {
 	return t
 }
 
-// minInitialPartitions is the initial number of partitions from which the controller splits. A
-// smaller number was the operator's choice, because a transaction can only use the keys of one partition.
-const minInitialPartitions = 12
-
-// planSplit splits the largest partition if there are too few for the nodes. It waits until nothing
-// else changes.
-func (p *planner) planSplit() {
-	members, have := p.members(), len(p.s.Placements)
-	if have >= p.v.PerNode*len(members) || p.s.initialPartitions() < minInitialPartitions ||
-		have >= p.s.Room() || p.s.Paused || len(p.targets) > 0 {
-		return
-	}
-	for i := range p.s.Placements {
-		if pl := &p.s.Placements[i]; !pl.Settled() || !p.allAlive(pl.Actual) || len(pl.Target) < minSplitReplicas {
-			return
-		}
-	}
-	slots := p.s.Slots()
-	largest := 0
-	widest := 0
-	for i := range slots.Len() {
-		if first, last := slots.Range(i); int(last)-int(first) > widest {
-			largest, widest = i, int(last)-int(first)
-		}
-	}
-	p.note("partition %d is split: %d nodes should have at least %d partitions",
-		largest, len(members), p.v.PerNode*len(members))
-	p.Commands = append(p.Commands, &Split{largest, slots.Middle(largest)})
-}
-
 // checkSplits returns an error if a split is not possible.
 func (s *State) checkSplits() error {
 	t := ring.Even(s.initialPartitions())

@@ -89,49 +89,6 @@ func TestSplit_MovesWaitForSplits(t *testing.T) {
 	}
 }
 
-// With 12 partitions, five nodes lead fewer than three each, so the controller splits the largest ones, one after the other, when all else is calm.
-func TestSplit_PartitionsAreSplitWhenThereAreFewForTheNodes(t *testing.T) {
-	s := newSim(t, func(int) int { return 1 }, 12, 2)
-	v := func() *View {
-		v := s.view()
-		v.PerNode = 3
-		return v
-	}
-	for n := range 5 {
-		if n > 0 {
-			s.join(t, n)
-			s.up[nodeID(n)] = true
-		}
-	}
-	splits := 0
-	for range 400 {
-		for _, op := range Plan(s.State, v()).Commands {
-			if split, ok := op.(*Split); ok {
-				splits++
-				for i := range s.Placements {
-					if !s.Placements[i].Settled() {
-						t.Fatalf("partition %d is split while %d moves", split.Partition, i)
-					}
-				}
-			}
-			s.must(t, op)
-		}
-		s.settle(t)
-	}
-	if splits != 3 || len(s.Placements) != 15 {
-		t.Errorf("%d splits, %d partitions; want 3 and 15", splits, len(s.Placements))
-	}
-	for i := range 15 {
-		if first, last := s.Slots().Range(i); last-first > 1400 {
-			t.Errorf("partition %d still has the slots %d to %d", i, first, last)
-		}
-	}
-	few := boot(3, 1)
-	if got := Plan(few.State, &View{Alive: map[ring.NodeID]bool{nodeID(0): true}, MetaCaughtUp: map[uint64]bool{1: true}, PerNode: 16}); len(got.Commands) > 0 {
-		t.Errorf("a cluster that began with few partitions is split: %+v", got.Commands)
-	}
-}
-
 func TestSplit_ReachesMaxPartitionsOnceAllNodesAreUpgraded(t *testing.T) {
 	for _, founding := range []int{1, 12, 64} {
 		m := replicated(t, founding)

@@ -66,6 +66,8 @@ func Judge(st *wire.ClusterStatus) Health {
 			"the meta group has no leader: reads and writes work, but members and settings cannot change")
 	}
 	h.notePlacement(v)
+	h.noteSplits(v)
+	h.noteZones(v)
 	return h
 }
 

@@ -67,6 +67,7 @@ type writer interface {
 	MayNamePredecessors() bool
 	MayCoordinate() bool
 	Transactions() *node.Transactions
+	Sharding() *node.Sharding
 }
 
 type leadership interface {

@@ -347,7 +347,9 @@ func (b *batch) runJob(j *job) error {
 	}
 
 	writes, messages := ws.writes, len(ws.messages)
+	ws.sample.Begin(j.request.Clustered && ws.view == nil)
 	err := j.run(ws, j)
+	ws.sample.End(ws.runner.Dataset, &j.request.Request)
 	if ws.broken == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {
 		return cmp.Or(ws.runner.answerFromAnyPartition(j, errMayHaveRun), errEnded) // without its writes
 	}

@@ -29,6 +29,7 @@ type workspace struct {
 	pipeline pipeline
 	// view is set for jobs across partitions: see across.go. It is spareView then.
 	view, spareView *clusterView
+	sample          dataset.Sample
 
 	// Of the present job.
 	job    *job
@@ -242,6 +243,7 @@ func (ws *workspace) version() uint64 { return ws.unwritten + ws.writes }
 
 // copy makes sure that the workspace has a copy of a key.
 func (ws *workspace) copy(key []byte) error {
+	ws.sample.Use(key)
 	if i, ok := ws.usedAt[string(key)]; ok {
 		if ws.view != nil {
 			ws.job.noteUse(&ws.used[i])

@@ -43,9 +43,9 @@ var (
 // Want contains the caller's requirements for a data directory, and the sources of time and randomness.
 type Want struct {
 	// Partitions is the number of partitions for a new directory; an existing directory must have the same
-	// number. 0 accepts the existing number, and means DefaultPartitions(CPUs) for a new directory.
+	// number. 0 accepts the existing number, and means Default for a new directory.
 	Partitions int
-	CPUs       int // of this machine
+	Default    int // 0 counts as 1
 	// Cluster is the cluster to join. A new directory is created for a member of this cluster, and an
 	// existing directory must belong to it. Zero accepts the existing id, and creates a new id for a new
 	// directory.
@@ -277,7 +277,7 @@ func (d *Dir) openLocked(want Want) error {
 func (d *Dir) create(want Want) error {
 	partitions := want.Partitions
 	if partitions == 0 {
-		partitions = DefaultPartitions(want.CPUs)
+		partitions = max(want.Default, 1)
 	}
 	var err error
 	d.Manifest, err = newManifest(partitions, want.Cluster, want.Rand, want.Now())

@@ -29,24 +29,17 @@ func TestDirectory_NewDirectoryGetsAnIdentityThatStays(t *testing.T) {
 	other := newMem(t)
 	o := open(t, other, want(0, 3))
 	defer o.Close()
-	if o.Node == d.Node || o.Cluster == d.Cluster || o.Partitions != DefaultPartitions(0) {
+	if o.Node == d.Node || o.Cluster == d.Cluster || o.Partitions != 1 {
 		t.Errorf("another directory is %+v", o.Manifest)
 	}
 }
 
-func TestDirectory_MoreCPUsGetMorePartitionsOnlyInANewDirectory(t *testing.T) {
-	for _, tc := range []struct{ cpus, partitions int }{{1, 12}, {8, 12}, {9, 24}, {16, 24}, {17, 64}, {256, 64}} {
-		fs, w := newMem(t), want(0, 1)
-		w.CPUs = tc.cpus
+func TestDirectory_DefaultCountsOnlyInANewDirectory(t *testing.T) {
+	fs, w := newMem(t), want(0, 1)
+	for _, w.Default = range []int{12, 1} {
 		d := open(t, fs, w)
-		if d.Partitions != tc.partitions {
-			t.Errorf("%d CPUs: %d partitions, want %d", tc.cpus, d.Partitions, tc.partitions)
-		}
-		check(t, d.Close())
-		w.CPUs = 257 - tc.cpus // the directory moves to another machine
-		d = open(t, fs, w)
-		if d.Partitions != tc.partitions {
-			t.Errorf("%d partitions, after a move to a machine with %d CPUs %d", tc.partitions, w.CPUs, d.Partitions)
+		if d.Partitions != 12 {
+			t.Errorf("with the default %d: %d partitions, want 12", w.Default, d.Partitions)
 		}
 		check(t, d.Close())
 	}

@@ -26,20 +26,6 @@ const (
 	MaxPartitions = 16384
 )
 
-// DefaultPartitions returns the number of partitions in a new directory on a machine with so many
-// CPUs, unless the caller chooses another. Each partition is a Raft group, and few groups write
-// larger batches. Many CPUs need more of them, because each write locks its partition. See
-// docs/decisions/0028-number-of-partitions.md.
-func DefaultPartitions(cpus int) int {
-	switch {
-	case cpus <= 8:
-		return 12
-	case cpus <= 16:
-		return 24
-	}
-	return 64
-}
-
 // ID identifies a node or a cluster: 128 random bits.
 type ID [16]byte
 

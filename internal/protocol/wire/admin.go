@@ -309,6 +309,17 @@ type ClusterStatus struct {
 	MovesWaiting int `json:"moves_waiting"`
 	// Transactions is nil if the node that answers is too old to tell.
 	Transactions *TransactionStatus `json:"transactions,omitempty"`
+	Splits       SplitStatus        `json:"splits,omitzero"`
+}
+
+// SplitStatus describes the automatic splits of a cluster.
+type SplitStatus struct {
+	Auto     bool `json:"auto,omitempty"`      // the setting auto-split is on
+	OneShard bool `json:"one_shard,omitempty"` // the setting one-shard is on
+	Waiting  int  `json:"waiting,omitempty"`   // partitions that will be split
+	// Partitions that should be split, but whose requests would cross the border, or whose nodes lack memory.
+	Crossed []int `json:"crossed,omitempty"`
+	NoRoom  []int `json:"no_room,omitempty"`
 }
 
 // AdminSetting is one setting of the whole cluster.

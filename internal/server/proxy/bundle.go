@@ -111,7 +111,7 @@ func (f *forward) beginEnvelope() {
 	var room [8][]byte
 	first, _ := decodeArgs(bytes.Clone(req.Body), room[:0]) // this process has encoded them
 	body := wire.BeginCommand(req.Body[:0], uint8(f.proto))
-	for _, arg := range [envelopeArgs]string{"vega", "exec", "0"} {
+	for _, arg := range [envelopeArgs]string{"vega", request.BundleName, "0"} {
 		body = wire.AppendCommandArg(body, arg)
 	}
 	f.args = envelopeArgs

@@ -4,6 +4,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/server/redis/cluster"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // clusterHandlers answer as a Redis Cluster does, and refuse as a single Redis server does
@@ -20,7 +21,7 @@ func clusterHandlers() map[string]handler {
 		"cluster|myshardid":       fromView(cluster.View.WriteMyShardID),
 		"cluster|info":            fromView(cluster.View.WriteInfo),
 		"cluster|nodes":           fromView(cluster.View.WriteNodes),
-		"cluster|slots":           fromView(cluster.View.WriteSlots),
+		"cluster|slots":           handleClusterSlots,
 		"cluster|shards":          fromView(cluster.View.WriteShards),
 		"cluster|links":           fromView(cluster.View.WriteLinks),
 		"cluster|replicas":        handleClusterReplicas,
@@ -49,14 +50,18 @@ func (s *Service) MyRedisID() string {
 
 // clusterView returns the cluster as the client is shown it.
 func clusterView(s *frontEnd) cluster.View {
-	topology, _ := s.conn.Topology()
 	self, _ := s.shared.Identity()
-	return cluster.View{Topology: topology, Self: self, TLS: s.shared.Options.TLS != nil}
+	return cluster.View{Topology: session.ShardsOf(s.conn).Topology(), Self: self, TLS: s.shared.Options.TLS != nil}
 }
 
 // fromView returns the handler for a subcommand without arguments.
 func fromView(write func(cluster.View, *resp.Writer)) handler {
 	return func(s *frontEnd, _ *command.Spec, _ [][]byte) { write(clusterView(s), &s.conn.Out) }
+}
+
+func handleClusterSlots(s *frontEnd, _ *command.Spec, _ [][]byte) {
+	session.ShardsOf(s.conn).NoteSlotsRead()
+	clusterView(s).WriteSlots(&s.conn.Out)
 }
 
 func handleClusterReplicas(s *frontEnd, _ *command.Spec, args [][]byte) {

@@ -1,14 +1,10 @@
 package redis
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Redis updates the histograms of INFO keysizes with each write. Here writes pay nothing for them, and the
@@ -29,34 +25,10 @@ func writeInfoWithKeySizes(w *resp.Writer, args [][]byte, view infoView) {
 	}
 	section := infoSection{Name: "Keysizes", Extra: true, Write: func(_ infoView, b *infoText) {
 		for i := range sizes {
-			writeKeySizes(b, &sizes[i])
+			if name, bins, known := sizes[i].Field(); known {
+				b.Field(name, bins)
+			}
 		}
 	}}
 	writeInfo(w, args, view, append(infoSections(view.Service), section))
-}
-
-// histogramNames has the types that Redis has histograms of, by kind. Read only.
-var histogramNames = map[uint8]string{
-	store.KindString: "strings_sizes", store.KindList: "lists_items", store.KindSet: "sets_items",
-	store.KindSorted: "zsets_items", store.KindHash: "hashes_items",
-}
-
-// writeKeySizes writes a line such as db0_distrib_strings_sizes:0=1,16=4,2K=1.
-func writeKeySizes(b *infoText, sizes *request.KeySizes) {
-	name, known := histogramNames[sizes.Kind]
-	if !known {
-		return
-	}
-	var bins []string
-	for bin, keys := range sizes.Keys {
-		if keys == 0 {
-			continue
-		}
-		least := "0"
-		if power := bin - 1; power >= 0 {
-			least = strconv.Itoa(1<<(power%10)) + []string{"", "K", "M", "G"}[power/10]
-		}
-		bins = append(bins, fmt.Sprint(least, "=", keys))
-	}
-	b.Field(fmt.Sprintf("db%d_distrib_%s", sizes.Database, name), strings.Join(bins, ","))
 }

@@ -22,6 +22,10 @@ func (s *Session) chooseBackend() {
 			s.dataPort = s.Shared.proxies.ConnectDataPort(backendClient{s}, address, s.Shared.Engine, s.Engine)
 		}
 		backend = s.dataPort
+		if proxy := ShardsOf(s).backend(); proxy != nil {
+			backend = proxy
+			s.Clustered = false
+		}
 	}
 	if backend != s.Backend {
 		s.Switched = s.Queue.Open > 0
@@ -38,11 +42,13 @@ func (s *Session) AttachProxy() {
 
 // UsesProxy reports whether other nodes have the session's data now. Commands that describe the server
 // need to know; requests for data do not.
-func (s *Session) UsesProxy() bool { return s.Proxy != nil && s.Backend == s.Proxy }
+func (s *Session) UsesProxy() bool {
+	return s.Proxy != nil && s.Backend == s.Proxy || ShardsOf(s).Hidden()
+}
 
 // backends returns the backends that the session has.
 func (s *Session) backends() (all []request.Backend) {
-	for _, b := range []request.Backend{s.Engine, s.Proxy, s.dataPort} {
+	for _, b := range []request.Backend{s.Engine, s.Proxy, s.dataPort, s.oneShard} {
 		if b != nil {
 			all = append(all, b)
 		}
@@ -85,7 +91,7 @@ func (s *Session) Execute(r *request.Request, w *resp.Writer) (deferred *Pending
 	deferred.key.Set(r.FirstKey())
 	s.beginPending(deferred)
 	deferred.Charge(deferred.Reply.Memory)
-	s.Paused = s.Paused || s.Backend.Full() && s.Proxy != nil
+	s.Paused = s.Paused || s.Backend.Full() && (s.Proxy != nil || ShardsOf(s).Hidden())
 	return deferred
 }
 

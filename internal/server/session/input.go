@@ -68,6 +68,7 @@ func (s *Session) detectProtocol(first byte) {
 	if s.Protocol == metrics.ProtocolNative {
 		s.FrontEnd = s.Shared.NewNative(s)
 		s.unordered = true
+		ShardsOf(s).reveal()
 	}
 	s.Status.Protocol.Store(uint32(s.Protocol))
 	s.Meter.Traffic.Connections[s.Protocol].Add(1)
@@ -106,6 +107,9 @@ func (s *Session) finishInput(progress bool) {
 	}
 	if s.dataPort != nil {
 		s.dataPort.Flush()
+	}
+	if s.oneShard != nil {
+		s.oneShard.Flush()
 	}
 	s.publishUnread()
 	if !s.Postponed {

@@ -47,11 +47,13 @@ type Session struct {
 	Queue ReplyQueue
 	Gate  Gate
 
-	// Backend executes the requests for data. It is one of the other three: see chooseBackend.
+	// Backend executes the requests for data. It is one of the other four: see chooseBackend.
 	Backend  request.Backend
 	Engine   request.LocalBackend // nil in a router
 	Proxy    request.Backend      // nil at a data port
 	dataPort request.Backend      // nil until the node is in a cluster
+	oneShard request.Backend      // nil until the shards are hidden: see Shards
+	library  library
 	// Switched is set while requests are pending that an earlier backend executes.
 	Switched bool
 	State    request.ClientState

@@ -19,7 +19,7 @@ type entry struct {
 	groups bool
 }
 
-var catalogue = slices.Concat(withinPartitions, acrossPartitions)
+var catalogue = slices.Concat(withinPartitions, inPlanner, acrossPartitions)
 
 var withinPartitions = []entry{
 	{mutant.EarlyAck, "records are acknowledged, to clients and to the leader, before they are durable",

@@ -14,6 +14,8 @@ const (
 	featureVersions  = "versions"  // nodes begin with an older peer protocol, and are upgraded one by one
 	featureRelay     = "relay"     // nodes behave as in a large cluster: a relay, and fewer heartbeats
 
+	featureAutoSplits = "auto-splits" // the cluster splits partitions for balance, size and load
+
 	// nodes have different limits for values, and a client writes values between them
 	featureLimits = "limits"
 
@@ -41,6 +43,7 @@ var clusterFeatures = []feature{
 	{featureTransfers, 2, ""},
 	{featureSplits, 6, ""},
 	{featureVersions, 10, "single"},
+	{featureAutoSplits, 10, ""},
 	{featureLimits, 10, "single"},
 	{featureNeighbours, 12, ""},
 	{featureEverySec, 20, ""},
@@ -78,6 +81,7 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.UnrecordedFork:      "-partitions 1 -nodes 3 -faults kill,power -features splits,traps",
 	mutant.EarlyParentSnapshot: "-partitions 1 -nodes 3 -faults kill,power -features splits,traps",
 	mutant.UnannouncedSplit:    "-partitions 1 -nodes 3 -faults none -features splits,watches",
+	mutant.SplitTooFew:         onePartition + "-nodes 4 -faults none -features auto-splits -safety-ms 100",
 	mutant.SecondCluster:       "-faults none -features wiped",
 	mutant.StuckClock:          "-faults none -features wrong-clock",
 	mutant.FollowerLimit:       "-faults none -features limits",

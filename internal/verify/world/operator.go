@@ -44,6 +44,7 @@ var actions = []struct {
 	{featureAddresses, 3000, (*operator).readdress},
 	{featureTransfers, 1000, (*operator).transfer},
 	{featureSplits, 1200, (*operator).split},
+	{featureAutoSplits, 1000, (*operator).allowSplits},
 	{featureVersions, 1500, (*operator).upgrade},
 	{featureLimits, 1000, (*operator).writeAboveLimit},
 }

@@ -43,7 +43,8 @@ func (w *World) settles() bool {
 
 // misplaced describes a difference between the cluster and its target; "": there is none.
 func (w *World) misplaced(st *wire.ClusterStatus) string {
-	if h := status.Judge(st); h.Verdict != status.Whole || st.Paused || len(st.Moves)+st.MovesWaiting > 0 {
+	pending := len(st.Moves) + st.MovesWaiting + st.Splits.Waiting
+	if h := status.Judge(st); h.Verdict != status.Whole || st.Paused || pending > 0 {
 		return h.Line()
 	}
 	v := status.New(st)
@@ -89,7 +90,14 @@ func (w *World) wrongVersion(st *wire.ClusterStatus) string {
 
 func wrongMetaVoters(v *status.View) string {
 	want := min(v.Members(), 5)
-	if want == 4 {
+	inZone, places := map[string]int{}, 0 // five voters survive a zone if none has more than two
+	for _, n := range v.Status.Nodes {
+		inZone[n.Zone]++
+		if inZone[n.Zone] <= 2 {
+			places++
+		}
+	}
+	if want == 4 || len(inZone) >= 3 && places < 5 {
 		want = 3
 	}
 	if have := len(v.Status.Meta.Voters); have != want {

@@ -71,6 +71,9 @@ func (m *machine) zone() string { return fmt.Sprint("zone-", m.number%3) }
 func (m *machine) adjust(o *node.Options) {
 	o.MaxRecordBytes = m.valueLimit() + 6<<10
 	o.Cluster.GroupCommitFrom = 3
+	if m.w.cfg.uses(featureAutoSplits) {
+		o.Cluster.SplitPeriod = splitPeriod
+	}
 	o.Cluster.KeepBytes, o.Cluster.NewestVersion = 8<<10, m.version
 	if m.w.cfg.uses(featureRelay) {
 		o.Cluster.LargeFrom = 3

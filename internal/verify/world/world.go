@@ -140,7 +140,7 @@ func (w *World) live() {
 	}
 	w.phase("placement")
 	w.operator.busy.Wait()
-	if !w.settles() || !w.serves() {
+	if !w.endsAutoSplits() || !w.settles() || !w.serves() {
 		return
 	}
 	w.end()
@@ -240,6 +240,7 @@ func (l *logs) Enabled(_ context.Context, level slog.Level) bool {
 
 func (l *logs) Handle(_ context.Context, r slog.Record) error {
 	l.w.observer.logged(&r)
+	l.w.countAutoSplit(&r)
 	var b strings.Builder
 	fmt.Fprintf(&b, "%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
 	r.Attrs(func(a slog.Attr) bool { fmt.Fprintf(&b, " %s=%v", a.Key, a.Value); return true })

@@ -68,6 +68,15 @@ func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 	}
 }
 
+func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
+	sum := pass(t, suite.Size(2, 10), "-nodes 5 -partitions 1 -faults kill,links -features auto-splits,zones")
+	for _, reason := range []string{"balance", "size", "load"}[:suite.Size(1, 3)] {
+		if sum.Events["split for "+reason] == 0 {
+			t.Errorf("no split for %s:\n%v", reason, &sum)
+		}
+	}
+}
+
 func TestSeeds_PassWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
 
 func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {

@@ -1,0 +1,44 @@
+package meta
+
+import (
+	"math/big"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+// A split cannot be undone. So the cluster remembers the partitions whose requests would cross a new border:
+// a program that is stopped for a while, or a restart of all nodes, does not lead to their split.
+
+// crossedSetting has a bit for each such partition, in hexadecimal. Only the controller changes it.
+const crossedSetting = "crossed-partitions"
+
+const (
+	// markFrom is the number of crossing requests in a minute from which a partition is marked.
+	markFrom = 100
+	// unmarkFrom is the number of requests in a minute that can remove the mark, if few of them cross.
+	unmarkFrom = 1000
+)
+
+func (s *State) crossed() *big.Int {
+	if bits, ok := new(big.Int).SetString(s.Setting(crossedSetting), 16); ok {
+		return bits
+	}
+	return new(big.Int)
+}
+
+// planCrossedMarks brings crossedSetting up to date with the usage.
+func (p *planner) planCrossedMarks() {
+	before := p.s.crossed()
+	marks := new(big.Int).Set(before)
+	for i, u := range p.v.Usage {
+		switch r := u.Minute; {
+		case r.Crossing >= markFrom && r.cross(crossingPercent):
+			marks.SetBit(marks, i, 1)
+		case r.All >= unmarkFrom && !r.cross(crossingPercent/2), mutant.On(mutant.SplitInPause):
+			marks.SetBit(marks, i, 0)
+		}
+	}
+	if marks.Cmp(before) != 0 {
+		p.Commands = append(p.Commands, &SetSetting{Key: crossedSetting, Value: marks.Text(16)})
+	}
+}

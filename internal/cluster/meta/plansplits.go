@@ -1,0 +1,83 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+// JudgeSplits applies the policy of automatic splits to each partition. usage is by partition, and may
+// have gaps or be nil. The result is empty if the cluster cannot split any partition.
+func JudgeSplits(s *State, rules SplitRules, usage map[int]*Usage) []SplitVerdict {
+	if !MaySplit(s, rules) {
+		return nil
+	}
+	policy := splitPolicy{SplitRules: rules, nodes: s.working(), replicas: s.Replicas, partitions: len(s.Placements)}
+	for _, u := range usage {
+		policy.perSecond += u.Minute.PerSecond
+	}
+	slots, crossed := s.Slots(), s.crossed()
+	verdicts := make([]SplitVerdict, slots.Len())
+	for i := range verdicts {
+		first, last := slots.Range(i)
+		policy.widest = max(policy.widest, int(last)-int(first)+1)
+	}
+	for i := range verdicts {
+		first, last := slots.Range(i)
+		verdicts[i] = policy.judge(first, last, usage[i], crossed.Bit(i) == 1)
+	}
+	return verdicts
+}
+
+// MaySplit reports whether the controller of a cluster could split a partition, so that it needs their Usage.
+func MaySplit(s *State, rules SplitRules) bool {
+	return (rules.Auto || rules.PerNode > 0) && min(s.working(), s.Replicas) >= minSplitReplicas &&
+		len(s.Placements) < s.Room()
+}
+
+// working counts the members that are active and up.
+func (s *State) working() (count int) {
+	for i := range s.Members {
+		if m := &s.Members[i]; m.State == Active && m.Up() {
+			count++
+		}
+	}
+	return count
+}
+
+// planSplit splits the partition with the most urgent reason, and of several the widest. Only one is split
+// at a time, because each split needs memory. It comes before the moves, which then copy smaller partitions.
+func (p *planner) planSplit() {
+	if p.s.Paused || slices.ContainsFunc(p.s.Placements, func(pl Placement) bool { return pl.Splitting() }) {
+		return
+	}
+	verdicts := JudgeSplits(p.s, p.v.Splits, p.v.Usage)
+	if len(verdicts) == 0 {
+		return
+	}
+	p.planCrossedMarks()
+	order := []SplitReason{ForLoad, ForBalance, ForSetting, ForSize}
+	slots, replicas := p.s.Slots(), min(p.s.Replicas, len(p.members()))
+	best, bestRank := -1, -1
+	for i, v := range verdicts {
+		p.WantsUsage = p.WantsUsage || v.Obstacle == Unobserved
+		if v.Reason == "" || v.Obstacle != NoObstacle || !p.maySplit(&p.s.Placements[i], replicas) {
+			continue
+		}
+		first, last := slots.Range(i)
+		if rank := slices.Index(order, v.Reason)*ring.Slots + int(last-first); rank > bestRank {
+			best, bestRank = i, rank
+		}
+	}
+	if best >= 0 {
+		p.splitting[best] = true
+		p.SplitReason = verdicts[best].Reason
+		p.Commands = append(p.Commands, &Split{best, verdicts[best].At})
+	}
+}
+
+// maySplit reports whether a partition needs no repair, which a split would delay.
+func (p *planner) maySplit(pl *Placement, replicas int) bool {
+	unfit := func(r Replica) bool { return !p.alive(r.Node) || !p.wanted(r.Node) }
+	return pl.Settled() && len(pl.Target) >= max(replicas, minSplitReplicas) && !slices.ContainsFunc(pl.Target, unfit)
+}

@@ -1,0 +1,122 @@
+package meta
+
+import (
+	"math"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+// spread returns the slots of 64 keys without hash tags, in a partition that begins at slot 0.
+func spread(width int) (slots []uint16) {
+	for i := range 64 {
+		slots = append(slots, uint16(i*width/64))
+	}
+	return slots
+}
+
+func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
+	const all, half = ring.Slots, ring.Slots / 2
+	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
+	busy := Requests{All: 6000, PerSecond: 100, Upper: 3000}
+	load := func(r Requests) func(*Usage) { return func(u *Usage) { u.Recent, u.Minute = r, r } }
+	crossing := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, Crossing: n}) }
+	for _, tc := range []struct {
+		name         string
+		nodes, width int
+		others       int64 // requests per second to other partitions
+		change       func(*Usage)
+		want         SplitVerdict
+	}{
+		{"every node has all data", 3, all, 0, nil, SplitVerdict{}},
+		{"a fourth node", 4, all, 0, nil, SplitVerdict{ForBalance, NoObstacle, half}},
+		{"20 nodes, 16 partitions", 20, all / 16, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 32}},
+		{"20 nodes, 32 partitions", 20, all / 32, 0, nil, SplitVerdict{}},
+		{"7 nodes, 8 partitions", 7, all / 8, 0, nil, SplitVerdict{ForBalance, NoObstacle, all / 16}},
+		{"some requests cross", 5, all, 0, crossing(39), SplitVerdict{ForBalance, NoObstacle, half}},
+		{"many requests cross", 5, all, 0, crossing(40), SplitVerdict{ForBalance, RequestsCross, 0}},
+		{"not observed yet", 5, all, 0, func(u *Usage) { u.Observed = false }, SplitVerdict{ForBalance, Unobserved, 0}},
+		{"never used", 5, all, 0, func(u *Usage) { *u = Usage{} }, SplitVerdict{ForBalance, NoObstacle, half}},
+		{"room for a quarter", 5, all, 0, func(u *Usage) { u.Room = 200 }, SplitVerdict{ForBalance, NoObstacle, all * 3 / 4}},
+		{"no room", 5, all, 0, func(u *Usage) { u.Room = -1 }, SplitVerdict{ForBalance, NoRoom, 0}},
+		{"large", 3, all, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{ForSize, NoObstacle, half}},
+		{"large, and requests cross", 3, all, 0, func(u *Usage) { crossing(100)(u); u.Bytes = 1000 },
+			SplitVerdict{ForSize, NoObstacle, half}},
+		{"large, one hash tag", 3, all, 0, func(u *Usage) { u.Bytes, u.Slots = 1000, spread(1) }, SplitVerdict{}},
+		{"large, few slots", 3, 16, 0, func(u *Usage) { u.Bytes = 1000 }, SplitVerdict{}},
+		{"hot", 3, all, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, half}},
+		{"hot for seconds", 3, all, 0, func(u *Usage) { u.Recent = busy }, SplitVerdict{}},
+		{"hot key", 3, all, 0, load(Requests{All: 6000, PerSecond: 100, Upper: 5900}), SplitVerdict{}},
+		{"all nodes are as hot", 3, all / 4, 200, load(busy), SplitVerdict{}},
+		{"hot, and requests cross", 3, all, 0, load(Requests{6000, 100, 1500, 3000}),
+			SplitVerdict{ForLoad, RequestsCross, 0}},
+	} {
+		u := Usage{Bytes: 600, Slots: spread(tc.width), Room: math.MaxInt64, Observed: true}
+		if tc.change != nil {
+			tc.change(&u)
+		}
+		policy := splitPolicy{rules, tc.nodes, 3, all / tc.width, u.Minute.PerSecond + tc.others, tc.width}
+		if got := policy.judge(0, uint16(tc.width-1), &u, false); got != tc.want {
+			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestSplitPolicy_RemembersCrossingRequestsUntilOthersReplaceThem(t *testing.T) {
+	s := growInOneZone(t, 3, 1, 3)
+	s.rules.Auto = true
+	partitionsAfter := func(r Requests) int {
+		for range 2 {
+			v := s.view()
+			v.Usage[0] = &Usage{Room: math.MaxInt64, Observed: true, Recent: r, Minute: r}
+			for _, op := range Plan(s.State, v).Commands {
+				s.must(t, op)
+			}
+		}
+		return len(s.Placements)
+	}
+	partitionsAfter(Requests{All: 200, Crossing: 150})
+	s.joinNext()
+	for _, r := range []Requests{{}, {All: unmarkFrom - 1}, {All: 2000, Crossing: 600}} {
+		if partitionsAfter(r) != 1 {
+			t.Fatalf("split after the requests %+v", r)
+		}
+	}
+	if partitionsAfter(Requests{All: 2000, Crossing: 100}) != 2 {
+		t.Error("no split, although few requests cross now")
+	}
+}
+
+func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T) {
+	s := growInOneZone(t, 1, 1, 3)
+	s.rules.Auto = true
+	for _, step := range [][2]int{{3, 1}, {4, 8}, {7, 16}, {12, 16}, {20, 32}, {24, 32}}[:suite.Size(3, 6)] {
+		nodes, partitions := step[0], step[1]
+		if s.grow(nodes); len(s.Placements) != partitions {
+			t.Fatalf("%d nodes have %d partitions, want %d", nodes, len(s.Placements), partitions)
+		}
+		leads, holds := s.leadsAndHolds()
+		for id, replicas := range holds { // the partitions are equal
+			share := float64(replicas*nodes) / float64(3*partitions)
+			if len(holds) != nodes || share < 0.75 || share > 1.25 || leads[id] == 0 && nodes > 3 {
+				t.Errorf("%d nodes: one of %d has %.2f of the mean, and leads %d", nodes, len(holds), share, leads[id])
+			}
+		}
+	}
+}
+
+func TestSplitPolicy_PartitionsPerNodeAreReachedFromAnyNumber(t *testing.T) {
+	for _, founding := range []int{1, 12} {
+		s := newSim(t, seeded(1), founding, 2)
+		s.rules.PerNode = 3
+		if s.grow(5); len(s.Placements) != 15 {
+			t.Errorf("%d partitions have become %d, want 15", founding, len(s.Placements))
+		}
+		for i := range s.Placements {
+			if first, last := s.Slots().Range(i); last-first >= ring.Slots/8 {
+				t.Errorf("partition %d still has the slots %d to %d", i, first, last)
+			}
+		}
+	}
+}

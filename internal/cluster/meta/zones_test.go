@@ -1,0 +1,50 @@
+package meta
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/verify/suite"
+)
+
+// checkZones fails if a group would have no majority without some zone.
+func (s *sim) checkZones() {
+	s.t.Helper()
+	for g, group := range s.groups {
+		voters, inZone := votersOf(group.config), map[string]int{}
+		if g == 0 && len(voters) == fewVoters+1 {
+			continue // on its way between three and five voters
+		}
+		for _, r := range voters {
+			zone := s.Member(r.Node).Zone
+			if inZone[zone]++; 2*inZone[zone] >= len(voters) {
+				s.t.Fatalf("group %d depends on %s: %v", g, zone, group.config)
+			}
+		}
+	}
+}
+
+func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
+	for seed := range suite.Size(2, 20) {
+		s := grow(labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)), 3, 1, 3)
+		s.rules.Auto, s.check = true, s.checkZones
+		s.grow(6 + 3*(seed%2))
+		for n := range 3 { // one of each zone, so that partitions need several steps
+			s.must(t, &Drain{nodeID(n)})
+		}
+		s.settled()
+		if len(s.Placements) < 8 {
+			t.Fatalf("%d partitions", len(s.Placements))
+		}
+	}
+}
+
+func TestZones_MetaGroupSurvivesTheLossOfAnyZone(t *testing.T) {
+	s := grow(t, seeded(1), 3, 2, 3)
+	s.zone, s.check = func(int) string { return "zone 0" }, s.checkZones
+	s.grow(6)
+	s.zone = nil
+	if s.grow(9); len(votersOf(s.Meta.Actual)) != manyVoters {
+		t.Errorf("with several nodes in each zone, the voters are %v", votersOf(s.Meta.Actual))
+	}
+}

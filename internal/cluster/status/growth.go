@@ -1,0 +1,83 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// noteSplits adds the splits that are due, and why some do not happen.
+func (h *Health) noteSplits(v *View) {
+	st, s := v.Status, &v.Status.Splits
+	if s.Waiting > 0 && !st.Paused {
+		h.note("%s to be split", CountOf(s.Waiting, "partition"))
+	}
+	if len(s.Crossed) > 0 {
+		h.note("%s %s not split, because many requests would cross the new border: give their keys a {tag}, "+
+			"or use vega-client cluster split", NounOf(len(s.Crossed), "partition"), Ranges(s.Crossed))
+	}
+	if len(s.NoRoom) > 0 {
+		h.note("%s %s not split, because a node has no memory for the copy: raise memory-limit",
+			NounOf(len(s.NoRoom), "partition"), Ranges(s.NoRoom))
+	}
+	if members := v.Members(); (!s.Auto || st.Replicas == 1) && len(st.Partitions)*st.Replicas < members {
+		h.note("%s cannot use %s: automatic splits need the setting auto-split, and 2 replicas or more",
+			CountOf(len(st.Partitions), "partition"), CountOf(members, "node"))
+	}
+	if s.OneShard && len(st.Partitions) > 1 {
+		h.note("ioredis, phpredis and clients without a name are shown one shard: see the setting one-shard")
+	}
+}
+
+// noteZones warns of each zone that the cluster could not lose. It says nothing if all nodes are in one.
+func (h *Health) noteZones(v *View) {
+	var zones []string
+	for i := range v.Status.Nodes {
+		if n := &v.Status.Nodes[i]; n.State != wire.NodeRemoved {
+			zones = append(zones, n.Zone)
+		}
+	}
+	slices.Sort(zones)
+	if zones = slices.Compact(zones); len(zones) < 2 {
+		return
+	}
+	for _, zone := range zones {
+		name := "zone " + zone
+		if zone == "" {
+			name = "the nodes without a zone"
+		}
+		var lost []int
+		for i := range v.Status.Partitions {
+			if p := &v.Status.Partitions[i]; v.needsZone(votersOf(p), zone) {
+				lost = append(lost, p.Number)
+			}
+		}
+		if len(lost) > 0 {
+			h.note("the loss of %s would leave %s without a majority: %s",
+				name, CountOf(len(lost), "partition"), Ranges(lost))
+		}
+		if v.needsZone(v.Status.Meta.Voters, zone) {
+			h.note("the loss of %s would leave the meta group without a majority", name)
+		}
+	}
+}
+
+func votersOf(p *wire.PartitionStatus) (nodes []string) {
+	for _, r := range p.Replicas {
+		if r.Role != wire.ReplicaLearner {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+// needsZone reports whether a zone has half of a group's voters, or more.
+func (v *View) needsZone(voters []string, zone string) bool {
+	inside := 0
+	for _, id := range voters {
+		if n := v.Node(id); n != nil && n.Zone == zone {
+			inside++
+		}
+	}
+	return inside > 0 && 2*inside >= len(voters)
+}

@@ -1,0 +1,40 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestJudge_WarnsOfEachZoneThatTheClusterCouldNotLose(t *testing.T) {
+	for _, tc := range []struct {
+		zones []string // of the nodes; the first three have the partition, and the last three vote in the meta group
+		want  []string
+	}{
+		{[]string{"", "", ""}, nil},
+		{[]string{"a", "b", "c"}, nil},
+		{[]string{"a", "a", "b", "c"}, []string{"the loss of zone a would leave 1 partition without a majority: 0"}},
+		{[]string{"a", "b", "c", "c"}, []string{"the loss of zone c would leave the meta group without a majority"}},
+		{[]string{"", "", "b", "c"},
+			[]string{"the loss of the nodes without a zone would leave 1 partition without a majority: 0"}},
+	} {
+		st := &wire.ClusterStatus{Replicas: 3, Partitions: make([]wire.PartitionStatus, 1)}
+		for i, zone := range tc.zones {
+			id := fmt.Sprint(i)
+			st.Nodes = append(st.Nodes, wire.NodeStatus{ID: id, Zone: zone, State: wire.NodeActive})
+			if p := &st.Partitions[0]; i < 3 {
+				p.Replicas = append(p.Replicas, wire.ReplicaStatus{Node: id, Role: wire.ReplicaVoter})
+			}
+			if i >= len(tc.zones)-3 {
+				st.Meta.Voters = append(st.Meta.Voters, id)
+			}
+		}
+		got := slices.DeleteFunc(Judge(st).Notes, func(note string) bool { return !strings.HasPrefix(note, "the loss") })
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("zones %q: %q", tc.zones, got)
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/crossing"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+)
+
+// The node's part of automatic splits. Package meta has the policy, and sharding_usage.go the measurements.
+
+// Values of the settings auto-split and one-shard.
+const (
+	switchOn   = "on"
+	switchOff  = "off"
+	switchAuto = "auto"
+)
+
+func checkOneOf(values ...string) func(string) error {
+	return func(value string) error {
+		if !slices.Contains(values, value) {
+			return fmt.Errorf("%q is not one of %v", value, values)
+		}
+		return nil
+	}
+}
+
+const (
+	// severalPartitions is the default for a node that needs several and cannot split.
+	severalPartitions = 16
+	// onePartitionCPUs is the most CPUs for which the lock of one partition is enough.
+	onePartitionCPUs = 8
+)
+
+// defaultPartitions returns the number of partitions with which a new node or cluster begins: one, because
+// that is fastest, unless it cannot split when it needs more. See docs/decisions/0069.
+func (o *Options) defaultPartitions() int {
+	hasPeers := o.Cluster != nil && o.Cluster.PeerAddr != ""
+	if hasPeers && o.Cluster.Replicas == 1 || !hasPeers && o.CPUs > onePartitionCPUs {
+		return severalPartitions
+	}
+	return 1
+}
+
+// splitRules returns the settings of automatic splits. Older nodes cannot report their usage.
+func splitRules(view *meta.State) (rules meta.SplitRules) {
+	if agreedVersion(view) < versionGrowth {
+		return rules
+	}
+	rules.Auto = settingOf(view, settingAutoSplit) == switchOn
+	rules.Bytes, _ = strconv.ParseInt(settingOf(view, settingSplitBytes), 10, 64)
+	rules.PerSecond, _ = strconv.ParseInt(settingOf(view, settingSplitRate), 10, 64)
+	rules.PerNode, _ = strconv.Atoi(settingOf(view, settingPerNode))
+	return rules
+}
+
+// Sharding measures the requests of a node for automatic splits, and knows what cluster clients are shown.
+// It is safe for concurrent use.
+type Sharding struct {
+	*cluster
+	status *statusCollector
+
+	period  time.Duration
+	began   time.Time
+	borders *crossing.Borders
+	// countingSince is the time after began at which the first request could be counted; 0: not yet.
+	countingSince atomic.Int64
+
+	// usage has the newest measurements of all nodes until the controller takes them.
+	usage atomic.Pointer[clusterUsage]
+	// oneShardSeen is set by NoteOneShardClient, and oneShard follows from it and from the setting.
+	oneShardSeen, oneShard atomic.Bool
+	wake                   chan struct{}
+}
+
+func newSharding(c *cluster, status *statusCollector) *Sharding {
+	period := c.o.SplitPeriod
+	if period == 0 {
+		period = crossing.Period
+	}
+	return &Sharding{
+		cluster: c, status: status, period: period, began: time.Now(), borders: crossing.NewBorders(period),
+		wake: make(chan struct{}, 1),
+	}
+}
+
+// Sharding returns nil if the node can have no peers.
+func (n *Node) Sharding() *Sharding { return n.sharding }
+
+// NoteRequest counts a request within one partition that a sampler has chosen. A nil Sharding counts none.
+func (s *Sharding) NoteRequest(sampler *crossing.Sampler, span crossing.Span, weight int) {
+	if s != nil {
+		s.borders.Note(time.Since(s.began), sampler, span, weight)
+	}
+}
+
+// ShowsOneShard reports whether the cluster has several partitions, and hides them from the cluster
+// clients that would break. See docs/decisions/0070.
+func (n *Node) ShowsOneShard() bool {
+	s := n.sharding
+	return s != nil && s.oneShard.Load() && s.isSplit()
+}
+
+// isSplit includes a split that is only reserved, so that connections are prepared when it happens.
+func (s *Sharding) isSplit() bool {
+	view := s.meta.view.Load()
+	return s.slots.Load().Len() > 1 || view != nil && len(view.Placements) > 1
+}
+
+// MayNeedOneShard reports whether NoteOneShardClient would have an effect.
+func (n *Node) MayNeedOneShard() bool {
+	s := n.sharding
+	return s != nil && s.slots.Load().Len() == 1 && !s.oneShardSeen.Load() && !s.oneShard.Load()
+}
+
+// NoteOneShardClient records for ever that a client depends on the cluster having one shard, if it has
+// one partition. It does not block.
+func (n *Node) NoteOneShardClient() {
+	if n.MayNeedOneShard() {
+		n.sharding.oneShardSeen.Store(true)
+		n.sharding.metaChanged()
+		n.sharding.notify()
+	}
+}
+
+// metaChanged follows the state of the cluster.
+func (s *Sharding) metaChanged() {
+	view := s.meta.view.Load()
+	if view == nil {
+		return
+	}
+	mode := settingOf(view, settingOneShard)
+	if mode != switchAuto {
+		s.oneShardSeen.Store(false)
+	}
+	s.oneShard.Store(mode == switchOn || s.oneShardSeen.Load())
+}
+
+// beginCounting is called when requests are counted, because the node is in a cluster.
+func (s *Sharding) beginCounting() {
+	s.countingSince.CompareAndSwap(0, max(1, int64(time.Since(s.began))))
+}
+
+func (s *Sharding) notify() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run stores what NoteOneShardClient has learned. On the leader of the meta group, it also collects the
+// usage for the controller, once in each period and when the controller calls notify.
+func (s *Sharding) run(stop <-chan struct{}) {
+	tick := time.NewTicker(s.period)
+	defer tick.Stop()
+	for {
+		select {
+		case <-stop:
+			return
+		case <-tick.C:
+		case <-s.wake:
+		}
+		view := s.meta.view.Load()
+		if view == nil {
+			continue
+		}
+		if s.oneShardSeen.Load() && settingOf(view, settingOneShard) == switchAuto {
+			s.storeOneShard()
+		}
+		leader, _ := s.leaders.get(0)
+		if leader == s.self && meta.MaySplit(view, splitRules(view)) {
+			s.usage.Store(s.collect(view))
+			s.notifyController()
+		}
+	}
+}
+
+// storeOneShard tries once. After a failure, the next period does it again.
+func (s *Sharding) storeOneShard() {
+	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
+	defer cancel()
+	if _, err := s.meta.propose(ctx, &meta.SetSetting{Key: settingOneShard, Value: switchOn}); err == nil {
+		s.logger.Info("a client depends on one shard: the cluster's setting one-shard is now on")
+	}
+}
+
+// ExpectsSplits reports whether the cluster has too few partitions for its nodes, and will split some. If
+// it has too few, ExpectsSplits asks all nodes for their measurements.
+func (n *Node) ExpectsSplits() bool {
+	view := n.meta.view.Load()
+	if n.sharding == nil || view == nil {
+		return false
+	}
+	rules := splitRules(view)
+	return slices.ContainsFunc(meta.JudgeSplits(view, rules, nil), meta.SplitVerdict.Due) &&
+		slices.ContainsFunc(meta.JudgeSplits(view, rules, n.sharding.collect(view).of), meta.SplitVerdict.Due)
+}

@@ -1,0 +1,40 @@
+package main
+
+import "github.com/prakashpandey/vegadb/internal/base/mutant"
+
+// inPlanner has a mutant for each rule of automatic splits, and of zones.
+var inPlanner = []entry{
+	{mutant.SplitSmallCluster, "partitions are split for balance although every node has all data",
+		"meta `splitPolicy.tooWide`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitTooFew, "splits for balance end at one partition for each node",
+		"meta `splitPolicy.tooWide`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitOneTag, "a large partition is split although its keys stay together",
+		"meta `splitPolicy.tooLarge`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitHotKey, "a partition is split for the load of one key",
+		"meta `splitPolicy.tooHot`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitEvenLoad, "a partition is split for load although all nodes are as busy",
+		"meta `splitPolicy.tooHot`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitCrossed, "a partition is split although its requests would cross the border",
+		"meta `Requests.cross`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitInPause, "a partition is split while the program whose requests would cross is stopped",
+		"meta `planner.planCrossedMarks`",
+		"cluster/meta", "TestSplitPolicy_RemembersCrossingRequestsUntilOthersReplaceThem", false},
+	{mutant.SplitUnobserved, "a partition is split before its requests are known",
+		"meta `Usage.obstacle`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.SplitWithoutRoom, "a split is planned that a node has no memory for",
+		"meta `Usage.border`",
+		"cluster/meta", "TestSplitPolicy_SplitsOnlyWhereItHelps", false},
+	{mutant.StepIgnoresZones, "a move puts two replicas into one zone for a while",
+		"meta `planner.step`",
+		"cluster/meta", "TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone", false},
+	{mutant.MetaInOneZone, "one zone has the majority of the meta group",
+		"meta `onlyFewSurviveAZone`",
+		"cluster/meta", "TestZones_MetaGroupSurvivesTheLossOfAnyZone", false},
+}

@@ -1,0 +1,186 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	grownNodes = 5
+	// splitsDecided is how long a cluster needs at most to observe its requests, and to begin a split.
+	splitsDecided = 25 * time.Second
+	growthRounds  = 3
+)
+
+// growingCluster is a cluster that gets its nodes one by one.
+type growingCluster struct {
+	o     options
+	dir   string
+	args  []string // of each node
+	nodes []*node
+}
+
+// withCluster calls use with a new cluster of so many nodes.
+func withCluster(ctx context.Context, o options, nodes int, args []string, use func(*growingCluster) error) error {
+	dir, err := os.MkdirTemp("", "vegadb-growth-")
+	if err != nil {
+		return err
+	}
+	c := &growingCluster{o: o, dir: dir, args: args}
+	if err = c.grow(ctx, nodes); err == nil {
+		err = use(c)
+	}
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	if err != nil {
+		return fmt.Errorf("%w; logs: %s", err, dir)
+	}
+	return os.RemoveAll(dir)
+}
+
+// grow adds nodes until there are so many, and waits for the replicas.
+func (c *growingCluster) grow(ctx context.Context, nodes int) error {
+	for len(c.nodes) < nodes {
+		n := &node{program: filepath.Join(c.o.tools, "vega-server"), dir: filepath.Join(c.dir, fmt.Sprint(len(c.nodes)))}
+		if err := n.address(); err != nil {
+			return err
+		}
+		n.args = append([]string{
+			"--addr", n.data, "--proxy-addr", n.proxy, "--peer-addr", n.peer, "--admin-addr", "", "--data-dir", n.dir,
+			"--cluster-secret-file", filepath.Join(c.dir, "secret"),
+		}, c.args...)
+		if len(c.nodes) > 0 {
+			n.args = append(n.args, "--join", c.nodes[0].peer)
+		}
+		c.nodes = append(c.nodes, n)
+		if err := n.start(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := (&server{nodes: c.nodes}).settle(ctx)
+	return err
+}
+
+func (c *growingCluster) partitions(ctx context.Context) int {
+	s := connect(cluster, c.nodes[0].data)
+	defer s.client.Close()
+	info, _ := s.client.Do(ctx, "VEGA", "INFO").Text() // after an error, the result is 0
+	return number(info, "partitions")
+}
+
+// growth runs the named checks, or all, on clusters that grow.
+func growth(ctx context.Context, o options) (err error) {
+	wanted := func(name string) bool { return len(o.names) == 0 || slices.Contains(o.names, name) }
+	for _, client := range [][3]string{{"ioredis", "node", ".mjs"}, {"phpredis", "php", ".php"}} {
+		name, language, suffix := client[0], client[1], client[2]
+		if wanted(name) {
+			script := filepath.Join(o.tools, language, name+"-growth"+suffix)
+			q := &queue{name: name, command: append(interpreters(o.tools)[language], script)}
+			err = errors.Join(err, withCluster(ctx, o, 1, nil, func(c *growingCluster) error { return c.outgrow(ctx, q) }))
+		}
+	}
+	if wanted("bullmq") {
+		err = errors.Join(err, compareQueueRates(ctx, o))
+	}
+	return err
+}
+
+// outgrow splits and grows the cluster under two processes of a cluster client.
+func (c *growingCluster) outgrow(ctx context.Context, q *queue) error {
+	q.dir = c.dir
+	clients := map[string]*exec.Cmd{}
+	for _, role := range []string{"first", "second"} {
+		cmd, err := q.start(c.o, c.nodes[0].data, role)
+		if err != nil {
+			return err
+		}
+		defer cmd.Process.Kill()
+		clients[role] = cmd
+	}
+	if err := wait(ctx, q.name, q.works); err != nil {
+		return err
+	}
+	if err := c.grow(ctx, grownNodes); err != nil {
+		return err
+	}
+	// The clients' requests cross every border, so the cluster would not split for balance.
+	force := exec.CommandContext(ctx, filepath.Join(c.o.tools, "vega-client"), "--addr", c.nodes[0].data,
+		"cluster", "settings", "partitions-per-node", "1")
+	if output, err := force.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	time.Sleep(splitsDecided)
+	partitions := c.partitions(ctx)
+	if partitions < grownNodes {
+		return fmt.Errorf("the cluster has only %d partitions", partitions)
+	}
+	if err := os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600); err != nil {
+		return err
+	}
+	for role, cmd := range clients {
+		err := cmd.Wait()
+		output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // the error above says enough
+		if err != nil || !strings.HasSuffix(string(output), "PASS\n") {
+			return fmt.Errorf("%s: %v\n%s", q.name, err, output)
+		}
+	}
+	fmt.Printf("%-8s PASS from 1 node to %d, with %d partitions\n", q.name, grownNodes, partitions)
+	return nil
+}
+
+// compareQueueRates prints the rates of BullMQ without hash tags, at the proxy port of the first node.
+func compareQueueRates(ctx context.Context, o options) error {
+	cases := []struct {
+		name  string
+		args  []string
+		nodes int
+		rates []float64
+	}{
+		{name: "three nodes, --partitions 1", args: []string{"--partitions", "1"}, nodes: replicas},
+		{name: "three nodes, default settings", nodes: replicas},
+		{name: "grown to five under load", nodes: grownNodes},
+	}
+	for range growthRounds {
+		for i := range cases {
+			err := withCluster(ctx, o, replicas, cases[i].args, func(c *growingCluster) error {
+				rate, err := c.queueRate(ctx, cases[i].nodes)
+				cases[i].rates = append(cases[i].rates, rate)
+				fmt.Printf("bullmq   %-30s %6.0f jobs/s, partitions: %d\n", cases[i].name, rate, c.partitions(ctx))
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	median := func(rates []float64) float64 { return slices.Sorted(slices.Values(rates))[len(rates)/2] }
+	for _, c := range cases[1:] {
+		fmt.Printf("bullmq   %-30s %6.2f times the rate with --partitions 1 (medians)\n",
+			c.name, median(c.rates)/median(cases[0].rates))
+	}
+	return nil
+}
+
+// queueRate measures BullMQ after the cluster has grown to so many nodes under its load.
+func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, error) {
+	queues, err := findQueues(c.o, c.dir)
+	if err != nil {
+		return 0, err
+	}
+	q := queues[slices.IndexFunc(queues, func(q *queue) bool { return q.name == "bullmq" })]
+	return q.rate(ctx, c.o, c.nodes[0].proxy, func() error {
+		if nodes == len(c.nodes) {
+			return nil
+		}
+		defer time.Sleep(splitsDecided)
+		return c.grow(ctx, nodes)
+	})
+}

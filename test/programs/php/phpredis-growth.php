@@ -1,0 +1,22 @@
+<?php
+// Sends transactions with keys of many slots through phpredis's cluster client, until there is a file stop. It repeats
+// nothing. Two processes run it, so a transaction that is not atomic gets different sums. The second one connects anew
+// for each transaction, as a web page does.
+require __DIR__ . '/check.php';
+
+$keys = str_split('abcdefgh');
+for ($r = null; !file_exists('stop'); usleep(2000)) {
+    if ($r === null || $argv[1] === 'second') {
+        $r = new RedisCluster(null, [HOST . ':' . PORT], 10, 10);
+    }
+    $r->multi();
+    foreach ($keys as $key) {
+        $r->incr($key);
+    }
+    $sums = $r->exec();
+    if (!is_int($sums[0] ?? null) || $sums !== array_fill(0, count($keys), $sums[0]) || count($r->_masters()) !== 1) {
+        throw new Exception(json_encode($sums) . ' from ' . count($r->_masters()) . ' shards');
+    }
+    touch('ran');
+}
+done();
