@@ -117,7 +117,7 @@ func (r *Report) Lines() []string {
 	add := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	add("data directory %s", r.Dir)
 	if r.Node != "" {
-		add("  node %s of cluster %s, %d partitions", r.Node, r.Cluster, r.Partitions)
+		add("  node %s of cluster %s, partitions at its beginning: %d", r.Node, r.Cluster, r.Partitions)
 	}
 	bad := 0
 	var bytes int64
