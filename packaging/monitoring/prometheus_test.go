@@ -30,6 +30,7 @@ func TestPrometheus_FillsTheDashboard(t *testing.T) {
 	defer cancel()
 	config := vegadb.DefaultConfig()
 	config.MemoryLimit = 1 << 30
+	config.Partitions = 12 // the dashboard also shows transactions across them
 	cluster, err := vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: config})
 	if err != nil {
 		t.Fatal(err)
