@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -66,6 +67,7 @@ const (
 func (s *splitter) mayCopy(into int, from *meta.SplitFrom) bool {
 	parent := s.partitions[from.Partition]
 	return s.meta.agreedVersion() >= versionGrowth && parent.mode.Load() == modeRaft &&
+		!mutant.On(mutant.LateCopy) &&
 		s.mayForm(s.partitions[into], parent.reading.Configuration().ReplicaOn(s.self))
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -25,7 +26,10 @@ const (
 
 func (s *splitter) fits(bytes int64) bool {
 	limit := s.limit.memory.Limit()
-	return limit < minMemoryLimit || s.limit.memory.Data()+s.reserved.Load()+bytes <= ceiling(limit)
+	if limit < minMemoryLimit || mutant.On(mutant.RoomlessSplit) {
+		return true
+	}
+	return s.limit.memory.Data()+s.reserved.Load()+bytes <= ceiling(limit)
 }
 
 // awaitRoom reserves the memory for a copy. It returns false if ctx ends first.

@@ -25,6 +25,7 @@ var drills = []struct {
 	{featureLongCommand, (*World).drillLongCommand},
 	{featureWiped, (*World).drillWipedDisk},
 	{featureMissedSplit, (*World).drillMissedSplit},
+	{featureQuietSplit, (*World).drillQuietSplit},
 	{featureBlackHole, (*World).drillBlackHole},
 }
 

@@ -31,6 +31,7 @@ const (
 	featureLongCommand = "long-command"
 	featureBlackHole   = "black-hole"
 	featureMissedSplit = "missed-split"
+	featureQuietSplit  = "quiet-split"
 )
 
 // clusterFeatures are settings of the nodes, and things that an operator does.
@@ -54,6 +55,7 @@ var clusterFeatures = []feature{
 	{featureLongEntries, 5, ""},
 	{featureLongCommand, 30, "single,versions"},
 	{featureMissedSplit, 30, "single,versions,wrong-clock"},
+	{featureQuietSplit, 30, "single,versions,wrong-clock,long-entries"},
 	{featureBlackHole, 30, "single,versions,wrong-clock"},
 	{featureRelay, 8, ""},
 }
@@ -82,6 +84,7 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.EarlyParentSnapshot: "-partitions 1 -nodes 3 -faults kill,power -features splits,traps",
 	mutant.UnannouncedSplit:    "-partitions 1 -nodes 3 -faults none -features splits,watches",
 	mutant.SplitTooFew:         onePartition + "-nodes 4 -faults none -features auto-splits -safety-ms 100",
+	mutant.LateCopy:            "-nodes 3 -faults none -features quiet-split -safety-ms 100",
 	mutant.SecondCluster:       "-faults none -features wiped",
 	mutant.StuckClock:          "-faults none -features wrong-clock",
 	mutant.FollowerLimit:       "-faults none -features limits",

@@ -3,12 +3,17 @@
 package world
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // A simulated partition is small, so its split would end within milliseconds. Traps wait for its steps,
@@ -47,7 +52,57 @@ func (d *disk) delayFirstSnapshot(path string) {
 	}
 	first := !d.snapshotted[group]
 	d.snapshotted[group] = true
-	if first && d.w.cfg.uses(featureSplits) && d.rng.IntN(3) > 0 {
+	splits := d.w.cfg.uses(featureSplits) || d.w.cfg.uses(featureQuietSplit)
+	if first && splits && d.rng.IntN(3) > 0 {
 		time.Sleep(time.Duration(d.rng.Int64N(int64(slowestFirstSnapshot))))
 	}
+}
+
+// longestSplitPause is how long a request may take while its key moves to a new partition.
+const longestSplitPause = 100 * time.Millisecond
+
+// drillQuietSplit splits a partition while clients use a moving key, at the data port and the proxy port of
+// each node. No request may fail or take long.
+func (w *World) drillQuietSplit(ctx context.Context, _ *client.Client, _ *machine, _ string) error {
+	slots := w.placed.Partitions[0].Slots
+	key := keyBetween("moving", (slots[0]+3*slots[1])/4, slots[1])
+	var addresses []string
+	for _, m := range w.present() {
+		addresses = append(addresses, m.at(dataPort), m.at(proxyPort))
+	}
+	errs := make([]error, len(addresses))
+	until := time.Now().Add(time.Second)
+	var callers sync.WaitGroup
+	for i, address := range addresses {
+		callers.Go(func() { errs[i] = w.callWithoutPause(ctx, address, key, until) })
+	}
+	time.Sleep(100 * time.Millisecond)
+	// It is refused if the cluster has just begun another split.
+	_ = w.operator.ask(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0), Force: true})
+	callers.Wait()
+	return errors.Join(errs...)
+}
+
+// callWithoutPause writes and reads a key in turn, and returns an error if a request fails or takes long.
+func (w *World) callWithoutPause(ctx context.Context, address, key string, until time.Time) error {
+	db, err := client.Open(ctx, client.Options{
+		Addresses: []string{address}, Connections: 1, Dial: w.operator.network.DialContext,
+	})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	for writes := true; time.Now().Before(until); writes = !writes {
+		began := time.Now()
+		if writes {
+			_, err = db.Put(ctx, key, nil)
+		} else {
+			_, err = db.Get(ctx, key)
+		}
+		if took := time.Since(began); err != nil || took > longestSplitPause {
+			return errors.Join(fmt.Errorf("a request at %s has taken %v", address, took), err)
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	return nil
 }

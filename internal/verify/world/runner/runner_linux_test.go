@@ -77,6 +77,13 @@ func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	}
 }
 
+func TestSplit_DelaysNoRequestForLong(t *testing.T) {
+	flags := "-nodes 3 -faults none -features quiet-split -safety-ms 100"
+	if sum := pass(t, suite.Size(2, 20), flags); sum.Events["split"] == 0 {
+		t.Errorf("no split:\n%v", &sum)
+	}
+}
+
 func TestSeeds_PassWithBackups(t *testing.T) { pass(t, 2, "-features backups,queues,streams") }
 
 func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
