@@ -149,6 +149,7 @@
 //	Partition.snapshotting → Partition.publishing → snapshotFiles.truncating
 //	evictor.mu → Partition.mu
 //	Partition.mu → store stripe locks
+//	movedKeys.mu → store stripe locks
 //	Partition.mu → the log's locks
 //	Partition.mu, Partition.proposing → worker.mu
 //	Partition.mu, Partition.proposing → leaders.mu

@@ -114,23 +114,22 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		}
 	}
 	c.holdEverywhere(want)
-	full := c.nodes[1]
-	full.memory.SetLimit(full.partitions[0].Table.Stats().Data * 5 / 4)
-	into := c.reserveSplit(0)
-	for _, n := range []*Node{c.nodes[0], c.nodes[2]} {
-		eventually(t, "the nodes with room have their copies", func() bool {
-			ready, _ := n.splitter.handleReady(n.meta.view.Load(), []byte{byte(into)})
-			return ready[0] == 1
-		})
+	for _, n := range c.nodes {
+		n.memory.SetLimit(n.partitions[0].Table.Stats().Data * 5 / 4)
 	}
-	for key := range want { // the parent goes on, and the copies must follow
+	into := c.reserveSplit(0)
+	for key := range want { // the parent goes on
 		want[key] = strings.Repeat("y", 6<<10)
 		c.put(key, want[key])
 	}
-	if used := full.memory.Used(); full.slots.Load().Len() > into || used > ceiling(full.memory.Limit()) {
-		t.Fatalf("the split has not waited: %d bytes are in use", used)
+	for i, n := range c.nodes {
+		if n.slots.Load().Len() > into || n.splitter.reserved.Load() > 0 {
+			t.Fatalf("the split has not waited on node %d", i)
+		}
 	}
-	full.memory.SetLimit(0)
+	for _, n := range c.nodes {
+		n.memory.SetLimit(0)
+	}
 	c.divided(0, into)
 	c.holdEverywhere(want)
 	for _, n := range c.nodes {
