@@ -30,6 +30,11 @@ var splitSteps = []trapStep{stepCopy, stepSwitch, stepFirstWrite}
 // slowestFirstSnapshot is the longest delay of a new partition's first snapshot.
 const slowestFirstSnapshot = 2 * time.Second
 
+// splits reports whether partitions split in this run, apart from the drill of a missed split.
+func (c *Config) splits() bool {
+	return c.uses(featureSplits) || c.uses(featureAutoSplits) || c.uses(featureQuietSplit)
+}
+
 // reachSplitSteps is called when a replica applies an entry.
 func (v *witness) reachSplitSteps(g *replica.Group, entry []byte) {
 	if _, splits := command.SplitOf(entry); splits {
@@ -52,8 +57,7 @@ func (d *disk) delayFirstSnapshot(path string) {
 	}
 	first := !d.snapshotted[group]
 	d.snapshotted[group] = true
-	splits := d.w.cfg.uses(featureSplits) || d.w.cfg.uses(featureQuietSplit)
-	if first && splits && d.rng.IntN(3) > 0 {
+	if first && d.w.cfg.splits() && d.rng.IntN(3) > 0 {
 		time.Sleep(time.Duration(d.rng.Int64N(int64(slowestFirstSnapshot))))
 	}
 }

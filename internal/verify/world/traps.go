@@ -61,7 +61,7 @@ func (w *World) setTraps(ctx context.Context) {
 		return
 	}
 	v, steps := &w.witness.batches, batchSteps
-	if w.cfg.uses(featureSplits) {
+	if w.cfg.splits() {
 		steps = slices.Concat(batchSteps, splitSteps)
 	}
 	for sleepAbout(ctx, w.fate, 400) {
