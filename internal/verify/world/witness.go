@@ -22,6 +22,7 @@ type witness struct {
 	w        *World
 	groups   map[uint32]*applied
 	tables   []*store.Table                  // in the order in which they were first seen
+	byGroup  map[uint32][]*store.Table       // the same for each group
 	replicas map[*store.Table]*replica.Group // the replica that uses a table
 	owners   map[*store.Table]seeded.Machine // its process
 	open     map[*replica.Group]*watched     // the entry that a replica is applying
@@ -44,6 +45,7 @@ func newWitness(w *World) *witness {
 	return &witness{
 		w:        w,
 		groups:   map[uint32]*applied{},
+		byGroup:  map[uint32][]*store.Table{},
 		replicas: map[*store.Table]*replica.Group{},
 		owners:   map[*store.Table]seeded.Machine{},
 		open:     map[*replica.Group]*watched{},
@@ -60,6 +62,7 @@ func (v *witness) Applies(
 	}
 	if v.replicas[t] == nil {
 		v.tables, v.owners[t] = append(v.tables, t), seeded.Current()
+		v.byGroup[g.ID()] = append(v.byGroup[g.ID()], t)
 	}
 	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
@@ -166,9 +169,8 @@ func (o *watched) Result(i int, r *command.Result) {
 // newest returns the tables of a group's replicas that have applied the newest entry.
 func (v *witness) newest(group uint32) (tables []*store.Table) {
 	last := uint64(0)
-	for _, t := range v.tables {
-		g := v.replicas[t]
-		if at := g.State().Index; g.ID() == group && at >= last && v.alive(t) {
+	for _, t := range v.byGroup[group] {
+		if at := v.replicas[t].State().Index; at >= last && v.alive(t) {
 			if at > last {
 				last, tables = at, nil
 			}
