@@ -117,7 +117,7 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 		err = fmt.Errorf("%w: %d commands have the reply %v", client.ErrUnknownOutcome, len(steps), replies)
 	}
 	t.Return, t.Outcome = int64(c.w.opts.Now()), outcomeOf(err)
-	c.w.count(t.Form, t.Outcome)
+	c.w.count(t.Form, err)
 	if err != nil {
 		t.Error = err.Error()
 	} else {

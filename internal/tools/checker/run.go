@@ -61,6 +61,8 @@ type Counts struct {
 	OK      int64 `json:"ok"`
 	Failed  int64 `json:"failed"`
 	Unknown int64 `json:"unknown"`
+	// Conflicts are the failed transactions that WATCH has stopped, as it should.
+	Conflicts int64 `json:"conflicts,omitempty"`
 }
 
 // Result is the result of a run.

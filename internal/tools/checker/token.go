@@ -117,7 +117,7 @@ func (c *Caller) moveToken(ctx context.Context, t *token) (err error) {
 		if err != nil && strings.Contains(err.Error(), noSuchKey) {
 			err = nil
 		}
-		c.w.count(args[0], outcomeOf(err))
+		c.w.count(args[0], err)
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func (c *Caller) askToken(ctx context.Context, t *token, request string, args []
 	}
 	call := t.rec.Begin(op)
 	reply, err := c.do(ctx, args...)
-	c.w.count(op.Value, outcomeOf(err))
+	c.w.count(op.Value, err)
 	if err != nil {
 		call.End(failed(err))
 		return err

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -202,11 +203,14 @@ func (w *Transactions) record(t listappend.Txn, steps []step) {
 	w.txns = append(w.txns, t)
 }
 
-func (w *Transactions) count(form string, outcome history.Outcome) {
+func (w *Transactions) count(form string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	counts := w.counts[form]
-	counts.add(outcome)
+	counts.add(outcomeOf(err))
+	if errors.Is(err, errWatched) {
+		counts.Conflicts++
+	}
 	w.counts[form] = counts
 }
 
@@ -261,6 +265,7 @@ func (r *TransactionReport) Total() (total Counts) {
 		total.OK += counts.OK
 		total.Failed += counts.Failed
 		total.Unknown += counts.Unknown
+		total.Conflicts += counts.Conflicts
 	}
 	return total
 }
