@@ -243,7 +243,7 @@ sim-short: ## 200 simulated clusters with assertions, as CI does it; each commit
 	$(GO) run ./internal/verify/world/cmd -tags invariants -from $(FIRST_SEED) -seeds 200 -workers 2
 
 .PHONY: sim-scale
-sim-scale: ## 100 simulated nodes with 1,000 partitions through joins, the loss of a zone and drains, and their idle cost beside that of 10 (minutes)
+sim-scale: ## 100 simulated nodes with 1,000 partitions through joins, the loss of a zone and drains, and their idle cost beside that of 10 (minutes, 15 GiB)
 	$(GO) test -count=1 -timeout 0 -v -tags scale ./internal/verify/world/runner -run '^TestScale_'
 
 .PHONY: soak
@@ -296,6 +296,10 @@ bench-hits: ## hit ratios of eviction beside Redis, at the same memory limit; th
 .PHONY: bench-cluster
 bench-cluster: ## measure three nodes beside etcd and replicated Redis and Valkey, kills and a join (ROWS=all ROUNDS=5 ARGS="--quick --update-docs")
 	$(GO) -C bench run ./cmd/cluster --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
+
+.PHONY: bench-growth
+bench-growth: ## grow one node with a million keys to 20 and drain them to 3, under `vega-client check` (ARGS="--nodes 6 --keys 50000" or "--update-docs")
+	$(GO) -C bench run ./cmd/growth $(ARGS)
 
 .PHONY: bench-curves
 bench-curves: ## measure and draw throughput and latency by connections and by value size (CURVES=set,get ARGS="--rounds 3 --update-docs")

@@ -106,10 +106,18 @@ func (c *Cluster) tryStart(ctx context.Context, dir string) error {
 			return err
 		}
 	}
+	if err := c.WaitReady(ctx); err != nil {
+		return err
+	}
+	return c.WaitSettled(ctx, 20*time.Millisecond)
+}
+
+// WaitReady waits until each node answers.
+func (c *Cluster) WaitReady(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		if err := n.wait(ctx); err != nil {
 			return err
 		}
 	}
-	return c.WaitSettled(ctx, 20*time.Millisecond)
+	return nil
 }

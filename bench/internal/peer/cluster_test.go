@@ -44,7 +44,7 @@ func TestCluster_HasSettledWhenNothingIsLeftToDo(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := status(t)
 			c.change(&s)
-			err := s.settled(4)
+			err := s.Settled(4)
 			if got := fmt.Sprint(err); (c.want == "") != (err == nil) || !strings.Contains(got, c.want) {
 				t.Errorf("err = %v, want %q", err, c.want)
 			}
@@ -62,7 +62,7 @@ func TestCluster_NodeThatHasJustComeHasNotSettled(t *testing.T) {
 			p.Replicas[r].Node = node
 		}
 	}
-	if err := s.settled(4); err == nil || !strings.Contains(err.Error(), "node d has 0 replicas") {
+	if err := s.Settled(4); err == nil || !strings.Contains(err.Error(), "node d has 0 replicas") {
 		t.Errorf("err = %v", err)
 	}
 }

@@ -55,7 +55,7 @@ func (v VegaCluster) Start(ctx context.Context, dir string) (*Cluster, error) {
 		return c, nil
 	}
 	together = v.Leaders == LeadersTogether
-	_, err := admin(ctx, c.Addrs(), fmt.Sprintf(`{"op":"settings","key":"leaders","value":%q}`, v.Leaders))
+	_, err := Admin(ctx, c.Addrs(), fmt.Sprintf(`{"op":"settings","key":"leaders","value":%q}`, v.Leaders))
 	if err == nil {
 		err = c.WaitSettled(ctx, 20*time.Millisecond)
 	}
@@ -106,33 +106,42 @@ func (v VegaCluster) args(s *Server, members []string) []string {
 // VegaStatus is what VegaDB says of a cluster.
 type VegaStatus struct {
 	Replicas   int
-	Nodes      []struct{ ID, Addr, State string }
+	Nodes      []VegaNode
 	Moves      []struct{ Partition int }
 	Waiting    int `json:"moves_waiting"` // to move when others have
+	Splits     struct{ Waiting int }
 	Partitions []VegaPartition
+}
+
+// VegaNode is one node of it.
+type VegaNode struct {
+	ID, Addr, State string
+	Leads, Replicas int
+	Bytes           int64 // of its keys
 }
 
 // VegaPartition is one partition of it.
 type VegaPartition struct {
-	Number   int
-	Leader   string // a node's id
-	Moving   bool
-	Keys     uint64
-	Replicas []struct{ Node, Role string }
-	Target   []string // nodes, the one that is to lead first
+	Number    int
+	Leader    string // a node's id
+	Moving    bool
+	Splitting int // the partition that it is making; 0: none
+	Keys      uint64
+	Replicas  []struct{ Node, Role string }
+	Target    []string // nodes, the one that is to lead first
 }
 
 // AskVega returns the status as one of the nodes at these addresses knows it.
 func AskVega(ctx context.Context, addrs ...string) (s VegaStatus, err error) {
-	text, err := admin(ctx, addrs, `{"op":"status"}`)
+	text, err := Admin(ctx, addrs, `{"op":"status"}`)
 	if err != nil {
 		return s, err
 	}
 	return s, json.Unmarshal(text, &s)
 }
 
-// admin sends an administrative request to one of the nodes at these addresses.
-func admin(ctx context.Context, addrs []string, request string) (reply []byte, err error) {
+// Admin sends an administrative request to one of the nodes at these addresses.
+func Admin(ctx context.Context, addrs []string, request string) (reply []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	c, err := client.Open(ctx, client.Options{Addresses: addrs})
@@ -146,7 +155,7 @@ func admin(ctx context.Context, addrs []string, request string) (reply []byte, e
 // Split splits the only partition of a VegaDB cluster, which has so many keys. It waits until each key is
 // in one partition again, and looks every so often.
 func (c *Cluster) Split(ctx context.Context, keys uint64, every time.Duration) error {
-	if _, err := admin(ctx, c.Addrs(), `{"op":"split","partition":0,"force":true}`); err != nil {
+	if _, err := Admin(ctx, c.Addrs(), `{"op":"split","partition":0,"force":true}`); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
@@ -189,10 +198,12 @@ func vegaSettled(ctx context.Context, c *Cluster, together bool) error {
 			return fmt.Errorf("partition %d is not led by the coordinator", p.Number)
 		}
 	}
-	return s.settled(len(c.Nodes))
+	return s.Settled(len(c.Nodes))
 }
 
-func (s *VegaStatus) settled(nodes int) error {
+// Settled returns an error unless this many nodes are active, the others are empty, and nothing moves
+// or splits.
+func (s *VegaStatus) Settled(nodes int) error {
 	active := 0
 	for _, n := range s.Nodes {
 		if n.State == "active" {
@@ -208,6 +219,9 @@ func (s *VegaStatus) settled(nodes int) error {
 	if len(s.Moves) > 0 || s.Waiting > 0 {
 		return fmt.Errorf("%d replicas are on their way, %d to come", len(s.Moves), s.Waiting)
 	}
+	if s.Splits.Waiting > 0 {
+		return fmt.Errorf("%d splits are to come", s.Splits.Waiting)
+	}
 	want, held := min(nodes, s.Replicas), map[string]int{}
 	for _, p := range s.Partitions {
 		if err := p.settled(want); err != nil {
@@ -219,7 +233,11 @@ func (s *VegaStatus) settled(nodes int) error {
 	}
 	// A node that has just come has nothing until it has been thought of.
 	for _, n := range s.Nodes {
-		if fair := len(s.Partitions) * want / nodes; 10*held[n.ID] < 9*fair {
+		fair := len(s.Partitions) * want / nodes
+		if n.State != "active" {
+			fair = 0
+		}
+		if 10*held[n.ID] < 9*fair || n.State != "active" && n.Replicas > 0 {
 			return fmt.Errorf("node %s has %d replicas, where %d would be fair", n.ID, held[n.ID], fair)
 		}
 	}
@@ -236,8 +254,8 @@ func (p *VegaPartition) settled(want int) error {
 	switch {
 	case voters != want || voters != len(p.Replicas):
 		return fmt.Errorf("has %d replicas, %d of them voters, and is to have %d", len(p.Replicas), voters, want)
-	case p.Moving:
-		return errors.New("moves")
+	case p.Moving || p.Splitting != 0:
+		return errors.New("moves or splits")
 	case len(p.Target) == 0 || p.Leader != p.Target[0]:
 		return fmt.Errorf("is led by %q and is to be led by %q", p.Leader, p.Target[:min(1, len(p.Target))])
 	}

@@ -142,12 +142,13 @@ func mark(verdict string) string {
 type Place string
 
 // The places in the docs: tables are in docs/performance.md, the summary in README.md, endurance in
-// docs/reliability.md.
+// docs/reliability.md, growth in docs/scaling.md.
 const (
 	TablePlace        Place = "bench-table"
 	SummaryPlace      Place = "bench-summary"
 	ClusterTablePlace Place = "cluster-table"
 	EndurancePlace    Place = "endurance"
+	GrowthPlace       Place = "growth"
 	CurvesPlace       Place = "curves"
 )
 
@@ -156,6 +157,8 @@ func (p Place) markers() (begin, end string) {
 	switch {
 	case p == EndurancePlace:
 		target = "endurance"
+	case p == GrowthPlace:
+		target = "bench-growth"
 	case p == CurvesPlace:
 		target = "bench-curves"
 	case strings.HasPrefix(string(p), "cluster-"):
