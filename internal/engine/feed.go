@@ -71,7 +71,10 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 	f := &feedReader{engine: e, partition: e.Partition(body.Key), key: string(body.Key), from: body.From}
 	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
 		if uint64(body.Partition) >= uint64(len(e.Present())) {
-			return false, e.unknownPartition(int(body.Partition), request.ErrNoPartition)
+			if r.Clustered && uint64(body.Partition) < uint64(len(e.Partitions)) {
+				return false, node.ErrNotHere // this node may have missed many automatic splits
+			}
+			return false, request.ErrNoPartition
 		}
 		f.prefix = true
 		f.partition = e.Partitions[body.Partition]

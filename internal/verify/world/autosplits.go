@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -33,7 +34,8 @@ func (w *World) endsAutoSplits() bool {
 	}
 	st := w.placed
 	prevented := len(st.Splits.Crossed)+len(st.Splits.NoRoom) > 0 || w.cfg.uses(featureVersions)
-	if nodes := len(st.Nodes); nodes > st.Replicas && len(st.Partitions)*st.Replicas < 4*nodes && !prevented {
+	nodes := status.New(st).Members() // without those that are drained
+	if nodes > st.Replicas && len(st.Partitions)*st.Replicas < 4*nodes && !prevented {
 		w.fail("%d nodes have only %d partitions with %d replicas", nodes, len(st.Partitions), st.Replicas)
 	}
 	return w.sets("auto-split", "off")
