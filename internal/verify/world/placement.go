@@ -92,6 +92,9 @@ func wrongMetaVoters(v *status.View) string {
 	want := min(v.Members(), 5)
 	inZone, places := map[string]int{}, 0 // five voters survive a zone if none has more than two
 	for _, n := range v.Status.Nodes {
+		if !status.MayHold(&n) {
+			continue
+		}
 		inZone[n.Zone]++
 		if inZone[n.Zone] <= 2 {
 			places++
