@@ -69,7 +69,7 @@ func (r *Result) largest() (largest Step) {
 // of WATCH is a correct reply.
 func (r *Result) unsuccessful() int64 {
 	txns := r.Check.Transactions.Total()
-	count := int64(r.Check.Single.Failed+r.Check.Single.Unknown+r.Check.Unread)
+	count := int64(r.Check.Single.Failed + r.Check.Single.Unknown + r.Check.Unread)
 	count += txns.Failed - txns.Conflicts + txns.Unknown
 	for _, s := range r.Samples {
 		count += s.Failed

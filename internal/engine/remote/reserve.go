@@ -156,7 +156,7 @@ func (v *View) release() {
 
 type leaseName struct {
 	owner     uint64
-	partition *node.Partition
+	partition int
 }
 
 // lease is a reservation for a job of another node.
@@ -194,7 +194,7 @@ func (s *Service) awaitTurn(p *node.Partition, answer exchange.Answer) {
 
 // reserve registers the lease before it returns, so that a Release behind it finds it.
 func (s *Service) reserve(p *node.Partition, from ring.NodeID, in *exchange.Reader, answer exchange.Answer) {
-	name := leaseName{in.Number(), p}
+	name := leaseName{in.Number(), p.Number}
 	r := leaseRequest{duration: time.Duration(in.Int()) * time.Millisecond, keys: map[string]struct{}{}}
 	r.whole = in.Bool()
 	r.patient = in.Bool()
@@ -229,7 +229,7 @@ func (s *Service) reserve(p *node.Partition, from ring.NodeID, in *exchange.Read
 // keepLease is the goroutine of a lease.
 func (s *Service) keepLease(ctx context.Context, name leaseName, l *lease, r *leaseRequest, answer exchange.Answer) {
 	defer s.release(name)
-	p := name.partition
+	p := s.data.Partitions[name.partition]
 	refused, allRefused, err := s.acquire(ctx, p, l, r)
 	l.err = node.WireError(err)
 	l.answer.Number(p.Complete())
@@ -358,7 +358,7 @@ func (s *Service) SetCoordinator(id ring.NodeID) {
 // Prepare implements node.LeaderService. A proposed PREPARE ends its reservation: later writes to its keys
 // wait in the leader, in the order of their arrival.
 func (s *Service) Prepare(p *node.Partition, owner uint64, propose func(*node.Hold) error) error {
-	name := leaseName{owner, p}
+	name := leaseName{owner, p.Number}
 	s.mu.Lock()
 	l := s.leases[name]
 	s.mu.Unlock()

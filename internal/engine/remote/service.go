@@ -67,7 +67,7 @@ func (s *Service) Serve(p *node.Partition, r exchange.Request, answer exchange.A
 		s.awaitTurn(p, answer)
 		return
 	case exchange.Release:
-		s.release(leaseName{in.Number(), p})
+		s.release(leaseName{in.Number(), p.Number})
 		return
 	case exchange.Fetch:
 		execute = s.fetch
