@@ -104,7 +104,9 @@ func (n *Node) load(ctx context.Context) error {
 		return err
 	}
 	for _, p := range n.partitions {
-		n.now.Reached(p.group.State().Stamp)
+		if stamp := p.group.State().Stamp; stamp != 0 { // most partitions do not exist
+			n.now.Reached(stamp)
+		}
 	}
 	if err := n.addRecoveredSplits(); err != nil {
 		return err

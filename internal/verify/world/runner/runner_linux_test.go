@@ -69,10 +69,15 @@ func TestSplit_TwoOfThreeNodesSufficeAlthoughOneHasMissedASplit(t *testing.T) {
 }
 
 func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
-	sum := pass(t, suite.Size(2, 10), "-nodes 5 -partitions 1 -faults kill,links -features auto-splits,zones")
-	for _, reason := range []string{"balance", "size", "load"}[:suite.Size(1, 3)] {
-		if sum.Events["split for "+reason] == 0 {
-			t.Errorf("no split for %s:\n%v", reason, &sum)
+	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
+	five := pass(t, suite.Size(2, 5), flags+"-nodes 5")
+	if five.Events["split for balance"] == 0 {
+		t.Errorf("no split for balance:\n%v", &five)
+	}
+	three := pass(t, suite.Size(1, 20), flags+"-nodes 3 -rate 200") // they need no balance
+	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
+		if three.Events["split for "+reason] == 0 {
+			t.Errorf("no split for %s:\n%v", reason, &three)
 		}
 	}
 }
