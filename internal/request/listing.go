@@ -1,7 +1,9 @@
 package request
 
 import (
+	"bytes"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -118,6 +120,30 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 		return ErrBuffersFull
 	}
 	l.charged += missing
+	return nil
+}
+
+// RemoveRepeats leaves each key once. A walk meets keys again after a split or a change of the leader, and
+// KEYS, unlike SCAN, must not show that. It fails if the account has no room for the work.
+func (l *KeyList) RemoveRepeats(account resp.Account) error {
+	const sliceBytes = 24
+	if err := l.Charge(account, l.N*sliceBytes/2, 0); err != nil { // Charge doubles it
+		return err
+	}
+	keys := make([][]byte, 0, l.N)
+	for rest := l.encoded.Buf; len(rest) > 0; {
+		head := bytes.IndexByte(rest, '\r')
+		size, _ := strconv.Atoi(string(rest[1:head])) // written by Add
+		end := head + size + len("\r\n\r\n")
+		keys = append(keys, rest[:end])
+		rest = rest[end:]
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
+	if len(keys) < l.N {
+		l.encoded.Buf = bytes.Join(keys, nil)
+		l.N = len(keys)
+	}
 	return nil
 }
 

@@ -157,6 +157,7 @@ func (d *Dataset) ListKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from Key
 	f.pattern = pattern
 	var list request.KeyList
 	defer list.Release(account)
+	slots := d.Slots.Load()
 	for cursor := uint64(0); ; {
 		cursor = from.Walk(&store.Filter{Database: f.Database}, cursor, KeyStep, f.visit)
 		f.moveMatches(&list)
@@ -164,11 +165,17 @@ func (d *Dataset) ListKeys(w *resp.Writer, args [][]byte, f *KeyFilter, from Key
 			return err
 		}
 		if cursor == 0 {
-			list.Write(w)
-			return nil
+			break
 		}
 		runtime.Gosched() // let other connections run first
 	}
+	if d.Slots.Load() != slots {
+		if err := list.RemoveRepeats(account); err != nil {
+			return err
+		}
+	}
+	list.Write(w)
+	return nil
 }
 
 // ScanKeys executes SCAN. COUNT is only a hint: a page with large keys ends earlier.

@@ -231,6 +231,9 @@ func (k *walk) keys(ctx context.Context, w *resp.Writer, args [][]byte) error {
 	if err := k.collect(ctx, &list, 0, list.Add, func(uint64) bool { return true }); err != nil {
 		return err
 	}
+	if err := list.RemoveRepeats(k.conn.client); err != nil {
+		return err
+	}
 	list.Write(w)
 	return nil
 }

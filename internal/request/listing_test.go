@@ -1,0 +1,26 @@
+package request
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+type unlimitedAccount struct{ resp.Account }
+
+func (unlimitedAccount) Take(int) bool { return true }
+
+func TestKeyList_RemoveRepeatsLeavesEachKeyOnce(t *testing.T) {
+	var list KeyList
+	for _, key := range []string{"b", "", "$1\r\nb\r\n", "b", "a", "", "b"} {
+		list.Add([]byte(key))
+	}
+	if err := list.RemoveRepeats(unlimitedAccount{}); err != nil {
+		t.Fatal(err)
+	}
+	var w resp.Writer
+	list.Write(&w)
+	if want := "*4\r\n$0\r\n\r\n$1\r\na\r\n$1\r\nb\r\n$7\r\n$1\r\nb\r\n\r\n"; string(w.Buf) != want {
+		t.Errorf("the reply is %q, want %q", w.Buf, want)
+	}
+}
