@@ -255,7 +255,7 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 func (rd *pendingRead) handOver(out *request.Reply) (taken bool) {
 	c, r := rd.conn, &rd.request.Request
 	switch {
-	case c.takeRefusedRead != nil:
+	case r.Direct && c.takeRefusedRead != nil:
 		out.Err = nil
 		c.takeRefusedRead(r, out)
 	case mayHandOver(c, r) && dataset.LeaderChanged(out.Err):

@@ -65,8 +65,8 @@ type LocalBackend interface {
 	LacksMemoryFor(key []byte) bool
 	// Pending returns the number of requests without a reply.
 	Pending() int
-	// OnRefusedRead lets take complete the deferred reads that have got no permit, for example after a
-	// change of leader. take is called in the read's turn. It must set out.Step, and call out.Done.
+	// OnRefusedRead lets take complete the deferred Direct reads that have got no permit, for example after
+	// a change of leader. take is called in the read's turn. It must set out.Step, and call out.Done.
 	OnRefusedRead(take func(r *Request, out *Reply))
 	// OnRefusedJob lets take complete the deferred RESP requests that need the coordinator, and the
 	// transactions that need another leader. The scripts behind such a request are refused with it. take

@@ -100,6 +100,8 @@ type Caller struct {
 	LevelArg uint64
 	// FromReplicas is set after READONLY.
 	FromReplicas bool
+	// Direct is set for a read that a proxy has passed to the engine of its own node.
+	Direct bool
 	// AtLeader is set for the read of WATCH, which goes to the leader whatever its level is.
 	AtLeader bool
 	// NoRedirect is set for a command between WATCH and MULTI that is about the watched keys. A data

@@ -111,7 +111,9 @@ func (c *Conn) executeDirect(r *request.Request, out *request.Reply) (pending, o
 	}
 	fromReplicas := r.FromReplicas
 	r.Clustered, r.FromReplicas = true, false
+	r.Direct = true
 	pending = d.backend.Execute(r, out)
+	r.Direct = false
 	r.Clustered, r.FromReplicas = false, fromReplicas
 	if pending || out.Err == nil {
 		c.seen = nil // it would lack the index of this read
