@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
@@ -58,9 +59,15 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 // staysAt has a partition transferred and reports whether it stays there for longer than a
 // look for preferred leaders.
 func (c *peers) staysAt(partition int, asked, to *Node) bool {
+	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
+	eventually(c.t, "the asked node knows the leader", func() bool {
+		known, _ := asked.cluster.leaders.get(groupID(partition))
+		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
+		return !known.IsZero() && leader.Leads(leader.partitions[partition])
+	})
 	led := to.Leads(to.partitions[partition])
-	if reply := c.transfer(asked, partition, to); !reply.Changed && !led && !to.Leads(to.partitions[partition]) {
-		c.t.Error("a transfer to who did not lead changed nothing")
+	if reply := c.transfer(asked, partition, to); !reply.Changed && !led {
+		return false
 	}
 	for range 40 {
 		if !to.Leads(to.partitions[partition]) {
