@@ -50,14 +50,16 @@ func (l *streamConn) Deliver(result any) {
 	l.delivered = append(l.delivered, result)
 	ended := l.ended
 	l.mail.Unlock()
-	if ended {
-		l.mu.Lock()
+	switch {
+	case !ended:
+		signal(l.wake)
+		signal(l.more)
+	case l.mu.TryLock():
 		l.completeDelivered()
 		l.mu.Unlock()
-		return
+	default: // the caller may be the session, which delivers a result while it completes another one
+		go l.Do(l.completeDelivered)
 	}
-	signal(l.wake)
-	signal(l.more)
 }
 
 // completeDelivered returns delivered results to the session. l.mu is held.
