@@ -198,8 +198,11 @@ func (s *State) report(g *GroupReport) bool {
 	if g.Index <= pl.ActualIndex && !pl.Splitting() {
 		return false
 	}
-	left := pl.Actual
+	left, isNew := pl.Actual, pl.Splitting()
 	pl.Actual, pl.ActualIndex = slices.Clone(g.Replicas), g.Index
+	if isNew && s.hasVersion14() {
+		s.adoptIDs(pl)
+	}
 	for _, r := range pl.Actual {
 		pl.NextID = max(pl.NextID, r.ID+1) // this id is already used
 	}

@@ -65,13 +65,32 @@ func (c *Split) apply(s *State) (bool, Result) {
 // SettingProtocol is the highest version of the peer protocol that all members support.
 const SettingProtocol = "peer-protocol"
 
+// hasVersion14 reports whether the rules of that peer protocol apply. All replicas must decide alike,
+// also when they replay an old log, so the older rules hold until the state records the version.
+func (s *State) hasVersion14() bool {
+	version, _ := strconv.Atoi(s.Setting(SettingProtocol)) // error: not set yet
+	return version >= 14
+}
+
+// adoptIDs gives the target of a new partition the ids with which its group has begun. They differ if a
+// damaged replica of the parent was replaced after the reservation. A node cannot have both replicas.
+func (s *State) adoptIDs(pl *Placement) {
+	for i, wanted := range pl.Target {
+		at := slices.IndexFunc(pl.Actual, func(r Replica) bool { return r.Node == wanted.Node })
+		if at >= 0 && pl.Actual[at].ID != wanted.ID {
+			pl.Target = slices.Clone(pl.Target)
+			pl.Target[i].ID = pl.Actual[at].ID
+			pl.Revision = s.Index
+		}
+	}
+}
+
 // Room returns the most partitions that the cluster can have. Nodes with a peer protocol below 14
-// allow only 32, or the next power of two. All replicas must decide alike, also when they replay an
-// old log, so that limit holds until the state records a newer version.
+// allow only 32, or the next power of two.
 func (s *State) Room() int {
-	const oldLimit, raisedIn = 32, 14
+	const oldLimit = 32
 	founding := s.initialPartitions()
-	if version, _ := strconv.Atoi(s.Setting(SettingProtocol)); version < raisedIn { // error: not set yet
+	if !s.hasVersion14() {
 		return max(oldLimit, 1<<bits.Len(uint(founding-1)))
 	}
 	return ring.Room(founding)

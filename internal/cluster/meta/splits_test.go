@@ -47,6 +47,19 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	m.must(t, &Join{Cluster: testCluster, Partitions: 3, Node: describe(5)})
 }
 
+// A damaged replica is replaced without a new target, so that can happen while a split is reserved.
+func TestSplit_TargetTakesTheIdsWithWhichThePartitionBegins(t *testing.T) {
+	m := replicated(t, 1)
+	m.must(t, &SetSetting{Key: SettingProtocol, Value: "14"})
+	m.must(t, &Split{0, 8000})
+	begun := slices.Clone(m.Placements[0].Actual)
+	begun[1].ID = 9
+	m.must(t, &Report{[]GroupReport{{2, 77, begun}}})
+	if q := m.Placements[1]; !q.Settled() || q.NextID != 10 {
+		t.Errorf("the new placement is %+v", q)
+	}
+}
+
 func TestSplit_ThatDoesNotFitIsRefused(t *testing.T) {
 	m := replicated(t, 3)
 	first, last := m.Slots().Range(1)

@@ -129,6 +129,7 @@
 //	   package types: the commands and options of command.VersionOfRedis8, and the new state of streams
 //	   package auth: stored users with the rules of Redis's ACL, and VEGA AS RULES
 //	14 packages meta and ring: up to ring.MaxPartitions partitions, whatever the cluster began with
+//	   package meta: the target of a new partition takes the ids of its first report
 //	   package node: callSplitReady; a replica can begin with a replica.RecordFork in its own log
 //	   package command: KeepWatches
 //	   packages node and relay: reports and updates in large clusters; frames of leaders have a number
