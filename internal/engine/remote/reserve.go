@@ -162,7 +162,7 @@ type leaseName struct {
 // lease is a reservation for a job of another node.
 type lease struct {
 	from ring.NodeID
-	end  context.CancelFunc // its goroutine then releases what it has
+	end  context.CancelFunc // keepLease then releases the keys or the partition
 
 	// ready is closed when the other fields are set.
 	ready     chan struct{}

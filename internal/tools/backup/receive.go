@@ -58,7 +58,7 @@ func (t *taker) receiveOnce(ctx context.Context, partition int) (*File, error) {
 		return nil, err
 	}
 	f := r.file(taken)
-	if err := checkSnapshot(t.dir, t.m, f); err != nil { // what was stored, not what was sent
+	if err := checkSnapshot(t.dir, t.m, f); err != nil { // reads the stored file back
 		t.received(-r.off)
 		return nil, errors.Join(err, t.dir.Remove(f.Name))
 	}

@@ -71,7 +71,8 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 		}
 		return nil
 	})
-	_, failed := backup.Take(ctx, l.client, backup.Local(disk, l.dir), backup.Options{Resume: resume, Patience: requestTime})
+	options := backup.Options{Resume: resume, Patience: requestTime}
+	_, failed := backup.Take(ctx, l.client, backup.Local(disk, l.dir), options)
 	l.w.log.Info("BACKUP", "dir", l.dir, "resumed", resume, "err", failed)
 	l.disk = l.disk.CutPower(oldRand(l.rng.Int64()))
 	switch b, err := backup.Open(backup.Local(l.disk, l.dir)); {

@@ -13,7 +13,7 @@
 // Credentials come from the first of these that has any: AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY and
 // AWS_SESSION_TOKEN; the profile AWS_PROFILE of ~/.aws/credentials; the role of the pod, task or machine.
 //
-// # What it expects of a store
+// # Requirements for the store
 //
 // A read or a listing shows every completed write, and an upload in parts appears only at its completion. It
 // does not rely on the order of a listing, on conditional writes or on the store's checksums, in which

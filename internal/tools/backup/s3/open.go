@@ -37,8 +37,8 @@ const (
 // a password.
 var ErrInvalid = errors.New("cannot use object storage")
 
-// Open returns the folder s3://BUCKET/PREFIX. It does not contact the store yet. Requests fail from a few
-// seconds after the end of ctx on, so an interrupted backup can still record what it has.
+// Open returns the folder s3://BUCKET/PREFIX. It does not contact the store yet. Requests go on for three
+// seconds after the end of ctx, so that an interrupted backup can still write its partial manifest.
 func Open(ctx context.Context, place string) (backup.Folder, error) {
 	bucket, prefix, err := parseURL(place)
 	if err != nil {
