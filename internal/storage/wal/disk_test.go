@@ -319,7 +319,12 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	if extents(t, m)[39].file == segmentName(testDir, 1) {
 		t.Fatal("no segment is full")
 	}
-	l, got := mustOpen(t, small(m, Never)) // the first one writes nothing any more
+	// No goroutine of the first log may touch the directory during the restart. Its syncs fail.
+	killed.o.OnFatal = func(error) {}
+	killed.fail(errors.New("killed"))
+	close(release)
+	killed.done.Wait()
+	l, got := mustOpen(t, small(m, Never))
 	wantRecords(t, got, want)
 	got, err := openDamaged(t, m.CrashClone(nil))
 	if err != nil {
@@ -327,9 +332,6 @@ func TestDisk_WhatARestartHasShownIsDurable(t *testing.T) {
 	}
 	wantRecords(t, got, want)
 	mustClose(t, l)
-	killed.o.OnFatal = func(error) {}
-	close(release) // it fails by itself now
-	killed.done.Wait()
 }
 
 // closeWithoutWriting ends the goroutines of a log whose process is imagined dead.
