@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -14,9 +13,6 @@ import (
 const (
 	// proxyPortOffset is the difference between the default proxy port and the data port: 8345 for 8342.
 	proxyPortOffset = 3
-	// proxyTimeout limits the time of a request that another node executes, including retries. An election
-	// takes about two seconds.
-	proxyTimeout = 5 * time.Second
 	// proxyRequests is the maximum number of client requests on the proxy port that wait for other nodes.
 	proxyRequests = 16384
 )
@@ -25,10 +21,10 @@ const (
 // client first needs it.
 func (n *Node) newProxy() *proxy.Cluster {
 	return proxy.New(proxy.Options{
-		RequestTimeout: proxyTimeout, MaxRequests: proxyRequests, Logger: n.cfg.Logger,
+		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.cfg.Logger,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{
-				Addresses: []string{n.advertised()}, Name: "proxy-port", Connections: 1, Timeout: proxyTimeout,
+				Addresses: []string{n.advertised()}, Name: "proxy-port", Connections: 1, Timeout: n.cfg.ProxyTimeout,
 				MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20, Dial: n.dialNode,
 			})
 		},

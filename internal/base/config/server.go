@@ -37,6 +37,7 @@ type Server struct {
 
 	// Cluster.
 	ProxyAddr         string // ProxyAuto, ProxyNone or host:port
+	ProxyTimeout      time.Duration
 	SentinelNames     string // comma-separated
 	PeerAddr          string // PeerAuto, PeerNone or host:port
 	AdvertiseAddr     string // "": the address on which the node listens
@@ -154,7 +155,7 @@ func Default() Server {
 		ReadConsistency: "linearizable",
 		ReadMaxAge:      time.Second,
 
-		PeerAddr: PeerAuto, ProxyAddr: ProxyAuto, SentinelNames: "mymaster",
+		PeerAddr: PeerAuto, ProxyAddr: ProxyAuto, ProxyTimeout: 5 * time.Second, SentinelNames: "mymaster",
 		Capacity: 1,
 		Replicas: 3,
 

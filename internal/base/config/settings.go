@@ -58,6 +58,15 @@ func listenSettings() []*Setting {
 			bind: func(c *Server) value { return stringValue{&c.ProxyAddr, "host:port"} },
 		},
 		{
+			Name: "proxy-timeout", Group: groupListen, Example: "30s",
+			Help: "timeout for a request that this node forwards to another one, including retries",
+			Detail: "An election takes up to two seconds. If a write gets no answer in time, its outcome is " +
+				"unknown, and the client gets that error. Raise it for scripts that run for seconds.",
+			bind: func(c *Server) value {
+				return durationValue{&c.ProxyTimeout, 10 * time.Millisecond, 10 * time.Minute, false}
+			},
+		},
+		{
 			Name: "unix-socket", Redis: "unixsocket", Group: groupListen, Example: "/run/vegadb/vega.sock",
 			Help: "path of a Unix socket for clients on this machine; empty for none",
 			Detail: "Its clients find all data, as at `proxy-addr`. Users and limits apply, TLS does not: " +

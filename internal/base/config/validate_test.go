@@ -74,7 +74,7 @@ func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 		{"total output smaller than one", func(c *Server) { c.BufferLimit = c.OutputLimit - 1 }, "buffer-limit"},
 		{"number set from Go out of range", func(c *Server) { c.Partitions = -1 }, "partitions"},
 		{"word set from Go unknown", func(c *Server) { c.Fsync = "sometimes" }, "fsync"},
-		{"empty struct", func(c *Server) { *c = Server{} }, "console"},
+		{"empty struct", func(c *Server) { *c = Server{} }, "proxy-timeout"},
 	} {
 		t.Run(tc.name, func(t *testing.T) { expect(t, tc.change, tc.want) })
 	}

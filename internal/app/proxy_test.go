@@ -1,0 +1,19 @@
+package app
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+)
+
+func TestProxy_UsesTheTimeoutOfTheSettings(t *testing.T) {
+	n := &Node{cfg: Config{Server: config.Default(), Logger: slog.New(slog.DiscardHandler)}}
+	n.cfg.ProxyTimeout = time.Minute
+	cluster := n.newProxy()
+	defer cluster.Close()
+	if got := cluster.RequestTimeout(); got != time.Minute {
+		t.Errorf("forwarded requests time out after %v", got)
+	}
+}
