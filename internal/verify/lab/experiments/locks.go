@@ -82,7 +82,7 @@ func locks() *Experiment {
 			{"client/options.go", "IfVersion", "names the version, in Go"},
 		},
 		Read: []Link{
-			{"Conditions on writes", "docs/client.md"},
+			{"Conditions on writes", "docs/go-client.md"},
 			{"How to do distributed locking (Kleppmann, 2016)",
 				"https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html"},
 		},

@@ -67,7 +67,7 @@ func retries() *Experiment {
 			{"internal/retry/state.go", "State.Resend", "decides whether a request may be sent again"},
 		},
 		Read: []Link{
-			{"How the client retries", "docs/client.md"},
+			{"How the client retries", "docs/go-client.md"},
 			{"Raft, section 8: client interaction", "https://raft.github.io/raft.pdf"},
 		},
 	}
