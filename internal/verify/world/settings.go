@@ -69,7 +69,9 @@ func (m *machine) zone() string { return fmt.Sprint("zone-", m.number%3) }
 
 // adjust sets the options that a server has no setting for.
 func (m *machine) adjust(o *node.Options) {
-	o.MaxRecordBytes = m.valueLimit() + 6<<10
+	if !m.w.restoring { // a restore sends large collections in pieces that fit a real server's records
+		o.MaxRecordBytes = m.valueLimit() + 6<<10
+	}
 	o.Cluster.GroupCommitFrom = 3
 	if m.w.cfg.uses(featureAutoSplits) {
 		o.Cluster.SplitPeriod = splitPeriod

@@ -42,6 +42,7 @@ func (w *World) restoreElsewhere() {
 	raftloop.TheWitness, exchange.TheWitness = nil, nil // events are recorded for the first cluster only
 	second := newWorld(cfg)
 	second.result = w.result
+	second.restoring = true
 	defer second.stop()
 	if second.born() && second.restore(from) {
 		want, _ := l.read(from)

@@ -45,6 +45,8 @@ type World struct {
 
 	observer *observer // nil: no events are recorded
 	stage    *stage    // nil: the run has no scenario
+
+	restoring bool // this is the second cluster of a run, which receives a backup of the first
 }
 
 // Run executes a run.
