@@ -46,7 +46,7 @@ var (
 	ErrPermission error = &sentinel{Status(wire.PermissionDenied), "permission denied"}
 	// ErrBusy: the server was overloaded until the deadline. Nothing was changed.
 	ErrBusy error = &sentinel{Status(wire.Busy), "server is busy"}
-	// ErrCompacted: the changes since a Watcher's position are not remembered any more.
+	// ErrCompacted: the changes since the position of a Watcher or Feed are not remembered any more.
 	ErrCompacted error = &sentinel{Status(wire.Compacted), "changes are not remembered any more"}
 	// ErrMemoryLimit: the server has reached its memory limit. Nothing was changed.
 	ErrMemoryLimit error = &sentinel{Status(wire.MemoryLimit), "memory limit reached"}

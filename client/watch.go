@@ -48,10 +48,11 @@ type Change struct {
 	// LeftOut is set if the key has a value that is not in Value, because it is Typed or has more
 	// than 1 MiB. Read the key to get the present one.
 	LeftOut bool
-	// Typed is set if the value is a hash, a list or another type of Redis, not a byte string.
+	// Typed is set if the value is a hash, a list or another type of Redis, not a byte string. A Feed
+	// shows how such values change.
 	Typed     bool
 	ExpiresAt time.Time // zero: never
-	// Previous is the entry before the change. Its value is nil if it has more than 64 KiB.
+	// Previous is the entry before the change. Its value is nil if it is Typed or has more than 64 KiB.
 	Previous        Previous
 	PreviousVersion uint64
 }
@@ -294,6 +295,9 @@ func (w *Watcher) changeOf(c *wire.Change) Change {
 	if c.Type == wire.ChangePut && !c.ValueCut && !change.Typed {
 		change.Value = c.Value
 	}
+	if len(c.Old) == 0 && (c.OldCut || change.Typed) {
+		change.Previous.Value = nil
+	}
 	switch {
 	case c.Type == wire.ChangeDelete:
 		change.Type = Deleted
@@ -395,6 +399,6 @@ func placeOf(text string) (p wire.Place, err error) {
 	return p, err
 }
 
-// After lets Watch and WatchPrefix continue after a position: see Watcher.Position. For a key, it
-// can also be the version of an entry.
+// After lets Watch, WatchPrefix and Feed continue after a position: see Watcher.Position and
+// Feed.Position. For a key, it can also be the version of an entry.
 func After(position string) Option { return Option{kind: optAfter, text: position} }

@@ -66,6 +66,7 @@ type Applier struct {
 	store   store.Collection
 	key     []byte // see hashOf
 	hash    uint64
+	effects *Effects // see SetEffects; may be nil
 }
 
 // NewApplier returns an Applier for entries with these commands.
@@ -91,6 +92,8 @@ func (a *Applier) Apply(t *store.Table, index uint64, entry []byte, sink Sink) e
 		err = a.single(t, ops)
 	case !a.applied: // such an entry has at least its time and one more op
 		err = a.several(t, ops)
+	case a.effects != nil:
+		err = a.recordApplied(ops)
 	}
 	a.sink = nil
 	a.table = nil
@@ -179,6 +182,7 @@ func (a *Applier) single(t *store.Table, ops []byte) error {
 func (a *Applier) flush(t *store.Table, i int) {
 	a.result = Result{Status: wire.OK, Version: a.index}
 	a.emit(i)
+	a.recordAllKeys()
 	if a.op.flags&flushOne != 0 {
 		t.ClearDatabaseLocked(int(a.op.flags &^ flushOne))
 	} else {
@@ -196,6 +200,7 @@ func notifyCleared(t *store.Table) {
 func (a *Applier) swapDatabases(t *store.Table, i int) {
 	a.result = Result{Status: wire.OK, Version: a.index}
 	a.emit(i)
+	a.recordAllKeys()
 	one, other := a.op.swapped()
 	t.SwapLocked(one, other, a.index)
 }

@@ -62,8 +62,11 @@ type Call struct {
 	opens    int            // keys in open; the others are kept for reuse
 	openAt   map[string]int // places in open, if there are many
 	wrote    bool
-	fields   []byte // see store.Change.Fields
-	steps    *Steps // nil: not recorded
+	fields   []byte   // see store.Change.Fields
+	steps    *Steps   // nil: not recorded
+	effects  *Effects // nil: not recorded
+	recorded bool     // see EffectIsCommand
+	valueKey []byte   // see EffectIsValue
 	restorer rdb.Restorer
 	elements store.StreamElements // of a stream that is restored
 }
@@ -190,6 +193,8 @@ func (c *Call) begin(spec *Spec, args [][]byte, w *resp.Writer, data Data, now i
 	c.index = index
 	c.seed = 0
 	c.wrote = false
+	c.recorded = false
+	c.valueKey = nil
 	c.observer = nil
 	c.scratch = 0
 	c.borrowed = 0

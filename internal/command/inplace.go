@@ -25,7 +25,7 @@ func (a *Applier) SetInPlace(held ChangeObserver, tables Tables) {
 }
 
 // SetApplied says whether the table has the changes of the next entries already. Apply then does nothing.
-// These entries must begin with AppendTime or AppendOnce.
+// These entries must have AppendTime, after any AppendOnce, and then only ops of Effects.
 func (a *Applier) SetApplied(applied bool) { a.applied = applied }
 
 // observer returns the receiver of changes; nil if nobody is interested.

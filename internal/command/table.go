@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/command/names"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -17,7 +18,7 @@ import (
 type Table struct {
 	commands   []*Spec // without subcommands
 	byID       []*Spec // commands and subcommands
-	index      *nameIndex
+	index      *names.Index[Spec]
 	types      []*Type
 	byKind     [store.Kinds]*Type
 	groups     []Group
@@ -44,7 +45,7 @@ func NewTable(types []*Type, others ...Family) (*Table, error) {
 		}
 		t.addFamily(family)
 	}
-	t.index = newNameIndex(len(t.commands))
+	t.index = names.New[Spec](len(t.commands))
 	for _, s := range t.commands {
 		if err := t.addCommand(s); err != nil {
 			return nil, fmt.Errorf("command: %s: %w", s.Name, err)
@@ -117,10 +118,10 @@ func (t *Table) addCommand(s *Spec) error {
 	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz_.") != "" {
 		return errors.New("a name consists of lower-case letters, underscores and dots")
 	}
-	if t.index.find([]byte(s.Name)) != nil {
+	if t.index.Find([]byte(s.Name)) != nil {
 		return errors.New("the table has this name twice")
 	}
-	t.index.add(s)
+	t.index.Add(s.Name, s)
 	if err := t.add(s); err != nil {
 		return err
 	}

@@ -128,7 +128,7 @@ func (c *Conn) choose(r *request.Request) strategy {
 	switch r.Frame.Op {
 	case wire.OpGet, wire.OpGetBatch, wire.OpScan:
 		return strategyRead
-	case wire.OpCount, wire.OpFlush, wire.OpWatch:
+	case wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory:
 		return strategyOther
 	}
 	return strategyDirect

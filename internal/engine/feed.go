@@ -70,14 +70,11 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 	}
 	f := &feedReader{engine: e, partition: e.Partition(body.Key), key: string(body.Key), from: body.From}
 	if r.Frame.OpFlags&wire.WatchPrefix != 0 {
-		if uint64(body.Partition) >= uint64(len(e.Present())) {
-			if r.Clustered && uint64(body.Partition) < uint64(len(e.Partitions)) {
-				return false, node.ErrNotHere // this node may have missed many automatic splits
-			}
-			return false, request.ErrNoPartition
-		}
 		f.prefix = true
-		f.partition = e.Partitions[body.Partition]
+		f.partition, err = e.numbered(body.Partition, r.Clustered)
+		if err != nil {
+			return false, err
+		}
 	}
 	if r.Clustered {
 		if err := e.Node.Leader(f.partition); err != nil {
@@ -108,6 +105,17 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		return cmp.Or(request.MayStillWatch(c.client, []byte(f.key), f.prefix), err)
 	})
 	return true, nil
+}
+
+// numbered returns the partition with a number from a request.
+func (e *Engine) numbered(number uint32, clustered bool) (*node.Partition, error) {
+	switch {
+	case uint64(number) < uint64(len(e.Present())):
+		return e.Partitions[number], nil
+	case clustered && uint64(number) < uint64(len(e.Partitions)):
+		return nil, node.ErrNotHere // this node may have missed many automatic splits
+	}
+	return nil, request.ErrNoPartition
 }
 
 // appendBegin appends the op that begins the feed, or extends it.

@@ -35,6 +35,9 @@ func (c *Conn) executeFrame(r *request.Request, out *request.Reply) (pending boo
 	if r.Frame.Op == wire.OpWatch {
 		return c.readFeed(r, out)
 	}
+	if r.Frame.Op == wire.OpHistory {
+		return readHistory(c, r)
+	}
 	if r.Frame.Op == wire.OpCount {
 		return c.afterBatches(r, out, c.count)
 	}

@@ -111,6 +111,8 @@
 //	              the log                                       (with a disk)
 //	sideloader    writes large collections that have moved between partitions to
 //	              files: see package sideload                   (with a disk)
+//	recorder      writes, seals and deletes the files of the history: see package
+//	              recorder                                      (with a history)
 //	worker        the only goroutine that uses replica.Host. It also executes the next step
 //	              of each move, transfers leadership to preferred replicas, and removes
 //	              replicas that are no longer wanted. If a group's entries take long to
@@ -224,6 +226,7 @@
 //	snapfiles, snapshotter,           snapshots and truncation of the log
 //	truncation*, reserved_space
 //	backup*, openbackups              files for backups
+//	history                           the history of committed changes
 //	sweeper                           expiry
 //	keyspace, wholebatch,             operations on all keys
 //	flush_upgrade

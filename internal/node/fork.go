@@ -56,13 +56,11 @@ func movingKeys(at uint16, g *replica.Group) func(key []byte) bool {
 }
 
 // applyAndFork is replica.Group.Apply. f is the partition that begins with the entry; nil: none.
-func applyAndFork(
-	g *replica.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
-) (f *fork, err error) {
-	err = g.Apply(t, index, term, entry, sink)
-	if group := g.Fork(); group != nil {
+func (p *Partition) applyAndFork(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
+	err = p.applyAndRecord(index, term, entry, sink)
+	if group := p.group.Fork(); group != nil {
 		split, _ := command.SplitOf(entry)
-		f = &fork{Split: split, First: group.State(), Group: group, Image: t.Image()}
+		f = &fork{Split: split, First: group.State(), Group: group, Image: p.Table.Image()}
 	}
 	return f, err
 }

@@ -25,7 +25,7 @@ func TestSplit_DividesTheEntries(t *testing.T) {
 	apply := func(entry []byte) (*fork, error) {
 		index++
 		command.SetStamp(entry, 1000+int64(index))
-		return applyAndFork(g, parent, index, 2, entry, nil)
+		return (&Partition{group: g, Table: parent}).applyAndFork(index, 2, entry, nil)
 	}
 	key := func(i int) []byte { return fmt.Appendf(nil, "key-%d", i) }
 	const keys = 2000

@@ -283,7 +283,7 @@ func (w *worker) startRaft(p *Partition) error {
 	}
 	p.mu.Lock()
 	p.group.Accept(rec.Payload)
-	err := p.group.Apply(p.Table, rec.Index, rec.Term, rec.Payload, nil)
+	err := p.applyAndRecord(rec.Index, rec.Term, rec.Payload, nil)
 	p.reading.Start(rec.Index, p.group.Configuration(), p.group.LogTime())
 	p.mode.Store(modeRaft) // at the same time as the entry, for snapshots
 	p.mu.Unlock()

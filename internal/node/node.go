@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -72,6 +73,11 @@ type Options struct {
 	SnapshotKeep     int   // number of snapshots to keep per partition, ≥ 1
 	SnapshotRate     int64 // bytes per second; 0: no limit
 
+	// History is how long committed changes are kept; 0: they are not recorded. See recorder.Options.
+	History            time.Duration
+	HistoryDiskPercent int
+	HistoryFileBytes   int64
+
 	// Cluster allows the node to have peers, and requires Dir. With nil, the node stays single, and
 	// its function libraries do not survive a restart.
 	Cluster *ClusterOptions
@@ -123,6 +129,7 @@ type Node struct {
 	files     *snapshotFiles
 	snapshots snapshotter
 	backups   backups
+	recorder  atomic.Pointer[recorder.Recorder] // set by Load; nil: the node keeps no history
 
 	restorer  restorer
 	recovered []*recoveringGroup // index: group; used by Load until the groups are set up
@@ -316,6 +323,9 @@ func (n *Node) close() error {
 	n.wg.Wait()
 	n.snapshots.close()
 	n.files.sideloaded.Close()
+	if r := n.recorder.Load(); r != nil {
+		r.Close()
+	}
 	n.closeTables()
 	if n.dir != nil {
 		errs = append(errs, n.dir.Close())

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -62,6 +64,11 @@ type Partition struct {
 	backups          *backups
 
 	positions positions // log positions that replies wait for
+
+	recorder *recorder.Recorder             // set by Load; nil: the node keeps no history
+	history  atomic.Pointer[recorder.Track] // see track
+	joined   []history.Member               // guarded by mu; the parts of the next entry's write: see join
+	members  []history.Member               // guarded by mu; the memory for joined
 
 	// splitting is the number of splits whose keys the table still has. unsaved is the number of new
 	// partitions that need this partition's log, because they have no snapshot. See fork.go.

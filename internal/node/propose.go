@@ -193,7 +193,7 @@ func (m *partitionMachine) Fetch(entries [][]byte) { m.p.commands.Fetch(m.p.Tabl
 // Advance records an entry without data.
 func (m *partitionMachine) Advance(index, term uint64, conf *replica.Configuration) {
 	m.p.mu.Lock()
-	m.p.group.Advance(index, term, conf)
+	m.p.advance(index, term, conf)
 	m.p.mu.Unlock()
 	m.p.reading.SetApplied(index)
 }

@@ -100,7 +100,13 @@ func (n *Node) load(ctx context.Context) error {
 		}
 	}
 	n.progress.begin("log")
+	if err := n.openHistory(); err != nil {
+		return err
+	}
 	if err := n.replayLog(ctx, loaded); err != nil {
+		return err
+	}
+	if err := n.endHistoryRecovery(); err != nil {
 		return err
 	}
 	for _, p := range n.partitions {
@@ -146,7 +152,7 @@ func (n *Node) replayLog(ctx context.Context, loaded []snapshot.Loaded) error {
 		QueueBytes:     n.opts.LogQueueBytes,
 		ReserveBytes:   raftloop.LogReserve(n.opts.LogSegmentBytes, n.opts.Partitions),
 		SpareBytes:     n.snapshots.reservedBytes,
-		OnNoSpace:      n.snapshots.requestRound,
+		OnNoSpace:      n.onNoSpace,
 		Policy:         n.opts.Durability,
 		Replicated:     n.Clustered,
 		Clock:          n.opts.Clock,

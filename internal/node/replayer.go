@@ -1,12 +1,14 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -21,12 +23,19 @@ type replayer struct {
 
 	partitions []*Partition
 	sideloads  *sideload.Replay
+	joined     []wal.Record // copies of the first parts of a write to several partitions
+}
+
+// replayRecord is a record with the parts of its write: see Partition.joined.
+type replayRecord struct {
+	wal.Record
+	joined []history.Member
 }
 
 // replayBatch is a series of records. Their payloads are copied into one buffer, because the log reuses its
 // own buffer.
 type replayBatch struct {
-	recs []wal.Record
+	recs []replayRecord
 	buf  []byte
 }
 
@@ -58,10 +67,46 @@ func newReplayer(
 	return r
 }
 
-// add passes a record to the worker of its group. A large record is applied directly from the log's buffer,
+// add takes the next record of the log. The parts of a write wait for the last one, because the history needs
+// all their indexes.
+func (r *replayer) add(rec *wal.Record) error {
+	if replica.Unjoin(rec) {
+		part := *rec
+		part.Payload = bytes.Clone(rec.Payload)
+		r.joined = append(r.joined, part)
+		return nil
+	}
+	if len(r.joined) == 0 {
+		return r.pass(rec, nil)
+	}
+	parts := append(r.joined, *rec)
+	r.joined = nil
+	members := make([]history.Member, len(parts))
+	for i := range parts {
+		members[i] = history.Member{Partition: int(parts[i].Group) - 1, Index: parts[i].Index}
+	}
+	for i := range parts {
+		if err := r.pass(&parts[i], members); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply adds a record to its group, with a function that may fetch sideloaded values.
+func (r *replayer) apply(rec *wal.Record, joined []history.Member, fetch func() error) error {
+	if rec.Group > 0 {
+		p := r.partitions[rec.Group-1]
+		p.joined = joined
+		defer func() { p.joined = nil }() // a snapshot may include the entry
+	}
+	return r.groups[rec.Group].AddWith(rec, fetch)
+}
+
+// pass passes a record to the worker of its group. A large record is applied directly from the log's buffer,
 // after the worker has finished its other records. Copies of several large values per worker could need
 // more memory than the data itself.
-func (r *replayer) add(rec *wal.Record) error {
+func (r *replayer) pass(rec *wal.Record, joined []history.Member) error {
 	if failed := r.failed.Load(); failed != nil {
 		return *failed
 	}
@@ -83,9 +128,9 @@ func (r *replayer) add(rec *wal.Record) error {
 			return *failed
 		}
 		if ops != nil {
-			return r.addSideloads(rec, ops)
+			return r.addSideloads(rec, joined, ops)
 		}
-		return r.groups[rec.Group].Add(rec)
+		return r.apply(rec, joined, nil)
 	}
 	if len(w.cur.buf)+len(rec.Payload) > replayBatchBytes {
 		w.send()
@@ -95,7 +140,7 @@ func (r *replayer) add(rec *wal.Record) error {
 	start := len(b.buf)
 	b.buf = append(b.buf, rec.Payload...)
 	// If a later append moves the buffer, this payload keeps the old buffer.
-	copied := *rec
+	copied := replayRecord{*rec, joined}
 	copied.Payload = b.buf[start:len(b.buf):len(b.buf)]
 	b.recs = append(b.recs, copied)
 	return nil
@@ -103,10 +148,10 @@ func (r *replayer) add(rec *wal.Record) error {
 
 // addSideloads adds an entry that lends or takes values. It depends on entries of other groups, so
 // no worker applies it.
-func (r *replayer) addSideloads(rec *wal.Record, ops []command.Sideload) error {
+func (r *replayer) addSideloads(rec *wal.Record, joined []history.Member, ops []command.Sideload) error {
 	t := r.partitions[rec.Group-1].Table
 	defer r.sideloads.After(rec.Group, rec.Index, t, ops)
-	return r.groups[rec.Group].AddWith(rec, func() error { return r.sideloads.Before(rec.Group, t, ops) })
+	return r.apply(rec, joined, func() error { return r.sideloads.Before(rec.Group, t, ops) })
 }
 
 // addFork adds the first record of a partition that was split off. If the partition has no snapshot, it
@@ -181,7 +226,7 @@ func (r *replayer) run(w *replayWorker) {
 			if r.failed.Load() != nil {
 				break
 			}
-			if err := r.groups[b.recs[i].Group].Add(&b.recs[i]); err != nil {
+			if err := r.apply(&b.recs[i].Record, b.recs[i].joined, nil); err != nil {
 				r.failed.CompareAndSwap(nil, &err)
 			}
 		}

@@ -140,7 +140,7 @@ func (p *Partition) replay(e replica.Entry) error {
 			err = nil
 		}
 		return err
-	}, p.group.Advance)
+	}, p.advance)
 	if err != nil {
 		return fmt.Errorf("partition %d, index %d of its log: written by a newer version? Start that version: %w",
 			p.Number, e.Index, err)

@@ -62,7 +62,10 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 		Pacer: pacer, Duty: duty, Now: f.opts.Clock,
 		// A snapshot must not be newer than the durable log. After a power cut, the log would have a gap
 		// after the previous snapshot.
-		BeforePublish: f.log.Sync,
+		BeforePublish: func(ctx context.Context) error {
+			p.track().Seal(ctx) // a start does not replay these entries any more
+			return f.log.Sync(ctx)
+		},
 	})
 	if err != nil {
 		return 0, err
@@ -194,6 +197,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	p.mu.Lock()
 	p.reset()
 	p.mu.Unlock()
+	p.track().Seal(context.Background()) // readers that lag may need it, because the new replica begins later
 	f.truncating.Lock()
 	defer f.truncating.Unlock()
 	group := groupID(p.Number)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -100,6 +101,9 @@ func (w *soloWriter) appendAll(parts []Part) (pos uint64, err error) {
 	records := few[:0]
 	for i := range parts {
 		records = append(records, &parts[i].Partition.rec)
+		if i < len(parts)-1 {
+			records[i].Type = replica.SoloRecordJoined
+		}
 	}
 	switch {
 	case w.log == nil:
@@ -113,6 +117,9 @@ func (w *soloWriter) appendAll(parts []Part) (pos uint64, err error) {
 		if w.log != nil && err == nil { // all, before a reader can see any part
 			parts[i].Partition.positions.record(record.Index, pos, parts[i].Entry)
 		}
+	}
+	if err == nil {
+		join(parts)
 	}
 	return pos, err
 }
@@ -180,7 +187,7 @@ func (w *soloWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter
 	if sink != nil {
 		results = sink // a nil Waiter must become a nil Sink
 	}
-	if err := p.group.Apply(p.Table, index, p.group.Term(), entry, results); err != nil {
+	if err := p.applyAndRecord(index, p.group.Term(), entry, results); err != nil {
 		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could
 		// cause more damage.
 		err = fmt.Errorf("partition %d: %w", p.Number, err)

@@ -26,7 +26,7 @@ type splitter struct {
 // apply applies an entry to p. f is the partition that the entry creates; nil: none. p.mu is held,
 // or no other goroutine uses p.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
-	if f, err = applyAndFork(p.group, p.Table, index, term, entry, sink); f != nil {
+	if f, err = p.applyAndFork(index, term, entry, sink); f != nil {
 		p.splitting.Add(1)
 		f.copies.memory = p.tables.memory
 	}

@@ -62,6 +62,8 @@ func ActionOf(op wire.Op) auth.Action {
 	switch op {
 	case wire.OpGet, wire.OpGetBatch, wire.OpWatch:
 		return auth.Get
+	case wire.OpHistory: // it shows values of all types
+		return auth.Dump
 	case wire.OpPut:
 		return auth.Set
 	case wire.OpDelete:
@@ -104,6 +106,15 @@ func mayWatch(user *auth.User, key []byte, isPrefix bool) bool {
 		return user.MayOnPrefix(auth.Get, key)
 	}
 	return user.MayOnKey(auth.Get, key, 0)
+}
+
+// DecodeHistory decodes a native HISTORY, and checks the caller's right to read all keys.
+func (r *Request) DecodeHistory() (body wire.HistoryBody, err error) {
+	if user := r.Rights(); !user.MayOnPrefix(auth.Get, nil) || !user.MayOnPrefix(auth.Dump, nil) {
+		return body, ErrKeyDenied
+	}
+	err = body.Decode(r.Frame.Body)
+	return body, err
 }
 
 // MayStillWatch checks a client's right to a key or prefix again, after its native WATCH has waited.

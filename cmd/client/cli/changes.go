@@ -18,16 +18,21 @@ func (a *app) changesCommand() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "changes [KEY]",
-		Short: "Follow the changes of a key or prefix",
-		Long: `Print the changes of a key, or of all keys with a prefix, as they happen: every change once, also
-while nodes fail. In a pipe, each change is one line: created, modified, deleted, expired or cleared,
-tab, key, tab, value. With --json, each has a position: --from POSITION continues behind it.
-The cluster remembers the changes for 10 minutes after the last look.`,
-		Example: `  vega-client changes config
+		Short: "Follow all changes, or those of a key or prefix",
+		Long: `Print changes as they happen: every change once, also while nodes fail. With --json, each line has a
+position: --from POSITION continues behind it.
+
+Without a key, print the transactions of all databases as Redis commands. In a pipe, each command is one
+line: the number of its transaction, the database and the arguments, with tabs between them. With --json,
+each transaction is one line. The nodes keep these changes for an hour by default.
+
+With a key or a prefix, each change is one line in a pipe: created, modified, deleted, expired or cleared,
+tab, key, tab, value. The cluster remembers these changes for 10 minutes after the last look.`,
+		Example: `  vega-client changes --json
   vega-client changes --prefix job:
   vega-client changes config --json --from 17`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("prefix") {
+			if cmd.Flags().Changed("prefix") || len(args) == 0 {
 				return exactly()(cmd, args)
 			}
 			return exactly("KEY")(cmd, args)
@@ -43,6 +48,9 @@ The cluster remembers the changes for 10 minutes after the last look.`,
 			var options []client.Option
 			if from != "" {
 				options = append(options, client.After(from))
+			}
+			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
+				return a.printFeed(cmd.Context(), db, options, limit)
 			}
 			watch, key := db.WatchPrefix, prefix
 			if len(args) > 0 {
@@ -71,7 +79,7 @@ The cluster remembers the changes for 10 minutes after the last look.`,
 	f := cmd.Flags()
 	f.StringVar(&prefix, "prefix", "", "all keys that start with `PREFIX`, instead of one key")
 	f.StringVar(&from, "from", "", "continue behind `POSITION`, or for a key behind a version")
-	f.IntVar(&limit, "limit", 0, "stop after `N` changes")
+	f.IntVar(&limit, "limit", 0, "stop after `N` changes or transactions")
 	return cmd
 }
 
@@ -91,6 +99,10 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 		fields["version"] = c.Version
 		fields["position"] = w.Position()
 		switch {
+		case c.Typed:
+			fields["value_left_out"] = "not a byte string"
+		case c.LeftOut:
+			fields["value_left_out"] = "more than 1 MiB"
 		case c.Value == nil:
 		case utf8.Valid(c.Value):
 			fields["value"] = string(c.Value)

@@ -9,7 +9,7 @@ import (
 func TestChanges_PrintsChanges(t *testing.T) {
 	w := serve(t)
 	w.run(t, "changes", "k", "--from", "0").want(t, exitError, "", "~COMPACTED")
-	w.run(t, "changes").want(t, exitUsage, "", "~KEY")
+	w.run(t, "changes", "--from", "x").want(t, exitError, "", "~is not a position")
 	w.run(t, "changes", "k", "--prefix", "k").want(t, exitUsage, "", "~argument")
 	w.run(t, "changes", "k", "--from", "x").want(t, exitError, "", "~is not a position")
 	done := make(chan result)

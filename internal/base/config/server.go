@@ -52,11 +52,13 @@ type Server struct {
 	PeerTLSCA         string
 
 	// Log and snapshots.
-	LogSegmentBytes  int64
-	LogQueueBytes    int64
-	SnapshotLogBytes int64
-	SnapshotKeep     int
-	SnapshotRate     int64 // bytes per second; 0: no limit
+	LogSegmentBytes    int64
+	LogQueueBytes      int64
+	SnapshotLogBytes   int64
+	SnapshotKeep       int
+	SnapshotRate       int64         // bytes per second; 0: no limit
+	History            time.Duration // 0: none is recorded
+	HistoryDiskPercent int
 
 	// Security.
 	UsersFile             string
@@ -163,6 +165,9 @@ func Default() Server {
 		LogQueueBytes:    64 << 20,
 		SnapshotLogBytes: 256 << 20,
 		SnapshotKeep:     2,
+
+		History:            time.Hour,
+		HistoryDiskPercent: 10,
 
 		AuthFailuresPerMinute: 30,
 		ACLPubSubDefault:      ResetChannels,

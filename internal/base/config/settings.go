@@ -337,6 +337,18 @@ func logSettings() []*Setting {
 			Help: "rate limit for writing snapshots, in bytes per second; 0 for no limit",
 			bind: func(c *Server) value { return sizeValue{&c.SnapshotRate, 64 << 10, maxSize, true} },
 		},
+		{
+			Name: "history", Group: groupLog, Example: "24h",
+			Help:   "how long to keep the committed changes on the disk; 0 to record none",
+			Detail: "The change feed reads them. Use the same value on all nodes.",
+			bind:   func(c *Server) value { return durationValue{&c.History, time.Minute, maxDuration, true} },
+		},
+		{
+			Name: "history-disk-percent", Group: groupLog, Example: "25",
+			Help:   "share of the free disk space that the history may use; the oldest changes go first",
+			Detail: "The space of the history itself counts as free, and that for the next snapshots does not.",
+			bind:   func(c *Server) value { return intValue{&c.HistoryDiskPercent, 1, 40} },
+		},
 	}
 }
 

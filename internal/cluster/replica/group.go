@@ -326,6 +326,9 @@ func (g *Group) Unlock(t *store.Table) {
 // only the group's own state. Watches must be false for their keys.
 func (g *Group) SetApplied(applied bool) { g.applier.SetApplied(applied) }
 
+// SetEffects makes the next calls of Apply add the ops that take effect to e. nil ends this.
+func (g *Group) SetEffects(e *command.Effects) { g.applier.SetEffects(e) }
+
 // Watches reports whether the changes of a key are recorded for clients.
 func (g *Group) Watches(key []byte) bool { return g.watches != nil && g.watches.has(key) }
 

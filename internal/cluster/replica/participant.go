@@ -222,6 +222,15 @@ func (g *Group) commit(t *store.Table, index, term uint64, stamp int64, b *pendi
 // Barrier returns the id of the barrier that the last message has committed; zero: none.
 func (g *Group) Barrier() txn.ID { return g.barrier }
 
+// Passed returns an id that divides the group's batches: those that it has committed are up to this id, and
+// those that it will commit are above.
+func (g *Group) Passed() txn.ID {
+	if l := g.Locks(); l != nil {
+		return txn.ID{Epoch: l.ID.Epoch, Counter: l.ID.Counter - 1}
+	}
+	return g.participant.high
+}
+
 // Committed reports whether the group has committed a batch that another participant still has pending.
 func (g *Group) Committed(id txn.ID) bool {
 	return slices.Contains(slices.Collect(maps.Values(g.participant.shared)), id)

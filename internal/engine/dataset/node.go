@@ -18,6 +18,7 @@ import (
 // Node is the part of *node.Node that an Engine uses. Package node documents the methods. Tests
 // replace some of them, to decide when a write commits or a read is permitted.
 type Node interface {
+	Identity() (nodeID, clusterID string)
 	tables
 	writer
 	leadership

@@ -13,12 +13,25 @@ import (
 // keepBytes is the size of a buffer that stays for the next request.
 const keepBytes = 8 << 10
 
-// Log adds the op of an entry to the writes of a key's partition.
+// Log adds the op of an entry to the writes of a key's partition. It must be an effect: see command.Effects.
 func (t *Transaction) Log(key, entry []byte) {
 	_, p := t.locate(key)
 	t.beginEntry(p)
 	p.entry = append(p.entry, entry[command.HeaderBytes:]...)
 	p.ops++
+}
+
+// logEffect is Log for the effect of the last Apply. If there is none, the partition gets an entry all the
+// same, because the reply may depend on earlier ones.
+func (t *Transaction) logEffect(p *part) {
+	t.beginEntry(p)
+	if len(t.effects.Ops) > 0 {
+		p.entry = append(p.entry, t.effects.Ops...)
+		p.ops++
+	}
+	if cap(t.effects.Ops) > keepBytes {
+		t.effects.Ops = nil
+	}
 }
 
 // beginEntry writes the header, and the time at which the ops had their results. The entry's own stamp

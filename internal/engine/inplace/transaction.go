@@ -43,7 +43,8 @@ type Transaction struct {
 	undo        store.Undo
 	writtenKeys int
 	events      heldEvents
-	position    uint64 // in the log, that the reads depend on
+	effects     command.Effects // of the last Apply
+	position    uint64          // in the log, that the reads depend on
 
 	submitted []node.Part // buffer
 }
@@ -211,15 +212,23 @@ func (t *Transaction) VersionOf(key []byte) uint64 {
 }
 
 // Apply executes an entry with one op, like command.Applier.ApplyWithin. Its keys are those of the
-// present command. If it has several, they may be in any partitions.
+// present command. If it has several, they may be in any partitions, and the caller must Log what it
+// has done to each. Otherwise Apply logs its effect, which the history needs: the entry is not executed again.
 func (t *Transaction) Apply(
 	a *command.Applier, limits command.Limits, key, entry []byte, several bool, sink command.Sink,
 ) (used command.Usage, refused bool, err error) {
 	_, p := t.locate(key)
-	var tables command.Tables
 	if several {
-		tables = t
+		a.SetInPlace(&t.events, t)
+		return a.ApplyWithin(limits, p.partition.Table, p.index, entry, sink)
 	}
-	a.SetInPlace(&t.events, tables)
-	return a.ApplyWithin(limits, p.partition.Table, p.index, entry, sink)
+	a.SetInPlace(&t.events, nil)
+	t.effects.Reset(t.request.Now)
+	a.SetEffects(&t.effects)
+	used, refused, err = a.ApplyWithin(limits, p.partition.Table, p.index, entry, sink)
+	a.SetEffects(nil)
+	if !refused && err == nil {
+		t.logEffect(p)
+	}
+	return used, refused, err
 }

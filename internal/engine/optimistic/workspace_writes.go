@@ -46,6 +46,8 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 	switch {
 	case !applied:
 		return err
+	case !several && ws.direct != nil: // Apply has logged its effect
+		return nil
 	case !several:
 		ws.log(keys.At(0), entry)
 		return nil
@@ -96,7 +98,9 @@ func (ws *workspace) writeEachKey(w *resp.Writer, cmd request.Command) error {
 		if _, err := ws.apply(w, cmd, cmd.Args[at], entry, false); err != nil {
 			return err
 		}
-		ws.log(cmd.Args[at], entry)
+		if ws.direct == nil {
+			ws.log(cmd.Args[at], entry)
+		}
 	}
 	ws.results.merged.Write(w, spec)
 	return nil
@@ -121,7 +125,7 @@ func (ws *workspace) writeWithPatterns(w *resp.Writer, cmd request.Command) erro
 	}
 	keys := cmd.Spec.KeysOf(cmd.Args)
 	onePartition := ws.home != nil || ws.runner.Slots.Load().Len() == 1
-	if !onePartition || w.Buf[start] == '-' {
+	if !onePartition || ws.direct != nil || w.Buf[start] == '-' {
 		return cmp.Or(ws.chargeGrowth(), ws.logValues(&keys))
 	}
 	entry, err := ws.encode(cmd.Spec, cmd.Args, w.Proto)

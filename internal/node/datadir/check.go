@@ -229,7 +229,7 @@ func (in *inspection) strangers() error {
 		return err
 	}
 	ours := []string{
-		manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir,
+		manifestFile, lockFile, floorsFile, logDir, snapshotsDir, sideloadDir, historyDir,
 		damagedDir, manifestFile + ".tmp", floorsFile + ".tmp",
 	}
 	for _, name := range names {

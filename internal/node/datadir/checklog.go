@@ -216,6 +216,7 @@ func (in *inspection) startRecovery() {
 func (in *inspection) feed(dir string) error {
 	strays, lent := make(map[uint32]int), make(map[uint64]bool)
 	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
+		replica.Unjoin(&r)
 		if g := in.group(r.Group); g != nil {
 			g.add(&r, func() error { return in.sideloads(&r, lent) })
 		} else {

@@ -23,6 +23,7 @@ const (
 	logDir       = "log"
 	snapshotsDir = "snapshots"
 	sideloadDir  = "sideloaded"
+	historyDir   = "history"
 	damagedDir   = "damaged"
 )
 
@@ -321,6 +322,9 @@ func (d *Dir) SnapshotDir() string { return d.file(snapshotsDir) }
 
 // SideloadDir returns the directory for package sideload. It may not exist.
 func (d *Dir) SideloadDir() string { return d.file(sideloadDir) }
+
+// HistoryDir returns the directory for package recorder. It may not exist.
+func (d *Dir) HistoryDir() string { return d.file(historyDir) }
 
 // Floors returns, for each group, the index up to which the log may be truncated.
 func (d *Dir) Floors() map[uint32]uint64 {

@@ -100,6 +100,8 @@ func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 			}
 			seen++
 		}
+	case OpHistory:
+		return 1, new(HistoryBody).Decode(r.Body)
 	case OpBackup:
 		var b BackupBody
 		if err := b.Decode(r.OpFlags, r.Body); err != nil {

@@ -13,6 +13,7 @@ const (
 	OpScan     Op = 3
 	OpCount    Op = 4
 	OpWatch    Op = 5 // see WatchBody
+	OpHistory  Op = 6 // see HistoryBody; needs the right to read all keys
 
 	OpPut        Op = 32
 	OpDelete     Op = 33
@@ -46,6 +47,8 @@ func (o Op) Name() string {
 		return "COUNT"
 	case OpWatch:
 		return "WATCH"
+	case OpHistory:
+		return "HISTORY"
 	case OpPut:
 		return "PUT"
 	case OpDelete:
@@ -85,7 +88,7 @@ func (o Op) String() string { return o.Name() }
 
 // Ops returns every operation in ascending order.
 func Ops() []Op {
-	return []Op{OpGet, OpGetBatch, OpScan, OpCount, OpWatch,
+	return []Op{OpGet, OpGetBatch, OpScan, OpCount, OpWatch, OpHistory,
 		OpPut, OpDelete, OpIncrement, OpExpire, OpPersist, OpWriteBatch,
 		OpPing, OpStats, OpTopology, OpSnapshot, OpFlush, OpCommand, OpAdmin, OpBackup, OpPublish}
 }
@@ -168,6 +171,14 @@ const (
 	PublishCount   uint8 = 1 << 1 // PUBLISH: count the receivers, and send nothing
 )
 
+// Flags of HISTORY.
+const (
+	HistoryCommands uint8 = 1 << 0 // the records have commands instead of ops
+	HistoryConfirm  uint8 = 1 << 1 // only the leader answers, and reports up to which time the page is complete
+	HistoryEnd      uint8 = 1 << 2 // the reply is the newest place of the partition instead of a page
+	HistoryHere     uint8 = 1 << 3 // do not wait or redirect: Compacted unless this node has later changes
+)
+
 const scanKindShift = 4
 
 // ScanOfKind returns the flags of a SCAN that returns only values of one kind (see package store).
@@ -196,6 +207,8 @@ func (o Op) flagMask() int {
 		return int(ScanKeysOnly | ScanAllTypes | ScanNoLarge | ScanOneDatabase | scanKind)
 	case OpWatch:
 		return int(WatchPrefix | WatchBegin | WatchEvents)
+	case OpHistory:
+		return int(HistoryCommands | HistoryConfirm | HistoryEnd | HistoryHere)
 	case OpSnapshot:
 		return int(SnapshotWait)
 	case OpCommand:

@@ -117,7 +117,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return s.serveBatch(req)
 	case wire.OpCommand:
 		return s.serveCommand(req)
-	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch:
+	case wire.OpScan, wire.OpCount, wire.OpFlush, wire.OpWatch, wire.OpHistory:
 		return s.submit(s.newRequest(request.FrameOnly, req))
 	case wire.OpPing:
 		s.writeReply(req.Body)

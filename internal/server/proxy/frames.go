@@ -34,6 +34,8 @@ func (c *Conn) forwardFrame(r *request.Request, slots *ring.Table, out *request.
 		return c.forwardScan(r)
 	case frame.Op == wire.OpWatch:
 		return c.forwardWatch(r, slots)
+	case frame.Op == wire.OpHistory:
+		return c.forwardHistory(r, slots)
 	}
 	// FLUSH has no flags. The clients of a proxy see it lead all partitions, so a list names all.
 	db, _, err := wire.DecodeCount(frame.OpFlags, frame.Body)
@@ -146,6 +148,36 @@ func (c *Conn) forwardWatch(r *request.Request, slots *ring.Table) (pending bool
 			f.parts[0].err = err
 		}
 		completeFrame(f)
+	})
+	return true, nil
+}
+
+// forwardHistory asks the partition's leader. The clients of a proxy see no other nodes, so wire.HistoryHere
+// stands for all of them.
+func (c *Conn) forwardHistory(r *request.Request, slots *ring.Table) (pending bool, err error) {
+	body, err := r.DecodeHistory()
+	if err != nil {
+		return false, err
+	}
+	if uint64(body.Partition) >= uint64(ring.Room(slots.Len())) {
+		return false, request.ErrNoPartition
+	}
+	if r.Frame.OpFlags&wire.HistoryHere == 0 {
+		c.sendFrame(r.Frame, int(body.Partition), func(f *forward) {
+			if err := request.MayStillWatch(c.client, nil, true); err != nil {
+				f.parts[0].err = err
+			}
+			completeFrame(f)
+		})
+		return true, nil
+	}
+	frame := wire.Request{Op: wire.OpHistory, OpFlags: r.Frame.OpFlags, Body: body.Append(nil)}
+	c.inBackground(r, c.cluster.Timeout(r.Frame), func(ctx context.Context, w *resp.Writer) error {
+		replies, err := c.cluster.ForwardToAll(ctx, &frame)
+		if err == nil {
+			w.Buf = replies[0]
+		}
+		return err
 	})
 	return true, nil
 }

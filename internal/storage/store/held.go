@@ -126,3 +126,13 @@ func (e *Entry) Exceeds(elements, bytes int) bool {
 	}
 	return bytes < 0
 }
+
+// AppendValue is Stripe.AppendValue for the value.
+func (v *Held) AppendValue(dst []byte) []byte {
+	s, h := v.table.Stripe(0), v.table.Hash(nil)
+	s.Lock()
+	defer s.Unlock()
+	var e Entry
+	s.Find(h, nil, &e)
+	return s.AppendValue(dst, h, &e)
+}

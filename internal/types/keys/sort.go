@@ -309,6 +309,8 @@ func (r *sortRequest) storeResult(c *command.Call, items []sortItem) {
 	if c.Refused() {
 		return
 	}
+	// The result may depend on the order of a set, and on keys that the request does not name.
+	command.EffectIsValue(c, c.Args[r.store])
 	c.Delete(c.Args[r.store])
 	list := c.Open(c.Args[r.store], store.KindList)
 	for i, value := range values {

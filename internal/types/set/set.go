@@ -158,11 +158,16 @@ func doSPop(c *command.Call) {
 			c.Notify(c.Args[1], store.KindSet, "", true)
 		}
 		c.Delete(c.Args[1])
+		command.EffectIsValue(c, c.Args[1])
 		return
+	}
+	if count > 0 {
+		command.EffectIsCommand(c, "srem", c.Args[1], int(count))
 	}
 	for range count {
 		e := s.At(c.Random(s.Len()))
 		c.W.Bulk(e.Key)
+		command.EffectArg(c, e.Key)
 		s.Delete(e.Key)
 	}
 }

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"math"
+	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -94,7 +95,24 @@ func doXAdd(c *command.Call) {
 		c.AddEvent(c.Args[1], "xtrim")
 	}
 	s.save()
+	if !t.once.given { // IDMP allows only the ID *
+		recordAddition(c, id, len(c.Args)-len(fields)-1)
+	}
 	writeStreamID(c.W, id)
+}
+
+// recordAddition lets the history have the ID that the entry has got. It is the argument at a place.
+func recordAddition(c *command.Call, id streamID, place int) {
+	var room [41]byte
+	text := strconv.AppendUint(append(strconv.AppendUint(room[:0], id.ms, 10), '-'), id.seq, 10)
+	command.EffectIsCommand(c, "xadd", c.Args[1], len(c.Args)-2)
+	for i := 2; i < len(c.Args); i++ {
+		if i == place {
+			command.EffectArg(c, text)
+		} else {
+			command.EffectArg(c, c.Args[i])
+		}
+	}
 }
 
 // newID is the ID in an XADD: 5-1, 5-* for the next sequence number, or * for the next ID.

@@ -26,7 +26,7 @@ var mayImport = map[string]string{
 
 	".":          "app node server/admin",
 	"vegadbtest": ". client",
-	"client/...": "client cluster/ring retry",
+	"client/...": "client cluster/ring history retry",
 	"retry":      "",
 
 	// The assembly of a node.
@@ -59,16 +59,16 @@ var mayImport = map[string]string{
 	"auth":    "command",
 	"request": "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crossing cluster/exchange cluster/ring command " +
-		"node/monoclock node request script storage/store storage/wal",
+		"history/... node/monoclock node request script storage/store storage/wal",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
-	"command":     "command/syntax storage/store",
+	"command":     "command/names command/syntax storage/store",
 	"command/...": "command/... storage/store",
 
 	// Replication and storage.
-	"node":     "node/... cluster/... command storage/...",
-	"node/...": "cluster/replica cluster/ring command storage/...",
+	"node":     "node/... cluster/... command history/... storage/...",
+	"node/...": "cluster/replica cluster/ring cluster/txn command history/... storage/...",
 
 	"cluster/...":         "cluster/ring",
 	"cluster/coordinator": "cluster/exchange cluster/txn",
@@ -78,13 +78,16 @@ var mayImport = map[string]string{
 	"cluster/replica":     "cluster/ring cluster/txn command node/monoclock storage/store storage/wal",
 	"cluster/txn":         "cluster/exchange cluster/ring",
 
+	"history":      "",
+	"history/redo": "command history storage/store",
+
 	"storage/...":   "storage/store",
 	"protocol/glob": "protocol/resp",
 	"protocol/...":  "base/... protocol/wire",
 	"base/...":      "base/database base/invariants base/mutant base/vfs",
 
 	// Tools work as clients, or on the files of a backup.
-	"tools/...": "tools/... client cluster/ring cluster/status command storage/snapshot " +
+	"tools/...": "tools/... client cluster/ring cluster/status command history/... storage/snapshot " +
 		"storage/store types",
 	"tools/redisconf": "auth types",
 
@@ -92,10 +95,11 @@ var mayImport = map[string]string{
 
 	// Tests and helpers for the build.
 	"verify/oneserver": ". vegadbtest",
-	"verify/...":       ". verify/... client cluster/... command/... node server/router storage/... tools/... types/...",
-	"test/...":         "",
-	"scripts/...":      "",
-	"packaging/...":    "",
+	"verify/...": ". verify/... client cluster/... command/... history/... node server/router " +
+		"storage/... tools/... types/...",
+	"test/...":      "",
+	"scripts/...":   "",
+	"packaging/...": "",
 }
 
 // belowSessions is what a session and the front ends of both protocols may import.
@@ -111,19 +115,19 @@ const (
 // mustNotImport lists the packages that promise to have no clock, randomness, files or sockets.
 // They receive these through constructors and arguments. Test files are not checked.
 var mustNotImport = map[string]string{
-	"command types/... script/... cluster/replica": sockets + diskFiles + randomness,
-	"protocol/resp protocol/wire":                  sockets + diskFiles + randomness,
-	"cluster/raftloop cluster/reconfig":            sockets + diskFiles + randomness + "sync",
-	"cluster/relay":                                sockets + diskFiles + randomness + "time sync",
-	"cluster/meta cluster/ring cluster/txn":        sockets + diskFiles + randomness + "time",
-	"retry":                                        sockets + diskFiles + randomness + "sync context",
-	"storage/snapshot storage/wal":                 sockets + "math/rand",
+	"command types/... script/... cluster/replica":      sockets + diskFiles + randomness,
+	"protocol/resp protocol/wire":                       sockets + diskFiles + randomness,
+	"cluster/raftloop cluster/reconfig":                 sockets + diskFiles + randomness + "sync",
+	"cluster/relay":                                     sockets + diskFiles + randomness + "time sync",
+	"cluster/meta cluster/ring cluster/txn history/...": sockets + diskFiles + randomness + "time",
+	"retry":                        sockets + diskFiles + randomness + "sync context",
+	"storage/snapshot storage/wal": sockets + "math/rand",
 }
 
 // noDirectFiles lists the packages that must access every file through vfs, so that tests can
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
-const noDirectFiles = "cluster/replica command engine/... node auth storage/... " +
+const noDirectFiles = "cluster/replica command engine/... node node/recorder auth storage/... " +
 	"tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.

@@ -1,0 +1,108 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Transaction is one atomic write in a Feed: a single command, an EXEC, a script or a flush.
+type Transaction struct {
+	Time time.Time // when it was committed, by the clock of a leader
+	// Commands have taken effect, in this order. Executed on a copy of the data, they make the same changes.
+	Commands []Command
+}
+
+// Command is a change in the form of a Redis command. It is not always the one that the writer has sent: INCR
+// becomes SET, SPOP becomes SREM, and XADD has the ID of its entry. See docs/change-feed.md.
+type Command struct {
+	Database int       // -1 for FLUSHALL and SWAPDB
+	Args     [][]byte  // the name in capitals, and the arguments
+	Keys     []string  // that it reads or changes. A flush or a swap has none
+	Time     time.Time // at which it has judged expiry. Relative times, as in HEXPIRE, count from here
+}
+
+// Name returns the name of the command, such as "HSET".
+func (c *Command) Name() string { return string(c.Args[0]) }
+
+// Feed delivers all changes of a cluster, in all databases. It is not safe for concurrent use.
+type Feed struct {
+	source *History
+	merger *history.Merger
+}
+
+// Feed begins a change feed:
+//
+//	feed, err := c.Feed(ctx)
+//	if err != nil { return err }
+//	for t, err := range feed.Transactions(ctx) {
+//		if err != nil { return err }
+//		store(t.Commands, feed.Position())
+//	}
+//
+// It has every write that begins after Feed has returned, once and whole, also if nodes fail, and if partitions
+// move or split. After continues from a Position instead.
+//
+// The nodes keep the changes for an hour by default (the setting history), whether or not a program reads them. A
+// feed that needs older ones gets ErrCompacted. The user needs the rights for GET and DUMP on all keys.
+func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
+	source := &History{Client: c, Flags: wire.HistoryCommands, Wait: watchWait}
+	begin := func() (history.Position, error) { return source.Newest(ctx) }
+	for _, o := range opts {
+		if o.kind != optAfter {
+			return nil, historyError(wire.InvalidArgument, "option "+o.kind.String()+" does not apply here")
+		}
+		begin = func() (history.Position, error) { return source.ParsePosition(o.text) }
+	}
+	position, err := begin()
+	if err != nil {
+		return nil, err
+	}
+	return &Feed{source, history.NewMerger(position)}, nil
+}
+
+// errBreak ends a history.Follow.
+var errBreak = errors.New("the loop has ended")
+
+// Transactions returns the transactions as they are committed, in a serial order. The writes of one key are in
+// the order of real time; single writes in different partitions may not be.
+//
+// The loop ends with an error, also when ctx ends. After a break, another call continues with the next
+// transaction. While no server answers, Transactions keeps trying.
+func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
+	return func(yield func(Transaction, error) bool) {
+		err := history.Follow(ctx, f.source, f.merger, func(t *history.Transaction) error {
+			commands, err := t.Commands()
+			if err == nil && len(commands) > 0 && !yield(transactionOf(t.Time(), commands), nil) {
+				return errBreak
+			}
+			return err
+		}, nil)
+		if err == ctx.Err() {
+			err = &Error{Op: wire.OpHistory.Name(), Status: statusCanceled, Cause: err}
+		}
+		if err != errBreak {
+			yield(Transaction{}, err)
+		}
+	}
+}
+
+func transactionOf(at int64, commands []history.Command) Transaction {
+	t := Transaction{Time: time.UnixMilli(at), Commands: make([]Command, len(commands))}
+	for i, c := range commands {
+		t.Commands[i] = Command{Database: c.Database, Args: c.Args, Time: time.UnixMilli(c.Time)}
+		for _, place := range c.Keys {
+			t.Commands[i].Keys = append(t.Commands[i].Keys, string(c.Args[place]))
+		}
+	}
+	return t
+}
+
+// Position returns the place after the last transaction that Transactions has returned, for After. Store it
+// together with the data that you derive from the feed, so that a restarted program neither misses a transaction
+// nor sees one twice.
+func (f *Feed) Position() string { return f.source.FormatPosition(f.merger.Position()) }

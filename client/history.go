@@ -1,0 +1,244 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// gapPatience is how long a History waits for a node that does not answer, and may have the missing records.
+const gapPatience = 20 * time.Second
+
+// History reads the records of committed changes from a cluster. It is a history.Source for the programs of
+// this module, because its types are internal. Other programs use Feed. Its methods are safe for concurrent
+// use. While no server answers, they keep trying until their context ends.
+type History struct {
+	Client *Client
+	Flags  uint8         // wire.HistoryCommands, wire.HistoryConfirm
+	Wait   time.Duration // for the first record of a page; 0: Read does not wait
+
+	mu      sync.Mutex
+	cluster string // guarded by mu; the first digits of the cluster's id; "": not known yet
+}
+
+// clusterDigits is how much of a cluster's id a position has.
+const clusterDigits = 8
+
+// FormatPosition returns a position as text, with the cluster that has answered so far.
+func (h *History) FormatPosition(p history.Position) string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.cluster + "/" + p.String()
+}
+
+// ParsePosition reads a result of FormatPosition. From now on, h refuses the replies of other clusters.
+func (h *History) ParsePosition(text string) (history.Position, error) {
+	cluster, cursors, _ := strings.Cut(text, "/")
+	p, err := history.ParsePosition(cursors)
+	if err != nil || len(cluster) != clusterDigits {
+		return nil, historyError(wire.InvalidArgument, fmt.Sprintf("%.80q is not a position of a change feed", text))
+	}
+	return p, h.expect(cluster)
+}
+
+func historyError(status wire.Status, message string) *Error {
+	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Message: message}
+}
+
+// expect returns an error unless a cluster is the one that h has known so far.
+func (h *History) expect(cluster string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.cluster = cmp.Or(h.cluster, cluster)
+	if cluster != h.cluster {
+		return historyError(wire.InvalidArgument, "the position is from cluster "+h.cluster+", and this is "+cluster)
+	}
+	return nil
+}
+
+// Read implements history.Source. A gap is also ErrCompacted.
+func (h *History) Read(ctx context.Context, partition int, after uint64) (history.Page, error) {
+	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.Wait.Milliseconds()), After: after}
+	encoded, err := h.fetch(ctx, h.Flags, body)
+	if err != nil {
+		return history.Page{}, err
+	}
+	return history.DecodePage(encoded)
+}
+
+// Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
+// the call. Together they may lie between the parts of a later one: see Newest.
+func (h *History) Ends(ctx context.Context) (history.Position, error) {
+	t, err := h.Client.Topology(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var wanted []int
+	for number := range t.Partitions {
+		wanted = append(wanted, number)
+	}
+	found := map[int]history.Cursor{}
+	for len(wanted) > 0 {
+		ends, err := h.endsOf(ctx, wanted)
+		if err != nil {
+			return nil, err
+		}
+		wanted = nil
+		for _, end := range ends {
+			found[end.Partition] = end.Cursor
+			wanted = append(wanted, end.Children...) // the topology may lack them
+		}
+		wanted = slices.DeleteFunc(wanted, func(number int) bool {
+			_, known := found[number]
+			return known
+		})
+	}
+	byPartition := func(a, b history.Cursor) int { return a.Partition - b.Partition }
+	return slices.SortedFunc(maps.Values(found), byPartition), nil
+}
+
+func (h *History) endsOf(ctx context.Context, partitions []int) ([]history.End, error) {
+	ends, errs := make([]history.End, len(partitions)), make([]error, len(partitions))
+	var all sync.WaitGroup
+	for i, number := range partitions {
+		all.Go(func() {
+			encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
+			if err == nil {
+				ends[i], err = history.DecodeEnd(encoded)
+			}
+			errs[i] = err
+		})
+	}
+	all.Wait()
+	return ends, cmp.Or(errs...)
+}
+
+// errReached ends a history.Follow.
+var errReached = errors.New("the position is reached")
+
+// Newest returns a position between two transactions. It is after all writes that were acknowledged before the
+// call, and before all that begin after it.
+func (h *History) Newest(ctx context.Context) (history.Position, error) {
+	first, err := h.Ends(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A batch with a part before the first ends has all its parts before the second ones.
+	second, err := h.Ends(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m := history.NewMerger(first)
+	skip := func(*history.Transaction) error { return nil }
+	err = history.Follow(ctx, h, m, skip, func() error {
+		if m.Reached(second) {
+			return errReached
+		}
+		return nil
+	})
+	if err != errReached {
+		return nil, err
+	}
+	return m.Position(), nil
+}
+
+// fetch returns all pieces of a reply.
+func (h *History) fetch(ctx context.Context, flags uint8, body wire.HistoryBody) (all []byte, err error) {
+	for {
+		reply, err := h.ask(ctx, flags, body)
+		if err != nil {
+			return nil, err
+		}
+		var piece wire.HistoryPiece
+		if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
+			return nil, historyError(wire.ProtocolError, "the reply is damaged")
+		}
+		if err := h.expect(hex.EncodeToString(piece.Cluster[:clusterDigits/2])); err != nil {
+			return nil, err
+		}
+		if all == nil {
+			all = piece.Data
+		} else {
+			all = append(all, piece.Data...)
+		}
+		body.Offset = uint64(len(all))
+		if body.Offset >= piece.Size {
+			return all, nil
+		}
+	}
+}
+
+// ask returns the body of a reply from the leader. If the leader lacks the records, another node may have them:
+// a replica that began earlier, or one that was removed.
+func (h *History) ask(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
+	var missingSince time.Time
+	for {
+		reply, err := h.askLeader(ctx, flags, body)
+		refusal, _ := errors.AsType[*Error](err)
+		switch {
+		case errors.Is(err, ErrCompacted):
+			reply, allAnswered := h.askAll(ctx, flags, body)
+			if reply != nil {
+				return reply, nil
+			}
+			if missingSince.IsZero() {
+				missingSince = time.Now()
+			}
+			if allAnswered || time.Since(missingSince) > gapPatience {
+				refusal.Cause = &history.GapError{Partition: int(body.Partition), After: body.After}
+				return nil, refusal
+			}
+		case !isTransient(err):
+			return reply, err
+		}
+		if !timeutil.Sleep(ctx, watchRetryPause) {
+			return nil, &Error{Op: wire.OpHistory.Name(), Status: statusCanceled, Cause: errors.Join(ctx.Err(), err)}
+		}
+	}
+}
+
+func (h *History) timeout() time.Duration { return max(h.Client.opts.Timeout, watchTimeout) }
+
+func (h *History) askLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, h.Wait+h.timeout())
+	defer cancel()
+	h.Client.searchPartition(ctx, int(body.Partition)) // it may have just been split off
+	var reply wire.Response
+	req := wire.Request{Op: wire.OpHistory, OpFlags: flags, Body: body.Append(nil)}
+	if err := h.Client.Forward(ctx, int(body.Partition), &req, &reply); err != nil {
+		return nil, err
+	}
+	if reply.Status != wire.OK {
+		return nil, historyError(reply.Status, string(reply.Body))
+	}
+	return reply.Body, nil
+}
+
+// askAll returns the reply of any node that has the records; nil: none.
+func (h *History) askAll(ctx context.Context, flags uint8, body wire.HistoryBody) (reply []byte, allAnswered bool) {
+	c := h.Client
+	ctx, cancel := context.WithTimeout(ctx, h.timeout())
+	defer cancel()
+	calls := c.callsToAll(ctx, wire.OpHistory, flags|wire.HistoryHere, body.Append(nil))
+	r := c.routes.Load()
+	allAnswered = r == nil || len(calls) >= len(r.nodes)
+	for i, err := range c.doAll(ctx, calls) {
+		if err == nil && reply == nil {
+			reply = slices.Clone(calls[i].dst)
+		}
+		allAnswered = allAnswered && !isTransient(err)
+		c.release(calls[i])
+	}
+	return reply, allAnswered
+}

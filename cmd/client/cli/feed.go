@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+// printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit.
+func (a *app) printFeed(ctx context.Context, db *client.Client, options []client.Option, limit int) error {
+	feed, err := db.Feed(ctx, options...)
+	if err != nil {
+		return err
+	}
+	n := 0
+	for t, err := range feed.Transactions(ctx) {
+		if err != nil {
+			return err
+		}
+		n++
+		if a.json {
+			err = json.NewEncoder(a.env.Out).Encode(transactionJSON(&t, feed.Position()))
+		} else {
+			err = a.printTransaction(&t, n)
+		}
+		if err != nil {
+			return errors.Join(errors.New("the changes cannot be printed"), err)
+		}
+		if n == limit {
+			break
+		}
+	}
+	return nil
+}
+
+type feedLine struct {
+	Time     string        `json:"time"`
+	Commands []feedCommand `json:"commands"`
+	Position string        `json:"position"`
+}
+
+// feedCommand has Args if all arguments are text, and otherwise ArgsBase64.
+type feedCommand struct {
+	Database   *int     `json:"db,omitempty"`
+	TimeMs     int64    `json:"time_ms"`
+	Args       []string `json:"args,omitempty"`
+	ArgsBase64 []string `json:"args_base64,omitempty"`
+}
+
+func transactionJSON(t *client.Transaction, position string) feedLine {
+	line := feedLine{Time: t.Time.UTC().Format("2006-01-02T15:04:05.000Z07:00"), Position: position}
+	for _, c := range t.Commands {
+		out := feedCommand{TimeMs: c.Time.UnixMilli()}
+		if c.Database >= 0 {
+			out.Database = &c.Database
+		}
+		binary := slices.ContainsFunc(c.Args, func(arg []byte) bool { return !utf8.Valid(arg) })
+		for _, arg := range c.Args {
+			if binary {
+				out.ArgsBase64 = append(out.ArgsBase64, base64.StdEncoding.EncodeToString(arg))
+			} else {
+				out.Args = append(out.Args, string(arg))
+			}
+		}
+		line.Commands = append(line.Commands, out)
+	}
+	return line
+}
+
+// printTransaction prints a line for each command of the n-th transaction.
+func (a *app) printTransaction(t *client.Transaction, n int) error {
+	var out []byte
+	for _, c := range t.Commands {
+		db := "-"
+		if c.Database >= 0 {
+			db = strconv.Itoa(c.Database)
+		}
+		if !a.env.OutTerminal {
+			out = fmt.Appendf(out, "%d\t%s", n, db)
+			for _, arg := range c.Args {
+				out = loader.AppendEscaped(append(out, '\t'), arg)
+			}
+			out = append(out, '\n')
+			continue
+		}
+		head := fmt.Sprintf("%s  #%d  db %s ", t.Time.Format(time.TimeOnly), n, db)
+		words := ""
+		for _, arg := range c.Args[:min(len(c.Args), a.env.Width())] {
+			words += " " + resp.OneLine(arg[:min(len(arg), a.env.Width())])
+		}
+		out = fmt.Appendf(out, "%s%s\n", a.outStyle().dim(head), shorten(words, max(a.env.Width()-len(head), 20)))
+	}
+	_, err := a.env.Out.Write(out)
+	return err
+}

@@ -1,0 +1,181 @@
+package command
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Effects collects the ops of an entry that have changed the data, for the history (package redo). They
+// have no conditions, and do the same in any table with the same keys and values:
+//
+//	SET k v NX EX 10   put v at k, expires at 1766080012345; nothing if k exists
+//	INCR n             put 8 at n
+//	SPOP s             call SREM s apple, because the order of a set depends on its past
+//	HSET h f v         call HSET h f v
+type Effects struct {
+	Ops     []byte
+	AllKeys bool // Ops flush or swap
+	// Taken has the sideloaded values, which are not in Ops yet. The owner must close them.
+	Taken []Taken
+	now   int64 // the time of the last op
+}
+
+// Taken is a large collection that an op has stored.
+type Taken struct {
+	Value    *store.Held
+	At       int // the place of its op in Effects.Ops
+	Key      []byte
+	Kind     uint8
+	ExpireAt int64
+}
+
+// Reset empties e for an entry with this stamp. It keeps the memory of Ops.
+func (e *Effects) Reset(stamp int64) {
+	e.Ops = e.Ops[:0]
+	e.AllKeys = false
+	e.Taken = nil
+	e.now = stamp
+}
+
+// at prepares for an op with this time.
+func (e *Effects) at(now int64) {
+	if now != e.now {
+		e.Ops = AppendTime(e.Ops, now)
+		e.now = now
+	}
+}
+
+// SetEffects makes the next calls of Apply add to e. nil ends this.
+func (a *Applier) SetEffects(e *Effects) { a.effects, a.call.effects = e, e }
+
+// recordKeyed records the executed op in a.op, which has a key of its own. existed: the key was present before.
+func (a *Applier) recordKeyed(existed bool) {
+	e := a.effects
+	o, r := &a.op, &a.result
+	if r.Status != wire.OK || o.code == opGet || o.code == opCheck || o.code == opLend || o.code == opWatch {
+		return
+	}
+	removed := o.code == opDelete || o.code == opExpire && r.ExpireAt == 0 || Expired(r.ExpireAt, a.now)
+	if removed && !existed {
+		return
+	}
+	e.at(a.now)
+	switch {
+	case removed:
+		e.Ops = AppendDelete(e.Ops, o.key, DeleteOp{})
+	case o.code == opPut, o.code == opAppend && !existed:
+		e.Ops = AppendPut(e.Ops, o.key, o.value, PutOp{ExpireAt: r.ExpireAt})
+	case o.code == opIncr:
+		e.Ops = AppendPut(e.Ops, o.key, strconv.AppendInt(a.digits[:0], r.Int, 10), PutOp{ExpireAt: r.ExpireAt})
+	case o.code == opAppend:
+		e.Ops = AppendAppend(e.Ops, o.key, o.value)
+	case o.code == opExpire:
+		e.Ops = AppendExpire(e.Ops, o.key, o.expireAt, 0)
+	case o.code == opPersist:
+		e.Ops = AppendPersist(e.Ops, o.key, 0)
+	case o.code == opStore:
+		e.Ops = AppendStore(e.Ops, o.key, o.kind, o.value, o.expireAt)
+	case o.code == opTake:
+		var taken store.Entry
+		if _, _, found := a.Find(o.key, &taken); found {
+			e.Taken = append(e.Taken, Taken{store.Hold(&taken), len(e.Ops), slices.Clone(o.key), o.kind, o.expireAt})
+		}
+	}
+}
+
+// recordAllKeys records the flush or swap in a.op.
+func (a *Applier) recordAllKeys() {
+	if e := a.effects; e != nil {
+		e.Ops = append(e.Ops, a.op.code, byte(a.op.flags))
+		e.AllKeys = true
+	}
+}
+
+// recordApplied records the ops of an entry that the table has already. After their time, they are effects.
+func (a *Applier) recordApplied(ops []byte) (err error) {
+	for found := false; !found && err == nil; found = a.op.code == opTime {
+		ops, err = a.op.decode(ops)
+	}
+	if len(ops) > 0 {
+		a.effects.at(a.op.expireAt)
+		a.effects.Ops = append(a.effects.Ops, ops...)
+	}
+	return err
+}
+
+// recordCall records the call in a.op, which has changed the data.
+func (a *Applier) recordCall() {
+	c, e := &a.call, a.effects
+	if c.recorded {
+		return
+	}
+	e.at(a.now)
+	if c.valueKey == nil {
+		flagsAt := len(e.Ops) + 1
+		e.Ops = AppendCall(e.Ops, a.op.args)
+		e.Ops[flagsAt] = byte(a.op.flags)
+		return
+	}
+	if s, h, found := a.Find(c.valueKey, &a.old); found {
+		e.Ops = AppendStore(e.Ops, c.valueKey, a.old.Kind, s.AppendValue(nil, h, &a.old), a.old.ExpireAt)
+	} else {
+		e.Ops = AppendDelete(e.Ops, c.valueKey, DeleteOp{})
+	}
+}
+
+// EffectIsValue makes the new value of key the effect of the command, instead of the command itself.
+func EffectIsValue(c *Call, key []byte) { c.valueKey = key }
+
+// EffectIsCommand makes another command the effect of this one, which will surely change the data. It has
+// a name, a key, and n more arguments, which follow with EffectArg.
+func EffectIsCommand(c *Call, name string, key []byte, n int) {
+	if e := c.effects; e != nil {
+		e.at(c.Now)
+		e.Ops = binary.AppendUvarint(append(e.Ops, opCall, byte(c.PeerVersion)), uint64(2+n))
+		e.Ops = AppendBytes(append(append(e.Ops, byte(len(name))), name...), key)
+		c.recorded = true
+	}
+}
+
+// EffectArg adds an argument to EffectIsCommand.
+func EffectArg(c *Call, arg []byte) {
+	if e := c.effects; e != nil {
+		e.Ops = AppendBytes(e.Ops, arg)
+	}
+}
+
+// Effect is a decoded op of Effects.Ops. Its slices are views.
+type Effect struct {
+	Name       string // that of the op in the package comment
+	Key, Value []byte
+	Args       [][]byte // valid until the next Decode
+	Kind       uint8
+	At         int64 // of expiry, or of the op time; unix ms
+	A, B       int   // the databases of a swap. A flush has only A, which may be database.All
+}
+
+// Decode reads the first op of Effects.Ops, and returns the others.
+func (e *Effect) Decode(ops []byte) (rest []byte, err error) {
+	o := op{args: e.Args}
+	rest, err = o.decode(ops)
+	names := [...]string{
+		opPut: "put", opDelete: "delete", opAppend: "append", opExpire: "expire", opPersist: "persist",
+		opFlush: "flush", opCall: "call", opTime: "time", opStore: "store", opSwap: "swap",
+	}
+	if err != nil || int(o.code) >= len(names) || names[o.code] == "" {
+		return nil, cmp.Or(err, fmt.Errorf("operation %d is no effect", o.code))
+	}
+	*e = Effect{Name: names[o.code], Key: o.key, Value: o.value, Args: o.args, Kind: o.kind, At: o.expireAt}
+	e.A, e.B = o.swapped()
+	if o.code == opFlush && o.flags&flushOne == 0 {
+		e.A = database.All
+	}
+	return rest, nil
+}

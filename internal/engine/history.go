@@ -1,0 +1,172 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// A native HISTORY returns the committed changes of a partition after an index. Every node that has recorded
+// them may answer. But only the leader knows that there are no more, so only the leader waits.
+
+// errAhead is shared, so never change it.
+var errAhead = &wire.Error{
+	Status: wire.Compacted,
+	Text:   "the position is ahead of the partition's log: it is from another cluster, or writes were lost",
+}
+
+// historyReader answers one request.
+type historyReader struct {
+	engine    *Engine
+	partition *node.Partition
+	flags     uint8
+	wire.HistoryBody
+}
+
+// readHistory executes a native HISTORY.
+func readHistory(c *Conn, r *request.Request) (pending bool, err error) {
+	e := c.engine
+	body, err := r.DecodeHistory()
+	if err != nil {
+		return false, err
+	}
+	p, err := e.numbered(body.Partition, r.Clustered)
+	if err != nil {
+		return false, err
+	}
+	h := &historyReader{engine: e, partition: p, flags: r.Frame.OpFlags, HistoryBody: body}
+	if !c.client.Take(feedRequestBytes) {
+		return false, errFeedRoom
+	}
+	c.inBackground(func(later *request.Reply) (err error) {
+		defer c.client.Give(feedRequestBytes)
+		later.W.Buf, err = h.reply()
+		later.Waited = true
+		later.Position = h.partition.Latest()
+		return cmp.Or(request.MayStillWatch(c.client, nil, true), err)
+	})
+	return true, nil
+}
+
+// reply returns an encoded wire.HistoryPiece.
+func (h *historyReader) reply() ([]byte, error) {
+	e := h.engine
+	room := uint64(e.Limits.MaxFrame) - wire.HistoryPieceOverhead - wire.MaxReplyHeader
+	all, err := h.content(room)
+	if gap, ok := errors.AsType[*history.GapError](err); ok {
+		err = &wire.Error{Status: wire.Compacted, Text: gap.Error()}
+	}
+	if err != nil {
+		return nil, err
+	}
+	piece := wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
+	piece.Data = piece.Data[:min(room, uint64(len(piece.Data)))]
+	_, cluster := e.Node.Identity()
+	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // the node has formatted it
+	return piece.Append(nil), nil
+}
+
+// content returns an encoded end or page. A page with more than room bytes has only one record.
+func (h *historyReader) content(room uint64) ([]byte, error) {
+	if h.flags&wire.HistoryEnd != 0 {
+		if _, err := h.confirm(); err != nil {
+			return nil, err
+		}
+		_, end, err := h.partition.History()
+		return end.Append(nil), err
+	}
+	page, err := h.page()
+	if err == nil && h.flags&wire.HistoryCommands != 0 {
+		err = redo.AsCommands(h.engine.Commands, &page)
+	}
+	if err != nil {
+		return nil, err
+	}
+	encoded := page.Append(nil)
+	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > room || h.Offset > 0); {
+		n = max(n/2, 1)
+		page = history.Page{After: page.After, Last: page.Records[n-1].Index, Records: page.Records[:n]}
+		encoded = page.Append(encoded[:0])
+		if n == 1 {
+			break
+		}
+	}
+	return encoded, nil
+}
+
+// page returns the records after the index. If there are none, it waits for the first one.
+func (h *historyReader) page() (history.Page, error) {
+	track, _, err := h.partition.History()
+	if err != nil {
+		return history.Page{}, err
+	}
+	if h.flags&wire.HistoryHere != 0 {
+		page, _, err := track.Read(h.After)
+		if err == nil && page.Last == h.After {
+			err = &history.GapError{Partition: h.partition.Number, After: h.After}
+		}
+		return page, err
+	}
+	if err := h.await(track.Changed(h.After)); err != nil {
+		return history.Page{}, err
+	}
+	if h.flags&wire.HistoryConfirm == 0 {
+		if page, _, err := track.Read(h.After); err != nil || page.Last > h.After {
+			return page, err
+		}
+	}
+	complete, err := h.confirm()
+	if err != nil {
+		return history.Page{}, err
+	}
+	if _, end, _ := h.partition.History(); end.Index < h.After { // it has not failed above
+		return history.Page{}, errAhead
+	}
+	page, atEnd, err := track.Read(h.After)
+	if atEnd {
+		page.Complete = complete
+	}
+	return page, err
+}
+
+// await waits for news, but not beyond the time limit, and only while this node leads the partition.
+func (h *historyReader) await(news <-chan struct{}) error {
+	e := h.engine
+	end := time.NewTimer(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
+	defer end.Stop()
+	leaderCheck := time.NewTicker(feedLeaderCheck)
+	defer leaderCheck.Stop()
+	for !e.Node.Clustered() || e.Node.Leads(h.partition) {
+		select {
+		case <-news:
+			return nil
+		case <-end.C:
+			return nil
+		case <-e.draining.Done():
+			return dataset.ErrShuttingDown // an empty reply would be followed by the next request at once
+		case <-leaderCheck.C:
+		}
+	}
+	return nil
+}
+
+// confirm returns a time in unix ms. This replica has now applied every write that was acknowledged before it.
+func (h *historyReader) confirm() (complete int64, err error) {
+	e := h.engine
+	complete = e.Node.Now()
+	if _, err := e.AwaitPermit(h.partition); err != nil {
+		return 0, err
+	}
+	if h.partition.Locks() != nil { // a batch is acknowledged before it is applied
+		err = e.AwaitBatches(h.partition.Pending())
+	}
+	return complete, err
+}

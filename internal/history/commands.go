@@ -1,0 +1,80 @@
+package history
+
+import "github.com/prakashpandey/vegadb/internal/base/database"
+
+// Command is an op of a record as a command of Redis. Package redo makes them.
+type Command struct {
+	Database int      // database.All for FLUSHALL and SWAPDB
+	Time     int64    // at which it was executed, unix ms
+	Args     [][]byte // with its name
+	Keys     []int    // the places of the keys in Args. A flush or a swap has none
+}
+
+// Append appends the encoding.
+func (c *Command) Append(dst []byte) []byte {
+	dst = appendNumbers(dst, uint64(c.Database+1), uint64(c.Time), uint64(len(c.Keys)))
+	for _, place := range c.Keys {
+		dst = appendNumbers(dst, uint64(place))
+	}
+	dst = appendNumbers(dst, uint64(len(c.Args)))
+	for _, arg := range c.Args {
+		dst = appendBytes(dst, arg)
+	}
+	return dst
+}
+
+// DecodeCommands returns the commands in Record.Ops of a page that was requested as commands, or ErrDamaged.
+// The arguments are views into ops.
+func DecodeCommands(ops []byte) (commands []Command, err error) {
+	d := decoder{rest: ops}
+	for len(d.rest) > 0 {
+		c := Command{Database: d.below(database.Count+1) - 1, Time: int64(d.number())}
+		highest := 0
+		c.Keys = make([]int, d.count())
+		for i := range c.Keys {
+			c.Keys[i] = d.below(len(ops))
+			highest = max(highest, c.Keys[i])
+		}
+		c.Args = make([][]byte, d.count())
+		for i := range c.Args {
+			c.Args[i] = d.bytes()
+		}
+		if d.failed || highest >= len(c.Args) {
+			return nil, ErrDamaged
+		}
+		commands = append(commands, c)
+	}
+	return commands, nil
+}
+
+// Commands returns the commands of all parts, whose pages were requested as commands. Each part has the
+// flushes and swaps of the transaction. The result has them once, after the commands that precede them in
+// any part. Other commands of different parts have different keys, so their order does not matter.
+func (t *Transaction) Commands() (all []Command, err error) {
+	if len(t.Parts) == 1 {
+		return DecodeCommands(t.Parts[0].Ops)
+	}
+	parts := make([][]Command, len(t.Parts))
+	for i, part := range t.Parts {
+		parts[i], err = DecodeCommands(part.Ops)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for {
+		var shared *Command
+		for i, rest := range parts {
+			for len(rest) > 0 && len(rest[0].Keys) > 0 {
+				all, rest = append(all, rest[0]), rest[1:]
+			}
+			if len(rest) > 0 {
+				shared, rest = &rest[0], rest[1:]
+			}
+			parts[i] = rest
+		}
+		if shared == nil {
+			return all, nil
+		}
+		all = append(all, *shared)
+	}
+}

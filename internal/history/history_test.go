@@ -1,0 +1,265 @@
+package history
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// logs is a Source with the records of a model cluster. Record.Ops is the number of the write.
+type logs struct {
+	records  [][]Record // by partition
+	last     []uint64
+	passed   []BatchID
+	parts    []int // by write
+	pageSize int
+}
+
+func (l *logs) Read(_ context.Context, partition int, after uint64) (Page, error) {
+	page := Page{After: 0, Last: l.last[partition], Records: l.records[partition]}
+	page.Skip(after)
+	if len(page.Records) > l.pageSize {
+		page.Records = page.Records[:l.pageSize]
+		page.Last = page.Records[l.pageSize-1].Index
+	}
+	return DecodePage(page.Append(nil))
+}
+
+// step adds a write to one or more partitions, an entry without effect, or a split.
+func (l *logs) step(t *rapid.T, solo bool) {
+	chosen := rapid.SliceOfNDistinct(rapid.IntRange(0, len(l.last)-1), 1, 3, rapid.ID).Draw(t, "partitions")
+	slices.Sort(chosen)
+	r := Record{Time: rapid.Int64Range(0, 3).Draw(t, "time"), Ops: []byte{byte(len(l.parts))}}
+	switch rapid.IntRange(0, 9).Draw(t, "kind") {
+	case 0:
+		l.last[chosen[0]]++
+		return
+	case 1:
+		chosen, r.Split = chosen[:1], Split{Into: len(l.last), At: 1}
+		l.last = append(l.last, l.last[chosen[0]]+1)
+		l.passed = append(l.passed, l.passed[chosen[0]])
+		l.records = append(l.records, nil)
+	}
+	for _, p := range chosen {
+		l.last[p]++
+		switch {
+		case len(chosen) == 1:
+		case solo:
+			r.Batch.Members = append(r.Batch.Members, Member{p, l.last[p]})
+		default:
+			r.Batch = Batch{BatchID{1, uint64(len(l.parts) + 1)}, append(r.Batch.Members, Member{Partition: p})}
+			l.passed[p] = r.Batch.ID
+		}
+	}
+	for _, p := range chosen {
+		r.Index = l.last[p]
+		l.records[p] = append(l.records[p], r)
+	}
+	l.parts = append(l.parts, len(chosen))
+}
+
+// drawLogs also returns a position whose cursors are from different moments.
+func drawLogs(t *rapid.T) (l *logs, uneven Position) {
+	const founding = 3
+	l = &logs{
+		records: make([][]Record, founding), last: make([]uint64, founding), passed: make([]BatchID, founding),
+		pageSize: rapid.IntRange(1, 5).Draw(t, "page"),
+	}
+	uneven = start()
+	solo := rapid.Bool().Draw(t, "solo")
+	for range rapid.IntRange(0, 40).Draw(t, "steps") {
+		l.step(t, solo)
+		if p := rapid.IntRange(0, 9).Draw(t, "snapshot"); p < founding && len(l.last) == founding {
+			uneven[p] = Cursor{p, l.last[p], l.passed[p]}
+		}
+	}
+	return l, uneven
+}
+
+func start() Position { return Position{{Partition: 0}, {Partition: 1}, {Partition: 2}} }
+
+// judge checks that transactions are whole, and in the order of each partition.
+type judge struct {
+	t    *rapid.T
+	logs *logs
+	last map[int]uint64
+	seen []int // the writes
+}
+
+func (j *judge) each(txn *Transaction) error {
+	write := txn.Parts[0].Ops[0]
+	if (len(txn.Parts) != j.logs.parts[write]) != txn.Partial {
+		j.t.Fatalf("write %d has %d of %d parts; partial: %v", write, len(txn.Parts), j.logs.parts[write], txn.Partial)
+	}
+	for _, part := range txn.Parts {
+		if part.Ops[0] != write || part.Index <= j.last[part.Partition] {
+			j.t.Fatalf("write %d has the part %+v", write, part.Record)
+		}
+		j.last[part.Partition] = part.Index
+	}
+	j.seen = append(j.seen, int(write))
+	return nil
+}
+
+func TestMerger_DeliversEachWriteOnceAndWholeAlsoFromItsOwnPosition(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l, _ := drawLogs(t)
+		j := judge{t: t, logs: l, last: map[int]uint64{}}
+		errPause := errors.New("pause")
+		for position, err := start(), errPause; err != nil; {
+			m := NewMerger(position)
+			err = Drain(context.Background(), l, m, func(txn *Transaction) error {
+				if j.each(txn); txn.Partial || rapid.Bool().Draw(t, "pause") {
+					return errPause
+				}
+				return nil
+			})
+			position, _ = ParsePosition(m.Position().String())
+		}
+		slices.Sort(j.seen)
+		if len(j.seen) != len(l.parts) || len(slices.Compact(j.seen)) != len(l.parts) {
+			t.Fatalf("of %d writes, it has delivered %v", len(l.parts), j.seen)
+		}
+	})
+}
+
+func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l, uneven := drawLogs(t)
+		j := judge{t: t, logs: l, last: map[int]uint64{}}
+		var end Position
+		for p, index := range l.last {
+			end = append(end, Cursor{Partition: p, Index: index})
+		}
+		m := NewMerger(uneven)
+		if err := Drain(context.Background(), l, m, j.each); err != nil || !m.Reached(end) {
+			t.Fatalf("from %v, it ends at %v and not at %v: %v", uneven, m.Position(), end, err)
+		}
+	})
+}
+
+func TestMerger_StopAtOnePartKeepsBackTheWholeBatch(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		l, _ := drawLogs(t)
+		j := judge{t: t, logs: l, last: map[int]uint64{}}
+		m := NewMerger(start())
+		m.Stop = func(partition int, r *Record) bool { return partition == 1 && r.Time == 3 }
+		err := Drain(context.Background(), l, m, func(txn *Transaction) error {
+			if txn.Partial || slices.ContainsFunc(txn.Parts, func(p Part) bool { return m.Stop(p.Partition, p.Record) }) {
+				t.Fatalf("it delivers %+v", txn)
+			}
+			return j.each(txn)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
+func TestMerger_IsCompleteUpToTheTimeOfItsSlowestPartition(t *testing.T) {
+	m := NewMerger(start()[:2])
+	steps := []struct {
+		do   func()
+		want int64
+	}{
+		{func() { _ = m.Add(0, Page{Complete: 20}) }, 0},
+		{func() { _ = m.Add(1, Page{Last: 1, Complete: 10, Records: []Record{{Index: 1}}}) }, 0},
+		{func() { m.Next() }, 10},
+		{func() { _ = m.Add(1, Page{After: 1, Last: 1, Complete: 30}) }, 20},
+	}
+	for i, step := range steps {
+		if step.do(); m.Complete() != step.want {
+			t.Errorf("after step %d: %d, want %d", i, m.Complete(), step.want)
+		}
+	}
+}
+
+func TestTransaction_HasEachFlushOnceBetweenTheCommandsOfAllParts(t *testing.T) {
+	part := func(names ...string) Part {
+		r := &Record{}
+		for _, name := range names {
+			c := Command{Args: [][]byte{[]byte(name)}}
+			if name != "flush" {
+				c.Keys = []int{0}
+			}
+			r.Ops = c.Append(r.Ops)
+		}
+		return Part{Record: r}
+	}
+	txn := Transaction{Parts: []Part{part("a", "flush", "c"), part("flush"), part("b", "flush", "d")}}
+	commands, err := txn.Commands()
+	got := ""
+	for _, c := range commands {
+		got += fmt.Sprintf("%s ", c.Args[0])
+	}
+	if got != "a b flush c d " || err != nil {
+		t.Error(got, err)
+	}
+}
+
+var samplePage = Page{After: 4, Last: 9, Records: []Record{
+	{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true, Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
+	{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
+}}
+
+func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
+	file := AppendBlock(AppendHeader(nil, 3), samplePage)
+	read := func(b []byte) (Page, error) {
+		if err := CheckHeader(bytes.NewReader(b), 3); err != nil {
+			return Page{}, err
+		}
+		page, _, err := ReadBlock(bytes.NewReader(b), HeaderBytes, int64(len(b)))
+		return page, err
+	}
+	if page, err := read(file); err != nil || !reflect.DeepEqual(page, samplePage) {
+		t.Errorf("%+v, %v", page, err)
+	}
+	for at := range file {
+		flipped := bytes.Clone(file)
+		flipped[at] ^= 4
+		if _, err := read(flipped); err != ErrDamaged {
+			t.Errorf("a flipped bit at %d: %v", at, err)
+		}
+		if _, err := read(file[:at]); err != ErrDamaged && (at != HeaderBytes || err != io.EOF) {
+			t.Errorf("cut at %d: %v", at, err)
+		}
+	}
+}
+
+func TestFileName_RoundTrips(t *testing.T) {
+	for _, want := range []FileName{{3, 17, 0, 0}, {0, 0, 905, 1766080012345}} {
+		if got, ok := ParseFileName(want.String()); !ok || got != want {
+			t.Errorf("%s: %+v, %v", want, got, ok)
+		}
+		if _, ok := ParseFileName(want.String() + ".tmp"); ok {
+			t.Errorf("%s.tmp is accepted", want)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add(samplePage.Append(nil))
+	f.Add((&End{Cursor{1, 2, BatchID{3, 4}}, []int{5}}).Append(nil))
+	f.Add((&Command{Database: 1, Args: [][]byte{[]byte("DEL"), []byte("k")}, Keys: []int{1}}).Append(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = DecodeEnd(b)
+		_, _ = DecodeCommands(b)
+		page, err := DecodePage(b)
+		m := NewMerger(Position{{Index: page.After}})
+		if err != nil || m.Add(0, page) != nil {
+			return
+		}
+		for n := 0; m.Next() != nil; n++ {
+			if n >= len(page.Records) {
+				t.Fatal("more transactions than records")
+			}
+		}
+	})
+}

@@ -1,0 +1,130 @@
+package redo
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// AsCommands replaces the ops of all records by commands, for history.DecodeCommands.
+func AsCommands(commands *command.Table, page *history.Page) error {
+	var all []byte
+	for i := range page.Records {
+		r, start := &page.Records[i], len(all)
+		if err := EachCommand(commands, r, func(c *history.Command) { all = c.Append(all) }); err != nil {
+			return err
+		}
+		r.Ops = all[start:len(all):len(all)]
+	}
+	return nil
+}
+
+// EachCommand calls each with the ops of a record as a client would send them. A command is valid during the call.
+func EachCommand(commands *command.Table, r *history.Record, each func(*history.Command)) (err error) {
+	var e command.Effect
+	var c history.Command
+	now := r.Time
+	for ops := r.Ops; len(ops) > 0; {
+		ops, err = e.Decode(ops)
+		if err == nil && e.Name == "time" {
+			now = e.At
+			continue
+		}
+		if err == nil {
+			c, err = commandOf(commands, &e)
+		}
+		if err != nil {
+			return fmt.Errorf("record %d: %w", r.Index, err)
+		}
+		c.Time = now
+		each(&c)
+	}
+	return nil
+}
+
+func number[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n), 10) }
+
+func words(name string, args ...[]byte) [][]byte { return append([][]byte{[]byte(name)}, args...) }
+
+func commandOf(commands *command.Table, e *command.Effect) (c history.Command, err error) {
+	db, key := database.Split(e.Key)
+	c = history.Command{Database: db, Keys: []int{1}}
+	switch e.Name {
+	case "call":
+		return callOf(commands, e.Args)
+	case "flush":
+		c = history.Command{Database: e.A, Args: words("FLUSHDB")}
+		if e.A == database.All {
+			c.Args = words("FLUSHALL")
+		}
+	case "swap":
+		c = history.Command{Database: database.All, Args: words("SWAPDB", number(e.A), number(e.B))}
+	case "delete":
+		c.Args = words("DEL", key)
+	case "append":
+		c.Args = words("APPEND", key, e.Value)
+	case "expire":
+		c.Args = words("PEXPIREAT", key, number(e.At))
+	case "persist":
+		c.Args = words("PERSIST", key)
+	case "put", "store":
+		c.Args = words("SET", key, e.Value)
+		if e.Kind != store.KindString {
+			var payload []byte
+			payload, err = dump(commands, e)
+			c.Args = words("RESTORE", key, number(e.At), payload, []byte("ABSTTL"), []byte("REPLACE"))
+		} else if e.At != 0 {
+			c.Args = append(c.Args, []byte("PXAT"), number(e.At))
+		}
+	}
+	return c, err
+}
+
+// callOf takes the databases out of the keys of a call.
+func callOf(commands *command.Table, args [][]byte) (c history.Command, err error) {
+	spec, err := commands.Resolve(args)
+	if err != nil {
+		return c, err
+	}
+	keys := spec.KeysOf(args)
+	if keys.Len() == 0 {
+		return c, fmt.Errorf("the command %s has no key", spec.FullName())
+	}
+	c.Database, _ = database.Split(keys.At(0))
+	if spec.RightsOf == "move" { // the log has another form of MOVE
+		to, key := database.Split(keys.At(1))
+		c.Args, c.Keys = words("MOVE", key, number(to)), []int{1}
+		return c, nil
+	}
+	args[0] = bytes.ToUpper(args[0])
+	for i := range keys.Len() {
+		c.Keys = append(c.Keys, keys.Place(i))
+		_, args[keys.Place(i)] = database.Split(keys.At(i))
+	}
+	c.Args = args
+	return c, nil
+}
+
+// dump returns the value of a store as DUMP does.
+func dump(commands *command.Table, e *command.Effect) ([]byte, error) {
+	scratch := store.New(store.Options{Stripes: 1})
+	defer scratch.Close()
+	entry := command.AppendStore(command.Begin(nil), e.Key, e.Kind, e.Value, 0)
+	if err := commands.Apply(scratch, 1, entry, nil); err != nil {
+		return nil, err
+	}
+	h := scratch.Hash(e.Key)
+	s := scratch.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	var stored store.Entry
+	if !s.Find(h, e.Key, &stored) {
+		return nil, fmt.Errorf("a value of kind %d is damaged", e.Kind)
+	}
+	return commands.Dump(&stored), nil
+}

@@ -1,0 +1,138 @@
+package redo_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// record executes a command, and returns its record.
+func record(x *commandtest.Executor, line string) *history.Record {
+	var e command.Effects
+	e.Reset(x.Now)
+	x.Applier.SetEffects(&e)
+	x.Line(line)
+	return &history.Record{Index: x.Index, Time: x.Now, Ops: e.Ops}
+}
+
+func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
+	x := commandtest.New(t, types.Table(), 2)
+	for _, c := range [][2]string{
+		{"SET k v NX EX 10", "0 SET k v PXAT 1700000010000"},
+		{"SET k w NX", ""},
+		{"SET k 7 KEEPTTL", "0 SET k 7 PXAT 1700000010000"},
+		{"INCR k", "0 SET k 8 PXAT 1700000010000"},
+		{"APPEND k 1", "0 APPEND k 1"},
+		{"EXPIRE k 5 GT", ""},
+		{"EXPIRE k 5 LT", "0 PEXPIREAT k 1700000005000"},
+		{"PERSIST k", "0 PERSIST k"},
+		{"EXPIRE k -1", "0 DEL k"},
+		{"DEL k", ""},
+		{"SET k v PXAT 5", ""},
+		{"APPEND k new", "0 SET k new"},
+		{"LPUSH k x", ""},
+		{"sadd s a a", "0 SADD s a a"},
+		{"SADD s a", ""},
+		{"SPOP s", "0 DEL s"},
+		{"SADD s a b", "0 SADD s a b"},
+		{"SORT s ALPHA STORE l", "0 RESTORE l 0 … ABSTTL REPLACE"},
+		{"SPOP s", "0 SREM s ?"},
+		{"XADD x MAXLEN 5 * f v", "0 XADD x MAXLEN 5 1700000000000-0 f v"},
+		{`RPUSH "\x00db3l" a`, "3 RPUSH l a"},
+		{`VEGA MOVE "\x00db3l" "\x00db4l"`, "3 MOVE l 4"},
+	} {
+		got := ""
+		err := redo.EachCommand(x.Commands, record(x, c[0]), func(c *history.Command) {
+			switch string(c.Args[0]) {
+			case "RESTORE":
+				c.Args[3] = []byte("…")
+			case "SREM":
+				c.Args[2] = []byte("?")
+			}
+			got += fmt.Sprintf("%d %s", c.Database, bytes.Join(c.Args, []byte(" ")))
+		})
+		if got != c[1] || err != nil {
+			t.Errorf("%s has the effect %q, want %q: %v", c[0], got, c[1], err)
+		}
+	}
+}
+
+// contents returns the live keys of a table with their values.
+func contents(x *commandtest.Executor, versions bool) map[string]string {
+	all := map[string]string{}
+	image := x.Data.Image()
+	defer image.Close()
+	for some := image.Next(nil); len(some) > 0; some = image.Next(some[:0]) {
+		for _, e := range some {
+			if !command.Expired(e.ExpireAt, x.Now) {
+				all[string(e.Key)] = fmt.Sprint(e.Kind, e.ExpireAt)
+				if versions {
+					all[string(e.Key)] += fmt.Sprint(" ", e.Version)
+				}
+			}
+		}
+	}
+	return all
+}
+
+func valueOf(t *testing.T, x *commandtest.Executor, key string) *rdb.Value {
+	x.Data.LockMask(x.Data.AllStripes())
+	defer x.Data.UnlockMask(x.Data.AllStripes())
+	var e store.Entry
+	x.Find([]byte(key), &e)
+	v, err := new(rdb.Restorer).RestoreAtMost(x.Commands.Dump(&e), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// The conformance cases have every command of every type.
+func TestRecords_MakeTheSameChangesAsOpsAndAsCommands(t *testing.T) {
+	table := types.Table()
+	commandtest.WalkConformance(t, "../../types", func(t *testing.T, path string) {
+		source, byOps, byCommands := commandtest.New(t, table, 2), commandtest.New(t, table, 2), commandtest.New(t, table, 2)
+		applier := redo.NewApplier(table)
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			if d.Cmd == "advance" {
+				by, _ := time.ParseDuration(d.CmdArgs[0].Key)
+				source.Advance(by)
+				byOps.Advance(by)
+				byCommands.Advance(by)
+			}
+			for line := range strings.Lines(d.Input) {
+				r := record(source, strings.TrimSuffix(line, "\n"))
+				if err := applier.Apply(byOps.Data, r); err != nil {
+					t.Fatal(err)
+				}
+				if err := redo.EachCommand(table, r, func(c *history.Command) { byCommands.Run(c.Args) }); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for replica, versions := range map[*commandtest.Executor]bool{byOps: true, byCommands: false} {
+				want := contents(source, versions)
+				if got := contents(replica, versions); fmt.Sprint(got) != fmt.Sprint(want) {
+					d.Fatalf(t, "the keys are %q, want %q", got, want)
+				}
+				for key := range want {
+					if !table.Equal(valueOf(t, source, key), valueOf(t, replica, key)) {
+						d.Fatalf(t, "%q differs; applied as ops: %v", key, versions)
+					}
+				}
+			}
+			return d.Expected
+		})
+	})
+}

@@ -1,0 +1,138 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// The history of committed changes. Package recorder keeps it, and this file connects that with the node.
+
+// ErrNoHistory is the error of a node that records no history. Never change it.
+var ErrNoHistory = &wire.Error{
+	Status: wire.Unsupported,
+	Text:   "this node keeps no history: it needs a data directory, and a setting history other than 0",
+}
+
+// openHistory starts to record, before the log is replayed.
+func (n *Node) openHistory() (err error) {
+	if n.opts.History == 0 {
+		return recorder.Discard(n.fs, n.dir.HistoryDir())
+	}
+	r, err := recorder.Open(recorder.Options{
+		FS:          n.fs,
+		Dir:         n.dir.HistoryDir(),
+		Keep:        n.opts.History,
+		DiskPercent: n.opts.HistoryDiskPercent,
+		FileBytes:   n.opts.HistoryFileBytes,
+		Reserved:    n.snapshots.reservedFromHistory,
+		Now:         n.Now,
+		SyncLog:     func(ctx context.Context) error { return n.log.Sync(ctx) },
+		Logger:      n.logger,
+	})
+	if err != nil {
+		return err
+	}
+	n.recorder.Store(r)
+	for _, p := range n.partitions {
+		p.recorder = r
+	}
+	return nil
+}
+
+// endHistoryRecovery starts the recorder's goroutines. First it drops the records of entries that a single node's
+// log no longer has. The files of a Raft replica may be ahead of it, because they have only committed entries.
+func (n *Node) endHistoryRecovery() (err error) {
+	r := n.recorder.Load()
+	if r == nil {
+		return nil
+	}
+	for _, p := range n.present() {
+		if _, raft := n.recovered[groupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
+			err = errors.Join(err, p.track().Rewind(p.group.State().Index))
+		}
+	}
+	r.EndRecovery()
+	n.wg.Go(func() { r.Run(n.snapshots.ctx) })
+	return err
+}
+
+// reservedFromHistory returns the bytes of the free space that the history must not count on.
+func (s *snapshotter) reservedFromHistory() int64 {
+	if s.logHasNoSpace() {
+		return math.MaxInt64
+	}
+	return s.reservedBytes(int64(s.files.log.Stats().RecordBytes))
+}
+
+// onNoSpace is called by the log when the disk is full.
+func (n *Node) onNoSpace() {
+	if r := n.recorder.Load(); r != nil {
+		r.GiveWay()
+	}
+	n.snapshots.requestRound()
+}
+
+// track returns the partition's history; nil: the node records none.
+func (p *Partition) track() *recorder.Track {
+	t := p.history.Load()
+	if t == nil && p.recorder != nil {
+		t = p.recorder.Track(p.Number)
+		p.history.Store(t)
+	}
+	return t
+}
+
+// applyAndRecord is replica.Group.Apply. p.mu is held, or no other goroutine uses p.
+func (p *Partition) applyAndRecord(index, term uint64, entry []byte, sink command.Sink) error {
+	e := recorder.Entry{Index: index, Term: term, Payload: entry, Joined: p.joined}
+	p.joined = nil
+	return p.track().Apply(p.group, p.Table, &e, sink)
+}
+
+// advance is replica.Group.Advance. p.mu is held, or no other goroutine uses p.
+func (p *Partition) advance(index, term uint64, conf *replica.Configuration) {
+	p.group.Advance(index, term, conf)
+	p.track().Advance(index)
+}
+
+// join links the records of a single node's write to several partitions. These are locked and prepared.
+func join(parts []Part) {
+	if len(parts) < 2 {
+		return
+	}
+	first := parts[0].Partition
+	first.members = first.members[:0]
+	for i := range parts {
+		p := parts[i].Partition
+		first.members = append(first.members, history.Member{Partition: p.Number, Index: p.rec.Index})
+	}
+	for i := range parts {
+		parts[i].Partition.joined = first.members
+	}
+}
+
+// History returns the history of this node's replica, also of one that was removed, and the place that the
+// replica has reached. Records may not be safe in the log yet: see Latest. It waits for an entry that is being
+// applied. The error is ErrNoHistory.
+func (p *Partition) History() (t *recorder.Track, end history.End, err error) {
+	if t = p.track(); t == nil {
+		return nil, end, ErrNoHistory
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	end.Cursor = history.Cursor{
+		Partition: p.Number, Index: p.group.State().Index, Passed: history.BatchID(p.group.Passed()),
+	}
+	for _, split := range p.group.Splits() {
+		end.Children = append(end.Children, split.Into)
+	}
+	t.Reach(end.Index)
+	return t, end, nil
+}

@@ -1,0 +1,252 @@
+package recorder
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	blockBytes = 128 << 10 // from which a block of a file ends
+	largeBytes = 64 << 10  // larger ops have a block of their own, and are not copied to a buffer
+	// Recorder.buffered changes in such steps, because all partitions share it.
+	chargeBytes = 1 << 10
+	// takenBytes is charged for a sideloaded value, which shares its memory with the table at first.
+	takenBytes = 1 << 20
+)
+
+// Track is the history of one partition. Apply, Advance, Reach and Rewind need the partition's lock. The other
+// methods are safe for concurrent use.
+type Track struct {
+	r         *Recorder
+	partition int
+
+	// Guarded by the partition's lock.
+	sealedUpTo uint64 // the entries up to this index were recorded before the start
+	effects    command.Effects
+	record     history.Record
+	members    []history.Member
+
+	mu      sync.Mutex
+	newest  block         // guarded by mu; takes the next record. Its last index is the end of the history
+	waiting []block       // guarded by mu; before newest
+	spare   [][]byte      // guarded by mu; buffers for blocks
+	news    chan struct{} // guarded by mu; nil: nobody waits
+	overran bool          // guarded by mu; a record was dropped
+
+	io      sync.Mutex
+	files   []*file // guarded by io; oldest first
+	written []block // guarded by io; the memory for waiting
+
+	sealing sync.Mutex
+}
+
+// block has the records with an index above after, up to last.
+type block struct {
+	after, last uint64
+	time        int64 // the highest log time so far
+	records     []byte
+	large       *largeRecord // instead of records
+	charged     int64        // its part of Recorder.buffered
+}
+
+// largeRecord is a record that is encoded when it is written.
+type largeRecord struct {
+	record  history.Record
+	effects command.Effects
+}
+
+// Entry is an entry of a partition's log.
+type Entry struct {
+	Index, Term uint64
+	Payload     []byte
+	// Joined has all parts of a single node's write to several partitions, with this one; nil: it is none.
+	Joined []history.Member
+}
+
+// Apply is replica.Group.Apply that records the entry. t may be nil.
+func (t *Track) Apply(g *replica.Group, table *store.Table, e *Entry, sink command.Sink) error {
+	if t == nil || e.Index <= t.sealedUpTo || len(e.Payload) < command.HeaderBytes {
+		return g.Apply(table, e.Index, e.Term, e.Payload, sink)
+	}
+	stamp := command.Stamp(e.Payload)
+	pending := g.Locks()
+	splits := len(g.Splits())
+	timeBefore := g.State().Stamp
+	t.effects.Reset(stamp)
+	g.SetEffects(&t.effects)
+	err := g.Apply(table, e.Index, e.Term, e.Payload, sink)
+	g.SetEffects(nil)
+	if err != nil && !replica.Refused(err) {
+		return err
+	}
+
+	r := &t.record
+	*r = history.Record{Index: e.Index, Time: stamp, Ops: t.effects.Ops, AllKeys: t.effects.AllKeys}
+	r.Batch.Members = e.Joined
+	if pending != nil && g.Locks() == nil && commits(e.Payload) {
+		r.Batch = t.batchOf(pending)
+	}
+	if mutant.On(mutant.TornHistory) {
+		r.Batch = history.Batch{}
+	}
+	if all := g.Splits(); len(all) > splits {
+		r.Split = history.Split{Into: all[splits].Into, At: all[splits].At}
+	}
+	if stamp < timeBefore && g.State().Stamp < timeBefore {
+		r.TimeBefore = timeBefore
+	}
+	if t.add(r) && !t.r.running.Load() {
+		t.Flush()
+		t.r.trim()
+	}
+	return err
+}
+
+// commits reports whether an entry is a FINISH that commits.
+func commits(entry []byte) bool {
+	message, _ := command.TransactionOf(entry)
+	m, _ := txn.Decode(message) // the group has decoded it
+	finish, ok := m.(*txn.Finish)
+	return ok && finish.Commit
+}
+
+func (t *Track) batchOf(l *replica.Locks) history.Batch {
+	t.members = t.members[:0]
+	for _, partition := range l.Participants {
+		t.members = append(t.members, history.Member{Partition: partition})
+	}
+	return history.Batch{ID: history.BatchID(l.ID), Members: t.members}
+}
+
+// add stores the record of the present entry. full is true if it has completed a block.
+func (t *Track) add(r *history.Record) (full bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r.Index <= t.newest.last { // an earlier replica on this node has recorded it
+		closeTaken(&t.effects)
+		return false
+	}
+	t.skipTo(r.Index - 1)
+	b := &t.newest
+	b.time = max(b.time, r.Time)
+	large := len(r.Ops) > largeBytes || t.effects.Taken != nil
+	if !large && r.Empty() {
+		b.last = r.Index
+		return false
+	}
+	if t.news != nil {
+		close(t.news)
+		t.news = nil
+	}
+	if large {
+		t.addLarge(r)
+		return true
+	}
+	if int64(len(b.records)+len(r.Ops)) >= b.charged && !t.charge(int64(len(b.records)+len(r.Ops))+chargeBytes) {
+		t.skipTo(r.Index)
+		return false
+	}
+	b.records = r.Append(b.records)
+	b.last = r.Index
+	if len(b.records) < blockBytes {
+		return false
+	}
+	t.endBlock()
+	return true
+}
+
+// addLarge stores a record as a block of its own, which takes the memory of t.effects. t.mu is held.
+func (t *Track) addLarge(r *history.Record) {
+	large := &largeRecord{*r, t.effects}
+	large.record.Batch.Members = slices.Clone(r.Batch.Members)
+	t.effects = command.Effects{}
+	r.Ops = nil
+	t.endBlock()
+	if !t.charge(int64(cap(large.effects.Ops) + len(large.effects.Taken)*takenBytes)) {
+		closeTaken(&large.effects)
+		t.skipTo(r.Index)
+		return
+	}
+	t.newest.large = large
+	t.newest.last = r.Index
+	t.endBlock()
+}
+
+// charge lets the newest block have so many bytes. It returns false if the buffers are full. t.mu is held.
+func (t *Track) charge(bytes int64) bool {
+	r := t.r
+	if r.buffered.Load() >= r.o.BufferBytes && r.running.Load() {
+		t.overran = true
+		return false
+	}
+	if r.buffered.Add(bytes-t.newest.charged) >= writeBytes {
+		signal(r.due)
+	}
+	t.newest.charged = bytes
+	return true
+}
+
+// endBlock lets the newest block wait for the disk, and begins the next one. t.mu is held.
+func (t *Track) endBlock() {
+	b := &t.newest
+	if b.last == b.after {
+		return
+	}
+	t.waiting = append(t.waiting, *b)
+	*b = block{after: b.last, last: b.last, time: b.time}
+	if n := len(t.spare); n > 0 {
+		b.records = t.spare[n-1]
+		t.spare = t.spare[:n-1]
+	}
+}
+
+// skipTo leaves a gap from the end of the history up to an index, if that is later. t.mu is held.
+func (t *Track) skipTo(index uint64) {
+	if index > t.newest.last {
+		t.endBlock()
+		t.newest.after, t.newest.last = index, index
+	}
+}
+
+// Advance records an entry that changes no data. t may be nil.
+func (t *Track) Advance(index uint64) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if index > t.newest.last {
+		t.skipTo(index - 1)
+		t.newest.last = index
+	}
+}
+
+// Reach says that the replica has applied an index. The entries that it has not recorded, because they came
+// in a snapshot, are a gap.
+func (t *Track) Reach(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.skipTo(index)
+}
+
+// Changed returns a channel that is closed when the history has a record after an index, or may have one.
+func (t *Track) Changed(after uint64) <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.newest.last > after {
+		done := make(chan struct{})
+		close(done)
+		return done
+	}
+	if t.news == nil {
+		t.news = make(chan struct{})
+	}
+	return t.news
+}

@@ -1,0 +1,34 @@
+// Package recorder keeps the history of a node's replicas: for each applied entry a history.Record, in files of
+// its own. The replicas of a partition record independently, and get the same records.
+//
+//	r, err := recorder.Open(options)
+//	t := r.Track(partition)
+//	err = t.Apply(group, table, entry, sink) // instead of replica.Group.Apply
+//	go r.Run(ctx)                            // after recovery
+//	page, err := t.Read(after)
+//
+// Apply only appends to a buffer. A goroutine writes the buffers within a second, without an fsync.
+//
+// # Files
+//
+// A file is open, and later sealed: synced, and renamed to the range of indexes that it has (history.FileName).
+// Open deletes the open files, because the replay of the log records their entries again. So a start reads no
+// file, and never finds one that a crash has cut short.
+//
+// # Invariants
+//
+//   - A file has all records of its range. What could not be recorded lies between two files, and Read
+//     reports that gap. Causes: a full or slow disk, a snapshot from the leader, and the retention.
+//   - A file is sealed only when the log is durable up to its end. So a power cut cannot give its indexes to
+//     other writes. An open file may be ahead of the log: a reader must wait until the log is safe.
+//   - Track.Seal precedes each snapshot. So the log can make every record that is not sealed.
+//   - The history never fails or delays a write. The oldest files go first when it exceeds its share of the disk.
+//
+// # Order of locks
+//
+//	the partition's lock → Track.mu
+//	Recorder.trimming → Track.io → Track.mu
+//	Track.sealing → Track.io
+//
+// Track.mu is never held during I/O. Only recovery writes files with the partition's lock held.
+package recorder

@@ -1,0 +1,329 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+const (
+	// maxTakenBytes limits the sideloaded values of one record, by their size in memory.
+	maxTakenBytes = 1 << 30
+	maxSpare      = 8 // buffers of a partition
+)
+
+var (
+	errOverrun  = errors.New("the disk is too slow")
+	errNoRoom   = errors.New("the history has used up its share of the disk (history-disk-percent)")
+	errTooLarge = errors.New("a write has stored more than 1 GiB")
+)
+
+// file is a file of a Track. Its fields are guarded by Track.io.
+type file struct {
+	name    history.FileName
+	last    uint64
+	time    int64 // log time of its end
+	begunAt int64 // unix ms
+	size    int64
+	closed  bool   // it gets no more blocks
+	marks   []mark // of some blocks, ascending: see locate
+}
+
+// diskBytes returns the space that a file with this size takes.
+func diskBytes(size int64) int64 {
+	return (size + vfs.BlockBytes - 1) / vfs.BlockBytes * vfs.BlockBytes
+}
+
+// list returns the files in a directory, which may not exist, by partition and index.
+func list(fs vfs.FS, dir string) (files []history.FileName, err error) {
+	names, err := fs.List(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	for _, name := range names {
+		if f, ok := history.ParseFileName(name); ok {
+			files = append(files, f)
+		}
+	}
+	return files, err
+}
+
+// Discard deletes the history in a directory. It is for a node that no longer records.
+func Discard(fs vfs.FS, dir string) error {
+	files, err := list(fs, dir)
+	for _, f := range files {
+		err = errors.Join(err, fs.Remove(filepath.Join(dir, f.String())))
+	}
+	return err
+}
+
+// restore adds a sealed file that Open has found.
+func (t *Track) restore(name history.FileName, size int64) {
+	t.files = append(t.files, &file{name: name, last: name.Last, time: name.Time, size: size, closed: true})
+	t.r.onDisk.Add(diskBytes(size))
+	t.sealedUpTo = name.Last
+	t.newest = block{after: name.Last, last: name.Last, time: name.Time}
+}
+
+// Rewind deletes the files with entries after an index, because a repair has cut the log there. Call it
+// after recovery. t may be nil.
+func (t *Track) Rewind(index uint64) error {
+	if t == nil || t.sealedUpTo <= index {
+		return nil
+	}
+	t.io.Lock()
+	defer t.io.Unlock()
+	for len(t.files) > 0 && t.files[len(t.files)-1].last > index {
+		if err := t.remove(t.files[len(t.files)-1]); err != nil {
+			return err
+		}
+	}
+	t.sealedUpTo = index
+	t.mu.Lock()
+	t.newest = block{after: index, last: index}
+	t.mu.Unlock()
+	return t.r.o.FS.SyncDir(t.r.o.Dir)
+}
+
+// remove deletes a file. It is no longer used, even after an error. t.io is held.
+func (t *Track) remove(f *file) error {
+	t.files = slices.DeleteFunc(t.files, func(other *file) bool { return other == f })
+	t.r.onDisk.Add(-diskBytes(f.size))
+	if err := t.r.o.FS.Remove(t.r.path(f.name)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Flush writes the buffers to the files.
+func (t *Track) Flush() {
+	t.io.Lock()
+	defer t.io.Unlock()
+	t.flush()
+}
+
+// flush returns the index up to which the files now have all that could be recorded. t.io is held.
+func (t *Track) flush() (end uint64) {
+	t.mu.Lock()
+	t.endBlock()
+	end = t.newest.last
+	blocks, overran := t.waiting, t.overran
+	t.waiting, t.overran = t.written[:0], false
+	if len(blocks) == 0 { // an idle partition needs no memory
+		t.spare = nil
+		t.newest.records = nil
+	}
+	t.mu.Unlock()
+	if overran {
+		t.r.lose(t.partition, errOverrun)
+	}
+	for i := range blocks {
+		if err := t.write(&blocks[i]); err != nil {
+			t.r.lose(t.partition, err)
+		}
+		t.release(&blocks[i])
+	}
+	t.written = blocks
+	return end
+}
+
+// release returns the memory of a block.
+func (t *Track) release(b *block) {
+	t.r.buffered.Add(-b.charged)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b.large == nil && b.records != nil && len(t.spare) < maxSpare {
+		t.spare = append(t.spare, b.records[:0])
+	}
+	*b = block{}
+}
+
+// encode returns the record.
+func (l *largeRecord) encode() ([]byte, error) {
+	defer closeTaken(&l.effects)
+	var bytes int64
+	ops := l.effects.Ops
+	for _, t := range slices.Backward(l.effects.Taken) {
+		if bytes += t.Value.MaxBytes(); bytes > maxTakenBytes {
+			return nil, errTooLarge
+		}
+		ops = slices.Insert(ops, t.At, command.AppendStore(nil, t.Key, t.Kind, t.Value.AppendValue(nil), t.ExpireAt)...)
+	}
+	l.record.Ops = ops
+	return l.record.Append(nil), nil
+}
+
+func closeTaken(e *command.Effects) {
+	for _, t := range e.Taken {
+		t.Value.Close()
+	}
+	e.Taken = nil
+}
+
+// write appends a block to the newest file, or to a new one. t.io is held.
+func (t *Track) write(b *block) (err error) {
+	r, records := t.r, b.records
+	if b.large != nil {
+		if records, err = b.large.encode(); err != nil {
+			return err
+		}
+	}
+	r.grown.Store(true)
+	// The next trim makes room. Until then, the files may have twice their share.
+	if r.onDisk.Load()+diskBytes(int64(len(records))+1) > 2*r.limit.Load() {
+		return errNoRoom
+	}
+	f := t.fileFor(b)
+	var head []byte
+	if f.size == 0 {
+		head = history.AppendHeader(head, t.partition)
+	}
+	at := f.size + int64(len(head))
+	head = history.AppendBlockHead(head, history.Page{After: b.after, Last: b.last}, records)
+	if err := r.writeAt(f, head, records); err != nil {
+		f.closed = true
+		if f.size == 0 {
+			_ = t.remove(f) // the next start tries again
+		}
+		return err
+	}
+	size := f.size + int64(len(head)+len(records))
+	r.onDisk.Add(diskBytes(size) - diskBytes(f.size))
+	f.addMark(mark{b.after, at})
+	f.size = size
+	f.last = b.last
+	f.time = b.time
+	f.closed = size >= r.o.FileBytes
+	return nil
+}
+
+// fileFor returns the file for the next block. t.io is held.
+func (t *Track) fileFor(b *block) *file {
+	if n := len(t.files); n > 0 {
+		f := t.files[n-1]
+		if !f.closed && f.last == b.after {
+			return f
+		}
+		f.closed = true
+	}
+	f := &file{name: history.FileName{Partition: t.partition, After: b.after}, last: b.after, begunAt: t.r.o.Now()}
+	t.files = append(t.files, f)
+	return f
+}
+
+// writeAt appends to a file. No file stays open, because a node may have hundreds of partitions.
+func (r *Recorder) writeAt(f *file, head, records []byte) (err error) {
+	open := r.o.FS.OpenReadWrite
+	if f.size == 0 {
+		if err := r.makeDir(); err != nil {
+			return err
+		}
+		open = r.o.FS.Create
+	}
+	out, err := open(r.path(f.name))
+	if err != nil {
+		return err
+	}
+	if len(records) < chargeBytes { // one call is cheaper than two
+		head, records = append(head, records...), nil
+	}
+	_, err = out.WriteAt(head, f.size)
+	if err == nil && len(records) > 0 {
+		_, err = out.WriteAt(records, f.size+int64(len(head)))
+	}
+	if err != nil {
+		_ = out.Truncate(f.size) // only to free the space: readers end at the file's last index
+	}
+	return errors.Join(err, out.Close())
+}
+
+// makeDir creates the directory with the first file, so that a node also starts on a full disk.
+func (r *Recorder) makeDir() error {
+	if r.hasDir.Load() {
+		return nil
+	}
+	err := vfs.MkdirAllSync(r.o.FS, r.o.Dir)
+	r.hasDir.Store(err == nil)
+	return err
+}
+
+// Seal makes all records durable. After a failure, which is logged, the history may get a gap. t may be nil.
+func (t *Track) Seal(ctx context.Context) {
+	if t == nil {
+		return
+	}
+	t.io.Lock()
+	t.flush()
+	if n := len(t.files); n > 0 {
+		t.files[n-1].closed = true
+	}
+	t.io.Unlock()
+	t.sealClosed(ctx)
+}
+
+// sealClosed seals the files that get no more blocks, in their order.
+func (t *Track) sealClosed(ctx context.Context) {
+	t.sealing.Lock()
+	defer t.sealing.Unlock()
+	files := t.unsealed()
+	if len(files) == 0 || t.r.o.SyncLog(ctx) != nil { // the node is about to end
+		return
+	}
+	for _, f := range files {
+		if err := t.seal(f); err != nil {
+			t.r.lose(t.partition, fmt.Errorf("seal a file: %w", err))
+		}
+	}
+}
+
+// unsealed returns the closed files that are not sealed. It closes an old file, so that it can expire.
+func (t *Track) unsealed() (files []*file) {
+	t.io.Lock()
+	defer t.io.Unlock()
+	for _, f := range t.files {
+		if f.name.Sealed() {
+			continue
+		}
+		f.closed = f.closed || t.r.o.Now()-f.begunAt > t.r.o.Keep.Milliseconds()/4
+		if f.closed {
+			files = append(files, f)
+		}
+	}
+	return files
+}
+
+// seal syncs and renames a closed file, or removes it. t.sealing is held, so its name does not change.
+func (t *Track) seal(f *file) error {
+	fs := t.r.o.FS
+	out, err := fs.OpenReadWrite(t.r.path(f.name))
+	if err == nil {
+		err = errors.Join(out.Sync(), out.Close())
+	}
+	t.io.Lock()
+	if !slices.Contains(t.files, f) { // it was trimmed
+		t.io.Unlock()
+		return nil
+	}
+	sealed := f.name
+	sealed.Last, sealed.Time = f.last, f.time
+	if err == nil {
+		err = fs.Rename(t.r.path(f.name), t.r.path(sealed))
+	}
+	if err == nil {
+		f.name = sealed
+	} else {
+		err = errors.Join(err, t.remove(f))
+	}
+	t.io.Unlock()
+	if err != nil {
+		return err
+	}
+	return fs.SyncDir(t.r.o.Dir)
+}

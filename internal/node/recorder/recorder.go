@@ -1,0 +1,196 @@
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+// Options configure a Recorder.
+type Options struct {
+	FS  vfs.FS
+	Dir string
+	// Keep is the time after which a file is deleted. The newest file of a partition stays.
+	Keep time.Duration
+	// DiskPercent limits the files to a share of the space that is free or theirs, without Reserved.
+	DiskPercent int
+	Reserved    func() int64 // bytes that the node will need; may be nil
+	// Needed returns an index: the records after it are not deleted for their age. It may be nil.
+	Needed func(partition int) (after uint64)
+
+	Now     func() int64                    // unix ms
+	SyncLog func(ctx context.Context) error // makes the log durable
+	Logger  *slog.Logger
+
+	BufferBytes int64 // for records that are not written yet; default 128 MiB
+	FileBytes   int64 // from which a new file begins; default 16 MiB
+}
+
+const (
+	writeEvery = time.Second
+	writeBytes = 1 << 20 // so many bytes in the buffers are written at once
+	sealEvery  = 5 * time.Second
+	trimEvery  = time.Minute // while nothing is written
+	warnEvery  = time.Minute
+)
+
+// Recorder has the history of all partitions of a node. Its methods are safe for concurrent use.
+type Recorder struct {
+	o Options
+
+	mu     sync.Mutex
+	tracks []*Track // guarded by mu; in ascending order of partitions. Only copies are changed
+
+	running  atomic.Bool // recovery is over
+	hasDir   atomic.Bool
+	buffered atomic.Int64 // bytes
+	onDisk   atomic.Int64 // bytes
+	limit    atomic.Int64 // of onDisk
+	grown    atomic.Bool  // since the last trim
+	lost     atomic.Uint64
+	warnedAt atomic.Int64 // unix ms
+
+	due, noSpace chan struct{}
+	trimming     sync.Mutex
+}
+
+// Open finds the sealed files in a directory, and deletes the open ones.
+func Open(o Options) (*Recorder, error) {
+	o.BufferBytes = cmp.Or(o.BufferBytes, 128<<20)
+	o.FileBytes = cmp.Or(o.FileBytes, 16<<20)
+	r := &Recorder{o: o, due: make(chan struct{}, 1), noSpace: make(chan struct{}, 1)}
+	names, err := list(o.FS, o.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("open the history: %w", err)
+	}
+	for _, name := range names {
+		if !name.Sealed() {
+			err = cmp.Or(err, o.FS.Remove(r.path(name)))
+			continue
+		}
+		info, statErr := o.FS.Stat(r.path(name))
+		err = cmp.Or(err, statErr)
+		r.Track(name.Partition).restore(name, info.Size)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the history: %w", err)
+	}
+	r.trim()
+	return r, nil
+}
+
+func (r *Recorder) path(name history.FileName) string { return filepath.Join(r.o.Dir, name.String()) }
+
+// Track returns the history of a partition.
+func (r *Recorder) Track(partition int) *Track {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at, found := slices.BinarySearchFunc(r.tracks, partition, func(t *Track, n int) int { return t.partition - n })
+	if !found {
+		r.tracks = slices.Insert(slices.Clone(r.tracks), at, &Track{r: r, partition: partition})
+	}
+	return r.tracks[at]
+}
+
+func (r *Recorder) all() []*Track {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tracks
+}
+
+// EndRecovery says that entries will no longer wait for the disk. Call Run next.
+func (r *Recorder) EndRecovery() { r.running.Store(true) }
+
+// Run writes, seals and deletes files until ctx ends.
+func (r *Recorder) Run(ctx context.Context) {
+	var sealer sync.WaitGroup
+	defer sealer.Wait()
+	sealer.Go(func() { r.sealRegularly(ctx) })
+	tick := time.NewTicker(writeEvery)
+	defer tick.Stop()
+	for trimmedAt := time.Now(); ; {
+		pressed := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		case <-r.due:
+		case <-r.noSpace:
+			pressed = true
+		}
+		if pressed {
+			r.trimTo(0)
+		}
+		for _, t := range r.all() {
+			t.Flush()
+		}
+		if r.grown.Swap(false) || time.Since(trimmedAt) >= trimEvery {
+			r.trim()
+			trimmedAt = time.Now()
+		}
+	}
+}
+
+// sealRegularly has its own goroutine, so that a slow fsync does not fill the buffers.
+func (r *Recorder) sealRegularly(ctx context.Context) {
+	tick := time.NewTicker(sealEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, t := range r.all() {
+			t.sealClosed(ctx)
+		}
+	}
+}
+
+// GiveWay deletes all files soon, because the log lacks space. It does not block.
+func (r *Recorder) GiveWay() { signal(r.noSpace) }
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Close writes the buffers, for programs that read the files. Call it after the last Apply.
+func (r *Recorder) Close() {
+	for _, t := range r.all() {
+		t.Flush()
+	}
+}
+
+// lose counts a gap, and logs its cause unless that was done recently.
+func (r *Recorder) lose(partition int, cause error) {
+	r.lost.Add(1)
+	now, last := r.o.Now(), r.warnedAt.Load()
+	if now-last >= warnEvery.Milliseconds() && r.warnedAt.CompareAndSwap(last, now) {
+		r.o.Logger.Warn("the history on this node has a gap; the data is not affected",
+			"partition", partition, "cause", cause)
+	}
+}
+
+// Stats describe the history of a node.
+type Stats struct {
+	DiskBytes, LimitBytes int64
+	BufferedBytes         int64
+	Losses                uint64 // times that records could not be stored or read
+}
+
+// Stats returns the present figures.
+func (r *Recorder) Stats() Stats {
+	return Stats{r.onDisk.Load(), r.limit.Load(), r.buffered.Load(), r.lost.Load()}
+}

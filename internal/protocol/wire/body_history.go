@@ -1,0 +1,67 @@
+package wire
+
+// HistoryBody is the body of HISTORY: a request for the committed changes of a partition.
+//
+//	 0  u32 partition
+//	 4  u32 how long to wait for the first change, in ms
+//	 8  u64 the log index after which the changes begin
+//	16  u64 offset in a page that is larger than a frame
+type HistoryBody struct {
+	Partition uint32 `json:"partition,omitempty"`
+	WaitMs    uint32 `json:"wait_ms,omitempty"`
+	After     uint64 `json:"after,omitempty"`
+	Offset    uint64 `json:"offset,omitempty"`
+}
+
+const historyBodySize = 4 + 4 + 8 + 8
+
+// Append appends the encoding.
+func (b *HistoryBody) Append(dst []byte) []byte {
+	dst = le.AppendUint32(dst, b.Partition)
+	dst = le.AppendUint32(dst, b.WaitMs)
+	dst = le.AppendUint64(dst, b.After)
+	return le.AppendUint64(dst, b.Offset)
+}
+
+// Decode reads the body.
+func (b *HistoryBody) Decode(body []byte) error {
+	if len(body) < historyBodySize {
+		return ErrTruncated
+	}
+	if len(body) > historyBodySize {
+		return ErrTrailing
+	}
+	*b = HistoryBody{le.Uint32(body), le.Uint32(body[4:]), le.Uint64(body[8:]), le.Uint64(body[16:])}
+	return nil
+}
+
+// HistoryPiece is the body of the reply to HISTORY: the 16 bytes of the cluster's id, u64 size, and the bytes
+// from the requested offset on. Together, the pieces are a page or an end of package history. Only a page with
+// a single record has more than one.
+type HistoryPiece struct {
+	Cluster [16]byte
+	Size    uint64 // of all pieces
+	Data    []byte // a view
+}
+
+const historyPieceHeader = 16 + 8
+
+// HistoryPieceOverhead is the size of a reply without HistoryPiece.Data.
+const HistoryPieceOverhead = FrameOverhead + historyPieceHeader
+
+// Append appends the encoding.
+func (p *HistoryPiece) Append(dst []byte) []byte {
+	return append(le.AppendUint64(append(dst, p.Cluster[:]...), p.Size), p.Data...)
+}
+
+// Decode reads the body of a reply.
+func (p *HistoryPiece) Decode(body []byte) error {
+	if len(body) < historyPieceHeader {
+		return ErrTruncated
+	}
+	*p = HistoryPiece{[16]byte(body), le.Uint64(body[16:]), body[historyPieceHeader:]}
+	if uint64(len(p.Data)) > p.Size {
+		return ErrTrailing
+	}
+	return nil
+}
