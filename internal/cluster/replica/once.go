@@ -86,9 +86,16 @@ func (s *Sessions) executes(id command.Session, stamp int64) bool {
 
 // recordAll stores the results of an entry with AppendOnce that was executed.
 func (s *Sessions) recordAll(entry []byte, stamp int64) {
+	s.purge(stamp)
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {
 		id.After = 0 // allNew has checked it
-		if record, isNew := s.begin(id, stamp, 1, nil); isNew {
+		// A session can expire while its batch is pending. If that was the effect of a wrong clock, the
+		// session becomes valid again, and must then know of this write.
+		alive := stamp
+		if s.find(id.ID) != nil {
+			alive = min(stamp, id.CreatedAt()+lifetimeMs-1)
+		}
+		if record, isNew := s.begin(id, alive, 1, nil); isNew {
 			if command.KeepsReplies(entry) {
 				s.recording.at = stamp
 			}

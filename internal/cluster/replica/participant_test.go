@@ -197,6 +197,9 @@ func (p *participantTrace) apply(entry []byte) string {
 		command.StepBack(entry, p.now)
 	}
 	leader, follower := p.replicas[0], &p.replicas[1]
+	if LogTime(leader.group.appliedStamp).Behind(p.now) {
+		command.MarkLeap(entry)
+	}
 	index := leader.group.State().Index + 1
 	text := "ok"
 	_, isMessage := command.TransactionOf(entry)
