@@ -36,7 +36,7 @@ func (w *World) drill() bool {
 			continue
 		}
 		w.phase("drill " + d.feature)
-		time.Sleep(3 * time.Second) // leaders go to their preferred nodes
+		time.Sleep(8 * time.Second) // leaders go to their preferred nodes, with an attempt every three seconds
 		if !w.settles() {
 			return false
 		}
