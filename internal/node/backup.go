@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -79,6 +81,11 @@ func (n *Node) BeginPartitionBackup(ctx context.Context, p *Partition) (nodeapi.
 	}
 	token, err := n.backups.begin([]*Partition{p}, func() error {
 		if p.reading.installs.Load() != installs { // the replica was dropped
+			return ErrNoLeader
+		}
+		// The client finds the moved keys by this node's topology.
+		slots := n.slots.Load()
+		if slices.ContainsFunc(p.group.Splits(), func(s command.Split) bool { return slots.OfSlot(s.At) == p.Number }) {
 			return ErrNoLeader
 		}
 		return nil

@@ -16,7 +16,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // The files of a backup. At the backup's moment, each partition gets an image (store.Image), which takes
@@ -34,7 +33,7 @@ type backupFile interface {
 type backupPart struct {
 	partition *Partition
 	meta      snapshot.Meta
-	image     *store.Image
+	image     partialImage
 	ctx       context.Context // ends with close
 	cancel    context.CancelFunc
 
@@ -49,15 +48,15 @@ type backupPart struct {
 	file backupFile // guarded by mu; nil after an error or close
 }
 
-// capture takes the image of p; nil: its table is incomplete, or has keys of another partition. p.mu is held.
+// capture takes the image of p; nil: its table is incomplete. p.mu is held.
 func (b *backups) capture(p *Partition) *backupPart {
-	if p.replacing || p.splitting.Load() > 0 {
+	if p.replacing {
 		return nil
 	}
 	state := p.group.State()
 	part := &backupPart{
 		partition: p,
-		image:     p.Table.Image(),
+		image:     partialImage{p.Table.Image(), p.group.Moved()},
 		written:   make(chan struct{}),
 		meta: snapshot.Meta{
 			Group:      groupID(p.Number),

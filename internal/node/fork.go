@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -35,8 +36,9 @@ import (
 //   - The parent writes and sends no snapshot between the split and step 5 (Partition.splitting). So a
 //     replica of the parent that skips the split, because it gets a snapshot, can get the child's entries
 //     from a majority.
-//   - No entry changes a moved key of the parent after the split. So a read that has found the parent before
-//     the split may return it, but not after the child has it: see Engine.endRead.
+//   - After the split, only FLUSHDB and SWAPDB change a moved key of the parent, and this node knows the
+//     child by then. So a read that has found the parent before the split may return the key, but not
+//     after the child has it: see Engine.endRead.
 
 // fork is a new partition until its replica begins.
 type fork struct {
@@ -47,6 +49,7 @@ type fork struct {
 	// filled is set if the child's table has its first data, and restored if recovery has started the child too.
 	filled, restored bool
 	copies           duplicates
+	generations      [database.Count]store.Generation // of the parent's table at the split
 }
 
 // movingKeys returns a function that reports whether a key of a group has a slot from at on.
@@ -62,7 +65,7 @@ func applyAndFork(
 	err = g.Apply(t, index, term, entry, sink)
 	if group := g.Fork(); group != nil {
 		split, _ := command.SplitOf(entry)
-		f = &fork{Split: split, First: group.State(), Group: group, Image: t.Image()}
+		f = &fork{Split: split, First: group.State(), Group: group, Image: t.Image(), generations: t.Generations()}
 	}
 	return f, err
 }

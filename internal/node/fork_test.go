@@ -92,11 +92,18 @@ func TestSplit_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 
 func TestPartition_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	p, child := &Partition{Table: store.New(store.Options{})}, store.New(store.Options{})
+	p.group = replica.NewGroup(types.Table(), 1, replica.State{})
+	p.group.SetConfiguration(replica.Among(replica.Replica{ID: 1, Node: ring.NodeID{1}, Role: replica.Voter}))
+	split := command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1})
+	if err := p.group.Apply(p.Table, 1, 1, split, nil); err != nil {
+		t.Fatal(err)
+	}
 	defer p.Table.Close()
 	defer child.Close()
 	moves := func(key []byte) bool { return ring.Slot(key) >= ring.Slots/2 }
 	var want [database.Count]store.Count
-	for i := range 4 * dropAtOnce {
+	version := uint64(1)
+	for i := range 12 * dropAtOnce {
 		db, expiring := i%3, i%2
 		e := store.Entry{Key: fmt.Append(database.Prefix(db), "key", i), Version: 1, ExpireAt: int64(expiring)}
 		err := p.Table.Load(&e)
@@ -111,16 +118,46 @@ func TestPartition_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 		}
 	}
 	check := func() error {
-		if got := p.Databases(); got != want || p.Len() != 4*dropAtOnce-child.Len() {
+		if got := p.Databases(); got != want {
 			return fmt.Errorf("%d keys: %v, not %v", p.Len(), got, want)
 		}
 		return nil
 	}
-	p.splitting.Add(1)
-	p.moved.add(child)
-	err := errors.Join(check(), p.moved.drop(p.Table, moves, check))
-	p.endSplit()
-	if err := errors.Join(err, check()); err != nil {
-		t.Error(err)
+	p.beginSplit()
+	generations := p.Table.Generations()
+	change := func(a, b int) { // SWAPDB, or FLUSHDB if both are equal
+		p.Table.LockMask(p.Table.AllStripes())
+		defer p.Table.UnlockMask(p.Table.AllStripes())
+		if a == b {
+			p.Table.ClearDatabaseLocked(a)
+			want[a] = store.Count{}
+			return
+		}
+		version++
+		p.Table.SwapLocked(a, b, version)
+		want[a], want[b] = want[b], want[a]
+	}
+	change(0, 5) // before a late copy has ended
+	if p.CountIsExact() {
+		t.Error("the count is exact before the moved keys are known")
+	}
+	p.moved.add(child, generations)
+	p.Table.SetTime(2)
+	for !p.sweepTable(store.SweepLimit{Version: 1, Time: 2}, 2).Wrapped {
+	}
+	for db := range want {
+		want[db] = store.Count{Entries: want[db].Entries - want[db].Expiring}
+	}
+	steps := 0
+	err := errors.Join(check(), p.moved.drop(p.Table, moves, func() error {
+		if steps++; steps == 1 {
+			change(2, 2)
+		}
+		change(1, 5)
+		return check()
+	}))
+	p.splitting.Add(-1)
+	if err := errors.Join(err, check()); err != nil || steps < 3 {
+		t.Errorf("after %d steps: %v", steps, err)
 	}
 }

@@ -72,8 +72,6 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 		return errOldNodes
 	case p.mode.Load() <= modeConverting:
 		return wal.ErrBusy // it is about to become a Raft group
-	case prepares && prepare.Whole && p.splitting.Load() > 0:
-		return wal.ErrBusy // the table still has the keys of the new partition
 	case !prepares:
 		return n.requests.proposeUnlimited(p, now, entry, &messageWaiter{done: done})
 	}

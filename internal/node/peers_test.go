@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -32,6 +33,8 @@ type peers struct {
 	fatal func(node int, err error) bool
 	// version is the newest of the peer protocol that nodes speak when they are added; 0: that of this build.
 	version uint8
+	// beforeDrop is ClusterOptions.BeforeDrop of the nodes that are added.
+	beforeDrop func(context.Context)
 }
 
 func peerOptions(fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
@@ -57,7 +60,7 @@ func (c *peers) add(policy wal.SyncPolicy) *Node {
 		o.Cluster.Join = []string{c.nodes[0].PeerAddr()}
 		o.Partitions = 0
 	}
-	o.Cluster.NewestVersion = c.version
+	o.Cluster.NewestVersion, o.Cluster.BeforeDrop = c.version, c.beforeDrop
 	i := len(c.nodes)
 	c.disks, c.hooks, c.opts = append(c.disks, disk), append(c.hooks, hook), append(c.opts, o)
 	c.nodes = append(c.nodes, nil)

@@ -27,7 +27,7 @@ type splitter struct {
 // or no other goroutine uses p.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork, err error) {
 	if f, err = applyAndFork(p.group, p.Table, index, term, entry, sink); f != nil {
-		p.splitting.Add(1)
+		p.beginSplit()
 		f.copies.memory = p.tables.memory
 	}
 	if p.mirror != nil {

@@ -1,15 +1,20 @@
 package node
 
 import (
+	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -135,4 +140,96 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 	for _, n := range c.nodes {
 		eventually(t, "no memory is reserved", func() bool { return n.splitter.reserved.Load() == 0 })
 	}
+}
+
+// backUpAtOneMoment returns the entries of a backup of all partitions. Each key must be in one file.
+func (c *peers) backUpAtOneMoment() (all map[string]string) {
+	c.t.Helper()
+	eventually(c.t, "a backup is read", func() bool {
+		token, partitions, err := c.leader(0).BeginBackup(c.t.Context(), 0)
+		if err != nil {
+			return false
+		}
+		all = map[string]string{}
+		for p := range partitions {
+			n := c.leader(p)
+			defer n.backups.open.End(token)
+			info, _, err := n.ReadBackup(c.t.Context(), token, p, 0, nil)
+			if err != nil {
+				return false // the leader has changed
+			}
+			_, entries := entriesOf(c.t, readAll(c.t, n, info))
+			for key, value := range entries {
+				if _, twice := all[key]; twice {
+					c.t.Fatalf("%q is in two files", key)
+				}
+				all[key] = value
+			}
+		}
+		return true
+	})
+	return all
+}
+
+func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T) {
+	t.Parallel()
+	mayDrop := make(chan struct{})
+	c := &peers{t: t, beforeDrop: func(ctx context.Context) {
+		select {
+		case <-mayDrop:
+		case <-ctx.Done():
+		}
+	}}
+	for range 3 {
+		c.add(wal.Always)
+	}
+	c.settled(3)
+	want := map[string]string{}
+	c.putMany(want, "key-", 60, "old")
+	into := c.reserveSplit(0)
+	c.settled(3)
+	c.putMany(want, "key-", 60, "new")
+	expect := func(when string, want map[string]string) {
+		t.Helper()
+		if got := c.backUpAtOneMoment(); canonical(got) != canonical(want) {
+			t.Errorf("%s, a backup has\n%s\nwant\n%s", when, canonical(got), canonical(want))
+		}
+		for i, n := range c.nodes {
+			eventually(t, fmt.Sprintf("%s, node %d counts %d keys", when, i, len(want)), func() bool {
+				keys := 0
+				for _, p := range n.present() {
+					keys += p.Len()
+				}
+				return keys == len(want)
+			})
+		}
+	}
+	expect("after the split", want)
+
+	once := &command.Session{Seq: 1}
+	binary.BigEndian.PutUint64(once.ID[:], uint64(c.nodes[1].Now()))
+	eventually(t, "SWAPDB", func() bool { return c.nodes[1].SwapDatabases(t.Context(), 0, 1, once) == nil })
+	swapped := map[string]string{}
+	for key, value := range want {
+		swapped[string(database.AppendKey(nil, 1, []byte(key)))] = value
+	}
+	clear(want)
+	c.putMany(want, "key-", 30, "later")
+	maps.Copy(swapped, want)
+	expect("after SWAPDB", swapped)
+
+	eventually(t, "FLUSHDB", func() bool { return c.nodes[2].Flush(t.Context(), 1) == nil })
+	expect("after FLUSHDB", want)
+	eventually(t, "FLUSHALL", func() bool { return c.nodes[0].Flush(t.Context(), database.All) == nil })
+	clear(want)
+	c.putMany(want, "last-", 30, "last")
+	expect("after FLUSHALL", want)
+
+	if c.leader(0).partitions[0].splitting.Load() == 0 {
+		t.Fatal("the moved keys were deleted too early for this test")
+	}
+	close(mayDrop)
+	c.divided(0, into)
+	c.restartAll()
+	c.holdEverywhere(want)
 }

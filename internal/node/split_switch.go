@@ -42,7 +42,7 @@ func (s *splitter) begin(parent *Partition, f *fork) {
 		formed := !forms || s.form(parent, q, f, hard)
 		f.Image.Close()
 		if formed && s.awaitMajority(q, f) && s.dropMoved(parent, q, f) == nil {
-			parent.endSplit()
+			parent.splitting.Add(-1)
 			s.logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", q.Number)
 		}
 	})
@@ -59,7 +59,7 @@ func (c *cluster) mayForm(q *Partition, id uint64) bool {
 // request that has arrived for it; nil: none. On the worker.
 func (s *splitter) switchOver(parent, q *Partition, f *fork, hard replica.HardState, vote *replica.Message) {
 	q.setFork(f)
-	parent.moved.add(q.Table)
+	parent.moved.add(q.Table, f.generations)
 	q.reading.BeginTransfer(s.worker.nowMs() + electionTicks*tickMs) // requests wait for the first leader
 	start := replica.RaftConfig{Hard: hard, Parent: groupID(parent.Number), Campaign: parent.leads()}
 	if err := s.groups.addRaft(q, start); err != nil {
@@ -108,7 +108,7 @@ func (s *splitter) form(parent, q *Partition, f *fork, hard replica.HardState) b
 		}
 	}
 	q.setFork(f)
-	parent.moved.add(q.Table)
+	parent.moved.add(q.Table, f.generations)
 	return s.writeFirst(q) && s.run(q, hard, parent.leads())
 }
 
@@ -158,6 +158,9 @@ func (s *splitter) awaitMajority(q *Partition, f *fork) bool {
 
 // dropMoved deletes the entries that the parent has given to q. An error means that the node closes.
 func (s *splitter) dropMoved(parent, q *Partition, f *fork) error {
+	if s.o.BeforeDrop != nil {
+		s.o.BeforeDrop(s.ctx)
+	}
 	duty := snapshot.NewDuty(time.Now)
 	bytes, keys := float64(f.copies.bytes), float64(max(q.Table.Len(), 1))
 	dropped := 0.0

@@ -105,7 +105,7 @@ func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) 
 	p.countClientBytes() // the replica may have been loaded, replaced or removed
 	p.mu.Unlock()
 	p.endReservations(func() { p.reserved.expire(&n.limit, n.Now(), p.leads()) })
-	swept := p.Table.SweepUntil(limit, now, sweepBatch)
+	swept := p.sweepTable(limit, now)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)

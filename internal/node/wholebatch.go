@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -28,7 +27,7 @@ const (
 	firstPause, lastPause       = 5 * time.Millisecond, 500 * time.Millisecond
 )
 
-// errSplitting refuses a batch for all partitions. Never change it.
+// errSplitting refuses a batch for all partitions while the coordinator does not know a new one. Never change it.
 var errSplitting = &wire.Error{
 	Status: wire.Unavailable,
 	Text:   "a partition is being split, and nothing was executed; try again",
@@ -45,7 +44,7 @@ func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte,
 		case isSilent:
 			patience = min(2*patience, lastPatience)
 			err = &wire.Error{Status: wire.Unavailable, Text: silent.Error()}
-		case errors.Is(err, coordinator.ErrMoved), err == errSplitting:
+		case errors.Is(err, coordinator.ErrMoved):
 			err = errSplitting
 		case !errors.Is(err, coordinator.ErrConflict):
 			return id, err
@@ -63,9 +62,6 @@ func (n *Node) commitWhole(ctx context.Context, body func(partition int) []byte,
 func (n *Node) attemptWhole(
 	ctx context.Context, body func(partition int) []byte, patience time.Duration,
 ) (id txn.ID, err error) {
-	if slices.ContainsFunc(n.present(), func(p *Partition) bool { return p.splitting.Load() > 0 }) {
-		return id, errSplitting
-	}
 	select {
 	case n.transactions.WholeTurn <- struct{}{}:
 		defer func() { <-n.transactions.WholeTurn }()

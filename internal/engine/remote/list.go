@@ -80,8 +80,12 @@ func (v *View) CountKeys(db int) (n int64, err error) {
 // count is the leader's side.
 func (s *Service) count(_ context.Context, p *node.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
-	if err == nil {
-		out.Number(uint64(s.data.CountKeys(db, func(other *node.Partition) bool { return other == p })))
+	if err != nil {
+		return err
 	}
-	return err
+	if !p.CountIsExact() {
+		return request.ErrBusy // the caller asks again
+	}
+	out.Number(uint64(s.data.CountKeys(db, func(other *node.Partition) bool { return other == p })))
+	return nil
 }

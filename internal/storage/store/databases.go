@@ -8,6 +8,42 @@ type Count struct {
 	Expiring int // entries that have an expiry time
 }
 
+// Generation identifies the entries of one database of a table. It follows them to another database in
+// SwapLocked, and the database gets a new one when they are cleared.
+type Generation uint64
+
+type generations struct {
+	of   [database.Count]Generation
+	last Generation
+}
+
+func (g *generations) renew(db int) {
+	g.last++
+	g.of[db] = g.last
+}
+
+func (g *generations) renewAll() {
+	for db := range g.of {
+		g.renew(db)
+	}
+}
+
+func (g *generations) swap(a, b int) { g.of[a], g.of[b] = g.of[b], g.of[a] }
+
+// Generations returns the generation of each database.
+func (t *Table) Generations() [database.Count]Generation {
+	s := &t.stripes[0]
+	s.Lock()
+	defer s.Unlock()
+	return t.generations.of
+}
+
+// GenerationLocked returns the generation of a key's database. The caller holds the lock of any stripe.
+func (t *Table) GenerationLocked(key []byte) Generation {
+	db, _ := database.Split(key)
+	return t.generations.of[db]
+}
+
 // hasExpiry returns 1 if there is an expiry time.
 func hasExpiry(at int64) int {
 	if at != 0 {
@@ -76,6 +112,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 		t.ClearLocked()
 	default:
 		t.breakMirror()
+		t.generations.renew(db)
 		for i := range t.stripes {
 			t.stripes[i].clearDatabase(i, db)
 		}

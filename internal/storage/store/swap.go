@@ -26,6 +26,7 @@ type layout struct {
 // number. All of them get this version. The caller holds the locks of all stripes.
 func (t *Table) SwapLocked(a, b int, version uint64) {
 	t.breakMirror()
+	t.generations.swap(a, b)
 	var next layout
 	if was := t.stripes[0].shard.layout; was != nil {
 		next = *was

@@ -45,6 +45,7 @@ type Table struct {
 	closed   atomic.Bool
 
 	observation *Observation
+	generations generations // guarded by any stripe, and changed only while all are locked
 
 	imageMu sync.Mutex // one Image at a time gets its number; taken before stripes
 	images  uint32     // number of the last image; guarded by imageMu
@@ -97,6 +98,7 @@ func New(o Options) *Table {
 		observation: o.Observation,
 	}
 	t.time.Store(math.MinInt64)
+	t.generations.renewAll()
 	if t.mem == nil {
 		t.mem = NewMemory(0)
 	}
@@ -264,6 +266,7 @@ func (t *Table) ClearLocked() { t.replaceShards(t.src) }
 
 func (t *Table) replaceShards(src source) {
 	t.breakMirror()
+	t.generations.renewAll()
 	keep := src != nil && t.nodes.lent.Load() > 0 // only this table's Sweep frees nodes in it
 	if keep {
 		t.nodes.holds.Add(int32(len(t.stripes)))

@@ -73,6 +73,7 @@ func (m *machine) adjust(o *node.Options) {
 		o.MaxRecordBytes = m.valueLimit() + 6<<10
 	}
 	o.Cluster.GroupCommitFrom = 3
+	o.Cluster.BeforeDrop = m.w.delayDrop
 	if m.w.cfg.uses(featureAutoSplits) {
 		o.Cluster.SplitPeriod = splitPeriod
 	}

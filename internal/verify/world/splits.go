@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -59,6 +60,13 @@ func (d *disk) delayFirstSnapshot(path string) {
 	d.snapshotted[group] = true
 	if first && d.w.cfg.splits() && d.rng.IntN(3) > 0 {
 		time.Sleep(time.Duration(d.rng.Int64N(int64(slowestFirstSnapshot))))
+	}
+}
+
+// delayDrop lets every other partition keep its moved keys as long as a large one does.
+func (w *World) delayDrop(ctx context.Context) {
+	if w.cfg.splits() && w.fate.IntN(2) == 0 {
+		timeutil.Sleep(ctx, time.Duration(w.fate.Int64N(int64(slowestFirstSnapshot))))
 	}
 }
 
