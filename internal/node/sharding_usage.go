@@ -65,8 +65,8 @@ func (s *Sharding) local() *usageReport {
 
 func requestsIn(w crossing.Window, slots *ring.Table, partition int) meta.Requests {
 	first, last := slots.Range(partition)
-	middle := slots.Middle(partition)
-	r := meta.Requests{All: w.Requests(first, last), Upper: w.Requests(middle, last), Crossing: w.Crossing(middle)}
+	var r meta.Requests
+	r.All, r.Upper, r.Crossing = w.Within(first, slots.Middle(partition), last)
 	r.PerSecond = r.All * 1000 / max(1, w.Length.Milliseconds())
 	return r
 }

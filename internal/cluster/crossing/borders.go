@@ -17,6 +17,9 @@ const (
 	exactSamples = 256
 	meanSkip     = 64
 
+	// maxWide is the number of requests with keys in several buckets that a period keeps apart.
+	maxWide = 512
+
 	// bulkKeys is the number of keys that count as one further request. A large MSET shares the price of
 	// a two-phase commit among its keys, so a bulk load is no reason against a split.
 	bulkKeys = 32
@@ -48,7 +51,7 @@ func (s *Sampler) Due() bool {
 	return false
 }
 
-// Borders estimates, for any slot, how many of a node's recent requests a border at that slot would
+// Borders estimates, for any range of slots, how many of a node's recent requests within it a new border would
 // divide. It remembers Minute periods, in at most 170 KiB. It is safe for concurrent use.
 type Borders struct {
 	length time.Duration // of a period
@@ -62,9 +65,15 @@ type Borders struct {
 type histogram struct {
 	number  int64 // of the period
 	samples int
-	// requests counts by the lowest slot. enters and leaves count the requests with keys in several
-	// buckets, by the lowest and by the highest slot.
-	requests, enters, leaves [buckets]int64
+	narrow  [buckets]int64 // the requests whose keys are in one bucket
+	wide    []wideRequests // the others
+}
+
+// wideRequests are requests with keys in several buckets. Both ends are kept, because a later split may
+// put them into different partitions.
+type wideRequests struct {
+	first, last     uint16 // buckets
+	count, weighted int64
 }
 
 // NewBorders returns a Borders whose periods have this length. The times of its methods are
@@ -87,26 +96,46 @@ func (b *Borders) Note(now time.Duration, s *Sampler, span Span, weight int) {
 		h = &histogram{number: number}
 		b.periods[number%int64(len(b.periods))] = h
 	}
-	h.requests[first] += count * int64(weight)
-	if first != last {
-		h.enters[first] += count
-		h.leaves[last] += count
+	if first == last {
+		h.narrow[first] += count * int64(weight)
+	} else {
+		b.addWide(h, wideRequests{first, last, count, count * int64(weight)})
 	}
 	h.samples++
 	*s = Sampler{}
 	if h.samples >= exactSamples {
 		// The distances vary, so that the samples do not follow a rhythm of the client.
-		b.draws = b.draws*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
-		s.skipped = uint32(b.draws>>33) % (2*meanSkip - 1)
+		s.skipped = uint32(b.draw(2*meanSkip - 1))
 		s.left = s.skipped
+	}
+}
+
+// draw returns a random number below n. It needs mu.
+func (b *Borders) draw(n int64) int64 {
+	b.draws = b.draws*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
+	return int64(b.draws>>33) % n
+}
+
+// addWide adds r to h. Without room, it joins r with a random element. Each of the two gives the sum its
+// buckets with a probability that is its share, so the estimates have no bias. It needs mu.
+func (b *Borders) addWide(h *histogram, r wideRequests) {
+	if len(h.wide) < maxWide {
+		h.wide = append(h.wide, r)
+		return
+	}
+	sum := &h.wide[b.draw(maxWide)]
+	sum.count += r.count
+	sum.weighted += r.weighted
+	if b.draw(sum.count) < r.count {
+		sum.first, sum.last = r.first, r.last
 	}
 }
 
 // Window has the requests of the present period and of some before it.
 type Window struct {
 	Length time.Duration
-	// Sums over the buckets below the index; nil: no request.
-	requests, crossing []int64
+	narrow []int64 // sums over the buckets below the index; nil: no request
+	wide   []wideRequests
 }
 
 // Window returns the requests of the present period and of so many before it, at most Minute.
@@ -118,32 +147,39 @@ func (b *Borders) Window(now time.Duration, periods int) Window {
 		if h == nil || h.number < int64(now/b.length)-int64(periods) {
 			continue
 		}
-		if w.requests == nil {
-			w.requests, w.crossing = make([]int64, buckets+1), make([]int64, buckets+1)
+		if w.narrow == nil {
+			w.narrow = make([]int64, buckets+1)
 		}
-		var requests, crossing int64
-		for i := range buckets {
-			requests += h.requests[i]
-			crossing += h.enters[i] - h.leaves[i]
-			w.requests[i+1] += requests
-			w.crossing[i+1] += crossing
+		var sum int64
+		for i, requests := range h.narrow {
+			sum += requests
+			w.narrow[i+1] += sum
 		}
+		w.wide = append(w.wide, h.wide...)
 	}
 	return w
 }
 
-// Requests returns the number of requests whose lowest slot is from first to last.
-func (w Window) Requests(first, last uint16) int64 {
-	if w.requests == nil {
-		return 0
+// Within counts the requests whose slots are all from first to last. upper are those with no slot below
+// the border at, and crossing those with slots on both sides of it. A request from before a split that
+// has keys outside the range is left out: it needs the coordinator with or without the new border.
+func (w Window) Within(first, at, last uint16) (all, upper, crossing int64) {
+	if w.narrow == nil {
+		return 0, 0, 0
 	}
-	return w.requests[(last+1)/bucketSlots] - w.requests[first/bucketSlots]
-}
-
-// Crossing returns the number of requests with a slot below at, and another one from at on.
-func (w Window) Crossing(at uint16) int64 {
-	if w.crossing == nil {
-		return 0
+	from, end := first/bucketSlots, (last+1)/bucketSlots
+	border := at / bucketSlots
+	all, upper = w.narrow[end]-w.narrow[from], w.narrow[end]-w.narrow[border]
+	for _, r := range w.wide {
+		if r.first < from || r.last >= end {
+			continue
+		}
+		all += r.weighted
+		if r.first >= border {
+			upper += r.weighted
+		} else if r.last >= border {
+			crossing += r.count
+		}
 	}
-	return w.crossing[at/bucketSlots]
+	return all, upper, crossing
 }

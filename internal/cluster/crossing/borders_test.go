@@ -1,6 +1,7 @@
 package crossing
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -19,13 +20,19 @@ func spanOf(slots ...uint16) (s Span) {
 func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint16Range(0, ring.Slots-1), 0, 4)
-		at := bucketSlots * rapid.Uint16Range(1, buckets-1).Draw(t, "border")
+		border := rapid.Uint16Range(1, buckets-1).Draw(t, "border")
+		at := bucketSlots * border
+		first := bucketSlots * rapid.Uint16Range(0, border-1).Draw(t, "first")
+		last := bucketSlots*(buckets-rapid.Uint16Range(0, buckets-1-border).Draw(t, "behind")) - 1
 		b := NewBorders(Period)
 		var s Sampler
 		var all, upper, crossing int64
 		for _, slots := range rapid.SliceOfN(keys, 0, 50).Draw(t, "requests") {
 			if s.Due() {
 				b.Note(0, &s, spanOf(slots...), 1)
+			}
+			if slices.ContainsFunc(slots, func(slot uint16) bool { return slot < first || slot > last }) {
+				continue
 			}
 			below, above := false, false
 			for _, slot := range slots {
@@ -41,8 +48,8 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 				all++
 			}
 		}
-		w := b.Window(0, 1)
-		got := [3]int64{w.Requests(0, ring.Slots-1), w.Requests(at, ring.Slots-1), w.Crossing(at)}
+		var got [3]int64
+		got[0], got[1], got[2] = b.Window(0, 1).Within(first, at, last)
 		if want := [3]int64{all, upper, crossing}; got != want {
 			t.Fatalf("all, upper and crossing requests: %v, want %v", got, want)
 		}
@@ -58,14 +65,16 @@ func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
 			continue
 		}
 		samples++
-		if i%4 == 0 {
+		switch i % 4 {
+		case 0:
 			b.Note(0, &s, spanOf(100, 9000), 1)
-		} else {
+		case 1:
+			b.Note(0, &s, spanOf(100, 5000), 1)
+		default:
 			b.Note(0, &s, spanOf(100), 1)
 		}
 	}
-	w := b.Window(0, 1)
-	all, crossing := w.Requests(0, ring.Slots-1), w.Crossing(8192)
+	all, _, crossing := b.Window(0, 1).Within(0, 8192, ring.Slots-1)
 	if all < requests-2*meanSkip || all > requests || crossing < all*23/100 || crossing > all*27/100 {
 		t.Errorf("%d requests, %d of them cross", all, crossing)
 	}
@@ -76,18 +85,39 @@ func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
 
 func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 	b := NewBorders(Period)
+	requests := func(now time.Duration, periods int) int64 {
+		all, _, _ := b.Window(now, periods).Within(0, 16, 31)
+		return all
+	}
 	b.Note(9*time.Second, new(Sampler), spanOf(1), 1)
 	for _, tc := range []struct {
 		now           time.Duration
 		recent, whole int64
 	}{{19 * time.Second, 1, 1}, {20 * time.Second, 0, 1}, {69 * time.Second, 0, 1}, {70 * time.Second, 0, 0}} {
-		recent, whole := b.Window(tc.now, 1).Requests(0, 15), b.Window(tc.now, Minute).Requests(0, 15)
+		recent, whole := requests(tc.now, 1), requests(tc.now, Minute)
 		if recent != tc.recent || whole != tc.whole {
 			t.Errorf("at %v: %d recent requests, %d in the minute", tc.now, recent, whole)
 		}
 	}
 	b.Note(70*time.Second, new(Sampler), spanOf(1), 5) // it takes the place of the first period
-	if got := b.Window(70*time.Second, Minute).Requests(0, 15); got != 5 {
+	if got := requests(70*time.Second, Minute); got != 5 {
 		t.Errorf("%d requests, want 5", got)
+	}
+}
+
+func TestBorders_RequestsFromBeforeASplitDoNotCrossWithinItsHalves(t *testing.T) {
+	const half = ring.Slots / 2
+	b := NewBorders(Period)
+	b.Note(0, new(Sampler), spanOf(100, ring.Slots-100), 1)
+	b.Note(0, new(Sampler), spanOf(100), 1)
+	w := b.Window(0, Minute)
+	if all, _, crossing := w.Within(0, half, ring.Slots-1); all != 2 || crossing != 1 {
+		t.Errorf("before the split, %d of %d requests cross", crossing, all)
+	}
+	if all, _, crossing := w.Within(0, half/2, half-1); all != 1 || crossing != 0 {
+		t.Errorf("in the lower half, %d of %d requests cross", crossing, all)
+	}
+	if all, _, crossing := w.Within(half, half+half/2, ring.Slots-1); all != 0 || crossing != 0 {
+		t.Errorf("in the upper half, %d of %d requests cross", crossing, all)
 	}
 }
