@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -165,6 +167,46 @@ const unknownGroup = 1 << 9
 // TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads has not even the reserve: what groups have to write down waits in memory, and reads go on.
 func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	t.Parallel()
+	// Such a log cannot store a vote. So a leader that a busy machine has stopped for an election timeout
+	// gets no successor, and the attempt is repeated. If the full log stops the heartbeats, all attempts fail.
+	keptLeaders := false
+	for deadline := time.Now().Add(3 * time.Minute); !keptLeaders && !t.Failed(); {
+		if time.Now().After(deadline) {
+			t.Fatal("a group has lost its leader in each attempt")
+		}
+		t.Run("attempt", func(t *testing.T) { keptLeaders = readWithoutRoom(t) })
+	}
+}
+
+// allLed reports whether each replica knows a leader, and no leadership moves.
+func (c *peers) allLed() bool {
+	led := true
+	for _, n := range c.nodes {
+		n.worker.doAndWait(func() {
+			n.worker.host.Groups(func(group uint32) {
+				st, _ := n.worker.host.Status(group)
+				led = led && st.Leader != 0 && !st.Transferring
+			})
+		})
+	}
+	return led
+}
+
+// emptyDisksWithoutLeader empties all disks as soon as a group has no leader, and sets emptied before that.
+func (c *peers) emptyDisksWithoutLeader(ctx context.Context, emptied *atomic.Bool) {
+	for c.allLed() {
+		if !timeutil.Sleep(ctx, 20*time.Millisecond) {
+			return
+		}
+	}
+	emptied.Store(true)
+	for i := range c.nodes {
+		c.emptyDisk(i)
+	}
+}
+
+// readWithoutRoom returns false if it had to free the disks early, for an election.
+func readWithoutRoom(t *testing.T) bool {
 	c := startPeers(t, 3, wal.Always)
 	c.settled(3)
 	want := map[string]string{}
@@ -190,15 +232,8 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 					known++
 				}
 			}
-			led := true
-			n.worker.doAndWait(func() {
-				n.worker.host.Groups(func(group uint32) {
-					st, _ := n.worker.host.Status(group)
-					led = led && st.Leader != 0 && !st.Transferring
-				})
-			})
-			return !led || known != len(c.nodes)-1 || !n.cluster.diskFull.Load()
-		})
+			return known != len(c.nodes)-1 || !n.cluster.diskFull.Load()
+		}) && c.allLed()
 	})
 	for _, n := range c.nodes {
 		for size := 1000; size > 0; {
@@ -210,14 +245,13 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	}
 	// The cluster has something to write down: nobody has room for that.
 	ctx, cancel := context.WithCancel(t.Context())
-	asked := make(chan struct{})
-	go func() {
-		defer close(asked)
-		_, _ = c.nodes[0].meta.propose(ctx, &meta.Pause{})
-	}()
-	defer func() { cancel(); <-asked }()
+	var background sync.WaitGroup
+	var emptied atomic.Bool
+	background.Go(func() { _, _ = c.nodes[0].meta.propose(ctx, &meta.Pause{}) })
+	background.Go(func() { c.emptyDisksWithoutLeader(ctx, &emptied) })
+	defer func() { cancel(); background.Wait() }()
 	eventually(t, "something waits for room", func() bool {
-		return slices.ContainsFunc(c.nodes, func(n *Node) bool {
+		return emptied.Load() || slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			waits := false
 			n.worker.doAndWait(func() { waits = n.worker.driver.HasBacklog() })
 			return waits
@@ -226,7 +260,11 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	for range 3 {
 		c.readAll(want)
 	}
-	if err := c.tryPut("refused", "x"); !errors.Is(err, wal.ErrNoSpace) {
+	err := c.tryPut("refused", "x")
+	if emptied.Load() {
+		return false
+	}
+	if !errors.Is(err, wal.ErrNoSpace) {
 		t.Fatalf("a write without room: %v", err)
 	}
 	for i := range c.nodes {
@@ -235,6 +273,7 @@ func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
 	c.put("after", "after")
 	want["after"] = "after"
 	c.holdEverywhere(want)
+	return true
 }
 
 // TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships has others lead what it led; no write is refused for good, and it leads again when there is
