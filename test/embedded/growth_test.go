@@ -176,3 +176,39 @@ func TestGrowth_ClientsThatDependOnOneShardKeepIt(t *testing.T) {
 		})
 	}
 }
+
+// Where shards are hidden, the proxy takes over its own reads that fail, but not those of the native protocol.
+func TestGrowth_NativeReadBesideHiddenShardsOutlastsTheLossOfItsLeader(t *testing.T) {
+	t.Parallel()
+	g := startGrowing(t, 2, time.Hour)
+	g.admin(`{"op":"settings","key":"one-shard","value":"on"}`)
+	g.admin(`{"op":"split","partition":0,"force":true}`)
+	awaitPartitions(t, g.db, 2)
+	g.settle() // each node leads one
+	keys, stays := []string{"a", "b"}, g.Nodes()[0]
+	dialRESP3(t, stays.Addr(), "MSET a 1 b 1")
+	native, err := client.Open(t.Context(), client.Options{Addresses: g.Addrs()[:1], Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer native.Close()
+	if err := g.Stop(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	results := make(chan error, len(keys))
+	for _, key := range keys {
+		go func() {
+			_, err := native.Get(t.Context(), key)
+			results <- err
+		}()
+	}
+	soon(t, "2", func() string { return fmt.Sprint(stays.Facts().Cluster.Partitions.WithoutLeader) })
+	if _, err := g.Restart(1); err != nil {
+		t.Fatal(err)
+	}
+	for range keys {
+		if err := <-results; err != nil {
+			t.Error(err)
+		}
+	}
+}
