@@ -2,7 +2,7 @@ package main
 
 import "github.com/prakashpandey/vegadb/internal/base/mutant"
 
-// inPlanner has a mutant for each rule of automatic splits, and of zones.
+// inPlanner has a mutant for each rule of automatic splits, of zones, and of the relay.
 var inPlanner = []entry{
 	{mutant.SplitSmallCluster, "partitions are split for balance although every node has all data",
 		"meta `splitPolicy.tooWide`",
@@ -37,4 +37,10 @@ var inPlanner = []entry{
 	{mutant.MetaInOneZone, "one zone has the majority of the meta group",
 		"meta `onlyFewSurviveAZone`",
 		"cluster/meta", "TestZones_MetaGroupSurvivesTheLossOfAnyZone", false},
+	{mutant.RelayHidesSilent, "the relay does not name the members that it does not hear",
+		"relay `Table.Since`",
+		"cluster/relay", "TestTable_DropsSilentAndRemovedNodes", false},
+	{mutant.RelaySkipsGap, "a node takes an update of the relay although it has missed the one before",
+		"relay `Cursor.After`",
+		"cluster/relay", "TestTable_OneAnswerRepairsLostAndLateUpdates", false},
 }

@@ -84,6 +84,7 @@ var clusterMutants = map[mutant.Bug]string{
 	mutant.EarlyParentSnapshot: "-partitions 1 -nodes 3 -faults kill,power -features splits,traps",
 	mutant.UnannouncedSplit:    "-partitions 1 -nodes 3 -faults none -features splits,watches",
 	mutant.SplitTooFew:         onePartition + "-nodes 4 -faults none -features auto-splits -safety-ms 100",
+	mutant.RelayHidesSilent:    "-scale -nodes 13 -partitions 4 -clients 1 -rate 1",
 	mutant.LateCopy:            "-nodes 3 -faults none -features quiet-split -safety-ms 100",
 	mutant.SecondCluster:       "-faults none -features wiped",
 	mutant.StuckClock:          "-faults none -features wrong-clock",
