@@ -1,11 +1,13 @@
 package vegadb
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
 // Version is the version of this source tree.
@@ -19,9 +21,12 @@ func Build() string { return version.Build() }
 // docs/configuration.md describes them.
 type Config struct {
 	config.Server
-	// Import is a snapshot file of Redis or Valkey with which a new node begins. Its data directory
-	// must be new.
+	// Import is a backup, or a snapshot file of Redis or Valkey, with which a new node begins. Its data
+	// directory must be new.
 	Import string
+	// ObjectStore opens a URL that begins with s3://. vega-server sets it, so that other programs need not
+	// link a library for S3. nil: such URLs are refused.
+	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
 	// Logger receives the node's log. Default: no log.
 	Logger *slog.Logger
 	// OnFatal is called when the node could lose data if it continued, for example after a failed fsync. It

@@ -26,19 +26,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/local"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
 // Config has the fields of vegadb.Config, which describes them.
 type Config struct {
 	config.Server
-	Import     string
-	Logger     *slog.Logger
-	OnFatal    func(error)
-	OnShutdown func()
-	OnSettings func(old, now *config.Server) error
-	OnRewrite  func(now *config.Server) error
-	Machine    *node.Machine
+	Import      string
+	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)
+	Logger      *slog.Logger
+	OnFatal     func(error)
+	OnShutdown  func()
+	OnSettings  func(old, now *config.Server) error
+	OnRewrite   func(now *config.Server) error
+	Machine     *node.Machine
 }
 
 // Node is a running node. Its methods are safe for concurrent use.
@@ -87,7 +89,7 @@ func Launch(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil && cfg.Machine == nil {
 		return nil, err
 	}
-	if err := vfs.CheckLocal(cfg.Import); err != nil {
+	if err := cfg.checkImport(); err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}
 	if cfg.Import != "" && cfg.Join != "" {
@@ -193,6 +195,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 		SettingsChanged: n.cfg.OnSettings,
 		RewriteSettings: n.cfg.OnRewrite,
 		Facts:           func() any { return n.Facts() },
+		WriteRDB:        n.writeRDB,
 		Traces:          n.traces,
 		TraceEvery:      n.cfg.TraceEvery,
 	}
@@ -243,6 +246,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		SnapshotRate:     c.SnapshotRate,
 		SweepBudget:      c.SweepBudget,
 		Import:           c.Import,
+		OpenImport:       c.openImport,
 		MaxValueBytes:    c.MaxValueBytes,
 		Logger:           c.Logger,
 		OnFatal:          c.OnFatal,

@@ -3,17 +3,13 @@ package app
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/version"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/server/console"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -65,20 +61,4 @@ func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
 	here, there := net.Pipe()
 	n.server.ServeUser(there, from, user)
 	return here
-}
-
-// backup writes a backup of the cluster as a tar archive.
-func (n *Node) backup(ctx context.Context, w io.Writer) error {
-	db, err := client.Open(ctx, client.Options{
-		Addresses:   []string{n.advertised()},
-		Name:        "console",
-		Connections: 1,
-		Dial:        n.dialNode,
-	})
-	if err != nil {
-		return err
-	}
-	defer db.Close()
-	_, err = backup.Stream(ctx, db, w, backup.Options{Program: "vega-server " + version.Build()})
-	return err
 }

@@ -5,12 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"runtime"
-	"syscall"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -19,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// importer fills a new node with the data of a snapshot file of Redis or Valkey. One goroutine
-// divides the file into values and sorts them by partition, and the others decode them and store
+// importer fills a new node with the data of a backup, or of a snapshot file of Redis or Valkey. One goroutine
+// divides such a file into values and sorts them by partition, and the others decode them and store
 // them in the tables. Then each partition gets a snapshot, as if it had executed one log entry.
 //
 //	file ─▶ read ─▶ importBatch ─▶ store ─▶ tables ─▶ snapshots
@@ -30,7 +29,8 @@ import (
 type importer struct {
 	commands *command.Table
 	*disk
-	file       string
+	file       string // for messages
+	open       func(context.Context) (ImportSource, error)
 	partitions []*Partition
 	slots      *ring.Table
 	memory     *store.Memory
@@ -54,6 +54,7 @@ func (n *Node) importer() *importer {
 		commands:   n.opts.Commands,
 		disk:       &n.disk,
 		file:       n.opts.Import,
+		open:       n.opts.OpenImport,
 		partitions: n.present(),
 		slots:      n.slots.Load(),
 		memory:     n.memory,
@@ -135,36 +136,19 @@ func (i *importer) publish(ctx context.Context, p *Partition, loaded *snapshot.L
 	return nil
 }
 
-// read stores the keys of the file in the tables.
+// read stores the keys of the source in the tables.
 func (i *importer) read(ctx context.Context) error {
 	began := time.Now()
-	f, err := vfs.OS().Open(i.file)
-	if err != nil {
-		return fmt.Errorf("import: %w", err)
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return fmt.Errorf("import: %w", err)
-	}
 	i.progress.begin("import")
-	i.progress.total.Store(size)
-	r, err := rdb.NewReader(f)
-	if errors.Is(err, syscall.EISDIR) {
-		err = errors.New("this is a directory, not a snapshot file; vega-client load reads append-only directories")
-	}
+	from, err := i.open(ctx)
 	if err != nil {
-		return fmt.Errorf("import %s: %w", i.file, err)
+		return fmt.Errorf("import: %w", err)
 	}
-	keys, err := i.storeAll(ctx, r, size)
-	if err == nil {
-		err = r.CheckEnd()
-	}
-	if errors.Is(err, rdb.ErrCommandsFollow) {
-		err = fmt.Errorf("%w; nothing was imported: start without --import, and use vega-client load", err)
-	}
-	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
-		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)
+	var keys int
+	if from.File != nil {
+		keys, err = i.readRDB(ctx, from.File)
+	} else {
+		keys, err = i.readBackup(ctx, &from)
 	}
 	if err != nil {
 		return fmt.Errorf("import %s: %w", i.file, err)
@@ -177,6 +161,39 @@ func (i *importer) read(ctx context.Context) error {
 		})
 		p.Table.SetTime(i.now)
 	}
+	i.logger.Info("imported", "file", i.file, "keys", keys, "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// readRDB stores the keys of a snapshot file of Redis or Valkey, and closes it.
+func (i *importer) readRDB(ctx context.Context, f snapshot.File) (keys int, err error) {
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return 0, err
+	}
+	i.progress.total.Store(size)
+	in, sequential := f.(io.Reader) // a pipe has no offsets
+	if !sequential {
+		in = io.NewSectionReader(f, 0, size)
+	}
+	r, err := rdb.NewReader(in)
+	if err != nil {
+		return 0, err
+	}
+	keys, err = i.storeAll(ctx, r, size)
+	if err == nil {
+		err = r.CheckEnd()
+	}
+	if errors.Is(err, rdb.ErrCommandsFollow) {
+		err = fmt.Errorf("%w; nothing was imported: start without --import, and use vega-client load", err)
+	}
+	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
+		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)
+	}
+	if err != nil {
+		return 0, err
+	}
 	i.libraries = r.Libraries
 	for _, what := range r.LeftOut {
 		i.logger.Warn("not imported", "file", i.file, "what", what)
@@ -185,6 +202,5 @@ func (i *importer) read(ctx context.Context) error {
 		i.logger.Warn("this file is only the base of an append-only directory: vega-client load DIR also "+
 			"loads the later writes", "file", i.file)
 	}
-	i.logger.Info("imported", "file", i.file, "keys", keys, "took", time.Since(began).Round(time.Millisecond))
-	return nil
+	return keys, nil
 }

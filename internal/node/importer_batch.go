@@ -178,8 +178,5 @@ func (w *importWorker) store(b *importBatch) error {
 			}
 		}
 	}
-	if w.memory.Over() {
-		return fmt.Errorf("the data needs more than memory-limit (%d bytes)", w.memory.Limit())
-	}
-	return nil
+	return w.checkMemory()
 }

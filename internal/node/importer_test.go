@@ -47,9 +47,16 @@ func snapshotOfRedis(t *testing.T, n int) string {
 	return path
 }
 
+func opening(file string) func(context.Context) (ImportSource, error) {
+	return func(context.Context) (ImportSource, error) {
+		f, err := vfs.OS().Open(file)
+		return ImportSource{File: f}, err
+	}
+}
+
 func importing(disk vfs.FS, file string) Options {
 	o := smallOptions(disk, wal.Always)
-	o.Import = file
+	o.Import, o.OpenImport = file, opening(file)
 	return o
 }
 
@@ -149,6 +156,7 @@ func TestImport_NeedsANewDirectoryAndAWholeFile(t *testing.T) {
 func TestImport_LeavesANodeAlone(t *testing.T) {
 	o := peerOptions(vfs.NewMem(), wal.Always)
 	o.Import = snapshotOfRedis(t, 50)
+	o.OpenImport = opening(o.Import)
 	for _, o.Import = range []string{o.Import, ""} {
 		n, err := Open(o)
 		if err != nil {

@@ -53,8 +53,10 @@ type Options struct {
 	Commands *command.Table
 
 	Machine
-	Dir    string // data directory; "": store nothing on disk
-	Import string // a snapshot file of Redis or Valkey with the first data of a new node
+	Dir string // data directory; "": store nothing on disk
+	// Import names the first data of a new node, and OpenImport opens it. "": the node begins empty.
+	Import     string
+	OpenImport func(context.Context) (ImportSource, error)
 
 	// Partitions is the number with which the directory begins. 0 means the existing number, the
 	// cluster's number, or a default with automatic splits.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -105,7 +104,10 @@ func (j *backupJob) take(
 
 // backupFolder returns the folder of a path or an s3:// URL.
 func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, error) {
-	if !strings.HasPrefix(place, s3.Scheme) {
+	if err := backup.CheckPlace(place); err != nil {
+		return nil, &usageError{err: err}
+	}
+	if !backup.IsObjectURL(place) {
 		return backup.Local(vfs.OS(), place), localPaths(place)
 	}
 	dir, err := s3.Open(ctx, place)

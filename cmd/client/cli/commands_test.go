@@ -84,7 +84,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		args    []string
 	}{
 		{"want s3://BUCKET/PREFIX", []string{"cluster", "backup", "s3://key:secret@bucket/x"}},
-		{"URLs (gs://…) are not supported", []string{"cluster", "backup", "verify", "gs://bucket/x"}},
+		{"URLs (gs://…) are not supported: give a local path or s3://", []string{"cluster", "backup", "verify", "gs://bucket/x"}},
 		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
 		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},
 		{"the path is empty", []string{"cluster", "backup", ""}},

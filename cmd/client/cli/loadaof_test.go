@@ -93,7 +93,7 @@ func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
 	for want, file := range map[string]string{
 		"commands follow": fileWith(t, dir, "appendonly.aof", snapshotOfN+incrN),
 		"unknown data":    fileWith(t, dir, "dump.rdb", snapshotOfN+"more"),
-		"URLs":            "s3://bucket/dump.rdb",
+		"URLs":            "gs://bucket/dump.rdb",
 	} {
 		cfg := vegadb.DefaultConfig()
 		cfg.Addr, cfg.AdminAddr, cfg.ProxyAddr = "127.0.0.1:0", "", "none"

@@ -32,7 +32,8 @@ func Run(env *Env) int {
 		return runServer(env, c, p.Table.FilePath(cmd.Flags(), env.Environ), *importing)
 	})
 	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
-	importing = root.Flags().String("import", "", "begin with the data of a snapshot file of Redis or Valkey")
+	importing = root.Flags().String("import", "",
+		"begin with the data of a backup, or of a snapshot file of Redis or Valkey: a path or s3://…")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
 		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p),
 		p.Version(fmt.Sprintf("peer protocol %d", transport.NewestVersion)), p.Licenses())
@@ -55,6 +56,7 @@ Usage:
   VEGA_LOG_FORMAT=json vega-server                      settings from the environment
   vega-server config --from redis.conf > vega.toml      settings from those of a Redis or Valkey
   vega-server --import /var/lib/redis/dump.rdb          a new node with the data of a Redis or Valkey
+  vega-server --import s3://my-bucket/vegadb/monday     a new node with the data of a backup
   vega-server --dev 3                                   a cluster of three nodes in one process
   vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file cluster.secret …
                                                         one more node of a cluster

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
 // running is a node that was launched and has not stopped yet.
@@ -26,7 +27,7 @@ type running struct {
 }
 
 // runServer runs a node until a signal, a client or a failure stops it. file is the configuration
-// file, and importing the snapshot with which a new node begins; "": none.
+// file, and importing the data with which a new node begins; "": none.
 func runServer(env *Env, c config.Server, file, importing string) error {
 	level := new(slog.LevelVar)
 	r := &running{
@@ -45,10 +46,11 @@ func runServer(env *Env, c config.Server, file, importing string) error {
 	heap.Store(c.HeapBytes())
 	defer commandline.LimitHeap(heap.Load)()
 	node, err := r.launch(vegadb.Config{
-		Server:    c,
-		Import:    importing,
-		OnRewrite: rewriter(file, start, c.MemoryLimit),
-		Logger:    r.logger,
+		Server:      c,
+		Import:      importing,
+		ObjectStore: s3.Open,
+		OnRewrite:   rewriter(file, start, c.MemoryLimit),
+		Logger:      r.logger,
 		OnFatal: func(err error) {
 			fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
 				commandline.OneLine(err.Error()))

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -39,16 +38,19 @@ var remotePath = regexp.MustCompile(`^([\w.-]+@[A-Za-z][\w.-]*|([\w.-]+@)?\d+(\.
 // CheckLocal returns an error if a user's path is a URL, a path on another machine, or "-". The
 // operating system would accept them: s3://bucket/x is the folder x in a local folder "s3:". The
 // error leaves out the rest of the URL, which may contain a password.
-func CheckLocal(path string) error {
+func CheckLocal(path string) error { return CheckPath(path, "a local path") }
+
+// CheckPath is CheckLocal for a caller that has other choices too. The error tells the user to give wanted.
+func CheckPath(path, wanted string) error {
 	if path == "-" {
-		return errors.New("- (standard input or output) is not supported here: give a local path")
+		return fmt.Errorf("- (standard input or output) is not supported here: give %s", wanted)
 	}
 	if scheme := urlScheme.FindString(path); scheme != "" {
-		return fmt.Errorf("URLs (%s/…) are not supported: give a local path, and copy the data with another tool",
-			scheme)
+		return fmt.Errorf("URLs (%s/…) are not supported: give %s, and copy the data with another tool",
+			scheme, wanted)
 	}
 	if host := remotePath.FindString(path); host != "" {
-		return fmt.Errorf("paths on other machines (%s…) are not supported: give a local path", host)
+		return fmt.Errorf("paths on other machines (%s…) are not supported: give %s", host, wanted)
 	}
 	return nil
 }

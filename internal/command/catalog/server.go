@@ -48,6 +48,19 @@ func serverCommands() []*command.Spec {
 			Summary: "Starts writing a snapshot in the background, after which the log is shorter.",
 		},
 		{
+			Name: "sync", Arity: 1,
+			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
+			Since: "1.0.0", Complexity: everyKey,
+			Summary: "Sends the whole cluster as a snapshot file of Redis, for redis-cli --rdb.",
+		},
+		{
+			Name: "replconf", Arity: -1, Since: "3.0.0", Complexity: "O(1)",
+			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagLoading | command.FlagStale |
+				command.FlagAllowBusy,
+			Syntax:  "[setting:(option value)]...",
+			Summary: "Sets the options of SYNC.",
+		},
+		{
 			Name: "lolwut", Arity: -1, Flags: command.FlagReadOnly | command.FlagFast,
 			Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
 			Summary: "Returns the version of VegaDB.",

@@ -48,6 +48,9 @@ func newWriter(w io.Writer, signature string) *Writer {
 	return out
 }
 
+// TrustKeys lets the writer remember no keys. The caller must add each key only once.
+func (w *Writer) TrustKeys() { w.seen = nil }
+
 func (w *Writer) write(b []byte) {
 	if w.err == nil {
 		w.sum = checksum(w.sum, b)
@@ -93,11 +96,13 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	if len(payload) < trailerBytes+1 {
 		return ErrChecksum
 	}
-	hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
-	if _, twice := w.seen[hash]; twice {
-		return w.err
+	if w.seen != nil {
+		hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
+		if _, twice := w.seen[hash]; twice {
+			return w.err
+		}
+		w.seen[hash] = struct{}{}
 	}
-	w.seen[hash] = struct{}{}
 	convert := ForRedis
 	if w.valkey {
 		convert = ForValkey

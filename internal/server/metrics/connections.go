@@ -39,8 +39,9 @@ const (
 	ClosedHandshakeTimeout
 	ClosedFrameTimeout
 	ClosedWriteTimeout
-	ClosedKilled // CLIENT KILL
-	CloseReasons // number of reasons
+	ClosedKilled     // CLIENT KILL
+	ClosedFailedSync // the file for SYNC could not be completed
+	CloseReasons     // number of reasons
 )
 
 // String returns the value of the metric's label.
@@ -48,6 +49,6 @@ func (r CloseReason) String() string {
 	return [CloseReasons]string{
 		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown",
 		"protocol_error", "http", "input_limit", "output_limit", "buffer_limit", "idle_timeout",
-		"handshake_timeout", "frame_timeout", "write_timeout", "killed",
+		"handshake_timeout", "frame_timeout", "write_timeout", "killed", "failed_sync",
 	}[r]
 }

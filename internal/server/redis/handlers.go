@@ -121,6 +121,8 @@ func basicHandlers() map[string]handler {
 			s.conn.Out.OK()
 		},
 		"shutdown": handleShutdown,
+		"replconf": func(s *frontEnd, _ *command.Spec, args [][]byte) { s.download.Configure(&s.conn.Out, args) },
+		"sync":     func(s *frontEnd, _ *command.Spec, _ [][]byte) { s.download.Begin(s.conn) },
 
 		// Channels
 		"subscribe": subscribeHandler(pubsub.Channel), "unsubscribe": unsubscribeHandler(pubsub.Channel),
@@ -151,7 +153,7 @@ func nodeCommands() map[string]*resp.Error {
 	return map[string]*resp.Error{
 		"save": askANode, "bgsave": askANode, "bgrewriteaof": askANode, "lastsave": askANode,
 		"acl|setuser": askANode, "acl|deluser": askANode, "acl|save": askANode,
-		"cluster|slot-stats": askANode, "sentinel|failover": askANode,
+		"cluster|slot-stats": askANode, "sentinel|failover": askANode, "sync": askANode,
 		"shutdown": {Code: "ERR", Text: "clients cannot stop a router; send SIGTERM to its process"},
 	}
 }

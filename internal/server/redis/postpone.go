@@ -15,6 +15,10 @@ func (s *frontEnd) postpone(args [][]byte) {
 
 // RunPostponed executes the stored command. It reports whether the session can continue.
 func (s *frontEnd) RunPostponed() bool {
+	if s.download.Active() {
+		s.download.Continue(s.conn)
+		return false
+	}
 	h := &s.postponed
 	s.conn.Postponed = false
 	args := h.args

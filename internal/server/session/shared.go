@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net/netip"
 	"sync"
@@ -53,6 +54,9 @@ type Options struct {
 	Parameters func(match func(name string) bool) []config.Pair
 	// Facts returns the data for STATS in the native protocol, which is sent as JSON.
 	Facts func() any
+	// WriteRDB writes the whole cluster as a snapshot file of Redis, for SYNC. Without entries, the file has
+	// only the function libraries. A node needs it.
+	WriteRDB func(ctx context.Context, out io.Writer, entries bool) error
 	// Traces gets spans for slow commands, for those that clients trace, and for one in TraceEvery
 	// others (0: none). nil: no traces.
 	Traces     *otlp.Exporter

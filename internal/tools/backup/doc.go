@@ -54,7 +54,8 @@
 // removes old ones, for timers; [Manifest.WriteMetrics] describes it for Prometheus. [Stream] sends
 // one as a tar archive, for the console. [Open] reads the manifest, [Backup.Verify] checks all
 // files, and [Backup.All] iterates over the entries. They can be restored into a cluster with any
-// number of partitions.
+// number of partitions, and [Backup.Load] fills the tables of a new node. [Scan] reads the entries of a
+// running cluster without a copy, and [WriteRDB] makes a snapshot file for Redis of them.
 //
 // # Left out
 //

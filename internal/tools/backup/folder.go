@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -39,6 +40,20 @@ type Folder interface {
 	Delete() error
 	// Lock keeps other processes out until the result is closed. Errors: vfs.ErrLocked, errors.ErrUnsupported.
 	Lock() (io.Closer, error)
+}
+
+// ObjectScheme begins the URL of a folder in object storage.
+const ObjectScheme = "s3://"
+
+// IsObjectURL reports whether a place is in object storage.
+func IsObjectURL(place string) bool { return strings.HasPrefix(place, ObjectScheme) }
+
+// CheckPlace returns an error unless a user's input is a local path or begins with s3://.
+func CheckPlace(place string) error {
+	if IsObjectURL(place) {
+		return nil
+	}
+	return vfs.CheckPath(place, "a local path or "+ObjectScheme+"BUCKET/PREFIX")
 }
 
 const (

@@ -14,10 +14,7 @@ import (
 )
 
 // Libraries returns the number of function libraries in the backup.
-func (m *Manifest) Libraries() int {
-	sources, _ := rdb.RestoreLibraries(m.Functions) // checked when the manifest was read or written
-	return len(sources)
-}
+func (m *Manifest) Libraries() int { return len(m.LibrarySources()) }
 
 // addFunctions puts the cluster's function libraries into the manifest. It runs after the
 // partitions, so the backup has every function that has written its entries, unless that

@@ -20,26 +20,13 @@ import (
 // Options.Parallel and Options.Resume have no effect.
 func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifest, error) {
 	t := newTaker(db, nil, o)
-	topology, err := db.Topology(ctx)
+	archive := tar.NewWriter(out)
+	_, err := t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
+		return t.stream(ctx, archive, partition)
+	})
 	if err != nil {
 		return nil, err
 	}
-	t.m = t.newManifest(&topology)
-	t.progress.Of = t.m.Partitions
-	archive := tar.NewWriter(out)
-	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.streamAll(ctx, archive) }); err != nil {
-		t.release(ctx)
-		return nil, err
-	}
-	if err := t.checkSplits(ctx); err != nil {
-		return nil, err
-	}
-	if err := t.addFunctions(ctx); err != nil {
-		return nil, err
-	}
-	t.m.Token = 0
-	t.m.Completed = t.o.Now().UTC().Truncate(time.Second)
-	t.m.sum()
 	text, err := json.MarshalIndent(t.m, "", "  ")
 	if err == nil {
 		err = archive.WriteHeader(&tar.Header{
@@ -55,9 +42,36 @@ func Stream(ctx context.Context, db Cluster, out io.Writer, o Options) (*Manifes
 	return t.m, errors.Join(err, archive.Close())
 }
 
-func (t *taker) streamAll(ctx context.Context, archive *tar.Writer) error {
+// receiver takes the file of a partition.
+type receiver func(ctx context.Context, partition int) (*File, error)
+
+// withoutFolder takes a backup whose files go to receive, one after the other.
+func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest, error) {
+	topology, err := t.db.Topology(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t.m = t.newManifest(&topology)
+	t.progress.Of = t.m.Partitions
+	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.inTurn(ctx, receive) }); err != nil {
+		t.release(ctx)
+		return nil, err
+	}
+	if err := t.checkSplits(ctx); err != nil {
+		return nil, err
+	}
+	if err := t.addFunctions(ctx); err != nil {
+		return nil, err
+	}
+	t.m.Token = 0
+	t.m.Completed = t.o.Now().UTC().Truncate(time.Second)
+	t.m.sum()
+	return t.m, nil
+}
+
+func (t *taker) inTurn(ctx context.Context, receive receiver) error {
 	for _, partition := range t.missing() {
-		f, err := t.stream(ctx, archive, partition)
+		f, err := receive(ctx, partition)
 		if err != nil {
 			return fmt.Errorf("partition %d: %w", partition, err)
 		}

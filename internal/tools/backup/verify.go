@@ -158,8 +158,17 @@ var errStop = errors.New("stop")
 // or a value type that this program does not know.
 func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
+		each := func(e Entry) error {
+			if !yield(e, nil) {
+				return errStop
+			}
+			return nil
+		}
 		for i := range b.Files {
-			err := b.walk(ctx, &b.Files[i], yield)
+			in, err := b.dir.Open(b.Files[i].Name)
+			if err == nil {
+				err = walk(ctx, in, &b.Manifest, &b.Files[i], each)
+			}
 			if err == errStop {
 				return
 			}
@@ -171,31 +180,24 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 	}
 }
 
-func (b *Backup) walk(ctx context.Context, f *File, yield func(Entry, error) bool) error {
-	path := b.dir.Path(f.Name)
-	in, err := b.dir.Open(f.Name)
-	if err != nil {
-		return err
-	}
-	j := joiner{path: path, pass: func(e *store.Entry, value []byte) error {
-		switch {
-		case ctx.Err() != nil:
+// walk passes on the entries of the file f of m, which is open as in. It closes in.
+func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func(Entry) error) error {
+	j := joiner{path: in.Name(), pass: func(e *store.Entry, value []byte) error {
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
-		case !yield(Entry{
+		}
+		return each(Entry{
 			Key:      e.Key,
 			Value:    value,
 			Typed:    e.Kind != store.KindString,
 			ExpireAt: e.ExpireAt,
 			Version:  e.Version,
 			File:     f.Name,
-		}, nil):
-			return errStop
-		}
-		return nil
+		})
 	}}
 	defer j.close()
-	_, err = snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
-		return snapshot.Each(j.take), checkMeta(path, &s, &b.Manifest, f)
+	_, err := snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
+		return snapshot.Each(j.take), checkMeta(j.path, &s, m, f)
 	})
 	if err == nil {
 		err = j.end()

@@ -24,7 +24,7 @@ var mayImport = map[string]string{
 	"cmd/vega-router": "cmd/router/...",
 	"cmd/vega-client": "cmd/client/...",
 
-	".":          "app node server/admin",
+	".":          "app node server/admin tools/backup",
 	"vegadbtest": ". client",
 	"client/...": "client cluster/ring retry",
 	"retry":      "",
@@ -53,6 +53,7 @@ var mayImport = map[string]string{
 	"server/redis/cluster":  "cluster/ring request",
 	"server/redis/clients":  "command request server/metrics server/pubsub server/session storage/store",
 	"server/redis/hotkeys":  "cluster/ring request server/metrics",
+	"server/redis/rdbsync":  "request server/metrics server/session",
 	"server/redis/settings": "request server/proxy server/session",
 
 	// The middle: from a request to the log. Data types do not import each other.

@@ -25,8 +25,10 @@ type folder struct {
 	prefix string // empty, or with a slash at its end
 }
 
-func (f folder) String() string          { return strings.TrimSuffix(f.Path(""), "/") }
-func (f folder) Path(name string) string { return Scheme + f.bucket + "/" + f.prefix + name }
+func (f folder) String() string { return strings.TrimSuffix(f.Path(""), "/") }
+func (f folder) Path(name string) string {
+	return backup.ObjectScheme + f.bucket + "/" + f.prefix + name
+}
 
 func (f folder) Sub(name string) backup.Folder {
 	f.prefix += name + "/"

@@ -21,9 +21,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Scheme begins the URL of a folder.
-const Scheme = "s3://"
-
 const (
 	// stallTime is how long a connection may make no progress.
 	stallTime = time.Minute
@@ -55,7 +52,7 @@ func Open(ctx context.Context, place string) (backup.Folder, error) {
 
 // parseURL returns a prefix that is empty or ends with a slash. As in Amazon's tools, nothing is unescaped.
 func parseURL(place string) (bucket, prefix string, err error) {
-	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(place, Scheme), "/")
+	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(place, backup.ObjectScheme), "/")
 	if s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") {
 		return "", "", errors.New("want s3://BUCKET/PREFIX; credentials and the store's address are " +
 			"taken from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")

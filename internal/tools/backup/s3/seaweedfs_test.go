@@ -191,6 +191,30 @@ func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 		}
 	})
 
+	t.Run("a new node imports a backup or a file of Redis", func(t *testing.T) {
+		dir := w.folder(t, "import")
+		w.take(t, dir, backup.Options{})
+		err := dir.Put("dump.rdb", func(out io.Writer) error { return backup.WriteRDB(t.Context(), w.db, out, true) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, place := range []string{dir.String(), dir.Path(""), dir.Path("dump.rdb")} {
+			node := vegadbtest.Start(t, func(c *vegadb.Config) { c.Import, c.ObjectStore = place, Open })
+			db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := map[string]string{}
+			_, err = backup.Scan(t.Context(), db, backup.Options{}, func(e backup.Entry) error {
+				got[string(e.Key)] = string(e.Value)
+				return nil
+			})
+			if err := errors.Join(err, db.Close()); err != nil || !maps.Equal(got, w.data) {
+				t.Errorf("%s: %d of %d entries: %v", place, len(got), len(w.data), err)
+			}
+		}
+	})
+
 	t.Run("cut uploads and downloads are repeated", func(t *testing.T) {
 		var count atomic.Int64
 		w.breakRequests(t, func(r *http.Request) bool {

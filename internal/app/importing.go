@@ -1,0 +1,63 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// checkImport returns an error if this program cannot read Config.Import.
+func (c *Config) checkImport() error {
+	if backup.IsObjectURL(c.Import) && c.ObjectStore == nil {
+		return errors.New("this program cannot use object storage")
+	}
+	return backup.CheckPlace(c.Import)
+}
+
+// openImport opens Config.Import, which is a file or else a backup.
+func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
+	place := c.Import
+	dir, name := backup.Local(vfs.OS(), filepath.Dir(place)), filepath.Base(place)
+	isFile := true
+	if backup.IsObjectURL(place) {
+		var err error
+		dir, name, err = c.splitObjectURL(ctx, place)
+		if err != nil {
+			return node.ImportSource{}, err
+		}
+		isFile = name != ""
+	} else if info, err := os.Stat(place); err == nil && info.IsDir() {
+		dir, isFile = backup.Local(vfs.OS(), place), false
+	}
+	if isFile {
+		f, err := dir.Open(name)
+		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
+			return node.ImportSource{File: f}, err
+		}
+		dir = dir.Sub(name) // only a request tells an object from a prefix
+	}
+	b, err := backup.Open(dir)
+	if errors.Is(err, backup.ErrNoBackup) {
+		err = fmt.Errorf("not a snapshot file, and %w; vega-client load reads append-only directories", err)
+	}
+	if err != nil {
+		return node.ImportSource{}, err
+	}
+	return node.ImportSource{Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources()}, nil
+}
+
+// splitObjectURL returns the folder and the last part of a URL. That is "" for a bucket, and after a slash.
+func (c *Config) splitObjectURL(ctx context.Context, url string) (dir backup.Folder, name string, err error) {
+	if slash := strings.LastIndexByte(url, '/'); slash >= len(backup.ObjectScheme) {
+		url, name = url[:slash], url[slash+1:]
+	}
+	dir, err = c.ObjectStore(ctx, url)
+	return dir, name, err
+}

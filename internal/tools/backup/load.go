@@ -1,0 +1,61 @@
+package backup
+
+import (
+	"context"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// LibrarySources returns the source code of each function library in the backup.
+func (m *Manifest) LibrarySources() [][]byte {
+	sources, _ := rdb.RestoreLibraries(m.Functions) // checked when the manifest was read or written
+	return sources
+}
+
+// Load passes the entries of all files to sinks, in the form that store.Table.Load takes. It reads at
+// most workers files at a time, and calls newSink before each and done after it. It reads
+// each file once, so a sink may get entries before damage is found: discard them after an error.
+func (b *Backup) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var all sync.WaitGroup
+	turns := make(chan struct{}, workers)
+	for i := 0; i < len(b.Files) && ctx.Err() == nil; i++ {
+		turns <- struct{}{}
+		all.Go(func() {
+			if err := b.load(ctx, &b.Files[i], newSink()); err != nil {
+				cancel(err)
+			}
+			done(b.Files[i].Bytes)
+			<-turns
+		})
+	}
+	all.Wait()
+	return context.Cause(ctx)
+}
+
+func (b *Backup) load(ctx context.Context, f *File, sink snapshot.Sink) error {
+	in, err := b.dir.Open(f.Name)
+	if err != nil {
+		return err
+	}
+	known := func(entries []store.Entry) error {
+		for i := range entries {
+			if kind := entries[i].Kind; types.Table().TypeOf(kind) == nil {
+				return errKind(in.Name(), kind)
+			}
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return sink(entries)
+	}
+	_, err = snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
+		return known, checkMeta(in.Name(), &s, &b.Manifest, f)
+	})
+	return err
+}

@@ -1,0 +1,184 @@
+package backup_test
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)"
+
+func connect(t testing.TB, addrs ...string) *client.Client {
+	t.Helper()
+	db, err := client.Open(t.Context(), client.Options{Addresses: addrs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+// call executes a command and returns its reply in RESP.
+func call(t testing.TB, db *client.Client, args ...string) string {
+	t.Helper()
+	raw := make([][]byte, len(args))
+	for i := range args {
+		raw[i] = []byte(args[i])
+	}
+	reply, err := db.DoRaw(t.Context(), raw, false, 2)
+	if err != nil || reply[0] == '-' {
+		t.Fatalf("%.40q: %s %v", args, reply, err)
+	}
+	return string(reply)
+}
+
+// fillTypes stores a function, a list of several parts, and enough bytes for several pieces.
+func fillTypes(t testing.TB, db *client.Client) {
+	fill(t, db, 200)
+	call(t, db, "FUNCTION", "LOAD", library)
+	list := []string{"RPUSH", "list"}
+	for range 4000 {
+		list = append(list, rand.Text()+strings.Repeat("x", 200))
+	}
+	call(t, db, list...)
+}
+
+// expectCopy starts a node that imports a place, and compares it with the original.
+func expectCopy(t *testing.T, original *client.Client, place string) {
+	t.Helper()
+	db := serve(t, 3, func(c *vegadb.Config) { c.Import = place })
+	scan := func(db *client.Client) map[string]string {
+		all := map[string]string{}
+		_, err := backup.Scan(t.Context(), db, backup.Options{}, func(e backup.Entry) error {
+			all[string(e.Key)] = fmt.Sprint(e.ExpireAt, string(e.Value))
+			return nil
+		})
+		if err != nil || len(all) != 201 {
+			t.Fatalf("%d entries: %v", len(all), err)
+		}
+		return all
+	}
+	equal(t, scan(db), scan(original))
+	if got := call(t, db, "LLEN", "list") + call(t, db, "FCALL", "f", "0"); got != ":4000\r\n:7\r\n" {
+		t.Errorf("the list and the function: %q", got)
+	}
+}
+
+// synchronize sends commands and SYNC, and returns the file, or the first error.
+func synchronize(t *testing.T, addr string, commands ...string) (file []byte, refusal string) {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, strings.Join(append(commands, "SYNC\r\n"), "\r\n"))
+	in, line := bufio.NewReader(conn), "+OK\r\n"
+	for line == "+OK\r\n" {
+		line, _ = in.ReadString('\n')
+	}
+	mark, found := strings.CutPrefix(strings.TrimSpace(line), "$EOF:")
+	if !found {
+		return nil, line
+	}
+	file, err = io.ReadAll(in)
+	file, found = bytes.CutSuffix(file, []byte(mark))
+	if err != nil || !found || len(mark) != 40 {
+		t.Fatalf("%d bytes without the mark %q: %v", len(file), mark, err)
+	}
+	return file, ""
+}
+
+const fileOnly = "REPLCONF capa eof rdb-only 1"
+
+func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
+	cluster := vegadbtest.StartCluster(t, 2)
+	db := connect(t, cluster.Addrs()...)
+	fillTypes(t, db)
+	for _, addr := range []string{cluster.Addrs()[0], cluster.Nodes()[1].ProxyAddr()} {
+		file, refusal := synchronize(t, addr, fileOnly)
+		path := filepath.Join(t.TempDir(), "dump.rdb")
+		if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {
+			t.Fatal(err, refusal)
+		}
+		expectCopy(t, db, path)
+	}
+	file, _ := synchronize(t, cluster.Addrs()[0], fileOnly, "REPLCONF rdb-filter-only functions")
+	if !bytes.Contains(file, []byte("name=lib")) || len(file) > 200 {
+		t.Errorf("only the functions: %.200q", file)
+	}
+}
+
+func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
+	addr := vegadbtest.Start(t).Addr()
+	for want, commands := range map[string][]string{
+		"-ERR SYNC is only for":  {"REPLCONF capa eof"},
+		"-ERR Unrecognized":      {"REPLCONF listening-port 6379"},
+		"-NOPERM User reader":    {"ACL SETUSER reader on >p ~* +@read +replconf", "AUTH reader p", fileOnly},
+		"-ERR Command not allow": {fileOnly, "MULTI"},
+		"":                       {"ACL SETUSER saver on >p +sync +replconf", "AUTH saver p", fileOnly},
+	} {
+		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%q: %q, want %q", commands, got, want)
+		}
+	}
+}
+
+func TestScan_NeverMixesTwoMoments(t *testing.T) {
+	db := serve(t, 2)
+	fill(t, db, 50)
+	for partition, want := range []error{nil, backup.ErrInterrupted} {
+		lost, entries := false, 0
+		_, err := backup.Scan(t.Context(), hooked{db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			if lost || p != partition || body.Offset == 0 {
+				return false, nil
+			}
+			lost, *reply = true, wire.Response{Status: wire.NotFound}
+			return true, nil
+		}}, backup.Options{}, func(backup.Entry) error {
+			entries++
+			return nil
+		})
+		if !errors.Is(err, want) || err == nil && entries != 50 {
+			t.Errorf("partition %d loses its image: %d entries, %v", partition, entries, err)
+		}
+	}
+}
+
+func TestImport_LoadsABackupUnlessItIsDamaged(t *testing.T) {
+	db, dir := serve(t, 2), t.TempDir()
+	fillTypes(t, db)
+	if _, err := backup.Take(t.Context(), db, backup.Local(vfs.OS(), dir), backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	expectCopy(t, db, dir)
+
+	flip(t, vfs.OS(), filepath.Join(dir, "partition-00001.snap"), 200)
+	for place, want := range map[string]string{
+		dir:             "partition-00001.snap",
+		t.TempDir():     "contains no backup",
+		"gs://bucket/x": "a local path or s3://",
+		"s3://bucket/x": "cannot use object storage",
+	} {
+		c := vegadb.DefaultConfig()
+		c.Addr, c.AdminAddr, c.PeerAddr, c.InMemory, c.Import = "127.0.0.1:0", "", "", true, place
+		if _, err := vegadb.Start(c); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", place, err, want)
+		}
+	}
+}
