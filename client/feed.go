@@ -56,7 +56,13 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 		if o.kind != optAfter {
 			return nil, historyError(wire.InvalidArgument, "option "+o.kind.String()+" does not apply here")
 		}
-		begin = func() (history.Position, error) { return source.ParsePosition(o.text) }
+		begin = func() (history.Position, error) {
+			position, err := source.ParsePosition(o.text)
+			if err == nil {
+				_, err = source.endsOf(ctx, []int{0}) // it may be another cluster
+			}
+			return position, err
+		}
 	}
 	position, err := begin()
 	if err != nil {

@@ -44,6 +44,7 @@ type feedCounters struct {
 	waiting   atomic.Int64
 	sent      atomic.Uint64
 	compacted atomic.Uint64
+	large     largePages
 }
 
 // FeedStats returns the number of requests that wait for changes now, the changes that were sent, and

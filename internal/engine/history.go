@@ -59,8 +59,15 @@ func readHistory(c *Conn, r *request.Request) (pending bool, err error) {
 // reply returns an encoded wire.HistoryPiece.
 func (h *historyReader) reply() ([]byte, error) {
 	e := h.engine
-	room := uint64(e.Limits.MaxFrame) - wire.HistoryPieceOverhead - wire.MaxReplyHeader
-	all, err := h.content(room)
+	key := pageKey{h.Partition, h.After, h.flags&wire.HistoryCommands != 0}
+	var all []byte
+	var err error
+	if h.Offset > 0 {
+		all = e.feeds.large.find(key)
+	}
+	if all == nil {
+		all, err = h.content(historyPieceBytes)
+	}
 	if gap, ok := errors.AsType[*history.GapError](err); ok {
 		err = &wire.Error{Status: wire.Compacted, Text: gap.Error()}
 	}
@@ -68,7 +75,12 @@ func (h *historyReader) reply() ([]byte, error) {
 		return nil, err
 	}
 	piece := wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
-	piece.Data = piece.Data[:min(room, uint64(len(piece.Data)))]
+	if len(piece.Data) > historyPieceBytes {
+		piece.Data = piece.Data[:historyPieceBytes]
+		e.feeds.large.keep(key, all)
+	} else if h.Offset > 0 {
+		e.feeds.large.drop(key)
+	}
 	_, cluster := e.Node.Identity()
 	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // the node has formatted it
 	return piece.Append(nil), nil
@@ -104,7 +116,7 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 
 // page returns the records after the index. If there are none, it waits for the first one.
 func (h *historyReader) page() (history.Page, error) {
-	track, _, err := h.partition.History()
+	track, end, err := h.partition.History()
 	if err != nil {
 		return history.Page{}, err
 	}
@@ -114,6 +126,9 @@ func (h *historyReader) page() (history.Page, error) {
 			err = &history.GapError{Partition: h.partition.Number, After: h.After}
 		}
 		return page, err
+	}
+	if end.Index < h.After {
+		h.WaitMs = 0 // this replica lags, or the position is wrong
 	}
 	if err := h.await(track.Changed(h.After)); err != nil {
 		return history.Page{}, err
@@ -127,7 +142,7 @@ func (h *historyReader) page() (history.Page, error) {
 	if err != nil {
 		return history.Page{}, err
 	}
-	if _, end, _ := h.partition.History(); end.Index < h.After { // it has not failed above
+	if _, end, _ = h.partition.History(); end.Index < h.After { // it has not failed above
 		return history.Page{}, errAhead
 	}
 	page, atEnd, err := track.Read(h.After)

@@ -71,6 +71,9 @@ func (t *snapshotReceiver) receive(
 		if err := t.checkWanted(group, to, term, info.Index); err != nil {
 			return err
 		}
+		if group > 0 {
+			t.partitions[group-1].track().Seal(ctx) // a start will not replay the entries before this snapshot
+		}
 		// The replica's first hard state was appended before the worker answered. Make it durable now: a
 		// start that finds a snapshot of a Raft group needs a hard state too. See recoveredNode.CheckGroups.
 		return t.log.Sync(ctx)

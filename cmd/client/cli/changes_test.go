@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 )
 
 func TestChanges_PrintsChanges(t *testing.T) {
@@ -30,4 +33,40 @@ func TestChanges_PrintsChanges(t *testing.T) {
 	first, second := set("c"), set("d")
 	w.run(t, "--json", "changes", "k", "--from", first, "--limit", "1").want(t, exitOK,
 		fmt.Sprintf(`{"key":"k","position":"%s","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
+}
+
+func TestChanges_PrintsTransactionsAndSaysThatAHashIsLeftOut(t *testing.T) {
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory, c.DataDir = false, t.TempDir()
+		c.Fsync, c.Partitions = "never", 2
+	})
+	// first runs a command until changes has printed a line.
+	first := func(args ...string) result {
+		done := make(chan result)
+		go func() { done <- w.run(t, append([]string{"--json", "changes", "--limit", "1"}, args...)...) }()
+		for n := 0; ; n++ {
+			w.run(t, "hset", "h", "f", fmt.Sprint(n))
+			select {
+			case r := <-done:
+				return r
+			default:
+			}
+		}
+	}
+	first("h").want(t, exitOK, `~"value_left_out":"not a byte string"`, "")
+	first().want(t, exitOK, `~"args":["HSET","h","f",`, "")
+
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{w.env["VEGA_ADDR"]}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	feed, err := db.Feed(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.run(t, "-n", "2", "mset", "b", "x\ty", "a", "\xff")
+	from := []string{"changes", "--limit", "1", "--from", feed.Position()}
+	w.run(t, from...).want(t, exitOK, "~1\t2\tSET\tb\tx\\ty\n1\t2\tSET\ta\t", "")
+	w.run(t, append(from, "--json")...).want(t, exitOK, `~"args_base64":["U0VU","YQ==","/w=="]}],"position":"`, "")
 }

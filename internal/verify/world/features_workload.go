@@ -20,6 +20,7 @@ const (
 	featureBatches      = "batches"
 	featureScans        = "scans"
 	featureWatches      = "watches"
+	featureFeed         = "feed"
 	featureBackups      = "backups" // and a restore into a second cluster
 	featureCache        = "cache"   // and a small memory limit with eviction
 )
@@ -43,6 +44,7 @@ var workloadFeatures = []feature{
 	{featureBatches, 10, ""},
 	{featureScans, 7, ""},
 	{featureWatches, 6, "versions,databases"},
+	{featureFeed, 4, "versions"},
 	{featureBackups, 8, ""},
 	{featureCache, 8, "versions,settings,large,expiry,backups,serial,databases"},
 }
@@ -79,5 +81,6 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.UncountedCopy:      small + "-faults none -features cache",
 	mutant.EvictsNewest:       small + "-faults none -features cache",
 	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
+	mutant.TornHistory:        across + "-faults none -features feed",
 	mutant.UnsyncedBackup:     small + "-faults none -features backups",
 }

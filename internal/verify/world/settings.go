@@ -72,6 +72,7 @@ func (m *machine) adjust(o *node.Options) {
 	if !m.w.restoring { // a restore sends large collections in pieces that fit a real server's records
 		o.MaxRecordBytes = m.valueLimit() + 6<<10
 	}
+	o.HistoryFileBytes = 8 << 10
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.BeforeDrop = m.w.delayDrop
 	if m.w.cfg.uses(featureAutoSplits) {

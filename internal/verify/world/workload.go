@@ -75,6 +75,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			start(&scans{w.newUser(name, 1), book()})
 		case featureWatches:
 			start(&watches{ledger: book()})
+		case featureFeed:
+			start(newFeed(w))
 		case featureBackups:
 			w.workloads.backups = newBackups(book())
 			start(w.workloads.backups)

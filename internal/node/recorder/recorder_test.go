@@ -1,0 +1,238 @@
+package recorder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// rig is a recorder with one replica. Tests call the work of its goroutines themselves.
+type rig struct {
+	*testing.T
+	*Recorder
+	fs    *vfs.Mem
+	now   int64
+	track *Track
+	group *replica.Group
+	table *store.Table
+	entry []byte
+}
+
+func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
+	g := &rig{T: t, fs: fs, now: 1_700_000_000_000, table: store.New(store.Options{})}
+	t.Cleanup(g.table.Close)
+	g.group = replica.NewGroup(types.Table(), 1, replica.State{})
+	o := Options{
+		FS: fs, Dir: "/data/history", Keep: time.Hour, DiskPercent: 10, Logger: slog.New(slog.DiscardHandler),
+		Now: func() int64 { return g.now }, SyncLog: func(context.Context) error { return nil },
+	}
+	if change != nil {
+		change(&o)
+	}
+	err := vfs.MkdirAllSync(fs, "/data")
+	if err == nil {
+		g.Recorder, err = Open(o)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.EndRecovery()
+	g.track = g.Track(0)
+	return g
+}
+
+var key = []byte("key")
+
+// put applies n writes of a value.
+func (g *rig) put(n int, value []byte) {
+	for range n {
+		g.entry = command.AppendPut(command.Begin(g.entry[:0]), key, value, command.PutOp{})
+		command.SetStamp(g.entry, g.now)
+		if err := g.track.Apply(g.group, g.table, &Entry{Index: g.group.Last() + 1, Term: 1, Payload: g.entry}, nil); err != nil {
+			g.Fatal(err)
+		}
+	}
+}
+
+// read returns the index up to which the history has a record for each index after one, and the error there.
+func (g *rig) read(after uint64) (last uint64, err error) {
+	for {
+		page, _, err := g.track.Read(after)
+		if err != nil || page.Last == after {
+			return after, err
+		}
+		for _, r := range page.Records {
+			if after++; r.Index != after {
+				g.Fatalf("record %d is in the place of %d", r.Index, after)
+			}
+		}
+		if page.Last != after {
+			g.Fatalf("a page ends at %d, and its records at %d", page.Last, after)
+		}
+	}
+}
+
+// expect checks the ranges of the history, and that a read crosses no gap between them.
+func (g *rig) expect(want ...Range) {
+	g.Helper()
+	if got := g.track.Ranges(); !slices.Equal(got, want) {
+		g.Fatalf("the history has %v, want %v", got, want)
+	}
+	for i, r := range want {
+		last, err := g.read(r.After)
+		_, gap := errors.AsType[*history.GapError](err)
+		if last != r.Last || gap != (i < len(want)-1) {
+			g.Fatalf("a read of %v ends at %d: %v", r, last, err)
+		}
+		if _, err := g.read(r.After - 1); r.After > 0 && err == nil {
+			g.Fatalf("a read before %v has no error", r)
+		}
+	}
+}
+
+func TestRead_BeginsAtAnyIndexOfAnyFile(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), func(o *Options) { o.FileBytes = 400 << 10 })
+	for i := range 60 {
+		g.put(1+i%7, make([]byte, []int{10, 3000, 70_000}[i%3]))
+		if i%2 == 0 {
+			g.track.Flush()
+		}
+	}
+	g.track.Seal(t.Context())
+	for _, g := range []*rig{g, newRig(t, g.fs, nil)} {
+		for after := uint64(233); after < 234; after -= 13 {
+			if last, err := g.read(after); last != 234 || err != nil {
+				t.Fatalf("from %d to %d: %v", after, last, err)
+			}
+		}
+	}
+	if s := g.Stats(); s.BufferedBytes != 0 || s.Losses != 0 {
+		t.Errorf("%+v", s)
+	}
+}
+
+func TestOpen_AfterAPowerCutTheReplayCompletesTheHistory(t *testing.T) {
+	for seed := range int64(10) {
+		before := newRig(t, vfs.NewMem(), nil)
+		before.put(5, key)
+		before.track.Seal(t.Context())
+		before.put(5, key)
+		before.track.Flush()
+
+		g := newRig(t, before.fs.CrashClone(rand.New(rand.NewSource(seed))), nil)
+		g.expect(Range{0, 5})
+		g.put(12, key)
+		g.expect(Range{0, 12})
+	}
+}
+
+func TestGap_IsKnownWhateverItsCause(t *testing.T) {
+	for cause, lose := range map[string]func(g *rig){
+		"a snapshot": func(g *rig) { g.group.Advance(6, 1, nil) },
+		"a full disk": func(g *rig) {
+			g.fs.SetLimit(g.fs.Used())
+			g.put(3, make([]byte, 5000))
+			g.track.Flush()
+			g.fs.SetLimit(1 << 40)
+		},
+		"a slow disk": func(g *rig) {
+			g.buffered.Add(g.o.BufferBytes)
+			g.put(2, key)
+			g.put(1, make([]byte, 2*largeBytes))
+			g.buffered.Add(-g.o.BufferBytes)
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			g := newRig(t, vfs.NewMem(), nil)
+			g.put(3, key)
+			g.track.Flush()
+			lose(g)
+			g.put(2, key)
+			g.expect(Range{0, 3}, Range{6, 8})
+			g.track.Seal(t.Context())
+			newRig(t, g.fs, nil).expect(Range{0, 3}, Range{6, 8})
+		})
+	}
+}
+
+func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	g.put(3, key)
+	g.track.Flush()
+	g.put(3, key)
+	g.track.Seal(t.Context())
+	f := g.track.files[0]
+	out, _ := g.fs.OpenReadWrite(g.path(f.name))
+	if _, err := out.WriteAt([]byte("!"), f.size-1); err != nil {
+		t.Fatal(err)
+	}
+	if last, err := g.read(0); last != 3 || !strings.Contains(fmt.Sprint(err), "gap after index 3") || g.Stats().Losses != 1 {
+		t.Errorf("up to %d: %v", last, err)
+	}
+}
+
+func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
+	needed := uint64(1)
+	g := newRig(t, vfs.NewMem(), func(o *Options) { o.Needed = func(int) uint64 { return needed } })
+	for range 5 {
+		g.put(1, make([]byte, 40<<10))
+		g.track.Seal(t.Context())
+		g.now += 25 * time.Minute.Milliseconds()
+	}
+	g.trim()
+	g.expect(Range{1, 5})
+	g.fs.SetLimit(1500 << 10) // a tenth has room for three files
+	g.trim()
+	g.expect(Range{2, 5})
+	needed = 5
+	g.trim()
+	g.expect(Range{3, 5})
+	g.now += 24 * time.Hour.Milliseconds()
+	g.trim()
+	g.expect(Range{4, 5})
+	g.trimTo(0)
+	if g.expect(); g.fs.Used() != 0 || g.Stats().DiskBytes != 0 {
+		t.Errorf("%d bytes are left: %+v", g.fs.Used(), g.Stats())
+	}
+}
+
+func TestRewind_LetsNewWritesTakeTheIndexesOfACutLog(t *testing.T) {
+	before := newRig(t, vfs.NewMem(), nil)
+	for range 2 {
+		before.put(3, key)
+		before.track.Seal(t.Context())
+	}
+	g := newRig(t, before.fs, nil)
+	g.put(3, key)
+	if err := g.track.Rewind(3); err != nil {
+		t.Fatal(err)
+	}
+	g.put(1, key)
+	g.expect(Range{0, 4})
+}
+
+func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	news := g.track.Changed(0)
+	for range 2 { // both buffers get their size
+		g.put(2000, key)
+		g.track.Flush()
+	}
+	<-news
+	if n := testing.AllocsPerRun(1, func() { g.put(900, key) }); n != 0 {
+		t.Errorf("%v allocations in 900 writes", n)
+	}
+}
