@@ -59,35 +59,49 @@ func readHistory(c *Conn, r *request.Request) (pending bool, err error) {
 // reply returns an encoded wire.HistoryPiece.
 func (h *historyReader) reply() ([]byte, error) {
 	e := h.engine
-	key := pageKey{h.Partition, h.After, h.flags&wire.HistoryCommands != 0}
-	var all []byte
-	var err error
-	if h.Offset > 0 {
-		all = e.feeds.large.find(key)
-	}
-	if all == nil {
-		all, err = h.content(historyPieceBytes)
-	}
+	piece, err := h.piece()
 	if gap, ok := errors.AsType[*history.GapError](err); ok {
 		err = &wire.Error{Status: wire.Compacted, Text: gap.Error()}
 	}
 	if err != nil {
 		return nil, err
 	}
-	piece := wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
-	if len(piece.Data) > historyPieceBytes {
-		piece.Data = piece.Data[:historyPieceBytes]
-		e.feeds.large.keep(key, all)
-	} else if h.Offset > 0 {
-		e.feeds.large.drop(key)
-	}
 	_, cluster := e.Node.Identity()
 	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // the node has formatted it
 	return piece.Append(nil), nil
 }
 
-// content returns an encoded end or page. A page with more than room bytes has only one record.
+// piece returns the bytes from the requested offset on.
+func (h *historyReader) piece() (piece wire.HistoryPiece, err error) {
+	if h.flags&wire.HistoryBase != 0 {
+		return h.basePiece()
+	}
+	large := &h.engine.feeds.large
+	key := pageKey{h.Partition, h.After, h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
+	var all []byte
+	if h.Offset > 0 {
+		all = large.find(key)
+	}
+	if all == nil {
+		if all, err = h.content(historyPieceBytes); err != nil {
+			return piece, err
+		}
+	}
+	piece = wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
+	if len(piece.Data) > historyPieceBytes {
+		piece.Data = piece.Data[:historyPieceBytes]
+		large.keep(key, all)
+	} else if h.Offset > 0 {
+		large.drop(key)
+	}
+	return piece, nil
+}
+
+// content returns an encoded inventory, end or page. A page above room bytes has only one record.
 func (h *historyReader) content(room uint64) ([]byte, error) {
+	if h.flags&wire.HistoryInventory != 0 {
+		return h.inventory()
+	}
 	if h.flags&wire.HistoryEnd != 0 {
 		if _, err := h.confirm(); err != nil {
 			return nil, err
@@ -96,6 +110,9 @@ func (h *historyReader) content(room uint64) ([]byte, error) {
 		return end.Append(nil), err
 	}
 	page, err := h.page()
+	if err == nil && h.flags&wire.HistoryEvents != 0 {
+		h.onlyEvents(&page)
+	}
 	if err == nil && h.flags&wire.HistoryCommands != 0 {
 		err = redo.AsCommands(h.engine.Commands, &page)
 	}

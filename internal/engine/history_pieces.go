@@ -23,7 +23,7 @@ type largePages struct {
 type pageKey struct {
 	partition uint32
 	after     uint64
-	commands  bool
+	form      uint8 // the flags that change the content
 }
 
 type keptPage struct {

@@ -32,6 +32,8 @@ func (n *Node) openHistory() (err error) {
 		DiskPercent: n.opts.HistoryDiskPercent,
 		FileBytes:   n.opts.HistoryFileBytes,
 		Reserved:    n.snapshots.reservedFromHistory,
+		SnapshotDir: n.dir.SnapshotDir(),
+		Describe:    n.describeBase,
 		Now:         n.Now,
 		SyncLog:     func(ctx context.Context) error { return n.log.Sync(ctx) },
 		Logger:      n.logger,
@@ -54,6 +56,7 @@ func (n *Node) endHistoryRecovery() (err error) {
 		return nil
 	}
 	for _, p := range n.present() {
+		p.track() // also an empty partition has a history
 		if _, raft := n.recovered[groupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
 			err = errors.Join(err, p.track().Rewind(p.group.State().Index))
 		}

@@ -18,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
-	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -131,7 +130,6 @@ type Node struct {
 	files     *snapshotFiles
 	snapshots snapshotter
 	backups   backups
-	recorder  atomic.Pointer[recorder.Recorder] // set by Load; nil: the node keeps no history
 
 	restorer  restorer
 	recovered []*recoveringGroup // index: group; used by Load until the groups are set up

@@ -7,11 +7,13 @@ import (
 	"math"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -23,6 +25,8 @@ type disk struct {
 	fs  vfs.FS
 	dir *datadir.Dir // nil: nothing is stored on disk
 	log *wal.Log     // nil: nothing is stored on disk; set by Load
+
+	recorder atomic.Pointer[recorder.Recorder] // set by Load; nil: the node keeps no history
 }
 
 // snapshotFiles writes, opens and deletes the snapshots of the replicas on this node. A snapshot is written for
@@ -76,7 +80,17 @@ func (f *snapshotFiles) writePartition(ctx context.Context, p *Partition) (int64
 
 // prune deletes the oldest snapshots of a group, except those that the node keeps.
 func (f *snapshotFiles) prune(group uint32) error {
-	return snapshot.Prune(f.fs, f.dir.SnapshotDir(), group, f.opts.SnapshotKeep)
+	return f.retire(group, max(f.opts.SnapshotKeep, 1))
+}
+
+// retire gives the snapshots of a group to the history, except the newest keep.
+func (f *snapshotFiles) retire(group uint32, keep int) error {
+	remove := f.fs.Remove
+	if r := f.recorder.Load(); r != nil && group > 0 {
+		defer r.FindBases()
+		remove = r.Retire
+	}
+	return snapshot.PruneWith(f.fs, f.dir.SnapshotDir(), group, keep, remove)
 }
 
 const noSnapshot = math.MaxUint64
@@ -204,6 +218,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	if err := f.keepDamaged(group); err != nil {
 		return err
 	}
+	_ = f.retire(group, 0) // Drop removes what is left
 	if err := snapshot.Drop(f.fs, f.dir.SnapshotDir(), group); err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ type snapshotter struct {
 	// roundCtx ends with ctx, or when the present round is cancelled. Only the snapshotter's goroutine uses it.
 	roundCtx context.Context
 
+	hadBasesAt, wroteBasesAt time.Time // see wantsBase
+
 	mu          sync.Mutex
 	status      nodeapi.SnapshotStatus // guarded by mu
 	waiters     []chan error           // guarded by mu; notified when the present round ends
@@ -144,7 +146,7 @@ func (s *snapshotter) run(stop <-chan struct{}) {
 			return
 		case <-s.request:
 		case <-tick.C:
-			if !s.truncator.Due(s.nowMs(), s.memory.Data(), s.disk()) {
+			if !s.truncator.Due(s.nowMs(), s.memory.Data(), s.disk()) && !s.wantsBase() {
 				continue
 			}
 		}

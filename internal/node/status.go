@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -32,6 +33,7 @@ type nodeReport struct {
 
 	Transactions *wire.TransactionStatus `json:"transactions,omitempty"`
 	Usage        *usageReport            `json:"usage,omitempty"`
+	History      []history.Span          `json:"history,omitempty"`
 }
 
 // sendReport describes a snapshot that the node is sending.
@@ -51,6 +53,7 @@ func (c *statusCollector) local() nodeReport {
 			r.Usage = c.sharding.local()
 		}
 	}
+	r.History = c.recorder.Load().Spans()
 	r.Node.Admission, r.Node.ClockJumps = c.admission(), c.clockJumps.Load()
 	if settings := c.o.Settings; settings != nil {
 		r.Node.Settings = settings()
@@ -208,6 +211,11 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		s.Moves = append(s.Moves, moveStatus(&m, &s.Partitions[m.Partition], reports))
 	}
 	s.Transactions = mergeTransactions(view, reports)
+	var spans []history.Span
+	for _, r := range reports {
+		spans = append(spans, r.History...)
+	}
+	s.History = historyStatus(len(s.Partitions), spans)
 	s.MovesWaiting = meta.Waiting(view)
 	s.Splits = splitStatus(view, reports)
 	return s

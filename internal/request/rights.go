@@ -113,6 +113,9 @@ func (r *Request) DecodeHistory() (body wire.HistoryBody, err error) {
 	if user := r.Rights(); !user.MayOnPrefix(auth.Get, nil) || !user.MayOnPrefix(auth.Dump, nil) {
 		return body, ErrKeyDenied
 	}
+	if r.Frame.OpFlags&(wire.HistoryInventory|wire.HistoryBase) != 0 && !r.Rights().MayAdmin() {
+		return body, ErrKeyDenied
+	}
 	err = body.Decode(r.Frame.Body)
 	return body, err
 }

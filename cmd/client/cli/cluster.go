@@ -43,7 +43,7 @@ A NODE is an id, the first digits of an id, or an address of the node (host:port
 		a.clusterTransferCommand(), a.clusterSplitCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
 		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),
-		a.clusterBackupCommand(), a.clusterRestoreCommand(),
+		a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterHistoryCommand(), a.clusterUndoCommand(),
 	} {
 		c.Flags().SortFlags = false
 		cmd.AddCommand(c)

@@ -61,6 +61,9 @@ func (v *view) summaryText(s style, h status.Health) string {
 		fmt.Fprintf(&out, "; peer protocol %d", st.PeerProtocol)
 	}
 	fmt.Fprintln(&out)
+	if st.History != nil {
+		fmt.Fprintf(&out, "  %s\n", status.History(st.History, time.UnixMilli(st.TimeMs)))
+	}
 	for _, r := range h.Reasons {
 		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)
 	}

@@ -340,7 +340,7 @@ func logSettings() []*Setting {
 		{
 			Name: "history", Group: groupLog, Example: "24h",
 			Help:   "how long to keep the committed changes on the disk; 0 to record none",
-			Detail: "The change feed reads them. Use the same value on all nodes.",
+			Detail: "The change feed and cluster undo read them. Use the same value on all nodes.",
 			bind:   func(c *Server) value { return durationValue{&c.History, time.Minute, maxDuration, true} },
 		},
 		{

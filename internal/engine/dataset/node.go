@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/functions"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -23,6 +24,9 @@ type Node interface {
 	writer
 	leadership
 	functions.Store
+
+	HistoryInventory() (history.Inventory, error)
+	ReadBase(b history.Base, offset int64, most int) (data []byte, size int64, err error)
 }
 
 type tables interface {

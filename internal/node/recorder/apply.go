@@ -3,6 +3,7 @@ package recorder
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
@@ -26,6 +27,7 @@ const (
 type Track struct {
 	r         *Recorder
 	partition int
+	bornAt    atomic.Uint64 // the index of its split, if this process has recorded that
 
 	// Guarded by the partition's lock.
 	sealedUpTo uint64 // the entries up to this index were recorded before the start
@@ -98,6 +100,7 @@ func (t *Track) Apply(g *replica.Group, table *store.Table, e *Entry, sink comma
 	}
 	if all := g.Splits(); len(all) > splits {
 		r.Split = history.Split{Into: all[splits].Into, At: all[splits].At}
+		t.r.Track(r.Split.Into).bornAt.Store(e.Index)
 	}
 	if stamp < timeBefore && g.State().Stamp < timeBefore {
 		r.TimeBefore = timeBefore

@@ -15,6 +15,8 @@
 // Open deletes the open files, because the replay of the log records their entries again. So a start reads no
 // file, and never finds one that a crash has cut short.
 //
+// The node's snapshots are the bases of a restore. Old ones move here, instead of being deleted (bases.go).
+//
 // # Invariants
 //
 //   - A file has all records of its range. What could not be recorded lies between two files, and Read

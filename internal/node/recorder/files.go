@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 const (
@@ -61,6 +62,12 @@ func Discard(fs vfs.FS, dir string) error {
 	for _, f := range files {
 		err = errors.Join(err, fs.Remove(filepath.Join(dir, f.String())))
 	}
+	names, _ := fs.List(dir) // list has reported an error
+	for _, name := range names {
+		if _, _, isBase := snapshot.ParseName(name); isBase || name == requestsFile {
+			err = errors.Join(err, fs.Remove(filepath.Join(dir, name)))
+		}
+	}
 	return err
 }
 
@@ -77,6 +84,13 @@ func (t *Track) restore(name history.FileName, size int64) {
 func (t *Track) Rewind(index uint64) error {
 	if t == nil || t.sealedUpTo <= index {
 		return nil
+	}
+	t.r.trimming.Lock()
+	defer t.r.trimming.Unlock()
+	for _, b := range t.r.allBases() {
+		if b.retired && b.Partition == t.partition && b.Index > index {
+			t.r.removeBase(b)
+		}
 	}
 	t.io.Lock()
 	defer t.io.Unlock()

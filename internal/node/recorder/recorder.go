@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 // Options configure a Recorder.
@@ -24,8 +25,10 @@ type Options struct {
 	// DiskPercent limits the files to a share of the space that is free or theirs, without Reserved.
 	DiskPercent int
 	Reserved    func() int64 // bytes that the node will need; may be nil
-	// Needed returns an index: the records after it are not deleted for their age. It may be nil.
-	Needed func(partition int) (after uint64)
+	// SnapshotDir has the node's snapshots; "": there are no bases. With bases, the records stay beyond Keep,
+	// back to the newest base before that time. Describe returns a snapshot as a base.
+	SnapshotDir string
+	Describe    func(snapshot.Meta) (history.Base, error)
 
 	Now     func() int64                    // unix ms
 	SyncLog func(ctx context.Context) error // makes the log durable
@@ -48,16 +51,21 @@ type Recorder struct {
 	o Options
 
 	mu     sync.Mutex
-	tracks []*Track // guarded by mu; in ascending order of partitions. Only copies are changed
+	tracks []*Track       // guarded by mu; in ascending order of partitions. Only copies are changed
+	bases  []base         // guarded by mu; likewise
+	spans  []history.Span // guarded by mu; likewise
 
-	running  atomic.Bool // recovery is over
-	hasDir   atomic.Bool
-	buffered atomic.Int64 // bytes
-	onDisk   atomic.Int64 // bytes
-	limit    atomic.Int64 // of onDisk
-	grown    atomic.Bool  // since the last trim
-	lost     atomic.Uint64
-	warnedAt atomic.Int64 // unix ms
+	requests requests
+
+	running   atomic.Bool // recovery is over
+	hasDir    atomic.Bool
+	buffered  atomic.Int64 // bytes
+	onDisk    atomic.Int64 // bytes
+	baseBytes atomic.Int64 // of the retired bases
+	limit     atomic.Int64 // of both
+	grown     atomic.Bool  // since the last trim
+	lost      atomic.Uint64
+	warnedAt  atomic.Int64 // unix ms
 
 	due, noSpace chan struct{}
 	trimming     sync.Mutex
@@ -84,6 +92,8 @@ func Open(o Options) (*Recorder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the history: %w", err)
 	}
+	r.loadRequests()
+	r.FindBases()
 	r.trim()
 	return r, nil
 }
@@ -118,6 +128,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	tick := time.NewTicker(writeEvery)
 	defer tick.Stop()
 	for trimmedAt := time.Now(); ; {
+		r.findSpans()
 		pressed := false
 		select {
 		case <-ctx.Done():
@@ -133,6 +144,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		for _, t := range r.all() {
 			t.Flush()
 		}
+		r.saveRequests()
 		if r.grown.Swap(false) || time.Since(trimmedAt) >= trimEvery {
 			r.trim()
 			trimmedAt = time.Now()
@@ -168,6 +180,7 @@ func signal(c chan<- struct{}) {
 
 // Close writes the buffers, for programs that read the files. Call it after the last Apply.
 func (r *Recorder) Close() {
+	r.saveRequests()
 	for _, t := range r.all() {
 		t.Flush()
 	}
@@ -192,5 +205,5 @@ type Stats struct {
 
 // Stats returns the present figures.
 func (r *Recorder) Stats() Stats {
-	return Stats{r.onDisk.Load(), r.limit.Load(), r.buffered.Load(), r.lost.Load()}
+	return Stats{r.used(), r.limit.Load(), r.buffered.Load(), r.lost.Load()}
 }

@@ -185,8 +185,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 }
 
 func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
-	needed := uint64(1)
-	g := newRig(t, vfs.NewMem(), func(o *Options) { o.Needed = func(int) uint64 { return needed } })
+	g := newRig(t, vfs.NewMem(), func(o *Options) { o.Keep = 110 * time.Minute })
 	for range 5 {
 		g.put(1, make([]byte, 40<<10))
 		g.track.Seal(t.Context())
@@ -197,7 +196,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g.fs.SetLimit(1500 << 10) // a tenth has room for three files
 	g.trim()
 	g.expect(Range{2, 5})
-	needed = 5
+	g.o.Keep = time.Hour
 	g.trim()
 	g.expect(Range{3, 5})
 	g.now += 24 * time.Hour.Milliseconds()

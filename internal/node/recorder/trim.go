@@ -10,6 +10,9 @@ import (
 // trim deletes the files that are too old, and then the oldest ones until the others fit their share.
 func (r *Recorder) trim() { r.trimTo(r.share()) }
 
+// used returns the bytes of the files and the retired bases.
+func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
+
 // share returns the bytes that the files may have.
 func (r *Recorder) share() int64 {
 	free, err := r.o.FS.Free(filepath.Dir(r.o.Dir))
@@ -17,7 +20,7 @@ func (r *Recorder) share() int64 {
 		const guess = 10 << 30
 		free = guess
 	}
-	space := int64(min(free, math.MaxInt64/4)) + r.onDisk.Load()
+	space := int64(min(free, math.MaxInt64/4)) + r.used()
 	if r.o.Reserved != nil && r.running.Load() {
 		space -= r.o.Reserved()
 	}
@@ -34,12 +37,16 @@ func (r *Recorder) trimTo(limit int64) {
 			t.expire()
 		}
 	}
-	if r.onDisk.Load() <= limit {
+	if r.used() <= limit {
 		return
 	}
 	for _, old := range r.byAge() {
-		if r.onDisk.Load() <= limit {
+		if r.used() <= limit {
 			return
+		}
+		if old.file == nil {
+			r.removeBase(old.base)
+			continue
 		}
 		old.track.io.Lock()
 		if slices.Contains(old.track.files, old.file) {
@@ -49,10 +56,11 @@ func (r *Recorder) trimTo(limit int64) {
 	}
 }
 
-// agedFile is a file with the log time of its end.
+// agedFile is a file of a track, or else a base, with the log time of its end.
 type agedFile struct {
 	track *Track
 	file  *file
+	base  base
 	time  int64
 }
 
@@ -63,9 +71,14 @@ func (r *Recorder) byAge() (all []agedFile) {
 		var latest int64
 		for _, f := range t.files {
 			latest = max(latest, f.time)
-			all = append(all, agedFile{t, f, latest})
+			all = append(all, agedFile{track: t, file: f, time: latest})
 		}
 		t.io.Unlock()
+	}
+	for _, b := range r.allBases() {
+		if b.retired {
+			all = append(all, agedFile{base: b, time: b.Time})
+		}
 	}
 	slices.SortStableFunc(all, func(a, b agedFile) int { return cmp.Compare(a.time, b.time) })
 	return all
@@ -76,10 +89,10 @@ func (r *Recorder) byAge() (all []agedFile) {
 func (t *Track) expire() {
 	o := &t.r.o
 	needed := uint64(math.MaxUint64)
-	if o.Needed != nil {
-		needed = o.Needed(t.partition)
-	}
 	before := o.Now() - o.Keep.Milliseconds()
+	if o.SnapshotDir != "" {
+		needed = t.expireBases(before)
+	}
 	t.io.Lock()
 	defer t.io.Unlock()
 	for len(t.files) > 1 && t.files[0].time < before && t.files[0].last <= needed {

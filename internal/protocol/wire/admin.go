@@ -310,6 +310,14 @@ type ClusterStatus struct {
 	// Transactions is nil if the node that answers is too old to tell.
 	Transactions *TransactionStatus `json:"transactions,omitempty"`
 	Splits       SplitStatus        `json:"splits,omitzero"`
+	// History is nil if no node keeps one.
+	History *HistoryStatus `json:"history,omitempty"`
+}
+
+// HistoryStatus says which earlier states can be restored from the nodes that answer.
+type HistoryStatus struct {
+	SinceMs int64 `json:"since_ms"`          // unix ms; 0: all since the cluster's beginning
+	Lacking []int `json:"lacking,omitempty"` // partitions whose present history has no base
 }
 
 // SplitStatus describes the automatic splits of a cluster.

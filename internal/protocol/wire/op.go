@@ -177,6 +177,11 @@ const (
 	HistoryConfirm  uint8 = 1 << 1 // only the leader answers, and reports up to which time the page is complete
 	HistoryEnd      uint8 = 1 << 2 // the reply is the newest place of the partition instead of a page
 	HistoryHere     uint8 = 1 << 3 // do not wait or redirect: Compacted unless this node has later changes
+	HistoryEvents   uint8 = 1 << 4 // the page has only flushes and swaps
+
+	// These are for administrators, and come with HistoryHere.
+	HistoryInventory uint8 = 1 << 5 // the reply is a history.Inventory as JSON
+	HistoryBase      uint8 = 1 << 6 // the reply is a piece of the base at the index After. WaitMs has its holder
 )
 
 const scanKindShift = 4
@@ -208,7 +213,8 @@ func (o Op) flagMask() int {
 	case OpWatch:
 		return int(WatchPrefix | WatchBegin | WatchEvents)
 	case OpHistory:
-		return int(HistoryCommands | HistoryConfirm | HistoryEnd | HistoryHere)
+		return int(HistoryCommands | HistoryConfirm | HistoryEnd | HistoryHere |
+			HistoryEvents | HistoryInventory | HistoryBase)
 	case OpSnapshot:
 		return int(SnapshotWait)
 	case OpCommand:

@@ -18,6 +18,7 @@ type Node interface {
 	Holds(p *node.Partition) bool
 	Stats() node.Stats
 	Admin(ctx context.Context, request []byte) ([]byte, error)
+	NoteFlush(command, user, client string)
 	Snapshot(ctx context.Context) error
 	StartSnapshot() (<-chan error, error)
 	CancelSnapshot() bool
@@ -61,6 +62,8 @@ func (p *partitions) Latest() (pos uint64) {
 }
 
 type admin struct{ node Node }
+
+func (a admin) NoteFlush(command, user, client string) { a.node.NoteFlush(command, user, client) }
 
 func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	reply, err := a.node.Admin(ctx, request)

@@ -174,12 +174,28 @@ func (c *Conn) forwardHistory(r *request.Request, slots *ring.Table) (pending bo
 	frame := wire.Request{Op: wire.OpHistory, OpFlags: r.Frame.OpFlags, Body: body.Append(nil)}
 	c.inBackground(r, c.cluster.Timeout(r.Frame), func(ctx context.Context, w *resp.Writer) error {
 		replies, err := c.cluster.ForwardToAll(ctx, &frame)
-		if err == nil {
+		switch {
+		case err != nil:
+		case frame.OpFlags&wire.HistoryInventory != 0:
+			w.Buf, err = joinPieces(replies)
+		default:
 			w.Buf = replies[0]
 		}
 		return err
 	})
 	return true, nil
+}
+
+// joinPieces returns one wire.HistoryPiece with the data of several.
+func joinPieces(replies [][]byte) ([]byte, error) {
+	var all, one wire.HistoryPiece
+	for _, reply := range replies {
+		if err := one.Decode(reply); err != nil {
+			return nil, err
+		}
+		all = wire.HistoryPiece{Cluster: one.Cluster, Size: all.Size + one.Size, Data: append(all.Data, one.Data...)}
+	}
+	return all.Append(nil), nil
 }
 
 // forwardScan asks the cursor's partition for a page, and removes the keys that the user may not see.

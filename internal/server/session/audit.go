@@ -57,6 +57,12 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 		user = shortened(claimed.User)
 	}
 	s.Shared.Logger.Info(auditMessage, attrs...)
+	switch name := strings.ToUpper(strings.TrimPrefix(name, "native.")); name {
+	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FLUSH":
+		if s.Shared.HasNode() {
+			s.Shared.Local.Admin.NoteFlush(name, shortened(user), remote)
+		}
+	}
 	s.Shared.Audited.Add(metrics.Event{
 		At: s.Shared.NowMs(), Kind: "command", Text: name, Subject: subject, User: user, Remote: remote,
 	})

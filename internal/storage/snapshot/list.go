@@ -42,7 +42,7 @@ func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error)
 	}
 	var infos []Info
 	for _, name := range names {
-		group, index, ok := parseName(name)
+		group, index, ok := ParseName(name)
 		if !ok || !wanted(group) {
 			continue
 		}
@@ -64,11 +64,15 @@ func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error)
 // Prune removes the oldest snapshots of a group and keeps the newest keep (at least one). Files with an
 // invalid header or footer are neither counted nor removed: [LoadAll] renames them to *.bad.
 func Prune(fs vfs.FS, dir string, group uint32, keep int) error {
+	return PruneWith(fs, dir, group, max(keep, 1), fs.Remove)
+}
+
+// PruneWith is Prune with a function that takes a file out of dir. keep may be 0.
+func PruneWith(fs vfs.FS, dir string, group uint32, keep int, remove func(path string) error) error {
 	infos, err := ListGroup(fs, dir, group)
 	if err != nil {
 		return err
 	}
-	keep = max(keep, 1)
 	removed := false
 	var failed []error
 	for _, info := range infos {
@@ -79,7 +83,7 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int) error {
 		if keep >= 0 {
 			continue
 		}
-		if err := fs.Remove(info.Path); err != nil {
+		if err := remove(info.Path); err != nil {
 			failed = append(failed, fmt.Errorf("snapshot: remove an old one: %w", err))
 			continue
 		}
@@ -138,7 +142,7 @@ func Drop(fs vfs.FS, dir string, group uint32) error {
 
 // groupOf returns the group of a file of any kind.
 func groupOf(name string) (group uint32, ok bool) {
-	if group, _, ok = parseName(name); ok {
+	if group, _, ok = ParseName(name); ok {
 		return group, true
 	}
 	if group, _, ok = parseBadName(name); ok {

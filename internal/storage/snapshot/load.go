@@ -138,6 +138,17 @@ func (r *fileReader) load(
 	return r.h.Meta, nil
 }
 
+// ReadInfo reads and verifies header, footer and state of a file.
+func ReadInfo(fs vfs.FS, path string) (Info, error) {
+	r, err := openReader(fs, path)
+	if err != nil {
+		return Info{}, err
+	}
+	defer r.Close()
+	err = r.readState(context.Background())
+	return r.info(), err
+}
+
 // readMeta reads and verifies header, footer and state of a file.
 func readMeta(ctx context.Context, fs vfs.FS, path string) (Meta, error) {
 	r, err := openReader(fs, path)

@@ -347,14 +347,14 @@ func TestClean_RemovesOnlyUnfinishedSnapshots(t *testing.T) {
 
 func TestNames_AreRecognisedExactly(t *testing.T) {
 	for _, at := range [][2]uint64{{0, 0}, {1, 1}, {99_999, 5}, {100_000, 7}, {1<<32 - 1, 1<<64 - 1}} {
-		g, i, ok := parseName(FileName(uint32(at[0]), at[1]))
+		g, i, ok := ParseName(FileName(uint32(at[0]), at[1]))
 		if !ok || uint64(g) != at[0] || i != at[1] {
 			t.Errorf("%v comes back as %d, %d, %v", at, g, i, ok)
 		}
 	}
 	for _, name := range []string{"", "p", ".snap", "p-.snap", "p00001-1.snap", "p+0001-00000000000000000001.snap", "p00001-00000000000000000001.snap ",
 		"q00001-00000000000000000001.snap", "p00001-00000000000000000001.SNAP", "p4294967296-00000000000000000001.snap"} {
-		if _, _, ok := parseName(name); ok {
+		if _, _, ok := ParseName(name); ok {
 			t.Errorf("%q passes for a snapshot", name)
 		}
 	}

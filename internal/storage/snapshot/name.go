@@ -23,8 +23,8 @@ func FileName(group uint32, index uint64) string {
 	return fmt.Sprintf("p%05d-%020d%s", group, index, suffix)
 }
 
-// parseName is the inverse of FileName. It accepts only names that FileName can return.
-func parseName(name string) (group uint32, index uint64, ok bool) {
+// ParseName is the inverse of FileName. It accepts only names that FileName can return.
+func ParseName(name string) (group uint32, index uint64, ok bool) {
 	body, found := strings.CutSuffix(name, suffix)
 	body, isP := strings.CutPrefix(body, "p")
 	g, i, dash := strings.Cut(body, "-")
@@ -57,7 +57,7 @@ func parseUnfinished(name string) (group uint32, ok bool) {
 			base = base[:at]
 		}
 	}
-	group, _, ok = parseName(base)
+	group, _, ok = ParseName(base)
 	return group, ok
 }
 
@@ -72,7 +72,7 @@ func parseBadName(name string) (group uint32, index uint64, ok bool) {
 			return 0, 0, false
 		}
 	}
-	return parseName(name[:at])
+	return ParseName(name[:at])
 }
 
 // SetAside renames a damaged file to *.bad (or *.bad.2, … if that name exists). The file is then not used

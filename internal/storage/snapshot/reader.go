@@ -89,7 +89,7 @@ func (r *fileReader) readEnds() error {
 	if err != nil {
 		return err
 	}
-	if g, i, ok := parseName(filepath.Base(r.path)); ok && (g != r.h.Group || i != r.h.Index) {
+	if g, i, ok := ParseName(filepath.Base(r.path)); ok && (g != r.h.Group || i != r.h.Index) {
 		return corrupt(r.path, 12, "the file holds group %d at index %d: it has another snapshot's name",
 			r.h.Group, r.h.Index)
 	}

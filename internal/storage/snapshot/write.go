@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -117,6 +118,31 @@ func writeFile(
 	if err != nil {
 		return Info{}, err
 	}
+	info, err := encode(ctx, f, h, img, o, syncEvery)
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	return info, err
+}
+
+// output is a file that is being written.
+type output interface {
+	io.Writer
+	Sync() error
+}
+
+// unsynced is an output without a disk.
+type unsynced struct{ io.Writer }
+
+func (unsynced) Sync() error { return nil }
+
+// Encode writes the bytes that Write would store. m has no State. The result has no Path.
+func Encode(ctx context.Context, out io.Writer, m Meta, img Source) (Info, error) {
+	var o WriteOptions
+	return encode(ctx, unsynced{out}, newHeader(m, img, &o), img, &o, 0)
+}
+
+func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions, syncEvery int64) (Info, error) {
 	w, err := newFileWriter(ctx, f, h, o, syncEvery)
 	if err == nil {
 		err = w.addState(h.State)
@@ -126,9 +152,6 @@ func writeFile(
 	}
 	if err == nil {
 		err = w.finish()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
 	}
 	if err != nil {
 		return Info{}, err

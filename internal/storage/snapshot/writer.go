@@ -7,14 +7,13 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // fileWriter converts entries to a file: header, blocks, footer. It neither names nor publishes the file.
 type fileWriter struct {
 	ctx   context.Context
-	f     vfs.File
+	f     output
 	h     header
 	foot  footer
 	sums  sums
@@ -39,7 +38,7 @@ type fileWriter struct {
 
 const maxBackoff = 16
 
-func newFileWriter(ctx context.Context, f vfs.File, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
+func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
 	w := &fileWriter{ctx: ctx, f: f, pacer: o.Pacer, duty: o.Duty, syncEvery: syncEvery}
 	front := h.encode() // also sets h.crc
 	w.h = h

@@ -3,13 +3,11 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
 // ErrInterrupted means that Scan has passed on only a part of the entries.
@@ -35,59 +33,25 @@ func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*
 
 // scan reads the file of a partition where it is.
 func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error) (*File, error) {
-	in := &remoteFile{ctx: ctx, reception: reception{t: t, partition: partition}}
-	in.piece.Token = t.m.Token
-	if err := in.fetch(0); err != nil {
+	r := &reception{t: t, partition: partition, piece: wire.BackupPiece{Token: t.m.Token}}
+	in, err := OpenPieces(fileName(partition), func(offset int64) ([]byte, int64, error) {
+		r.off = offset
+		piece, err := r.ask(ctx, 0)
+		if err == nil {
+			r.piece = piece
+		}
+		return piece.Data, int64(piece.Size), err
+	})
+	if err != nil {
 		return nil, err
 	}
-	f := &File{Partition: partition, Name: fileName(partition), Index: in.piece.Index,
-		Entries: in.piece.Entries, Bytes: int64(in.piece.Size)}
+	f := &File{Partition: partition, Name: in.Name(), Index: r.piece.Index, Entries: r.piece.Entries,
+		Bytes: int64(r.piece.Size)}
 	if err := walk(ctx, in, t.m, f, each); err != nil {
 		return nil, err
 	}
-	_, _ = in.ask(ctx, wire.BackupEnd) // optional: the node would close the backup after a timeout
+	_, _ = r.ask(ctx, wire.BackupEnd) // optional: the node would close the backup after a timeout
 	return f, nil
-}
-
-// remoteFile is the file of a partition on its leader. It keeps the last piece, which begins at off.
-type remoteFile struct {
-	reception
-	ctx context.Context
-}
-
-var _ snapshot.File = (*remoteFile)(nil)
-
-func (f *remoteFile) Name() string         { return fileName(f.partition) }
-func (f *remoteFile) Size() (int64, error) { return int64(f.piece.Size), nil }
-func (f *remoteFile) Close() error         { return nil }
-
-func (f *remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
-	for n < len(p) {
-		at := offset + int64(n)
-		if at >= int64(f.piece.Size) {
-			return n, io.EOF
-		}
-		if at < f.off || at >= f.off+int64(len(f.piece.Data)) {
-			if err := f.fetch(at); err != nil {
-				return n, err
-			}
-		}
-		n += copy(p[n:], f.piece.Data[at-f.off:])
-	}
-	return n, nil
-}
-
-func (f *remoteFile) fetch(offset int64) error {
-	f.off, f.piece.Data = offset, nil
-	piece, err := f.ask(f.ctx, 0)
-	if err != nil {
-		return err
-	}
-	if len(piece.Data) == 0 {
-		return fmt.Errorf("the node stopped after %d of %d bytes", offset, piece.Size)
-	}
-	f.piece = piece
-	return nil
 }
 
 // WriteRDB writes the cluster at one moment as a snapshot file of Redis. Without entries, the file has

@@ -116,18 +116,26 @@ type taker struct {
 // slow with many small files. After a crash, files that are missing in it are received again.
 const noteEvery = time.Second
 
-// begin creates the directory and its partial manifest, or resumes an existing backup.
-func (t *taker) begin(ctx context.Context) error {
+// lookAtFolder returns an error unless the backup may be written to its folder.
+func (t *taker) lookAtFolder() (state, error) {
 	st, err := look(t.dir)
 	switch {
 	case err != nil:
-		return err
 	case st == complete:
-		return fmt.Errorf("%s %w", t.dir, ErrComplete)
+		err = fmt.Errorf("%s %w", t.dir, ErrComplete)
 	case st == strange:
-		return fmt.Errorf("%s %w, and its files do not belong to a backup", t.dir, ErrNotEmpty)
+		err = fmt.Errorf("%s %w, and its files do not belong to a backup", t.dir, ErrNotEmpty)
 	case st == incomplete && !t.o.Resume:
-		return fmt.Errorf("%s %w", t.dir, ErrIncomplete)
+		err = fmt.Errorf("%s %w", t.dir, ErrIncomplete)
+	}
+	return st, err
+}
+
+// begin creates the directory and its partial manifest, or resumes an existing backup.
+func (t *taker) begin(ctx context.Context) error {
+	st, err := t.lookAtFolder()
+	if err != nil {
+		return err
 	}
 	topology, err := t.db.Topology(ctx)
 	if err != nil {
@@ -140,6 +148,11 @@ func (t *taker) begin(ctx context.Context) error {
 	} else {
 		t.m = t.newManifest(&topology)
 	}
+	return t.makeFolder()
+}
+
+// makeFolder creates the directory and its partial manifest.
+func (t *taker) makeFolder() (err error) {
 	t.progress = Progress{Partitions: len(t.m.Files), Of: t.m.Partitions}
 	t.made, err = t.dir.Make()
 	if err != nil {

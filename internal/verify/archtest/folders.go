@@ -17,7 +17,7 @@ var mayImport = map[string]string{
 	"cmd/...":        "",
 	"cmd/server/...": ". auth auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
 	"cmd/router/...": "cmd/router/... cmd/internal/... server/router",
-	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax tools/... types",
+	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax history tools/... types",
 	"cmd/lab":        "verify/lab/...",
 
 	"cmd/vega-server": "cmd/server/...",

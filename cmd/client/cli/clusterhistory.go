@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+func (a *app) clusterHistoryCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "history",
+		Short: "List the flushes and swaps that cluster undo can take back",
+		Long: `Print how far back cluster undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
+its time and user. The user is missing if the node that had the request does not answer.
+
+A line without an id is a request that has failed, or was part of a script or transaction.
+To undo that, use --to with a time shortly before it.`,
+		Example: `  vega-client cluster history`,
+		Args:    exactly(),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context()) },
+	}
+}
+
+func reachOf(past *undo.Past) *wire.HistoryStatus {
+	since, lacking := history.Reach(len(past.Ends), past.Spans)
+	return &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+}
+
+// eventTime formats a time as --to takes it.
+func eventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+
+func (a *app) listHistory(ctx context.Context) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	past, err := undo.Open(ctx, db)
+	if err != nil {
+		return err
+	}
+	events, err := past.Events(ctx)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		writeJSON(a.env.Out, map[string]any{"history": reachOf(past), "events": slices.Concat([]undo.Event{}, events)})
+		return nil
+	}
+	var out strings.Builder
+	out.WriteString(status.History(reachOf(past), a.env.Now()) + "\n\n")
+	var rows [][]cell
+	for _, e := range events {
+		id := "–"
+		if e.ID != 0 {
+			id = strconv.FormatUint(e.ID, 10)
+		}
+		rows = append(rows, plainCells(id, eventTime(e.Time), e.Command,
+			orElse(resp.OneLine([]byte(e.User)), "–"), orElse(resp.OneLine([]byte(e.Client)), "–")))
+	}
+	if len(rows) == 0 {
+		out.WriteString("  no flushes or swaps\n")
+	} else {
+		drawTable(&out, a.outStyle(), a.tableWidth(), []column{
+			{head: "id"}, {head: "time", left: true}, {head: "command", left: true}, {head: "user", left: true},
+			{head: "client", left: true, flexible: true, least: 15},
+		}, rows)
+	}
+	_, err = io.WriteString(a.env.Out, out.String())
+	return err
+}

@@ -1,0 +1,238 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// undoJob is one run of cluster undo.
+type undoJob struct {
+	to, before       string
+	into             string
+	only             undo.Selection
+	overwrite, exact bool
+	dryRun           bool
+}
+
+func (a *app) clusterUndoCommand() *cobra.Command {
+	var job undoJob
+	cmd := &cobra.Command{
+		Use:   "undo (--to TIME | --before EVENT)",
+		Short: "Bring back the keys of an earlier moment",
+		Long: `Make the state of an earlier moment from the history on the nodes' disks. No transaction
+is torn, and the state before a flush or a swap is exact. cluster history lists the events.
+
+The keys go into the running cluster, not at one moment. Without --overwrite or --exact,
+only missing keys are written, so nothing is lost. With --into, the cluster stays as it is,
+and the state becomes a backup for cluster restore or vega-server --import.
+
+The client needs the memory of the largest partition. Without --into, it also keeps a
+backup of the selected keys in the directory for temporary files (TMPDIR).`,
+		Example: `  vega-client cluster undo --before last --dry-run        what would come back?
+  vega-client cluster undo --before 4711                  undo the flush with this id
+  vega-client cluster undo --to 5m --prefix cart: --overwrite
+  vega-client cluster undo --to 2030-01-31T04:00:00Z --into /backups/at-four`,
+		Args: exactly(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := job.check(a.session.conn.database); err != nil {
+				return err
+			}
+			return a.undo(cmd.Context(), &job)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&job.to, "to", "", "the state at `TIME`: 2030-01-31T04:00:00Z, or an age such as 5m")
+	f.StringVar(&job.before, "before", "", "the state just before `EVENT`: its id, or last")
+	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "only keys that begin with `TEXT`; may be repeated")
+	f.IntSliceVar(&job.only.Databases, "database", nil, "only the keys of database `N`; may be repeated")
+	f.BoolVar(&job.overwrite, "overwrite", false, "also give existing keys their old values")
+	f.BoolVar(&job.exact, "exact", false, "as --overwrite, and delete the selected keys that did not exist then")
+	f.BoolVar(&job.dryRun, "dry-run", false, "only count the keys")
+	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead")
+	return cmd
+}
+
+func (j *undoJob) check(selected int) error {
+	switch {
+	case (j.to == "") == (j.before == ""):
+		return usagef("give either --to or --before; cluster history lists the events")
+	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
+		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
+	case selected != 0:
+		return usagef("use --database instead of -n")
+	case slices.Contains(j.only.Prefixes, ""): // probably a variable of the shell that is not set
+		return usagef("a prefix is empty")
+	case slices.ContainsFunc(j.only.Databases, func(n int) bool { return n < 0 || n >= database.Count }):
+		return usagef("a database is a number from 0 to %d", database.Count-1)
+	}
+	return nil
+}
+
+func (j *undoJob) mode() undo.Mode {
+	switch {
+	case j.exact:
+		return undo.Exact
+	case j.overwrite:
+		return undo.Overwrite
+	}
+	return undo.KeepPresent
+}
+
+// target returns the state that --to or --before names.
+func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (undo.Target, error) {
+	if j.to != "" {
+		at, err := time.Parse(time.RFC3339, j.to)
+		if age, notAnAge := time.ParseDuration(j.to); notAnAge == nil {
+			at, err = now.Add(-age), nil
+		}
+		if err != nil || at.After(now) {
+			return undo.Target{}, usagef("--to %s: want a past time, such as 2030-01-31T04:00:00Z or 5m", j.to)
+		}
+		return undo.At(at), nil
+	}
+	events, err := past.Events(ctx)
+	if err != nil {
+		return undo.Target{}, err
+	}
+	for _, e := range slices.Backward(events) {
+		switch {
+		case e.ID == 0 && j.before == "last": // an older flush may be the wrong one
+			return undo.Target{}, &refusedError{"the last flush or swap has no id", "see cluster history"}
+		case e.ID != 0 && (j.before == "last" || j.before == strconv.FormatUint(e.ID, 10)):
+			return e.Before(), nil
+		}
+	}
+	return undo.Target{}, &refusedError{"the history has no event " + j.before, "see cluster history"}
+}
+
+func (a *app) undo(ctx context.Context, job *undoJob) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	past, err := undo.Open(ctx, db)
+	if err != nil {
+		return err
+	}
+	target, err := job.target(ctx, past, a.env.Now())
+	if err != nil {
+		return err
+	}
+	plan, err := past.Plan(ctx, target)
+	if gap, ok := errors.AsType[*history.GapError](err); ok {
+		hint := status.History(reachOf(past), a.env.Now())
+		return &refusedError{"that moment cannot be restored: " + gap.Error(), hint}
+	}
+	if err != nil {
+		return err
+	}
+	if job.into != "" {
+		return a.undoInto(ctx, plan, job)
+	}
+	return a.undoInPlace(ctx, db, plan, job)
+}
+
+func (a *app) writePlan(ctx context.Context, plan *undo.Plan, dir backup.Folder, job *undoJob) (*backup.Backup, error) {
+	show, stop := a.backupProgress("replayed")
+	defer stop()
+	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.env.Now, Progress: show}
+	if _, err := plan.Write(ctx, dir, job.only, o); err != nil {
+		return nil, err
+	}
+	return backup.Open(dir)
+}
+
+// stateWords describes the state of a plan.
+func stateWords(plan *undo.Plan) string {
+	if plan.Time.IsZero() {
+		return "the state at the beginning"
+	}
+	return "the state after the write of " + eventTime(plan.Time)
+}
+
+func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error {
+	dir, err := a.backupFolder(ctx, job.into)
+	if err != nil {
+		return err
+	}
+	b, err := a.writePlan(ctx, plan, dir, job)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		writeJSON(a.env.Out, map[string]any{"dir": job.into, "moment": b.Moment, "entries": b.Entries, "bytes": b.Bytes})
+		return nil
+	}
+	words := fmt.Sprintf("%s is in %s: %s", stateWords(plan), job.into, countOf(int(b.Entries), "entry"))
+	return a.printDone(words, words, nil)
+}
+
+func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Plan, job *undoJob) error {
+	temporary, err := os.MkdirTemp("", "vega-undo-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temporary)
+	b, err := a.writePlan(ctx, plan, backup.Local(vfs.OS(), temporary), job)
+	if err != nil {
+		return err
+	}
+	var p loader.Progress
+	line, begin := a.statusLine(), a.env.Now()
+	end := every(200*time.Millisecond, func() {
+		line.show(progressText("entries", p.Loaded.Load(), 0, false, a.env.Now().Sub(begin)))
+	})
+	counts, err := undo.Put(ctx, db, b, undo.PutOptions{
+		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.env.Now, Progress: &p,
+	})
+	end()
+	line.wipe()
+	if err != nil {
+		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(int(p.Loaded.Load()), "key"), err)
+	}
+	if a.json {
+		writeJSON(a.env.Out, map[string]any{"moment": b.Moment, "keys": counts, "dry_run": job.dryRun})
+		return nil
+	}
+	_, err = io.WriteString(a.env.Out, stateWords(plan)+"\n"+job.summary(counts))
+	return err
+}
+
+// summary says what has happened to each kind of key.
+func (j *undoJob) summary(c undo.Counts) string {
+	var out strings.Builder
+	add := func(n int, kind string, changed bool, change, otherwise string) {
+		if changed && j.dryRun {
+			otherwise = "would be " + change
+		} else if changed {
+			otherwise = change
+		}
+		fmt.Fprintf(&out, "  %s: %s, %s\n", kind, countOf(n, "key"), otherwise)
+	}
+	add(c.Missing, "missing now", true, "written", "")
+	add(c.Present, "still there", j.mode() != undo.KeepPresent, "replaced", "kept (see --overwrite)")
+	add(c.Newer, "made later", j.exact, "deleted", "kept (see --exact)")
+	if c.Expired > 0 {
+		add(c.Expired, "expired", false, "", "left out")
+	}
+	return out.String()
+}

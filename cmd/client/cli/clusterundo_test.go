@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+)
+
+func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
+	dir := t.TempDir()
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory, c.DataDir = false, dir
+		c.Fsync, c.Partitions = "never", 2
+	})
+	undo := func(args ...string) result {
+		return w.run(t, append([]string{"cluster", "undo", "--before", "last"}, args...)...)
+	}
+	undo().want(t, exitCondition, "", "~no event last")
+	w.run(t, "mset", "a:1", "old", "a:2", "old", "b:1", "old")
+	w.run(t, "-n", "3", "hset", "a:h", "f", "old")
+	w.run(t, "flushall")
+	w.run(t, "mset", "a:2", "new", "a:3", "new")
+	w.run(t, "cluster", "history").want(t, exitOK, "~FLUSHALL  default", "")
+
+	undo("--dry-run", "--exact").want(t, exitOK, "~missing now: 3 keys, would be written\n"+
+		"  still there: 1 key, would be replaced\n  made later: 1 key, would be deleted\n", "")
+	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "\nnew\nnew\n\n", "")
+	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
+	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
+	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
+	undo("--exact").want(t, exitOK, "~made later: 1 key, deleted", "")
+	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nold\n\nold\n", "")
+	w.run(t, "-n", "3", "hget", "a:h", "f").want(t, exitOK, "old\n", "")
+
+	into := filepath.Join(t.TempDir(), "before")
+	undo("--into", into).want(t, exitOK, "~4 entries", "")
+	w.run(t, "cluster", "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
+	w.run(t, "cluster", "undo", "--to", "-5m").want(t, exitUsage, "", "~want a past time")
+
+	lost, _ := filepath.Glob(filepath.Join(dir, "history", "p00001-*"))
+	for _, path := range lost {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	undo().want(t, exitCondition, "", "~partition 1 has a gap")
+}

@@ -1,0 +1,21 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// History says how far back a restore can go.
+func History(h *wire.HistoryStatus, now time.Time) string {
+	switch {
+	case len(h.Lacking) > 0:
+		return fmt.Sprintf("undo lacks the history of %s %s", NounOf(len(h.Lacking), "partition"), Ranges(h.Lacking))
+	case h.SinceMs == 0:
+		return "undo reaches back to the beginning"
+	}
+	since := time.UnixMilli(h.SinceMs + 999).Truncate(time.Second)
+	return fmt.Sprintf("undo reaches back to %s (%s)", since.UTC().Format(time.RFC3339),
+		max(now.Sub(since), 0).Truncate(time.Second))
+}

@@ -1,0 +1,57 @@
+package engine
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// The forms of HISTORY that a restore needs beside the records.
+
+const (
+	basePieceBytes = 1 << 20
+	// eventPages is how many pages one request searches for events.
+	eventPages = 64
+)
+
+// errNoBase is shared, so never change it.
+var errNoBase = &wire.Error{Status: wire.Compacted, Text: "this node does not have the base"}
+
+// inventory returns this node's history.Inventory as JSON.
+func (h *historyReader) inventory() ([]byte, error) {
+	all, err := h.engine.Node.HistoryInventory()
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(all)
+}
+
+// basePiece returns a part of a base.
+func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
+	base := history.Base{Cursor: history.Cursor{Partition: h.partition.Number, Index: h.After}, Holder: h.WaitMs}
+	data, size, err := h.engine.Node.ReadBase(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
+	if errors.Is(err, os.ErrNotExist) {
+		err = errNoBase
+	}
+	return wire.HistoryPiece{Size: uint64(size), Data: data}, err
+}
+
+// onlyEvents removes all records but flushes and swaps from a page. It extends the page until it has one.
+func (h *historyReader) onlyEvents(page *history.Page) {
+	track, _, _ := h.partition.History() // it has returned the page
+	for left := eventPages; ; left-- {
+		page.Records = slices.DeleteFunc(page.Records, func(r history.Record) bool { return !r.AllKeys })
+		if len(page.Records) > 0 || left == 0 {
+			return
+		}
+		next, _, err := track.Read(page.Last)
+		if err != nil || next.Last == page.Last { // the next request meets the error
+			return
+		}
+		page.Last, page.Records = next.Last, next.Records
+	}
+}

@@ -1,0 +1,74 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Base is a snapshot of a partition, from which its records lead to any later state. The cursor's index
+// is 0 for the empty partition at the beginning, which has no file.
+type Base struct {
+	Cursor
+	Time     int64  // the log time of its last entry, unix ms
+	Created  int64  // when it was written, unix ms
+	Children []int  // the partitions that were split off before it
+	Holder   uint32 // names the node that has the file
+}
+
+// NoBase is Span.Since of a span without a base.
+const NoBase = -1
+
+// Span is a part of a partition's history without a gap: the indexes above After, up to Last.
+type Span struct {
+	Partition   int
+	After, Last uint64
+	// Since is the time of its oldest base in unix ms; 0: it begins with the partition.
+	Since int64
+}
+
+// Request is a client's request to flush or to swap. Records do not say who has caused them.
+type Request struct {
+	Time    int64  // unix ms
+	Command string // FLUSHALL, FLUSHDB or SWAPDB; FLUSH in the native protocol
+	User    string
+	Client  string // its address
+}
+
+// Inventory is what one node has for a restore. It is sent as JSON.
+type Inventory struct {
+	ClusterID string
+	Roots     int // the number of partitions with which the cluster began
+	Bases     []Base
+	Spans     []Span
+	Requests  []Request
+}
+
+// Reach returns the time in unix ms since which each state of the partitions can be restored; 0: since the
+// beginning. spans may come from several nodes. lacking are the partitions without a base for their newest
+// records, which do not count for since.
+func Reach(partitions int, spans []Span) (since int64, lacking []int) {
+	spans = slices.SortedFunc(slices.Values(spans), func(a, b Span) int { return cmp.Compare(b.Last, a.Last) })
+	chains := make([]*Span, partitions) // the spans that join the newest one
+	for _, s := range spans {
+		if s.Partition < 0 || s.Partition >= partitions {
+			continue
+		}
+		c := chains[s.Partition]
+		if c == nil {
+			chains[s.Partition] = &s
+		} else if s.Last >= c.After {
+			c.After = min(c.After, s.After)
+			if c.Since == NoBase || s.Since != NoBase && s.Since < c.Since {
+				c.Since = s.Since
+			}
+		}
+	}
+	for partition, c := range chains {
+		if c == nil || c.Since == NoBase {
+			lacking = append(lacking, partition)
+		} else {
+			since = max(since, c.Since)
+		}
+	}
+	return since, lacking
+}

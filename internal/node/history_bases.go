@@ -1,0 +1,104 @@
+package node
+
+import (
+	"encoding/binary"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// What a restore to an earlier moment needs of a node: see package undo.
+
+// describeBase is recorder.Options.Describe.
+func (n *Node) describeBase(m snapshot.Meta) (history.Base, error) {
+	if m.Cluster != n.dir.Cluster {
+		return history.Base{}, snapshot.ErrForeign
+	}
+	state := replica.State{Term: m.Term, Index: m.Index, Stamp: m.Stamp}
+	g, err := replica.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
+	if err != nil {
+		return history.Base{}, err
+	}
+	b := history.Base{Time: max(m.Stamp, g.State().Stamp), Holder: n.holder()}
+	b.Cursor = history.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: history.BatchID(g.Passed())}
+	for _, split := range g.Splits() {
+		b.Children = append(b.Children, split.Into)
+	}
+	return b, nil
+}
+
+// holder returns history.Base.Holder. The files of two nodes differ, even at the same index.
+func (n *Node) holder() uint32 { return binary.BigEndian.Uint32(n.dir.Node[:]) }
+
+// HistoryInventory returns what this node has for a restore, or ErrNoHistory.
+func (n *Node) HistoryInventory() (history.Inventory, error) {
+	r := n.recorder.Load()
+	if r == nil {
+		return history.Inventory{}, ErrNoHistory
+	}
+	all := r.Inventory()
+	all.ClusterID, all.Roots = n.dir.Cluster.String(), n.dir.Partitions
+	return all, nil
+}
+
+// ReadBase returns up to most bytes of a base from an offset, and its size. The error is os.ErrNotExist if
+// this node does not have it.
+func (n *Node) ReadBase(b history.Base, offset int64, most int) (data []byte, size int64, err error) {
+	r := n.recorder.Load()
+	if r == nil || b.Holder != n.holder() {
+		return nil, 0, os.ErrNotExist
+	}
+	data = make([]byte, most)
+	read, size, err := r.ReadBase(b.Partition, b.Index, data, offset)
+	return data[:read], size, err
+}
+
+// NoteFlush remembers who has asked for a flush or a swap. It does not block.
+func (n *Node) NoteFlush(command, user, client string) {
+	n.recorder.Load().NoteRequest(history.Request{Time: n.Now(), Command: command, User: user, Client: client})
+}
+
+// historyStatus returns nil if no node records.
+func historyStatus(partitions int, spans []history.Span) *wire.HistoryStatus {
+	if len(spans) == 0 {
+		return nil
+	}
+	since, lacking := history.Reach(partitions, spans)
+	return &wire.HistoryStatus{SinceMs: since, Lacking: lacking}
+}
+
+const (
+	// baseAfter is how long a replica may record without a base, before the node writes one. Then the node
+	// waits for baseEvery, because the history may be too small to keep it.
+	baseAfter = time.Minute
+	baseEvery = 10 * time.Minute
+)
+
+// wantsBase reports whether the history needs snapshots now, because it has had a gap. Only the snapshotter's
+// goroutine calls it.
+func (s *snapshotter) wantsBase() bool {
+	newest := map[int]history.Span{}
+	for _, span := range s.files.recorder.Load().Spans() {
+		if span.Last >= newest[span.Partition].Last {
+			newest[span.Partition] = span
+		}
+	}
+	lacks := func(p *Partition) bool {
+		span := newest[p.Number]
+		return span.Since == history.NoBase && span.After < span.Last && p.mode.Load() != modeAbsent
+	}
+	now := s.files.opts.Clock()
+	if s.hadBasesAt.IsZero() || !slices.ContainsFunc(s.files.partitions, lacks) {
+		s.hadBasesAt = now
+	}
+	if now.Sub(s.hadBasesAt) < baseAfter || now.Sub(s.wroteBasesAt) < baseEvery {
+		return false
+	}
+	s.wroteBasesAt = now
+	return true
+}

@@ -1,0 +1,217 @@
+package recorder
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// The bases are the node's ordinary snapshots. When the node no longer needs one, it moves to the history's
+// directory, and counts for the history's share of the disk. So bases cost no writes.
+
+// base is a snapshot file.
+type base struct {
+	history.Base
+	name    string
+	bytes   int64
+	retired bool // it is in Options.Dir
+}
+
+// allBases returns the bases in ascending order of indexes. The caller must not change them.
+func (r *Recorder) allBases() []base {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.bases
+}
+
+// FindBases notices new and removed snapshots. r may be nil.
+func (r *Recorder) FindBases() {
+	if r == nil {
+		return
+	}
+	r.trimming.Lock()
+	defer r.trimming.Unlock()
+	r.findBases()
+}
+
+// findBases reads only the files that are new. r.trimming is held.
+func (r *Recorder) findBases() {
+	if r.o.SnapshotDir == "" {
+		return
+	}
+	known := map[string]base{}
+	for _, b := range r.allBases() {
+		known[b.name] = b
+	}
+	var found []base
+	for _, dir := range []string{r.o.SnapshotDir, r.o.Dir} {
+		names, _ := r.o.FS.List(dir) // the history's directory may not exist yet
+		for _, name := range names {
+			if group, _, ok := snapshot.ParseName(name); !ok || group == 0 {
+				continue
+			}
+			b, ok := known[name]
+			if !ok {
+				b, ok = r.describe(dir, name)
+			}
+			b.retired = dir == r.o.Dir
+			if ok {
+				r.Track(b.Partition) // so that the base expires
+				found = append(found, b)
+			}
+		}
+	}
+	slices.SortStableFunc(found, func(a, b base) int { return cmp.Compare(a.Index, b.Index) })
+	r.setBases(found)
+}
+
+func (r *Recorder) setBases(all []base) {
+	var bytes int64
+	for _, b := range all {
+		if b.retired {
+			bytes += diskBytes(b.bytes)
+		}
+	}
+	r.baseBytes.Store(bytes)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.bases = all
+}
+
+// describe reads the beginning of a snapshot. It deletes a retired one that is damaged or of another cluster.
+func (r *Recorder) describe(dir, name string) (b base, ok bool) {
+	path := filepath.Join(dir, name)
+	info, err := snapshot.ReadInfo(r.o.FS, path)
+	if err == nil {
+		b.Base, err = r.o.Describe(info.Meta)
+	}
+	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.o.Dir {
+		r.o.Logger.Warn("a useless base is deleted", "err", errors.Join(err, r.o.FS.Remove(path)))
+	}
+	b.Created = info.Created
+	b.name = name
+	b.bytes = info.Bytes
+	return b, err == nil
+}
+
+// Retire takes a snapshot that the node would delete. If the history has no room, the oldest files are gone
+// when Retire returns.
+func (r *Recorder) Retire(path string) error {
+	if r.makeDir() != nil || r.o.FS.Rename(path, filepath.Join(r.o.Dir, filepath.Base(path))) != nil {
+		return r.o.FS.Remove(path)
+	}
+	r.FindBases()
+	r.trim()
+	return r.o.FS.SyncDir(r.o.Dir)
+}
+
+// removeBase deletes a retired base. r.trimming is held.
+func (r *Recorder) removeBase(old base) {
+	r.setBases(slices.DeleteFunc(slices.Clone(r.allBases()), func(b base) bool {
+		return b.retired && b.name == old.name
+	}))
+	if err := r.o.FS.Remove(filepath.Join(r.o.Dir, old.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		r.o.Logger.Warn("an old base of the history is not deleted", "err", err)
+	}
+}
+
+// expireBases deletes the bases that no time within Options.Keep needs. It returns an index: the records after it
+// are needed. r.trimming is held.
+func (t *Track) expireBases(before int64) (needed uint64) {
+	all := slices.DeleteFunc(slices.Clone(t.r.allBases()), func(b base) bool { return b.Partition != t.partition })
+	hasReplica := slices.ContainsFunc(all, func(b base) bool { return !b.retired })
+	for _, b := range all {
+		if b.Time < before {
+			needed = b.Index
+		}
+	}
+	t.mu.Lock()
+	if len(all) > 0 && !hasReplica && t.newest.time < before { // the replica has moved away long ago
+		needed = max(t.newest.last, all[len(all)-1].Index) + 1
+	}
+	t.mu.Unlock()
+	for _, b := range all {
+		if b.retired && b.Index < needed {
+			t.r.removeBase(b)
+		}
+	}
+	return needed
+}
+
+// ReadBase reads a part of the base at an index, and returns its size. The error is os.ErrNotExist without one.
+func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
+	name := snapshot.FileName(uint32(partition+1), index)
+	f, err := r.o.FS.Open(filepath.Join(r.o.SnapshotDir, name))
+	if errors.Is(err, os.ErrNotExist) {
+		f, err = r.o.FS.Open(filepath.Join(r.o.Dir, name))
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	defer f.Close()
+	if size, err = f.Size(); err != nil || offset >= size {
+		return 0, size, err
+	}
+	if n, err = f.ReadAt(p, offset); err == io.EOF {
+		err = nil
+	}
+	return n, size, err
+}
+
+// Inventory returns the bases, spans and requests.
+func (r *Recorder) Inventory() history.Inventory {
+	all := history.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
+	for _, b := range r.allBases() {
+		all.Bases = append(all.Bases, b.Base)
+	}
+	return all
+}
+
+// Spans returns those of the last second. It never waits for the disk. r may be nil.
+func (r *Recorder) Spans() []history.Span {
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.spans
+}
+
+func (r *Recorder) findSpans() (all []history.Span) {
+	for _, t := range r.all() {
+		t.mu.Lock()
+		end := t.newest.last
+		t.mu.Unlock()
+		ranges := t.Ranges()
+		if n := len(ranges); n == 0 || ranges[n-1].Last < end { // the last entries were not recorded
+			ranges = append(ranges, Range{end, end})
+		}
+		for _, in := range ranges {
+			s := history.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: history.NoBase}
+			if in.After == t.bornAt.Load() {
+				s.Since = 0
+			}
+			all = append(all, s)
+		}
+	}
+	for _, b := range r.allBases() {
+		at := slices.IndexFunc(all, func(s history.Span) bool {
+			return s.Partition == b.Partition && s.After <= b.Index && b.Index <= s.Last
+		})
+		if at < 0 {
+			all = append(all, history.Span{Partition: b.Partition, After: b.Index, Last: b.Index, Since: b.Time})
+		} else if all[at].Since == history.NoBase {
+			all[at].Since = b.Time
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.spans = all
+	return all
+}

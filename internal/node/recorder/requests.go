@@ -1,0 +1,73 @@
+package recorder
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+const (
+	// requestsFile has the requests as JSON. It is not synced: after a power cut, a flush may lack its user.
+	requestsFile = "requests.json"
+	maxRequests  = 200
+	// maxRequestsBytes is more than maxRequests can have, because callers limit their texts.
+	maxRequestsBytes = 2 << 20
+)
+
+// requests are the last flushes and swaps that clients have asked this node for.
+type requests struct {
+	mu      sync.Mutex
+	all     []history.Request // guarded by mu; oldest first
+	unsaved bool              // guarded by mu
+}
+
+// NoteRequest remembers a request, whose texts have at most a kilobyte. It does not block. r may be nil.
+func (r *Recorder) NoteRequest(request history.Request) {
+	if r == nil {
+		return
+	}
+	q := &r.requests
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.all = append(q.all[max(len(q.all)+1-maxRequests, 0):], request)
+	q.unsaved = true
+}
+
+func (q *requests) list() []history.Request {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.all)
+}
+
+func (r *Recorder) loadRequests() {
+	f, err := r.o.FS.Open(filepath.Join(r.o.Dir, requestsFile))
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	_ = json.NewDecoder(io.LimitReader(f, maxRequestsBytes)).Decode(&r.requests.all) // a crash may have cut it short
+}
+
+// saveRequests writes the file if there are new requests.
+func (r *Recorder) saveRequests() {
+	q := &r.requests
+	q.mu.Lock()
+	unsaved := q.unsaved
+	q.unsaved = false
+	q.mu.Unlock()
+	if !unsaved || r.makeDir() != nil {
+		return
+	}
+	f, err := r.o.FS.Create(filepath.Join(r.o.Dir, requestsFile))
+	if err == nil {
+		err = errors.Join(json.NewEncoder(f).Encode(q.list()), f.Close())
+	}
+	if err != nil {
+		r.o.Logger.Warn("the users of the last flushes are not stored", "err", err)
+	}
+}

@@ -1,0 +1,77 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// Composer writes a backup whose entries do not come from a running cluster.
+type Composer struct{ t *taker }
+
+// Compose begins a backup of a cluster at a moment. dir must be empty or missing. Call Add for each
+// partition, and then Finish or Abandon. Errors: ErrComplete, ErrIncomplete, ErrNotEmpty, those of dir.
+func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o Options) (*Composer, error) {
+	o.Resume = false
+	t := newTaker(nil, dir, o)
+	if _, err := t.lookAtFolder(); err != nil {
+		return nil, err
+	}
+	t.m = &Manifest{Format: formatName, Version: formatVersion, ClusterID: clusterID, Partitions: partitions,
+		Begun: t.o.Now().UTC().Truncate(time.Second), Moment: moment.UTC(), Program: o.Program}
+	return &Composer{t}, t.makeFolder()
+}
+
+// Add writes the file of a partition, whose entries have no version above index. entries may be nil.
+func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error {
+	t := c.t
+	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Stamp: t.m.Moment.UnixMilli(), Partitions: 1}
+	if _, err := hex.Decode(meta.Cluster[:], []byte(fmt.Sprintf("%.32s", t.m.ClusterID))); err != nil {
+		return fmt.Errorf("the id of the cluster: %w", err)
+	}
+	var info snapshot.Info
+	sum := sha256.New()
+	err := t.dir.Put(fileName(partition), func(out io.Writer) (err error) {
+		info, err = snapshot.Encode(ctx, io.MultiWriter(out, sum), meta, entries)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	t.m.add(File{Partition: partition, Name: fileName(partition), Index: index, Entries: info.Entries,
+		Bytes: info.Bytes, SHA256: hex.EncodeToString(sum.Sum(nil)), Taken: t.m.Moment})
+	t.progress.Partitions++
+	t.received(info.Bytes)
+	return nil
+}
+
+// Finish completes the backup. functions is the payload of FUNCTION DUMP; nil: there are none.
+func (c *Composer) Finish(functions []byte) (*Manifest, error) {
+	if functions != nil {
+		c.t.m.Version, c.t.m.Functions = versionFunctions, functions
+	}
+	return c.t.finish()
+}
+
+// Abandon removes what was written.
+func (c *Composer) Abandon() error {
+	for _, f := range c.t.m.Files {
+		if err := c.t.dir.Remove(f.Name); err != nil {
+			return err
+		}
+	}
+	return c.t.undo()
+}
+
+// Functions returns the function libraries of a cluster as Finish takes them.
+func Functions(ctx context.Context, db Cluster) ([]byte, error) {
+	t := newTaker(db, nil, Options{})
+	t.m = &Manifest{}
+	err := t.addFunctions(ctx)
+	return t.m.Functions, err
+}

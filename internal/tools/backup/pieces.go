@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+)
+
+// OpenPieces opens a file on a node. fetch returns some bytes from an offset on, and the file's size.
+func OpenPieces(name string, fetch func(offset int64) (data []byte, size int64, err error)) (snapshot.File, error) {
+	f := &remoteFile{name: name, fetch: fetch}
+	return f, f.moveTo(0)
+}
+
+// remoteFile keeps the last piece.
+type remoteFile struct {
+	name   string
+	fetch  func(offset int64) (data []byte, size int64, err error)
+	size   int64
+	piece  []byte
+	offset int64 // of piece
+}
+
+func (f *remoteFile) Name() string         { return f.name }
+func (f *remoteFile) Size() (int64, error) { return f.size, nil }
+func (f *remoteFile) Close() error         { return nil }
+
+func (f *remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
+	for n < len(p) {
+		at := offset + int64(n)
+		if at >= f.size {
+			return n, io.EOF
+		}
+		if at < f.offset || at >= f.offset+int64(len(f.piece)) {
+			if err := f.moveTo(at); err != nil {
+				return n, err
+			}
+		}
+		n += copy(p[n:], f.piece[at-f.offset:])
+	}
+	return n, nil
+}
+
+func (f *remoteFile) moveTo(offset int64) error {
+	piece, size, err := f.fetch(offset)
+	if err != nil {
+		return err
+	}
+	if len(piece) == 0 {
+		return fmt.Errorf("the node stopped after %d of %d bytes", offset, size)
+	}
+	f.piece, f.offset = piece, offset
+	f.size = size
+	return nil
+}

@@ -1,0 +1,34 @@
+// Package undo makes an earlier state of a cluster from its history. It implements vega-client cluster
+// history and cluster undo.
+//
+//	past, err := undo.Open(ctx, client)
+//	events, err := past.Events(ctx)                // flushes and swaps
+//	plan, err := past.Plan(ctx, events[0].Before()) // or undo.At(time)
+//	manifest, err := plan.Write(ctx, dir, undo.Selection{}, backup.Options{})
+//	counts, err := undo.Put(ctx, client, b, undo.PutOptions{})
+//
+// # The cut
+//
+// Each partition begins with its newest base (a snapshot) before the target. A history.Merger then passes
+// over the records, and stops each partition before its first record after the target. It also stops a
+// partition before a transaction that another one cannot reach. The place where it ends is the cut.
+//
+// The bases are from different moments. So one of them may have a part of a transaction whose other parts are
+// after the cut. Plan looks beyond the cut for that, and then begins again with an older base.
+//
+// Write replays one partition at a time, so it needs the memory of the largest. A partition that was split
+// off after its parent's base begins with a copy of the parent's keys, and needs the memory of both.
+//
+// # Invariants
+//
+//   - The state has each transaction whole or not at all, and a prefix of the writes of each partition.
+//   - It has no write with a log time after the target. Writes to different partitions within the last
+//     moments before it may be in another order than in real time, by as much as the leaders' clocks differ,
+//     or as long as a transaction has waited for a partition.
+//   - The state before a flush or a swap has exactly the writes before it.
+//   - A gap between a base and the target is an error. Write then leaves no backup.
+//
+// # Left out
+//
+// The history has no function libraries, users or settings. A backup gets the present libraries.
+package undo

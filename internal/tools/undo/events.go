@@ -1,0 +1,114 @@
+package undo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Event is a flush or a swap.
+type Event struct {
+	// ID is the index of its record in partition 0. It is 0 for a request without a record: that has failed,
+	// or was part of a script or transaction, which deletes key by key.
+	ID      uint64    `json:"id,omitempty"`
+	Time    time.Time `json:"time"`
+	Command string    `json:"command"` // such as "FLUSHDB 3"
+	// User and Client are empty if the node that had the request does not answer.
+	User   string `json:"user,omitempty"`
+	Client string `json:"client,omitempty"`
+}
+
+// Before returns the target just before an event with an ID.
+func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event: e.ID} }
+
+// requestWithin is how far the times of a request and its record may differ. A flush waits up to ten
+// seconds for a leader.
+const requestWithin = 15 * time.Second
+
+// Events returns the flushes and swaps in the history of a running cluster, oldest first.
+func (p *Past) Events(ctx context.Context) (events []Event, err error) {
+	source := &client.History{Client: p.db, Flags: wire.HistoryEvents | wire.HistoryCommands}
+	// Each flush and swap has a record in partition 0.
+	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {
+		page, err := source.Read(ctx, 0, after)
+		if _, gap := errors.AsType[*history.GapError](err); gap || err == nil && page.Last == after {
+			after, ok = p.spanFrom(after + 1)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for i := range page.Records {
+			if events, err = appendEvent(events, &page.Records[i]); err != nil {
+				return nil, err
+			}
+		}
+		after = page.Last
+	}
+	return p.withUsers(events), nil
+}
+
+// spanFrom returns the beginning of the first span of partition 0 that begins at an index or later.
+func (p *Past) spanFrom(index uint64) (after uint64, ok bool) {
+	after = math.MaxUint64
+	for _, s := range p.Spans {
+		if s.Partition == 0 && s.After >= index {
+			after, ok = min(after, s.After), true
+		}
+	}
+	return after, ok
+}
+
+func appendEvent(events []Event, r *history.Record) ([]Event, error) {
+	commands, err := history.DecodeCommands(r.Ops)
+	var texts []string
+	for _, c := range commands {
+		if len(c.Keys) > 0 {
+			continue
+		}
+		text := string(bytes.Join(c.Args, []byte(" ")))
+		if text == "FLUSHDB" {
+			text += " " + strconv.Itoa(c.Database)
+		}
+		texts = append(texts, text)
+	}
+	return append(events, Event{ID: r.Index, Time: time.UnixMilli(r.Time), Command: strings.Join(texts, ", ")}), err
+}
+
+// withUsers gives each event the user of the request of its kind that is nearest in time, and adds the
+// other requests since the first record.
+func (p *Past) withUsers(events []Event) []Event {
+	requests := slices.Clone(p.Requests)
+	for i := range events {
+		e := &events[i]
+		nearest, distance := -1, requestWithin
+		for at, r := range requests {
+			if d := e.Time.Sub(time.UnixMilli(r.Time)).Abs(); d < distance && strings.Contains(e.Command, r.Command) {
+				nearest, distance = at, d
+			}
+		}
+		if nearest >= 0 {
+			e.User, e.Client = requests[nearest].User, requests[nearest].Client
+			requests = slices.Delete(requests, nearest, nearest+1)
+		}
+	}
+	since, _ := history.Reach(len(p.Ends), p.Spans)
+	for _, r := range requests {
+		if r.Time >= since {
+			e := Event{Time: time.UnixMilli(r.Time), Command: r.Command, User: r.User, Client: r.Client}
+			events = append(events, e)
+		}
+	}
+	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
+	return events
+}

@@ -1,0 +1,98 @@
+package undo
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// askWithin limits a request to all nodes. One that hangs delays it so long.
+const askWithin = 10 * time.Second
+
+// Source has the records and the bases of a cluster.
+type Source interface {
+	history.Source
+	OpenBase(ctx context.Context, base history.Base) (snapshot.File, error)
+	// Functions returns the payload of FUNCTION DUMP; nil: there are no libraries.
+	Functions(ctx context.Context) ([]byte, error)
+}
+
+// Past is the history of a cluster, as far as it went when it was opened.
+type Past struct {
+	Source            Source
+	history.Inventory // of all nodes
+	// Ends are after all transactions of which a base has a part.
+	Ends history.Position
+
+	db *client.Client // nil: the source is no running cluster
+}
+
+// Open asks all nodes of a running cluster what they have. The user needs the role admin.
+func Open(ctx context.Context, db *client.Client) (*Past, error) {
+	source := &running{client.History{Client: db}}
+	pieces, err := source.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
+	if err != nil {
+		return nil, err
+	}
+	p := &Past{Source: source, db: db}
+	for _, piece := range pieces {
+		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
+			var one history.Inventory
+			if err := in.Decode(&one); err != nil {
+				return nil, fmt.Errorf("the list of a node's history: %w", err)
+			}
+			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, history.MaxPartitions)
+			p.Bases = append(p.Bases, one.Bases...)
+			p.Spans = append(p.Spans, one.Spans...)
+			p.Requests = append(p.Requests, one.Requests...)
+		}
+	}
+	p.Ends, err = source.Ends(ctx)
+	return p, err
+}
+
+// running is a running cluster as a Source.
+type running struct{ client.History }
+
+func (r *running) Functions(ctx context.Context) ([]byte, error) {
+	return backup.Functions(ctx, r.Client)
+}
+
+// askAll returns the replies of the nodes that have an answer.
+func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody) ([]wire.HistoryPiece, error) {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	req := wire.Request{Op: wire.OpHistory, OpFlags: flag | wire.HistoryHere, Body: body.Append(nil)}
+	replies, err := r.Client.ForwardToAll(ctx, &req)
+	if first, ok := errors.AsType[*client.Error](err); ok { // all nodes tend to give the same reason
+		return nil, first
+	}
+	pieces := make([]wire.HistoryPiece, len(replies))
+	for i := range replies {
+		err = cmp.Or(err, pieces[i].Decode(replies[i]))
+	}
+	return pieces, err
+}
+
+func (r *running) OpenBase(ctx context.Context, base history.Base) (snapshot.File, error) {
+	name := fmt.Sprintf("the base of partition %d at index %d on node %08x", base.Partition, base.Index, base.Holder)
+	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {
+		pieces, err := r.askAll(ctx, wire.HistoryBase, wire.HistoryBody{
+			Partition: uint32(base.Partition), WaitMs: base.Holder, After: base.Index, Offset: uint64(offset),
+		})
+		if err != nil {
+			return nil, 0, fmt.Errorf("%s: %w", name, err)
+		}
+		return pieces[0].Data, int64(pieces[0].Size), nil
+	})
+}

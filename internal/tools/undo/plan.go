@@ -1,0 +1,215 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+// Target is the state to restore.
+type Target struct {
+	time  int64  // unix ms
+	event uint64 // Event.ID; 0: the state at time
+}
+
+// At returns the target at the end of a millisecond.
+func At(t time.Time) Target { return Target{time: t.UnixMilli()} }
+
+// excludes reports whether a record is after the target. An event's batch stops the other partitions.
+func (t Target) excludes(partition int, r *history.Record) bool {
+	if t.event != 0 {
+		return partition == 0 && r.Index >= t.event
+	}
+	return r.Time > t.time
+}
+
+// allows reports whether a base seems to be before the target.
+func (t Target) allows(b *history.Base) bool {
+	return b.Time <= t.time && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
+}
+
+// Plan says how to make a state. Its records have been read once.
+type Plan struct {
+	Cut history.Position
+	// Time is that of the last write in the state; zero: it has none.
+	Time time.Time
+
+	past  *Past
+	bases map[int]history.Base // the other partitions begin with a split
+}
+
+// Plan finds the cut for a target. If the history does not reach it, the error is a *history.GapError.
+func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
+	left := p.candidates(target)
+	for {
+		plan := &Plan{past: p, bases: left.newest()}
+		late, err := plan.cut(ctx, target)
+		if err != nil {
+			return nil, err
+		}
+		if len(late) == 0 {
+			return plan, nil
+		}
+		for _, partition := range late {
+			if err := left.drop(partition); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// candidates are the bases of each partition that may serve, newest first.
+type candidates map[int][]history.Base
+
+func (p *Past) candidates(target Target) candidates {
+	c := candidates{}
+	for _, b := range p.Bases {
+		if b.Index > 0 && target.allows(&b) {
+			c[b.Partition] = append(c[b.Partition], b)
+		}
+	}
+	for _, bases := range c {
+		slices.SortStableFunc(bases, func(a, b history.Base) int { return cmp.Compare(b.Index, a.Index) })
+	}
+	for root := range p.Roots {
+		c[root] = append(c[root], history.Base{Cursor: history.Cursor{Partition: root}})
+	}
+	return c
+}
+
+// drop gives up the newest base of a partition. Only damaged records can speak against the empty base.
+func (c candidates) drop(partition int) error {
+	if len(c[partition]) == 0 || c[partition][0].Index == 0 {
+		return history.ErrDamaged
+	}
+	c[partition] = c[partition][1:]
+	return nil
+}
+
+// newest returns the newest base of each partition. It first drops the bases that lack the keys of a child,
+// if that has no base of its own.
+func (c candidates) newest() map[int]history.Base {
+	lacksBase := func(child int) bool { return len(c[child]) == 0 }
+	for {
+		chosen, dropped := map[int]history.Base{}, false
+		for partition, bases := range c {
+			switch {
+			case len(bases) == 0:
+			case slices.ContainsFunc(bases[0].Children, lacksBase):
+				c[partition], dropped = bases[1:], true
+			default:
+				chosen[partition] = bases[0]
+			}
+		}
+		if !dropped {
+			return chosen
+		}
+	}
+}
+
+// cut sets Cut and Time. late are the partitions whose base has something that is after the cut.
+func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
+	var from history.Position
+	var latest int64
+	born := map[int]bool{}
+	for _, partition := range slices.Sorted(maps.Keys(p.bases)) {
+		b := p.bases[partition]
+		from = append(from, b.Cursor)
+		latest = max(latest, b.Time)
+		for _, child := range b.Children {
+			born[child] = true
+		}
+	}
+	ends := byPartition(p.past.Ends)
+	beyondEnd := func(partition int, r *history.Record) bool { return r.Index > ends[partition].Index }
+	m := history.NewMerger(from)
+	m.Stop = func(partition int, r *history.Record) bool {
+		return target.excludes(partition, r) || beyondEnd(partition, r)
+	}
+	err = history.Drain(ctx, p.past.Source, m, func(t *history.Transaction) error {
+		latest = max(latest, t.Time())
+		if split := t.Parts[0].Split; split.At != 0 {
+			born[split.Into] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.Cut = m.Position()
+	if latest != 0 {
+		p.Time = time.UnixMilli(latest)
+	}
+	for _, c := range from {
+		if c.Partition >= p.past.Roots && !born[c.Partition] {
+			late = append(late, c.Partition)
+		}
+	}
+	if late != nil {
+		return late, nil
+	}
+	m.Stop = beyondEnd
+	return p.lookBeyond(ctx, m, latest)
+}
+
+func byPartition(p history.Position) map[int]history.Cursor {
+	all := map[int]history.Cursor{}
+	for _, c := range p {
+		all[c.Partition] = c
+	}
+	return all
+}
+
+// baseMargin allows for a difference between the clock of Base.Created and the log time, in ms.
+const baseMargin = 1000
+
+// errFound ends the search of lookBeyond.
+var errFound = errors.New("the search has ended")
+
+// lookBeyond continues a merge after the cut, while a base could have a part of a later transaction. It returns
+// the partitions with such a base. In a cluster, the ids of batches limit the search. A single node has none, but
+// it applies all parts at once, and so before it writes a base with one of them.
+func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (late []int, err error) {
+	var newest history.BatchID
+	var horizon int64
+	for _, b := range p.bases {
+		horizon = max(horizon, b.Created+baseMargin)
+		if b.Passed.Compare(newest) > 0 {
+			newest = b.Passed
+		}
+	}
+	open := map[int]history.BatchID{} // the batch that a partition has to pass
+	cut := byPartition(p.Cut)
+	for _, end := range p.past.Ends {
+		last := slices.MinFunc([]history.BatchID{newest, end.Passed}, history.BatchID.Compare)
+		if cut[end.Partition].Passed.Compare(last) < 0 {
+			open[end.Partition] = last
+		}
+	}
+	if len(open) == 0 && now > horizon {
+		return nil, nil
+	}
+	err = history.Drain(ctx, p.past.Source, m, func(t *history.Transaction) error {
+		for _, member := range t.Parts[0].Batch.Members {
+			isMember := func(part history.Part) bool { return part.Partition == member.Partition }
+			if !slices.ContainsFunc(t.Parts, isMember) {
+				late = append(late, member.Partition)
+			} else if t.Parts[0].Batch.ID.Compare(open[member.Partition]) >= 0 {
+				delete(open, member.Partition)
+			}
+		}
+		if late != nil || len(open) == 0 && t.Time() > horizon {
+			return errFound
+		}
+		return nil
+	})
+	if err == errFound {
+		err = nil
+	}
+	return late, err
+}

@@ -1,0 +1,77 @@
+package undo
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+// records is a Source with one record at each index, whose time is given. nil is a gap.
+type records struct {
+	Source
+	all [][]*history.Record
+}
+
+func (s records) Read(_ context.Context, partition int, after uint64) (history.Page, error) {
+	page := history.Page{After: after, Last: after}
+	if all := s.all[partition]; after < uint64(len(all)) {
+		if all[after] == nil {
+			return page, &history.GapError{Partition: partition, After: after}
+		}
+		page.Last++
+		page.Records = []history.Record{*all[after]}
+		page.Records[0].Index = page.Last
+	}
+	return page, nil
+}
+
+func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
+	const second = 1000
+	write := func(at int64) *history.Record { return &history.Record{Time: at * second} }
+	part := func(at int64, b history.Batch) *history.Record { return &history.Record{Time: at * second, Batch: b} }
+	base := func(partition int, index uint64, at int64, passed history.BatchID, children ...int) history.Base {
+		cursor := history.Cursor{Partition: partition, Index: index, Passed: passed}
+		return history.Base{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
+	}
+	id, none := history.BatchID{Epoch: 1, Counter: 5}, history.BatchID{}
+	ofCluster := history.Batch{ID: id, Members: []history.Member{{Partition: 0}, {Partition: 1}}}
+	ofNode := history.Batch{Members: []history.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
+	split := &history.Record{Time: 21 * second, Split: history.Split{Into: 1, At: 8192}}
+	for name, c := range map[string]struct {
+		roots   int
+		records [][]*history.Record
+		bases   []history.Base
+		passed  history.BatchID
+		want    string // the cut at second 20; "": a gap
+	}{
+		"a base has a part of a batch that ends much later": {2,
+			[][]*history.Record{{write(1), part(2, ofCluster), write(15)}, {write(16), write(30), part(60, ofCluster)}},
+			[]history.Base{base(0, 2, 2, id)}, id, "0:1,1:1"},
+		"the same on a single node": {2,
+			[][]*history.Record{{write(1), part(20, ofNode)}, {write(16), write(21), part(21, ofNode)}},
+			[]history.Base{base(0, 2, 20, none)}, none, "0:1,1:1"},
+		"a child's clock is behind its split": {1,
+			[][]*history.Record{{write(1), split}, {nil, nil, write(19)}},
+			[]history.Base{base(1, 3, 19, none)}, none, "0:1"},
+		"a child has no base": {1,
+			[][]*history.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
+			[]history.Base{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
+		"a gap before the base": {1,
+			[][]*history.Record{{nil, write(2), write(3), write(30)}}, []history.Base{base(0, 2, 2, none)}, none, "0:3"},
+		"a gap after the base": {1,
+			[][]*history.Record{{write(1), nil, write(3), write(30)}}, []history.Base{base(0, 1, 1, none)}, none, ""},
+	} {
+		past := &Past{Source: records{all: c.records}, Inventory: history.Inventory{Roots: c.roots, Bases: c.bases}}
+		for partition, all := range c.records {
+			past.Ends = append(past.Ends, history.Cursor{Partition: partition, Index: uint64(len(all)), Passed: c.passed})
+		}
+		plan, err := past.Plan(t.Context(), At(time.UnixMilli(20*second)))
+		_, gap := errors.AsType[*history.GapError](err)
+		if gap != (c.want == "") || !gap && (err != nil || plan.Cut.String() != c.want) {
+			t.Errorf("%s: %+v, %v; want %q", name, plan, err, c.want)
+		}
+	}
+}

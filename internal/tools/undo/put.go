@@ -1,0 +1,128 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+// Mode says what Put does with the keys that exist now.
+type Mode int
+
+// The values of Mode.
+const (
+	KeepPresent Mode = iota // only missing keys are written
+	Overwrite               // keys get their old values
+	Exact                   // also, the selected keys that the backup lacks are deleted
+)
+
+// PutOptions configure Put.
+type PutOptions struct {
+	Only     Selection
+	Mode     Mode
+	DryRun   bool // only count
+	Now      func() time.Time
+	Progress *loader.Progress
+}
+
+// Counts are numbers of selected keys.
+type Counts struct {
+	Missing int `json:"missing"` // the backup has them, and the cluster has not
+	Present int `json:"present"` // both have them
+	Newer   int `json:"newer"`   // only the cluster has them
+	Expired int `json:"expired"` // the backup has them, but their time is over
+}
+
+const (
+	putConcurrency = 8
+	deletesAtOnce  = 1000
+)
+
+// Put writes the selected keys of a backup into a running cluster, like a client and not at one moment. It
+// keeps the names of the cluster's selected keys in memory. After an error, it can be called again.
+func Put(ctx context.Context, db *client.Client, b *backup.Backup, o PutOptions) (Counts, error) {
+	in := &oldEntries{PutOptions: o, unmatched: map[string]struct{}{}}
+	for e, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
+		if err != nil {
+			return Counts{}, err
+		}
+		if o.Only.has([]byte(e.Key)) {
+			in.unmatched[e.Key] = struct{}{}
+		}
+	}
+	next, stop := iter.Pull2(b.All(ctx))
+	defer stop()
+	in.next = next
+	err := loader.Load(ctx, in, loader.LoadOptions{
+		Store: loader.StoreIn(db, o.Mode == KeepPresent), Retry: loader.Retry, Concurrency: putConcurrency, Now: o.Now,
+	}, cmp.Or(o.Progress, new(loader.Progress)))
+	in.counts.Newer = len(in.unmatched)
+	if err == nil && o.Mode == Exact && !o.DryRun {
+		err = deleteAll(ctx, db, slices.Sorted(maps.Keys(in.unmatched)))
+	}
+	return in.counts, err
+}
+
+func deleteAll(ctx context.Context, db *client.Client, keys []string) error {
+	for some := range slices.Chunk(keys, deletesAtOnce) {
+		var b client.Batch
+		for _, key := range some {
+			b.Delete(key)
+		}
+		results, err := db.Batch(ctx, &b)
+		for i := range results {
+			if failed := results[i].Err(); !errors.Is(failed, client.ErrNotFound) {
+				err = cmp.Or(err, failed)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// oldEntries counts the entries of a backup, and returns those that are to be written.
+type oldEntries struct {
+	PutOptions
+	next      func() (backup.Entry, error, bool)
+	unmatched map[string]struct{} // the cluster's keys that the backup has not had so far
+	counts    Counts
+}
+
+func (r *oldEntries) Read(out *loader.Record) error {
+	for {
+		e, err, ok := r.next()
+		if !ok || err != nil {
+			return cmp.Or(err, io.EOF)
+		}
+		if r.Only.has(e.Key) && r.count(&e) && !r.DryRun {
+			*out = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, ExpireAt: e.ExpireAt}
+			return nil
+		}
+	}
+}
+
+// count reports whether an entry is to be written.
+func (r *oldEntries) count(e *backup.Entry) bool {
+	if e.ExpireAt != 0 && e.ExpireAt <= r.Now().UnixMilli() {
+		r.counts.Expired++
+		return false
+	}
+	if _, present := r.unmatched[string(e.Key)]; !present {
+		r.counts.Missing++
+		return true
+	}
+	delete(r.unmatched, string(e.Key))
+	r.counts.Present++
+	return r.Mode != KeepPresent
+}

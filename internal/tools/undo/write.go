@@ -1,0 +1,169 @@
+package undo
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// Selection chooses keys. An empty list allows all.
+type Selection struct {
+	Prefixes  []string
+	Databases []int
+}
+
+// has takes a key as it is stored.
+func (s *Selection) has(stored []byte) bool {
+	db, key := database.Split(stored)
+	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
+	return (len(s.Databases) == 0 || slices.Contains(s.Databases, db)) &&
+		(len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
+}
+
+// Write writes the selected keys of the state as a backup. dir must be empty or missing, and stays so after
+// an error.
+func (p *Plan) Write(
+	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
+) (*backup.Manifest, error) {
+	functions, err := p.past.Source.Functions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	moment := p.Time
+	if moment.IsZero() {
+		moment = time.UnixMilli(0)
+	}
+	partitions := p.Cut[len(p.Cut)-1].Partition + 1
+	out, err := backup.Compose(dir, p.past.ClusterID, partitions, moment, o)
+	if err != nil {
+		return nil, err
+	}
+	w := &writer{Plan: p, out: out, only: only, cut: byPartition(p.Cut), applier: redo.NewApplier(types.Table())}
+	for partition := range partitions {
+		if base, ok := p.bases[partition]; ok {
+			err = w.fromBase(ctx, base)
+		} else if _, exists := w.cut[partition]; !exists { // a later number was split off first
+			err = out.Add(ctx, partition, 0, nil)
+		}
+		if err != nil {
+			return nil, errors.Join(err, out.Abandon())
+		}
+	}
+	return out.Finish(functions)
+}
+
+// writer is the state of one call of Write.
+type writer struct {
+	*Plan
+	out     *backup.Composer
+	only    Selection
+	cut     map[int]history.Cursor
+	applier *redo.Applier
+}
+
+func (w *writer) fromBase(ctx context.Context, base history.Base) error {
+	table := store.New(store.Options{})
+	defer table.Close()
+	if base.Index > 0 {
+		f, err := w.past.Source.OpenBase(ctx, base)
+		if err != nil {
+			return err
+		}
+		_, err = snapshot.LoadFile(f, func(m snapshot.Meta) (snapshot.Sink, error) {
+			if int(m.Group) != base.Partition+1 || m.Index != base.Index {
+				return nil, fmt.Errorf("%s has partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
+			}
+			table.SetTime(m.Stamp)
+			return table.LoadAll, nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return w.replay(ctx, table, base.Cursor)
+}
+
+// replay applies the records from a cursor to the cut, and writes the partition's file. It also writes those
+// of the children without a base.
+func (w *writer) replay(ctx context.Context, table *store.Table, at history.Cursor) error {
+	end := uint16(ring.Slots) // the table keeps the keys from this slot on, but they belong to children
+	for last := w.cut[at.Partition].Index; at.Index < last; {
+		page, err := w.past.Source.Read(ctx, at.Partition, at.Index)
+		if err == nil && page.Last == at.Index {
+			err = &history.GapError{Partition: at.Partition, After: at.Index}
+		}
+		if err != nil {
+			return err
+		}
+		for i := 0; i < len(page.Records) && page.Records[i].Index <= last; i++ {
+			r := &page.Records[i]
+			if err := w.applier.Apply(table, r); err != nil {
+				return fmt.Errorf("partition %d: %w", at.Partition, err)
+			}
+			if r.Split.At == 0 {
+				continue
+			}
+			if err := w.split(ctx, table, r, end); err != nil {
+				return err
+			}
+			end = r.Split.At
+		}
+		at.Index = min(page.Last, last)
+		table.FreeGarbage()
+	}
+	entries := filtered{table.Image(), func(key []byte) bool { return ring.Slot(key) < end && w.only.has(key) }}
+	defer entries.Close()
+	return w.out.Add(ctx, at.Partition, at.Index, entries)
+}
+
+// split replays a new partition, unless it has a base. It gets the parent's slots below end.
+func (w *writer) split(ctx context.Context, parent *store.Table, r *history.Record, end uint16) (err error) {
+	if _, ok := w.bases[r.Split.Into]; ok {
+		return nil
+	}
+	child := store.New(store.Options{})
+	defer child.Close()
+	moved := filtered{parent.Image(), func(key []byte) bool {
+		slot := ring.Slot(key)
+		return slot >= r.Split.At && slot < end
+	}}
+	for some := moved.Next(nil); len(some) > 0 && err == nil; some = moved.Next(some) {
+		err = child.LoadAll(some)
+	}
+	moved.Close()
+	if err != nil {
+		return err
+	}
+	return w.replay(ctx, child, history.Cursor{Partition: r.Split.Into, Index: r.Index})
+}
+
+// filtered is an image with only some keys.
+type filtered struct {
+	*store.Image
+	keeps func(key []byte) bool
+}
+
+func (f filtered) Next(dst []store.Entry) []store.Entry {
+	for {
+		dst = f.Image.Next(dst)
+		if len(dst) == 0 {
+			return dst
+		}
+		dst = slices.DeleteFunc(dst, func(e store.Entry) bool { return !f.keeps(e.Key) })
+		if len(dst) > 0 {
+			return dst
+		}
+	}
+}
