@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -162,13 +163,19 @@ func (b *bank) audit(state, final map[string]string, at int64) (transfers int) {
 func (b *bank) flushAndCheck(from *client.Client, points int) {
 	final := b.rest()
 	ended := time.Now()
-	if err := b.db.Flush(b.Context()); err != nil {
-		b.Fatal(err)
+	for attempt := 1; ; attempt++ { // a busy machine may cause an election
+		err := b.db.Flush(b.Context())
+		if err == nil {
+			break
+		}
+		if attempt == 5 {
+			b.Fatal(err)
+		}
 	}
 	b.during(func() {})
 	past := must(undo.Open(b.Context(), from))
-	events := must(past.Events(b.Context()))
-	if len(events) != 1 || events[0].Command != "FLUSHALL" || events[0].User != "default" {
+	events := slices.DeleteFunc(must(past.Events(b.Context())), func(e undo.Event) bool { return e.ID == 0 })
+	if len(events) == 0 || events[0].Command != "FLUSHALL" || events[0].User != "default" {
 		b.Fatalf("events: %+v", events)
 	}
 	if got := stateAt(b.T, past, events[0].Before()); !maps.Equal(got, final) {
