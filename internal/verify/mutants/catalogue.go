@@ -56,8 +56,6 @@ var withinPartitions = []entry{
 		"node", "TestOpenBackups_ImageForABackupIsNotOlderThanItsBeginning", false},
 	{mutant.UnsyncedBackup, "a backup is called complete before it is durable", "backup `taker.receiveOnce`",
 		"tools/backup", "TestBackup_PowerCutLeavesACompleteBackupOrNone", false},
-	{mutant.TornHistory, "the records of a batch do not name each other", "recorder `Track.Apply`",
-		"../client", "TestFeed_HasWholeTransactionsAlsoAfterARestart", false},
 	{mutant.HalvedBatch, "the writes of a batch are shown before all of them are done", "command `Applier.several`",
 		"command", "TestBatch_IsInvisibleUntilAllOfItIsDone", false},
 	{mutant.SkippingScan, "a page of a scan ends behind entries that it does not show", "store `shard.scanSegment`",

@@ -77,4 +77,6 @@ var acrossPartitions = []entry{
 	{mutant.AbsentIsVersionZero, "a key that is absent twice counts as unchanged",
 		"remote `isCurrent`",
 		"server", "TestSecondStep_FindsEachChangeSinceTheFirst", false},
+	{mutant.TornHistory, "the records of a batch do not name each other", "recorder `Track.Apply`",
+		"../client", "TestFeed_HasWholeTransactionsAlsoAfterARestart", false},
 }
