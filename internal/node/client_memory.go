@@ -45,7 +45,14 @@ type clientMemory struct {
 // ChargeTo charges the memory that the node keeps for clients to b, and limits it to a part of b.
 // Only the first call has an effect.
 func (n *Node) ChargeTo(b *budget.Budget) {
-	n.clientMemory.countReplicas(n.present())
+	all := n.present()
+	here := 0
+	for _, p := range all {
+		if p.mode.Load() != modeAbsent {
+			here++
+		}
+	}
+	n.clientMemory.setReplicas(here, len(all))
 	n.clientMemory.budget.CompareAndSwap(nil, b)
 }
 
@@ -62,22 +69,16 @@ func (n *Node) FreeReplies() bool {
 }
 
 // round is called in each round of the sweeper.
-func (k *clientMemory) round(all []*Partition) {
-	k.countReplicas(all)
+func (k *clientMemory) round(replicas, partitions int) {
+	k.setReplicas(replicas, partitions)
 	if k.pressure.Load() > 0 {
 		k.pressure.Add(-1)
 	}
 }
 
-func (k *clientMemory) countReplicas(all []*Partition) {
-	here := 0
-	for _, p := range all {
-		if p.mode.Load() != modeAbsent {
-			here++
-		}
-	}
-	k.replicas.Store(int64(max(here, 1)))
-	k.partial.Store(here < len(all))
+func (k *clientMemory) setReplicas(replicas, partitions int) {
+	k.replicas.Store(int64(max(replicas, 1)))
+	k.partial.Store(replicas < partitions)
 }
 
 // freeForLarge returns how many bytes of large replies the node can still store. It can be negative.

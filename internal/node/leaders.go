@@ -136,7 +136,7 @@ func (c *cluster) leadersFrame(view *meta.State) []byte {
 	// A partition that has not become a Raft group yet has no term.
 	for i, p := range c.partitions[:min(len(view.Placements), len(c.partitions))] {
 		target := view.Placements[i].Target
-		if p.mode.Load() == modeSolo && len(target) == 1 && target[0].Node == c.self {
+		if len(target) == 1 && target[0].Node == c.self && p.mode.Load() == modeSolo {
 			frame = binary.LittleEndian.AppendUint32(frame, groupID(i))
 			frame = binary.LittleEndian.AppendUint64(frame, 0)
 		}

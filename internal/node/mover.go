@@ -42,6 +42,8 @@ func (w *worker) maintain() {
 	}
 	w.checkImpeded()
 	others := w.peerView()
+	isSolo := func(p *Partition) bool { return p.mode.Load() <= modeConverting }
+	w.onlyRaft = w.onlyRaft || !slices.ContainsFunc(w.n.partitions, isSolo)
 	var reports []meta.GroupReport
 	moving, anyDamaged := false, len(w.n.cluster.lost.damagedGroups()) > 0
 	for group := range uint32(min(len(view.Placements), len(w.n.partitions)) + 1) {
@@ -50,8 +52,7 @@ func (w *worker) maintain() {
 			w.n.splitter.maintain(int(group)-1, pl, now)
 		}
 		if group > 0 {
-			p := w.n.partitions[group-1]
-			if p.mode.Load() <= modeConverting {
+			if p := w.n.partitions[group-1]; !w.onlyRaft && isSolo(p) {
 				w.convertToRaft(p, pl)
 				continue
 			}

@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/binary"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -64,5 +65,31 @@ func TestSweeper_RestsOnlyLongAfterAReplicaHasLeft(t *testing.T) {
 	later := swept(2*restAfter, true)
 	if never != 1 || here != 3 || left != restAfter/2 || later != 2 {
 		t.Errorf("sweeps without a replica: %d, with one: %d, after it: %d, much later: %d", never, here, left, later)
+	}
+}
+
+func TestSweeper_FindsANewReplicaAmongManyPartitionsWithinASecond(t *testing.T) {
+	all, rests := make([]*Partition, 900), make([]rest, 900)
+	for i := range all {
+		all[i] = new(Partition)
+		all[i].mode.Store(modeAbsent)
+	}
+	round := 0
+	after := func(rounds int) (count int) {
+		for range rounds {
+			count = findReplicas(all, rests, round)
+			for i := range rests {
+				rests[i].skips(!rests[i].here)
+			}
+			round++
+		}
+		return count
+	}
+	before := after(3)
+	all[517].mode.Store(modeRaft)
+	arrived := after(int(time.Second / sweepEvery))
+	all[517].mode.Store(modeAbsent)
+	if left := after(1); before != 0 || arrived != 1 || left != 0 {
+		t.Errorf("replicas before: %d, after an arrival: %d, after it has left: %d", before, arrived, left)
 	}
 }

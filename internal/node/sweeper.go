@@ -35,7 +35,7 @@ func (s *sweeper) run() {
 	clockEntryAt := make([]time.Time, len(n.partitions))
 	rests := make([]rest, len(n.partitions))
 	next, full := 0, false
-	for {
+	for round := 0; ; round++ {
 		select {
 		case <-n.stop:
 			return
@@ -52,11 +52,11 @@ func (s *sweeper) run() {
 			n.evictor.notify()
 		}
 		all := n.present()
-		n.clientMemory.round(all)
+		n.clientMemory.round(findReplicas(all, rests, round), len(all))
 		s.forwardAcks(all)
 		for range all {
 			p := all[next]
-			skipped := rests[next].skips(p.mode.Load() == modeAbsent)
+			skipped := rests[next].skips(!rests[next].here)
 			switch {
 			case skipped:
 			case p.Stalled(): // the other partitions must not wait for it
@@ -78,7 +78,26 @@ func (s *sweeper) run() {
 }
 
 // rest counts the rounds of the sweeper for one partition.
-type rest struct{ busy, rounds int }
+type rest struct {
+	busy, rounds int
+	here         bool // the node has a replica; see findReplicas
+}
+
+// findReplicas sets rest.here, and returns the number of replicas. It looks at about a hundred resting
+// partitions in a round, so its cost does not grow with the cluster.
+func findReplicas(all []*Partition, rests []rest, round int) (count int) {
+	every := 1 + len(all)/100
+	for i, p := range all {
+		r := &rests[i]
+		if r.busy > 0 || (round+i)%every == 0 {
+			r.here = p.mode.Load() != modeAbsent
+		}
+		if r.here {
+			count++
+		}
+	}
+	return count
+}
 
 // skips reports whether the partition needs no sweep in this round.
 func (r *rest) skips(absent bool) bool {

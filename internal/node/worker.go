@@ -53,6 +53,7 @@ type worker struct {
 
 	lastMaintained time.Time   // time of the last call of maintain
 	maintainSoon   atomic.Bool // a change needs a call of maintain
+	onlyRaft       bool        // no partition is left to convert, so maintain need not look at each
 	meter          workerMeter
 }
 

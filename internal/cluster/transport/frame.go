@@ -12,8 +12,9 @@ import (
 const (
 	frameHeader = 8 // u32 length, u32 CRC-32C of the payload
 
-	readBuffer = 64 << 10 // initial size of a reader's buffer
-	keepBuffer = 1 << 20  // size that it keeps after a larger frame
+	firstBuffer = 2 << 10  // initial size of a reader's buffer: most connections of a large cluster are nearly idle
+	readBuffer  = 64 << 10 // its size after a read has filled it
+	keepBuffer  = 1 << 20  // size that it keeps after a larger frame
 
 	slowestByte = time.Microsecond // how much more time a frame has for each byte
 )
@@ -90,11 +91,14 @@ func (f *frameReader) next() ([]byte, error) {
 
 // fill reads at least one more byte, until need bytes are available from r on.
 func (f *frameReader) fill(need int) error {
-	switch {
-	case f.r == f.w && (f.buf == nil || len(f.buf) > keepBuffer):
-		f.buf = make([]byte, min(readBuffer, f.max+frameHeader))
+	switch usual := min(readBuffer, f.max+frameHeader); {
+	case f.buf == nil:
+		f.buf = make([]byte, min(firstBuffer, usual))
+	case f.w == len(f.buf) && len(f.buf) < usual, f.r == f.w && len(f.buf) > keepBuffer:
+		rest := f.buf[f.r:f.w]
+		f.buf = make([]byte, usual)
 		f.r = 0
-		f.w = 0
+		f.w = copy(f.buf, rest)
 	case f.r == f.w:
 		f.r, f.w = 0, 0
 	case f.r > 0 && f.r+need > len(f.buf):

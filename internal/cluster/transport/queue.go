@@ -14,7 +14,7 @@ const referredFactor = 4
 
 // chunk is a piece of the queued bytes.
 type chunk struct {
-	b []byte // a buffer of chunkSize
+	b []byte // at most chunkSize bytes
 	// large is the data of a large frame; nil: none. b is then the beginning of this frame, without
 	// its checksum.
 	large []byte
@@ -141,6 +141,9 @@ func (q *queue) chunk() []byte {
 		c := q.free[n-1]
 		q.free = q.free[:n-1]
 		return c
+	}
+	if q.inUse <= 2 { // one is being sent, and one is filled. In a nearly idle queue they stay small
+		return nil
 	}
 	return make([]byte, 0, chunkSize)
 }

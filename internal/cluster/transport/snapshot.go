@@ -72,8 +72,12 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 	if err := c.send(appendFrame(nil, le.AppendUint64(nil, uint64(size)), header)); err != nil {
 		return false, err
 	}
-	piece := make([]byte, bodyPiece)
-	buf := make([]byte, 0, frameHeader+1+bodyPiece)
+	pieceBytes := int64(bodyPiece)
+	if size >= 0 {
+		pieceBytes = min(pieceBytes, size+1)
+	}
+	piece := make([]byte, pieceBytes)
+	buf := make([]byte, 0, frameHeader+1+pieceBytes)
 	for sent := int64(0); ; {
 		n, err := io.ReadFull(body, piece)
 		end := err == io.EOF || err == io.ErrUnexpectedEOF

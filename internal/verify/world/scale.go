@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"runtime"
 	"strconv"
 	"sync"
 	"time"
@@ -101,6 +102,7 @@ func (w *World) measureIdle() {
 			pairs[[2]string{from, s.To.Addr().String()}] = true
 		}
 	})
+	runtime.GC() // otherwise chance decides whether the measurement has a collection of all nodes' memory
 	before := w.cfg.CPU()
 	time.Sleep(idleFor)
 	idle.CPUMs = share * (w.cfg.CPU() - before).Seconds() * 1000
