@@ -42,8 +42,9 @@ func (a *app) clusterUndoCommand() *cobra.Command {
 is torn, and the state before a flush or a swap is exact. cluster history lists the events.
 
 The keys go into the running cluster, not at one moment. Without --overwrite or --exact,
-only missing keys are written, so nothing is lost. With --into, the cluster stays as it is,
-and the state becomes a backup for cluster restore or vega-server --import.
+only missing keys are written. As with any write, a full cache evicts others for them.
+With --into, the cluster stays as it is, and the state becomes a backup for cluster restore
+or vega-server --import.
 
 The client needs the memory of the largest partition. Without --into, it also keeps a
 backup of the selected keys in the directory for temporary files (TMPDIR).`,
@@ -116,7 +117,8 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 	for _, e := range slices.Backward(events) {
 		switch {
 		case e.ID == 0 && j.before == "last": // an older flush may be the wrong one
-			return undo.Target{}, &refusedError{"the last flush or swap has no id", "see cluster history"}
+			hint := "it has failed or was part of a script: give an id from cluster history, or use --to"
+			return undo.Target{}, &refusedError{"the last flush or swap has no id", hint}
 		case e.ID != 0 && (j.before == "last" || j.before == strconv.FormatUint(e.ID, 10)):
 			return e.Before(), nil
 		}
@@ -233,6 +235,9 @@ func (j *undoJob) summary(c undo.Counts) string {
 	add(c.Newer, "made later", j.exact, "deleted", "kept (see --exact)")
 	if c.Expired > 0 {
 		add(c.Expired, "expired", false, "", "left out")
+	}
+	if c.Gone > 0 {
+		add(c.Gone, "but gone meanwhile", false, "", "evicted at the memory limit, expired or deleted")
 	}
 	return out.String()
 }

@@ -47,3 +47,25 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	}
 	undo().want(t, exitCondition, "", "~partition 1 has a gap")
 }
+
+// fillScript writes 700 keys of 4 KB, which take more than half of a memory limit of 4 MiB.
+const fillScript = `for i = 1, 700 do redis.call('SET', ARGV[1] .. i, string.rep('x', 4000)) end`
+
+func TestUndo_AtTheMemoryLimit(t *testing.T) {
+	for _, tc := range []struct{ name, eviction, flag, want string }{
+		{"exact deletes first", "noeviction", "--exact", "~made later: 700 keys, deleted\n"},
+		{"evictions are reported", "allkeys-lru", "--overwrite", "~but gone meanwhile"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			dir := t.TempDir()
+			w := serve(t, func(c *vegadb.Config) {
+				c.InMemory, c.DataDir = false, dir
+				c.Fsync, c.Partitions = "never", 1
+				c.MemoryLimit, c.Eviction = 4<<20, tc.eviction
+			})
+			w.run(t, "eval", fillScript, "0", "old").want(t, exitOK, "\n", "")
+			w.run(t, "swapdb", "0", "1").want(t, exitOK, "OK\n", "")
+			w.run(t, "cluster", "undo", "--before", "last", tc.flag).want(t, exitOK, tc.want, "")
+		})
+	}
+}

@@ -32,6 +32,9 @@ func (r *Record) span(last *Record) string {
 	if r.Line > 0 {
 		return fmt.Sprintf("lines %d to %d", r.Line, last.Line)
 	}
+	if last.Offset == 0 { // the input has no offsets, or this is its first record
+		return fmt.Sprintf("the keys from %q on", r.Key[:min(len(r.Key), 100)])
+	}
 	return fmt.Sprintf("the keys from byte %d to %d", r.Offset, last.Offset)
 }
 

@@ -40,6 +40,9 @@ type Counts struct {
 	Present int `json:"present"` // both have them
 	Newer   int `json:"newer"`   // only the cluster has them
 	Expired int `json:"expired"` // the backup has them, but their time is over
+	// Gone is how many keys fewer than expected exist at the end. They were evicted, have expired, or were deleted
+	// by clients. Keys that clients create meanwhile hide as many.
+	Gone int `json:"gone"`
 }
 
 const (
@@ -50,25 +53,56 @@ const (
 // Put writes the selected keys of a backup into a running cluster, like a client and not at one moment. It
 // keeps the names of the cluster's selected keys in memory. After an error, it can be called again.
 func Put(ctx context.Context, db *client.Client, b *backup.Backup, o PutOptions) (Counts, error) {
-	in := &oldEntries{PutOptions: o, unmatched: map[string]struct{}{}}
-	for e, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
-		if err != nil {
+	present, err := selectedKeys(ctx, db, o.Only)
+	if err != nil {
+		return Counts{}, err
+	}
+	var newer map[string]struct{}
+	if o.Mode == Exact && !o.DryRun { // delete first, so that the old keys have room
+		counting := o
+		counting.DryRun = true
+		newer = maps.Clone(present)
+		if _, err := load(ctx, db, b, counting, newer); err != nil {
 			return Counts{}, err
 		}
-		if o.Only.has([]byte(e.Key)) {
-			in.unmatched[e.Key] = struct{}{}
+		if err := deleteAll(ctx, db, slices.Sorted(maps.Keys(newer))); err != nil {
+			return Counts{}, err
 		}
 	}
+	counts, err := load(ctx, db, b, o, present)
+	if err != nil || o.DryRun {
+		return counts, err
+	}
+	after, err := selectedKeys(ctx, db, o.Only)
+	counts.Gone = max(counts.Missing+counts.Present+counts.Newer-len(newer)-len(after), 0)
+	return counts, err
+}
+
+func selectedKeys(ctx context.Context, db *client.Client, only Selection) (map[string]struct{}, error) {
+	keys := map[string]struct{}{}
+	for e, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
+		if err != nil {
+			return nil, err
+		}
+		if only.has([]byte(e.Key)) {
+			keys[e.Key] = struct{}{}
+		}
+	}
+	return keys, nil
+}
+
+// load counts and writes the entries of a backup. It removes their keys from present.
+func load(
+	ctx context.Context, db *client.Client, b *backup.Backup, o PutOptions, present map[string]struct{},
+) (Counts, error) {
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
-	in.next = next
+	in := &oldEntries{PutOptions: o, next: next, unmatched: present}
 	err := loader.Load(ctx, in, loader.LoadOptions{
-		Store: loader.StoreIn(db, o.Mode == KeepPresent), Retry: loader.Retry, Concurrency: putConcurrency, Now: o.Now,
+		Name: "the old state", Store: loader.StoreIn(db, o.Mode == KeepPresent), Retry: loader.Retry,
+		Concurrency: putConcurrency, Now: o.Now,
 	}, cmp.Or(o.Progress, new(loader.Progress)))
-	in.counts.Newer = len(in.unmatched)
-	if err == nil && o.Mode == Exact && !o.DryRun {
-		err = deleteAll(ctx, db, slices.Sorted(maps.Keys(in.unmatched)))
-	}
+	in.counts.Newer = len(present)
 	return in.counts, err
 }
 
