@@ -88,23 +88,32 @@ func appendEvent(events []Event, r *history.Record) ([]Event, error) {
 // withUsers gives each event the user of the request of its kind that is nearest in time, and adds the
 // other requests since the first record.
 func (p *Past) withUsers(events []Event) []Event {
-	requests := slices.Clone(p.Requests)
-	for i := range events {
-		e := &events[i]
-		nearest, distance := -1, requestWithin
-		for at, r := range requests {
-			if d := e.Time.Sub(time.UnixMilli(r.Time)).Abs(); d < distance && strings.Contains(e.Command, r.Command) {
-				nearest, distance = at, d
+	type match struct {
+		event, request int
+		distance       time.Duration
+	}
+	var matches []match
+	for i, e := range events {
+		for j, r := range p.Requests {
+			distance := e.Time.Sub(time.UnixMilli(r.Time)).Abs()
+			if distance < requestWithin && strings.Contains(e.Command, r.Command) {
+				matches = append(matches, match{i, j, distance})
 			}
 		}
-		if nearest >= 0 {
-			e.User, e.Client = requests[nearest].User, requests[nearest].Client
-			requests = slices.Delete(requests, nearest, nearest+1)
+	}
+	// The closest go first, so that an event whose request is lost does not take that of another one.
+	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
+	hasUser, used := make([]bool, len(events)), make([]bool, len(p.Requests))
+	for _, m := range matches {
+		if !hasUser[m.event] && !used[m.request] {
+			events[m.event].User = p.Requests[m.request].User
+			events[m.event].Client = p.Requests[m.request].Client
+			hasUser[m.event], used[m.request] = true, true
 		}
 	}
 	since, _ := history.Reach(len(p.Ends), p.Spans)
-	for _, r := range requests {
-		if r.Time >= since {
+	for j, r := range p.Requests {
+		if !used[j] && r.Time >= since {
 			e := Event{Time: time.UnixMilli(r.Time), Command: r.Command, User: r.User, Client: r.Client}
 			events = append(events, e)
 		}

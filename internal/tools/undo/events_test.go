@@ -1,0 +1,20 @@
+package undo
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+)
+
+func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
+	var past Past
+	past.Requests = []history.Request{{Time: 4999, Command: "FLUSHALL", User: "bob"}}
+	events := past.withUsers([]Event{
+		{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"},
+		{ID: 2, Time: time.UnixMilli(5000), Command: "FLUSHALL"},
+	})
+	if len(events) != 2 || events[0].User != "" || events[1].User != "bob" {
+		t.Errorf("the events are %+v", events)
+	}
+}
