@@ -46,6 +46,9 @@ func readFiles(t *testing.T, dir string) files {
 			return nil
 		}
 		within, _ := filepath.Rel(dir, path)
+		if filepath.Dir(within) == "history" && filepath.Ext(within) == ".open" {
+			return err // each start makes these anew from the log
+		}
 		all[within] = string(text)
 		return err
 	})
