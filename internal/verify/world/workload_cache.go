@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // cache is a workload that writes more than the nodes have memory for. Its keys are hashes with an expiry
@@ -57,16 +58,16 @@ func (l *cache) run(ctx context.Context) {
 // check fills the cache beyond its limit, and looks at the keys that are left.
 func (l *cache) check(ctx context.Context) {
 	room := cacheLimit * max(len(l.w.present()), 3) / 3 // each key has three replicas
-	for last := max(l.written+2*newestKeys, room/cacheValue*5/4); l.written < last; {
-		if !l.w.eventually(ctx, "writing to a full cache", func() error { return l.write(ctx) }) {
-			return
-		}
+	fullest, ok := l.fill(ctx, max(l.written+2*newestKeys, room/cacheValue*5/4))
+	if ok && fullest < cacheLimit/10*9 { // a split may have freed the memory of its moved keys just now
+		time.Sleep(10 * time.Second)
+		var cancel context.CancelFunc
+		ctx, cancel = l.w.liveness()
+		defer cancel()
+		fullest, ok = l.fill(ctx, l.written+room/cacheValue)
 	}
-	var fullest int64
-	for _, m := range l.w.present() {
-		if m.ready() {
-			fullest = max(fullest, m.life.node.Facts().Memory.UsedBytes)
-		}
+	if !ok {
+		return
 	}
 	left, ok := l.count(ctx, 0, l.written)
 	newest, _ := l.count(ctx, l.written-newestKeys, l.written)
@@ -80,6 +81,21 @@ func (l *cache) check(ctx context.Context) {
 	case fullest < cacheLimit/10*9:
 		l.w.fail("eviction has left %d bytes on the fullest node, and the limit is %d", fullest, cacheLimit)
 	}
+}
+
+// fill writes the keys up to last, and returns the bytes in use on the fullest node.
+func (l *cache) fill(ctx context.Context, last int) (fullest int64, ok bool) {
+	for l.written < last {
+		if !l.w.eventually(ctx, "writing to a full cache", func() error { return l.write(ctx) }) {
+			return 0, false
+		}
+	}
+	for _, m := range l.w.present() {
+		if m.ready() {
+			fullest = max(fullest, m.life.node.Facts().Memory.UsedBytes)
+		}
+	}
+	return fullest, true
 }
 
 // count returns how many of the keys from … to-1 exist.
