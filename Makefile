@@ -32,7 +32,7 @@ PROGRAMS    ?= $(CURDIR)/dist/programs
 
 # Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
 RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
-       ./internal/base/vfs
+       ./internal/base/vfs ./internal/node/recorder
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
 SIMULATED = ./internal/verify/world/... ./internal/verify/seeded ./internal/verify/lab/... ./internal/cluster/replica ./internal/cluster/raftloop
@@ -74,7 +74,10 @@ test-long: ## the long form: more seeds, larger data, and clusters of built serv
 	$(GO) test -tags long ./...
 
 .PHONY: check
-check: lint test-builds ## what CI runs besides the tests
+check: lint test-builds ## lint, assertions, the race detector and 200 simulated clusters
+
+.PHONY: check-all
+check-all: test-long check test-release test-monitoring test-operations test-kubernetes test-browser ## before a release: what CI runs, and what it has no time for
 
 .PHONY: lint
 lint: fmt-check vet cross staticcheck ## the checks that run no code
