@@ -26,7 +26,7 @@ type Span struct {
 	Since int64
 }
 
-// Request is a client's request to flush or to swap. Records do not say who has caused them.
+// Request is a client's request to flush or to swap. A Record does not contain the user.
 type Request struct {
 	Time    int64  // unix ms
 	Command string // FLUSHALL, FLUSHDB or SWAPDB; FLUSH in the native protocol

@@ -58,7 +58,7 @@ func (n *Node) ReadBase(b history.Base, offset int64, most int) (data []byte, si
 	return data[:read], size, err
 }
 
-// NoteFlush remembers who has asked for a flush or a swap. It does not block.
+// NoteFlush records the user and the client address of a flush or a swap. It does not block.
 func (n *Node) NoteFlush(command, user, client string) {
 	n.recorder.Load().NoteRequest(history.Request{Time: n.Now(), Command: command, User: user, Client: client})
 }

@@ -218,7 +218,7 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	if err := f.keepDamaged(group); err != nil {
 		return err
 	}
-	_ = f.retire(group, 0) // Drop removes what is left
+	_ = f.retire(group, 0) // Drop deletes the snapshots that could not be moved
 	if err := snapshot.Drop(f.fs, f.dir.SnapshotDir(), group); err != nil {
 		return err
 	}

@@ -219,7 +219,7 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 	return err
 }
 
-// summary says what has happened to each kind of key.
+// summary returns one line for each kind of key, with its count and the action taken.
 func (j *undoJob) summary(c undo.Counts) string {
 	var out strings.Builder
 	add := func(n int, kind string, changed bool, change, otherwise string) {

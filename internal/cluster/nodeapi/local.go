@@ -135,7 +135,7 @@ type Admin interface {
 	Stats() Stats
 	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered, ErrUsersChanged and others.
 	Execute(ctx context.Context, request []byte) (reply []byte, err error)
-	// NoteFlush remembers who has asked for a flush or a swap. It does not block.
+	// NoteFlush records the user and the client address of a flush or a swap. It does not block.
 	NoteFlush(command, user, client string)
 }
 

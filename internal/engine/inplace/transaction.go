@@ -212,8 +212,8 @@ func (t *Transaction) VersionOf(key []byte) uint64 {
 }
 
 // Apply executes an entry with one op, like command.Applier.ApplyWithin. Its keys are those of the
-// present command. If it has several, they may be in any partitions, and the caller must Log what it
-// has done to each. Otherwise Apply logs its effect, which the history needs: the entry is not executed again.
+// present command. If it has several, they may be in any partitions, and the caller must Log the change of
+// each key. Otherwise Apply logs its effect, which the history needs: the entry is not executed again.
 func (t *Transaction) Apply(
 	a *command.Applier, limits command.Limits, key, entry []byte, several bool, sink command.Sink,
 ) (used command.Usage, refused bool, err error) {

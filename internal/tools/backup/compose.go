@@ -58,7 +58,7 @@ func (c *Composer) Finish(functions []byte) (*Manifest, error) {
 	return c.t.finish()
 }
 
-// Abandon removes what was written.
+// Abandon deletes the files of the incomplete backup.
 func (c *Composer) Abandon() error {
 	for _, f := range c.t.m.Files {
 		if err := c.t.dir.Remove(f.Name); err != nil {

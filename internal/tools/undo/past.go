@@ -37,7 +37,7 @@ type Past struct {
 	db *client.Client // nil: the source is no running cluster
 }
 
-// Open asks all nodes of a running cluster what they have. The user needs the role admin.
+// Open lists the snapshots and records on all nodes of a cluster. The user needs the role admin.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	source := &running{client.History{Client: db}}
 	pieces, err := source.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
