@@ -236,6 +236,9 @@ func (g *Group) Committed(id txn.ID) bool {
 	return slices.Contains(slices.Collect(maps.Values(g.participant.shared)), id)
 }
 
+// Shared returns, for each other partition, the last committed batch that both took part in. Do not change it.
+func (g *Group) Shared() map[int]txn.ID { return g.participant.shared }
+
 // LeaveTransactions ends the pending batch without a log entry, and forgets all ids. It is for the data of a
 // new cluster, whose epochs begin again.
 func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {

@@ -312,6 +312,18 @@ type ClusterStatus struct {
 	Splits       SplitStatus        `json:"splits,omitzero"`
 	// History is nil if no node keeps one.
 	History *HistoryStatus `json:"history,omitempty"`
+	// Archive is nil without the setting archive.
+	Archive *ArchiveStatus `json:"archive,omitempty"`
+}
+
+// ArchiveStatus describes the uploads to the archive: of one node, or the worst of a cluster.
+type ArchiveStatus struct {
+	Place string `json:"place"` // the setting archive
+	// Whole is true if each partition is known to have a base and the records after it. The archive then
+	// has all writes that are older than LagMs.
+	Whole bool   `json:"whole"`
+	LagMs int64  `json:"lag_ms"`
+	Error string `json:"error,omitempty"` // of an upload that has not succeeded since
 }
 
 // HistoryStatus says which earlier states can be restored from the nodes that answer.
