@@ -204,6 +204,10 @@ $(SEAWEED)/bin/weed:
 test-s3: $(SEAWEED)/bin/weed ## backups in a real SeaweedFS, with cut connections and damaged objects (micromamba installs it in SEAWEED if it is missing)
 	WEED=$(SEAWEED)/bin/weed $(GO) test -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
 
+.PHONY: test-undo
+test-undo: ## 100 restore points of built servers under kills and splits, which last for TIME (TIME=2m SEED=1)
+	$(GO) test -tags long -count=1 -timeout 0 -v ./test -run '^TestUndo_' -lasting $(TIME) -seed $(SEED)
+
 .PHONY: test-goredis
 test-goredis: ## the tests of the library go-redis, at one node and at a proxy port (AT=node or proxy; ONLY=name)
 	$(GO) test -count=1 -timeout 0 -tags goredis -v ./test/goredis -at '$(AT)' -only '$(ONLY)' $(ARGS)

@@ -62,6 +62,8 @@ func (c *Caller) Step(ctx context.Context) history.Outcome {
 		err = c.startTimer(ctx)
 	case n < 6:
 		err = c.useToken(ctx)
+	case n < 10 && c.w.opts.Bank:
+		err = c.transact(ctx, transferForm)
 	default:
 		err = c.transact(ctx, pick(c.rng, forms))
 	}
@@ -194,7 +196,11 @@ func outcomeOf(err error) history.Outcome {
 
 // number converts a reply. It returns -1 if the reply is no number.
 func number(reply any) int {
-	n, err := strconv.Atoi(fmt.Sprint(reply))
+	text, isText := reply.(string)
+	if !isText {
+		text = fmt.Sprint(reply)
+	}
+	n, err := strconv.Atoi(text)
 	if err != nil {
 		return -1
 	}

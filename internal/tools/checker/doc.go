@@ -28,6 +28,10 @@
 //     commands on single keys (forms.go). Some also read a key that is about to expire.
 //   - A token that RENAME and LMOVE move between keys. MGET, EXISTS, KEYS in a script, DEL and BLPOP must
 //     find it exactly once (token.go).
+//   - Transfers between the accounts of a bank, each with an append that shows whether it has happened (bank.go).
+//
+// A copy of all keys is a [State]. A backup must show one moment ([Transactions.AddImage]). A restore to an
+// earlier time and a standby must show a prefix of the writes ([Transactions.CheckPrefix]).
 //
 // # Limits
 //

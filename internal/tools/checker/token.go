@@ -46,9 +46,9 @@ func tokenModel(state, request string) (reply, next string) {
 	return found, state
 }
 
-// history returns the requests and the images in the order of their calls.
-func (t *token) history() history.History {
-	h := append(t.rec.History(), t.images...)
+// history returns the requests, the images and more in the order of their calls.
+func (t *token) history(more ...history.Op) history.History {
+	h := slices.Concat(t.rec.History(), t.images, more)
 	slices.SortStableFunc(h, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	return h
 }

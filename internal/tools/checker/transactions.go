@@ -23,6 +23,7 @@ type TransactionOptions struct {
 	Now func() time.Duration
 	// Expiry adds keys that expire. Scans adds scripts with KEYS, which stop all writes for a moment.
 	Expiry, Scans bool
+	Bank          bool // adds transfers between accounts, which only CheckPrefix judges
 }
 
 // Transactions is a workload of requests with several keys, and its history. Its callers may work
@@ -40,6 +41,8 @@ type Transactions struct {
 	values  int // the last one that was given out
 	callers int
 	counts  map[string]Counts // by form
+
+	transfers []transfer
 }
 
 // keyKind says how a key stores its list.
@@ -228,6 +231,11 @@ func (w *Transactions) Keys() []string {
 	keys := slices.Sorted(maps.Keys(w.keys))
 	for _, t := range w.tokens {
 		keys = append(keys, t.keys...)
+	}
+	if w.opts.Bank {
+		for number := range accounts {
+			keys = append(keys, w.account(number))
+		}
 	}
 	return keys
 }

@@ -11,13 +11,7 @@ import (
 // Check returns the problems of a history: at most one of each anomaly. It returns none if the
 // history is strictly serializable. The time is about linear in the size of the history.
 func Check(txns []Txn) []Problem {
-	c := &checker{txns: slices.Clone(txns), byName: map[string]*list{}}
-	slices.SortStableFunc(c.txns, func(a, b Txn) int { return cmp.Compare(a.Call, b.Call) })
-	c.committed = make([]bool, len(txns))
-	c.collect()
-	for _, l := range c.lists {
-		c.findOrder(l)
-	}
+	c := newChecker(slices.Clone(txns))
 	if len(c.problems) > 0 {
 		return c.problems // without an order of the values there is no graph
 	}
@@ -39,6 +33,17 @@ type checker struct {
 	lists     []*list
 	byName    map[string]*list
 	problems  []Problem
+}
+
+// newChecker sorts txns, and finds the order of each key's values.
+func newChecker(txns []Txn) *checker {
+	c := &checker{txns: txns, byName: map[string]*list{}, committed: make([]bool, len(txns))}
+	slices.SortStableFunc(c.txns, func(a, b Txn) int { return cmp.Compare(a.Call, b.Call) })
+	c.collect()
+	for _, l := range c.lists {
+		c.findOrder(l)
+	}
+	return c
 }
 
 // list is the history of one key.

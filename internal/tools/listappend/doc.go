@@ -30,6 +30,10 @@
 // A transaction with an unknown outcome counts as committed if a read shows one of its values, and is
 // ignored otherwise. It has no end, so no real-time edge begins at it.
 //
+// # Earlier states
+//
+// A restore and a standby promise less than a read: [CheckPrefix] checks that.
+//
 // # Left out
 //
 // Sending transactions: package checker does that. A history proves most if it ends with a read of

@@ -31,6 +31,7 @@ func (n *Node) ask(ctx context.Context, req wire.Request) (wire.Response, error)
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	hello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: "clustertest"}
+	hello.Features = wire.FeatureSlots // else a cluster with a split refuses it
 	req.ID = 1
 	if _, err := conn.Write(req.Append(hello.Append(nil))); err != nil {
 		return wire.Response{}, err

@@ -105,6 +105,38 @@ func Transfer() Fault {
 	}
 }
 
+// PartitionSplit begins to split a random partition. The split may go on during the next faults.
+func PartitionSplit() Fault {
+	return Fault{
+		Name: "split of a partition",
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			s, err := c.Status(ctx)
+			if err == nil {
+				number := rng.IntN(len(s.Partitions))
+				err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminSplit, Partition: &number, Force: true}, nil)
+			}
+			if err != nil {
+				c.Event("split: %v", err) // the cluster may have valid reasons
+			}
+			return nil, nil
+		},
+	}
+}
+
+// Snapshots makes a random node write snapshots, and so gives its history new bases.
+func Snapshots() Fault {
+	return Fault{
+		Name: "snapshots",
+		Strike: func(ctx context.Context, c *Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+			if n, err := AnyNode(ctx, c, rng); err == nil {
+				_, err = n.Ask(ctx, wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
+				c.Event("snapshots of %s: %v", n, err) // another nemesis may kill the node
+			}
+			return nil, nil
+		},
+	}
+}
+
 // RollingRestart restarts every node, one after the other; each waits until the previous one is ready.
 func RollingRestart() Fault { return rolling("rolling restart", "") }
 

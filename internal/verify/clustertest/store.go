@@ -31,6 +31,14 @@ func (c *Cluster) OpenClient(ctx context.Context) (*client.Client, error) {
 	return client.Open(ctx, c.clientOptions())
 }
 
+// Proxies returns the addresses of the nodes' proxy ports.
+func (c *Cluster) Proxies() (addresses []string) {
+	for _, n := range c.Nodes() {
+		addresses = append(addresses, n.Proxy)
+	}
+	return addresses
+}
+
 func (c *Cluster) clientOptions() client.Options {
 	var addresses []string
 	for _, n := range c.Nodes() {

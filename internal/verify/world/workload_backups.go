@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
 )
 
 // backups is a workload that takes backups while the ledger changes, as vega-client cluster backup
@@ -98,10 +99,11 @@ func (l *backups) checkComplete(b *backup.Backup) {
 	got, indexes := l.read(b)
 	l.ledger.checkCopy(l.dir, l.since, got)
 	if serial := l.w.workloads.serial; serial != nil {
-		serial.txns.AddImage(l.dir, l.since.time, func(key string) (string, bool) {
-			e, found := got[key]
-			return string(e.Value), found
-		})
+		state, err := checker.StateOf(context.Background(), b)
+		if err != nil {
+			l.w.fail("reading %s: %v", l.dir, err)
+		}
+		serial.txns.AddImage(l.dir, l.since.time, state)
 	}
 	for _, p := range l.ledger.pairs {
 		one, other := got[p.keys[0]], got[p.keys[1]]

@@ -1,0 +1,62 @@
+package checker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+const accounts = 12
+
+// transfer moves an amount between two accounts, and appends a value to a list. So a state shows which
+// transfers it has, and these give its balances.
+type transfer struct {
+	from, to, amount int
+	list, value      string
+}
+
+var transferForm = &form{
+	name: "transfer", fewest: 1, most: 1, only: listKey, writeOnly: true, send: (*Caller).sendTransfer,
+}
+
+const transferScript = `
+redis.call('DECRBY', KEYS[1], ARGV[1])
+redis.call('INCRBY', KEYS[2], ARGV[1])
+return {redis.call('RPUSH', KEYS[3], ARGV[2])}`
+
+func (w *Transactions) account(number int) string {
+	return fmt.Sprintf("%saccount-%d", w.opts.Prefix, number)
+}
+
+func (c *Caller) sendTransfer(ctx context.Context, steps []step) ([]any, error) {
+	w := c.w
+	t := transfer{
+		from: c.rng.IntN(accounts), to: c.rng.IntN(accounts), amount: 1 + c.rng.IntN(1000),
+		list: steps[0].Key, value: strconv.Itoa(steps[0].Value),
+	}
+	w.mu.Lock()
+	w.transfers = append(w.transfers, t)
+	w.mu.Unlock()
+	return c.doArray(ctx, []string{
+		"EVAL", transferScript, "3", w.account(t.from), w.account(t.to), t.list, strconv.Itoa(t.amount), t.value,
+	})
+}
+
+// audit returns an error unless the balances of a state are the sums of its transfers. It needs mu.
+func (w *Transactions) audit(s State) error {
+	var balances [accounts]int
+	for _, t := range w.transfers {
+		if slices.Contains(s[t.list], t.value) {
+			balances[t.from] -= t.amount
+			balances[t.to] += t.amount
+		}
+	}
+	for number, want := range balances {
+		got, exists := s[w.account(number)]
+		if (exists || want != 0) && !slices.Equal(got, []string{strconv.Itoa(want)}) {
+			return fmt.Errorf("%s has %v, and its transfers give %d", w.account(number), got, want)
+		}
+	}
+	return nil
+}

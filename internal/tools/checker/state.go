@@ -1,0 +1,132 @@
+package checker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/listappend"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// State is a copy of all keys. It has the elements of each list, and the parts of each string between commas.
+type State map[string][]string
+
+// StateOf returns the state in a backup.
+func StateOf(ctx context.Context, b *backup.Backup) (State, error) {
+	s := State{}
+	for e, err := range b.All(ctx) {
+		if err == nil {
+			err = s.Add(e)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// Restored returns the state that vega-client cluster undo makes for a target.
+func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, error) {
+	plan, err := past.Plan(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	dir := backup.Local(vfs.NewMem(), "/restored")
+	if _, err := plan.Write(ctx, dir, undo.Selection{}, backup.Options{}); err != nil {
+		return nil, err
+	}
+	b, err := backup.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	return StateOf(ctx, b)
+}
+
+// Add adds a key. It is an error if the state has the key already.
+func (s State) Add(e backup.Entry) error {
+	key := string(e.Key)
+	if _, twice := s[key]; twice {
+		return fmt.Errorf("the state has %q twice", key)
+	}
+	if !e.Typed {
+		s[key] = strings.Split(string(e.Value), ",")
+		return nil
+	}
+	v, err := rdb.Restore(e.Value)
+	if err != nil {
+		return fmt.Errorf("the value of %q: %w", key, err)
+	}
+	elements := make([]string, len(v.Elements))
+	for i := range elements {
+		elements[i] = string(v.Elements[i].Value)
+	}
+	s[key] = elements
+	return nil
+}
+
+// AddImage adds a state, such as a backup, to the history. It must show one moment between since and now.
+func (w *Transactions) AddImage(name string, since time.Duration, s State) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.readOfAll(name, s, since, w.opts.Now())
+	w.txns = append(w.txns, t)
+	for _, token := range w.tokens {
+		token.images = append(token.images, token.findIn(s, &t))
+	}
+}
+
+// CheckPrefix returns an error unless a state is the result of a prefix of a serial order of the writes. The
+// prefix must have each write that was acknowledged before since, and none that was sent after until.
+// Call it when all callers have stopped. It proves most after Caller.ReadAll.
+func (w *Transactions) CheckPrefix(s State, since, until time.Duration) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.readOfAll("the state", s, since, until)
+	if problems := listappend.CheckPrefix(w.txns, t); len(problems) > 0 {
+		return errors.New(problems[0].String())
+	}
+	for _, token := range w.tokens {
+		h := token.history(token.findIn(s, &t))
+		if verdict, problem := history.CheckObject(h, tokenModel, history.Options{}); verdict == history.Illegal {
+			return errors.New(problem.String())
+		}
+	}
+	return w.audit(s)
+}
+
+// readOfAll returns a state as a transaction. It needs mu.
+func (w *Transactions) readOfAll(name string, s State, since, until time.Duration) listappend.Txn {
+	t := listappend.Txn{Form: name, Call: int64(since), Return: int64(until), Outcome: history.OK}
+	for _, key := range slices.Sorted(maps.Keys(w.keys)) {
+		if w.keys[key].kind == timerKey {
+			continue
+		}
+		read := listappend.Op{Key: key}
+		for _, value := range s[key] {
+			read.List = append(read.List, number(value))
+		}
+		t.Ops = append(t.Ops, read)
+	}
+	return t
+}
+
+// findIn returns the search for the token in a state, with the name and the times of read.
+func (t *token) findIn(s State, read *listappend.Txn) history.Op {
+	times := 0
+	for _, key := range t.keys {
+		times += len(s[key])
+	}
+	return history.Op{
+		Kind: history.Get, Key: t.prefix + "*", Value: findToken + " in " + read.Form, Call: read.Call, Return: read.Return,
+		Reply: history.Reply{Outcome: history.OK, Got: fmt.Sprint(times)},
+	}
+}

@@ -1,0 +1,71 @@
+package traffic
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// CheckUndo flushes the cluster, and checks the state before that flush. Then it calls CheckPoints.
+func (w *Traffic) CheckUndo(db *client.Client, points int) {
+	t, ctx := w.t, w.t.Context()
+	t.Helper()
+	deadline := time.Now().Add(patience)
+	for err := db.Flush(ctx); err != nil; err = db.Flush(ctx) { // there may be an election
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+	past, err := undo.Open(ctx, db)
+	if err != nil {
+		t.Fatal(err)
+	}
+	events, err := past.Events(ctx)
+	first := slices.IndexFunc(events, func(e undo.Event) bool { return e.ID != 0 })
+	if first < 0 || events[first].Command != "FLUSHALL" || events[first].User != "default" {
+		t.Fatalf("traffic: the flush is not among %+v: %v", events, err)
+	}
+	state, err := checker.Restored(ctx, past, events[first].Before())
+	if err == nil {
+		err = w.Check(state, w.Ended, time.Now())
+	}
+	if err != nil {
+		t.Errorf("traffic: the state before the flush: %v", err)
+	}
+	w.CheckPoints(past, points)
+}
+
+// CheckPoints restores so many random moments of the workload, and checks each with CheckAt. It adds a quarter
+// as many at the times of bases, which are the hard cases.
+func (w *Traffic) CheckPoints(past *undo.Past, points int) {
+	w.t.Helper()
+	rng := rand.New(rand.NewPCG(w.seed, uint64(points)))
+	var margins []time.Duration
+	var states []checker.State
+	for i := range points + points/4 {
+		at := w.Began.Add(time.Duration(rng.Int64N(int64(w.Ended.Sub(w.Began)))))
+		if i >= points && len(past.Bases) > 0 {
+			at = time.UnixMilli(past.Bases[rng.IntN(len(past.Bases))].Time + rng.Int64N(3) - 1)
+		}
+		state, err := checker.Restored(w.t.Context(), past, undo.At(at))
+		if err == nil {
+			err = w.CheckAt(state, at)
+		}
+		if err != nil {
+			w.t.Fatalf("traffic: the state at %v: %v", at.Sub(w.Began), err)
+		}
+		margins = append(margins, max(at.Sub(w.Settled(at)), 0).Round(time.Millisecond))
+		if !slices.ContainsFunc(states, func(s checker.State) bool { return maps.EqualFunc(s, state, slices.Equal) }) {
+			states = append(states, state)
+		}
+	}
+	slices.Sort(margins)
+	w.t.Logf("traffic: %d points with %d different states, from %d bases. The check has allowed the lack of "+
+		"writes of the last %v (median) to %v",
+		len(margins), len(states), len(past.Bases), margins[len(margins)/2], margins[len(margins)-1])
+}
