@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,45 +24,42 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	for _, node := range cluster.Nodes() {
 		proxies = append(proxies, node.ProxyAddr())
 	}
-	master := ""
+	// The subscriptions come first, because leaders still move in a new cluster.
+	var sentinels []*redis.SentinelClient
+	var subscriptions []*redis.PubSub
 	for _, addr := range proxies {
-		s := redis.NewSentinelClient(&redis.Options{Addr: addr})
-		found, err := s.GetMasterAddrByName(ctx, "mymaster").Result()
-		if err != nil || len(found) != 2 {
-			t.Fatalf("sentinel %s: %q, %v", addr, found, err)
-		}
-		if named := net.JoinHostPort(found[0], found[1]); master == "" {
-			master = named
-		} else if named != master {
-			t.Errorf("sentinel %s names %s, and another one %s", addr, named, master)
+		s := redis.NewSentinelClient(&redis.Options{Addr: addr, ReadTimeout: time.Minute})
+		defer s.Close()
+		messages := s.Subscribe(ctx, "+switch-master")
+		defer messages.Close()
+		if _, err := messages.Receive(ctx); err != nil {
+			t.Fatal(err)
 		}
 		others, err := s.Sentinels(ctx, "mymaster").Result()
 		if err != nil || len(others) != 2 {
 			t.Errorf("sentinel %s knows %v, %v", addr, others, err)
 		}
-		s.Close()
+		sentinels = append(sentinels, s)
+		subscriptions = append(subscriptions, messages)
 	}
-	leader := -1
-	for i, addr := range proxies {
-		if addr == master {
-			leader = i
+	master := ""
+	eventually(t, func() error {
+		var named []string
+		for _, s := range sentinels {
+			named = append(named, strings.Join(s.GetMasterAddrByName(ctx, "mymaster").Val(), ":"))
 		}
-	}
-	if leader < 0 {
-		t.Fatalf("%s is none of the proxy ports %q", master, proxies)
-	}
+		master = named[0]
+		if named[1] != master || named[2] != master || !slices.Contains(proxies, master) {
+			return fmt.Errorf("the sentinels at %q name %q", proxies, named)
+		}
+		return nil
+	})
+	leader := slices.Index(proxies, master)
 
 	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: proxies, DB: 3})
 	defer c.Close()
-	if err := c.Set(ctx, "k", "v", 0).Err(); err != nil {
-		t.Fatal(err)
-	}
-	other := redis.NewSentinelClient(&redis.Options{Addr: proxies[(leader+1)%3]})
-	defer other.Close()
-	messages := other.Subscribe(ctx, "+switch-master")
-	if _, err := messages.Receive(ctx); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, func() error { return c.Set(ctx, "k", "v", 0).Err() })
+	messages := subscriptions[(leader+1)%3]
 	if err := cluster.Stop(ctx, leader); err != nil {
 		t.Fatal(err)
 	}

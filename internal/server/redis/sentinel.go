@@ -88,21 +88,26 @@ func (s *Service) proxyOf(dataAddr string) string {
 }
 
 // masterAddr returns the address for clients, or "" if the client's own one is right, because this
-// process is alone.
+// process is alone. It announces each change itself. So every address that a client has got is followed by
+// a message, even if that node has led only for a moment.
 func (s *Service) masterAddr() string {
 	if !s.HasNode() || !s.Local.Clustered() {
 		return ""
 	}
+	s.masterMu.Lock()
+	defer s.masterMu.Unlock()
 	t, _ := s.Local.Topology()
-	if len(t.Partitions) > 0 {
-		if leader := t.Partitions[0].Leader; leader != wire.NoLeader {
-			s.master.Store(&t.Nodes[leader].Address)
+	if len(t.Partitions) > 0 && t.Partitions[0].Leader != wire.NoLeader {
+		before := s.master
+		s.master = t.Nodes[t.Partitions[0].Leader].Address
+		if before != "" && before != s.master {
+			s.publishSwitch(s.proxyOf(before), s.proxyOf(s.master))
 		}
 	}
-	if addr := s.master.Load(); addr != nil { // during an election, the last leader
-		return s.proxyOf(*addr)
+	if s.master == "" {
+		return ""
 	}
-	return ""
+	return s.proxyOf(s.master) // during an election, the last leader
 }
 
 func (s *frontEnd) masterAddr() (host, port string) {
@@ -114,14 +119,11 @@ func (s *frontEnd) masterAddr() (host, port string) {
 
 // AnnounceMaster tells subscribers when another node has taken over. The pusher calls it after each
 // change of the topology.
-func (s *Service) AnnounceMaster() {
-	before := s.announcedMaster
-	s.announcedMaster = s.masterAddr()
-	if before == "" || s.announcedMaster == "" || s.announcedMaster == before {
-		return
-	}
-	oldHost, oldPort := request.SplitAddress(before)
-	host, port := request.SplitAddress(s.announcedMaster)
+func (s *Service) AnnounceMaster() { s.masterAddr() }
+
+func (s *Service) publishSwitch(from, to string) {
+	oldHost, oldPort := request.SplitAddress(from)
+	host, port := request.SplitAddress(to)
 	for _, name := range s.sentinelNames() {
 		s.Hub.Publish(pubsub.Channel, []byte(switchChannel),
 			[]byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -30,10 +29,8 @@ type Service struct {
 	eventsMu      sync.Mutex
 	clusterEvents string // the cluster's setting as this node has last seen it; guarded by eventsMu
 
-	master atomic.Pointer[string] // data address of the leader of the first partition; see sentinel.go
-
-	// The address that subscribers of switchChannel know; only AnnounceMaster uses it.
-	announcedMaster string
+	masterMu sync.Mutex
+	master   string // data address of the leader of the first partition (sentinel.go); guarded by masterMu
 }
 
 // NewService panics if a command of the table has no handler.
