@@ -23,6 +23,8 @@ const (
 	dutySlice = time.Millisecond
 	// dutyRest is the longest rest, in case the work was blocked for a long time.
 	dutyRest = 100 * time.Millisecond
+	// dutyEntries is the least number of entries between two looks at the clock.
+	dutyEntries = 64
 )
 
 // NewDuty returns a Duty that measures time with clock.
@@ -87,7 +89,7 @@ func (d *Duty) Sink(ctx context.Context, sink Sink) Sink {
 	n := 0
 	return func(entries []store.Entry) error {
 		n += len(entries)
-		if n >= sinkEntries {
+		if n >= dutyEntries {
 			n = 0
 			if err := d.Rest(ctx); err != nil {
 				return err

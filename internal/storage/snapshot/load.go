@@ -11,11 +11,11 @@ import (
 
 // Sink receives the entries of one snapshot, each once, in no particular order. A large collection
 // comes in several parts, one directly after the other: see store.Table.Load. A call has between 1
-// and sinkEntries entries, so that a table can prefetch their places. They and their slices are
+// and sinkEntries entries, so that a table can sort them by stripe. They and their slices are
 // valid until the call returns.
 type Sink = func([]store.Entry) error
 
-const sinkEntries = 64
+const sinkEntries = store.LoadAtOnce
 
 // Each returns a Sink that calls fn for each entry.
 func Each(fn func(*store.Entry) error) Sink {

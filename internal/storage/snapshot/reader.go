@@ -182,7 +182,7 @@ func (r *fileReader) readState(ctx context.Context) error {
 // each verifies every block after the state and passes the entries to sink. progress, if not nil, receives
 // the number of bytes read since its last call.
 func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
-	room := make([]store.Entry, sinkEntries)
+	room := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
 	for r.got.blocks < r.foot.blocks {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -1,11 +1,6 @@
 package store
 
-import (
-	"cmp"
-	"errors"
-	"fmt"
-	"slices"
-)
+import "errors"
 
 // Parts of a value. An Image returns a large collection as several entries: first a FirstPart, then
 // as many NextParts as it needs. All have the same key and metadata, and come directly one after
@@ -54,66 +49,6 @@ func (f *flattener) read() Entry {
 }
 
 var errPart = errors.New("store: a part of a large collection is damaged")
-
-// Load stores an entry that an Image has returned, of this or another table. The parts of a large
-// collection must come in their order. It returns an error if the value cannot be what an Image has
-// returned.
-func (t *Table) Load(e *Entry) error { return t.load(t.Hash(e.Key), e) }
-
-// LoadAll is Load for several entries, until the first error. It is faster if the table is larger
-// than the processor's cache.
-func (t *Table) LoadAll(entries []Entry) error {
-	var ahead Prefetcher
-	var hashes [prefetchAtOnce]uint64
-	for some := range slices.Chunk(entries, len(hashes)) {
-		for i := range some {
-			hashes[i] = t.Hash(some[i].Key)
-			ahead.Add(t, hashes[i])
-		}
-		ahead.Flush()
-		for i := range some {
-			if err := t.load(hashes[i], &some[i]); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (t *Table) load(h uint64, e *Entry) error {
-	s := t.Stripe(h)
-	s.Lock()
-	defer s.Unlock()
-	return s.load(h, e)
-}
-
-func (s *Stripe) load(h uint64, e *Entry) error {
-	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
-	if e.Part == Whole {
-		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
-			return fmt.Errorf("store: the value of %.100q is damaged", e.Key)
-		}
-		s.noteExpiring(e)
-		s.Put(h, e.Key, e.Value, m)
-		return nil
-	}
-	if IsBlob(e.Kind) {
-		return errPart
-	}
-	var c Collection
-	c.Open(s, h, e.Key, e.Kind, e.Part == NextPart)
-	if c.large != (e.Part == NextPart) {
-		return errPart
-	}
-	if !c.large {
-		c.setNodes(cmp.Or(s.table.home, s.shard.nodes))
-		c.grow()
-	}
-	c.take()
-	err := c.appendPart(e.Value)
-	c.store(m)
-	return err
-}
 
 // appendPart appends the elements of a part to the trees.
 func (c *Collection) appendPart(b []byte) error {

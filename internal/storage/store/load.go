@@ -1,0 +1,123 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"math/bits"
+	"slices"
+)
+
+// Load stores an entry that an Image has returned, of this or another table. The parts of a large
+// collection must come in their order. It returns an error if the value cannot be what an Image has
+// returned.
+func (t *Table) Load(e *Entry) error {
+	h := t.Hash(e.Key)
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	return s.load(h, e)
+}
+
+// LoadAtOnce is the number of entries with which LoadAll is fastest.
+const LoadAtOnce = 2048
+
+// LoadAll is Load for several entries. After an error, any of them may be stored.
+//
+// It stores all entries of one stripe, and then those of the next one. Several goroutines may fill one table.
+// If each of them went from stripe to stripe with every entry, the locks and counters of the stripes would move
+// between the processors' caches all the time, and two goroutines would be no faster than one.
+func (t *Table) LoadAll(entries []Entry) error {
+	var lists stripeLists
+	for some := range slices.Chunk(entries, LoadAtOnce) {
+		for waiting := lists.fill(t, some); waiting != 0; {
+			i := t.lockAny(waiting)
+			err := t.stripes[i].loadList(&lists, lists.first[i], some)
+			t.stripes[i].Unlock()
+			if err != nil {
+				return err
+			}
+			waiting &^= 1 << i
+		}
+	}
+	return nil
+}
+
+// stripeLists links the entries of each stripe, in their order. The links are places in a slice of entries.
+type stripeLists struct {
+	first  [64]int16 // by stripe
+	next   [LoadAtOnce]int16
+	hashes [LoadAtOnce]uint64
+}
+
+const endOfList = -1
+
+// fill makes the lists, and returns the mask of the stripes that have one.
+func (l *stripeLists) fill(t *Table, entries []Entry) (mask uint64) {
+	for i := range l.first {
+		l.first[i] = endOfList
+	}
+	for i := len(entries) - 1; i >= 0; i-- {
+		l.hashes[i] = t.Hash(entries[i].Key)
+		stripe := t.StripeIndex(l.hashes[i])
+		l.next[i] = l.first[stripe]
+		l.first[stripe] = int16(i)
+		mask |= 1 << stripe
+	}
+	return mask
+}
+
+// lockAny locks one stripe of a mask, and returns its index. It prefers a free one.
+func (t *Table) lockAny(mask uint64) int {
+	for rest := mask; rest != 0; rest &= rest - 1 {
+		if i := bits.TrailingZeros64(rest); t.stripes[i].TryLock() {
+			return i
+		}
+	}
+	i := bits.TrailingZeros64(mask)
+	t.stripes[i].Lock()
+	return i
+}
+
+// loadList stores the entries of the list that begins at first. It prefetches the buckets of later entries.
+func (s *Stripe) loadList(l *stripeLists, first int16, entries []Entry) error {
+	ahead := first
+	for i, fetched := first, 0; i != endOfList; i = l.next[i] {
+		for ; ahead != endOfList && fetched < prefetchAtOnce; ahead = l.next[ahead] {
+			s.shard.prefetchForInsert(l.hashes[ahead])
+			fetched++
+		}
+		if err := s.load(l.hashes[i], &entries[i]); err != nil {
+			return err
+		}
+		fetched--
+	}
+	return nil
+}
+
+func (s *Stripe) load(h uint64, e *Entry) error {
+	m := Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}
+	if e.Part == Whole {
+		if !IsBlob(e.Kind) && !packed(e.Value).valid(e.Kind) {
+			return fmt.Errorf("store: the value of %.100q is damaged", e.Key)
+		}
+		s.noteExpiring(e)
+		s.Put(h, e.Key, e.Value, m)
+		return nil
+	}
+	if IsBlob(e.Kind) {
+		return errPart
+	}
+	var c Collection
+	c.Open(s, h, e.Key, e.Kind, e.Part == NextPart)
+	if c.large != (e.Part == NextPart) {
+		return errPart
+	}
+	if !c.large {
+		c.setNodes(cmp.Or(s.table.home, s.shard.nodes))
+		c.grow()
+	}
+	c.take()
+	err := c.appendPart(e.Value)
+	c.store(m)
+	return err
+}
