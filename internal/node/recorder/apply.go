@@ -162,6 +162,9 @@ func (t *Track) add(r *history.Record) (full bool) {
 		return false
 	}
 	t.endBlock()
+	if b.records == nil { // the partition is busy: a buffer that grows step by step would be copied many times
+		b.records = make([]byte, 0, blockBytes+largeBytes)
+	}
 	return true
 }
 

@@ -17,7 +17,7 @@ import (
 const (
 	// maxTakenBytes limits the sideloaded values of one record, by their size in memory.
 	maxTakenBytes = 1 << 30
-	maxSpare      = 8 // buffers of a partition
+	maxSpare      = 16 // buffers of a partition: one write's, and those that fill up meanwhile
 )
 
 var (
