@@ -151,7 +151,9 @@ func TestConsole_KeyBrowserShowsElements(t *testing.T) {
 func TestConsole_CommandsAreExecuted(t *testing.T) {
 	p := browser.Open(t, page(node(t), "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
-	for _, c := range []struct{ line, want string }{{`SET k "two words"`, "OK"}, {"GET k", `"two words"`}, {"NONSENSE", "(error) ERR unknown command"}} {
+	for _, c := range []struct{ line, want string }{
+		{`SET k "two words"`, "OK"}, {"GET k", `"two words"`}, {"NONSENSE", "(error) ERR unknown command"},
+	} {
 		p.Press(c.line + "\r")
 		p.Wait(fmt.Sprintf(`document.querySelector('.output li:last-child pre')?.textContent.startsWith(%q)`, c.want))
 	}
@@ -159,6 +161,9 @@ func TestConsole_CommandsAreExecuted(t *testing.T) {
 	p.Wait(`document.querySelector('.hint').textContent === 'HINCRBYFLOAT'`)
 	p.Press("\t")
 	p.Wait(`document.querySelector('.hint b')?.textContent === 'HINCRBYFLOAT key field increment'`)
+	browser.Value[any](p, `document.activeElement.value = ''`)
+	p.Press("help config get\r")
+	p.Wait(`document.querySelector('.output li:last-child pre').textContent.startsWith('CONFIG GET parameter')`)
 }
 
 func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {

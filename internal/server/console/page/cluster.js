@@ -67,8 +67,9 @@ function drawNodes() {
   renew(nodes, h('h2', {}, 'Nodes'), table(['node', 'address', 'state', '#leads', '#replicas', '#keys', '#memory', '#lag', 'version', ...rights.admin ? [''] : []], cluster.nodes.map(n => [
     [n.link && !n.self ? h('a', { href: n.link, title: `Console of ${n.name}` }, n.short) : h('b', {}, n.short), n.self && ' · this node', n.leads_meta && h('span', { class: 'tag', title: 'Leads the meta group, which stores members, placement and settings' }, 'meta')],
     [n.addr, n.zone && ` · ${n.zone}`], state(n), count(n.leads), n.replicas === n.target_replicas ? count(n.replicas) : `${n.replicas} → ${n.target_replicas}`,
-    ...n.state === 'down' ? ['–', '–', '–'] : [count(n.keys), latest(n.id) ? bytes(latest(n.id).memory) : '–', count(n.applied_lag)], n.version,
-    ...rights.admin ? [h('span', { class: 'buttons' }, actions(n))] : []]), { cards: true, widths: rights.admin ? [18, 14, 11, 6, 8, 8, 9, 5, 9, 12] : [20, 18, 14, 7, 9, 9, 9, 6, 8] }));
+    ...n.state === 'down' ? ['–', '–', '–'] : [count(n.keys), latest(n.id) ? bytes(latest(n.id).memory) : '–', count(n.applied_lag)],
+    h('span', { class: 'version' }, n.version),
+    ...rights.admin ? [h('span', { class: 'buttons' }, actions(n))] : []]), { cards: true, widths: rights.admin ? [17, 13, 9, 5, 7, 8, 8, 5, 16, 12] : [19, 16, 11, 6, 8, 9, 9, 6, 16] }));
 }
 
 function detail() {

@@ -12,7 +12,7 @@ let at = past.length, names = [];
 
 export function open(page) {
   if (!page.firstChild) {
-    put(page, h('div', { class: 'bar' }, h('h1', {}, 'Commands'), h('p', { class: 'none' }, 'Tab completes a name; ↑ and ↓ bring earlier commands back')),
+    put(page, h('div', { class: 'bar' }, h('h1', {}, 'Commands'), h('p', { class: 'none' }, 'Tab completes a name, help lists them; ↑ and ↓ bring earlier commands back')),
       h('div', { class: 'card terminal' }, output, hint, h('form', { onsubmit: e => { e.preventDefault(); submit(); } }, h('span', { 'aria-hidden': 'true' }, '›'), line)));
     if (state.live.rights.read) call(0, 'COMMAND', 'LIST').then(list => { names = list.map(name => name.replace('|', ' ')).sort(); }, () => {});
     line.addEventListener('input', explain);
@@ -49,14 +49,29 @@ function syntax(fields) {
   return flags.includes('optional') ? `[${text}]` : type === 'oneof' ? `<${text}>` : text;
 }
 
-// explain shows the syntax of the command in the line, or the names that begin like it.
-async function explain() {
-  const typed = line.value, name = names.findLast(n => `${typed.toLowerCase()} `.startsWith(`${n} `));
-  hint.textContent = matches().slice(0, 12).join('  ').toUpperCase();
-  if (!name) return;
+const nameIn = text => names.findLast(n => `${text.toLowerCase()} `.startsWith(`${n} `));
+
+async function describe(name) {
   if (!docs.has(name)) docs.set(name, call(0, 'COMMAND', 'DOCS', name.replace(' ', '|')).then(reply => record(reply[1] ?? []), () => ({})));
   const { summary = '', arguments: parts = [] } = await docs.get(name);
-  if (line.value === typed) put(hint, h('b', {}, [name.toUpperCase(), ...parts.map(syntax)].join(' ')), ` ${summary}`);
+  return { usage: [name.toUpperCase(), ...parts.map(syntax)].join(' '), summary };
+}
+
+// explain shows the syntax of the command in the line, or the names that begin like it.
+async function explain() {
+  const typed = line.value, name = nameIn(typed);
+  hint.textContent = matches().slice(0, 12).join('  ').toUpperCase();
+  if (!name) return;
+  const { usage, summary } = await describe(name);
+  if (line.value === typed) put(hint, h('b', {}, usage), ` ${summary}`);
+}
+
+// help answers "help hset" as the shell does. Without a known name, it lists the commands.
+async function help(topic) {
+  const name = nameIn(topic);
+  if (!name) return { text: `help COMMAND describes one of these:\n${names.filter(n => !n.includes(' ')).join(' ').toUpperCase()}` };
+  const { usage, summary } = await describe(name);
+  return { text: `${usage}\n    ${summary}` };
 }
 
 function submit() {
@@ -79,9 +94,10 @@ async function run(text) {
   while (output.children.length > 100) output.firstChild.remove();
   output.scrollTop = output.scrollHeight;
   try {
-    const reply = await post('/console/command', { line: text });
+    const [first, ...rest] = text.split(/\s+/);
+    const reply = await (first.toLowerCase() === 'help' ? help(rest.join(' ')) : post('/console/command', { line: text }));
     answer.textContent = reply.text;
-    answer.classList.toggle('bad', reply.failed);
+    answer.classList.toggle('bad', !!reply.failed);
   } catch (error) {
     answer.textContent = error.message;
     answer.className = 'bad';

@@ -93,9 +93,9 @@ function drawSummary(nodes) {
 
 function drawEvents() {
   const text = e => {
-    if (e.kind === 'command') return [h('code', {}, e.text.replace('|', ' '), e.subject && ` ${e.subject}`), e.user ? ` by user ${e.user}` : '', h('small', {}, e.remote ? ` from ${e.remote}` : '', ` at node ${nameOf(e.node)}`)];
+    if (e.kind === 'command') return [h('code', {}, e.text.replace('|', ' ').replace('native.admin', 'cluster'), e.subject && ` ${e.subject}`), e.user ? ` by user ${e.user}` : '', h('small', {}, e.remote ? ` from ${e.remote}` : '', ` at node ${nameOf(e.node)}`)];
     return ['start', 'election'].includes(e.kind) ? `node ${nameOf(e.node)} ${e.text}` : e.text;
   };
-  renew(events, h('h2', { title: 'Each node remembers the last ones since its start. Commands are listed when they arrive, also if they fail' }, 'Events'),
+  renew(events, h('h2', { title: 'Each node remembers the last ones since its start' }, 'Events ', h('small', {}, 'commands are listed also if they fail')),
     h('ol', { tabindex: 0, 'aria-label': 'Events' }, state.events.map(e => h('li', { class: e.kind === 'down' && 'bad' }, h('time', {}, moment(e.t)), h('span', {}, text(e))))));
 }
