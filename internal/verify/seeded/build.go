@@ -65,28 +65,50 @@ func build(ctx context.Context, env, tags []string, args ...string) error {
 		"build", "-overlay", overlay, "-tags", strings.Join(tags, ","),
 		"-trimpath", "-buildmode=exe", "-race=false", "-cover=false", "-buildvcs=false") // whatever GOFLAGS has
 	cmd.Args = append(cmd.Args, args...)
-	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+root), env...)
+	cmd.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+root, "GOTOOLCHAIN=local"), env...)
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", args[len(args)-1], err, text)
 	}
 	return nil
 }
 
-// goRoot returns the directory of the Go installation. A version that the go command has downloaded
-// itself is in the module cache, where overlays are not allowed. goRoot then returns a link to it
-// in dir, or a copy on a system without links.
+// toolchain is the version of Go that is used if the installed one has an unknown runtime.
+const toolchain = "go1.26.8"
+
+type goEnv struct{ GOROOT, GOVERSION, GOMODCACHE, GOTOOLCHAIN string }
+
+func (e goEnv) supported() bool { return strings.HasPrefix(e.GOVERSION, "go1.26") }
+
+// readGoEnv runs go env with additional variables.
+func readGoEnv(ctx context.Context, variables ...string) (env goEnv, err error) {
+	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE", "GOTOOLCHAIN")
+	cmd.Env = append(os.Environ(), variables...)
+	var complaint bytes.Buffer
+	cmd.Stderr = &complaint
+	text, err := cmd.Output()
+	if err != nil {
+		return env, fmt.Errorf("go env: %w\n%s", err, &complaint)
+	}
+	if err := json.Unmarshal(text, &env); err != nil {
+		return env, fmt.Errorf("go env: %w", err)
+	}
+	return env, nil
+}
+
+// goRoot returns the directory of a supported Go. A newer go command downloads one, if GOTOOLCHAIN
+// allows downloads. Such a version is in the module cache, where overlays are not allowed. goRoot
+// then returns a link to it in dir, or a copy on a system without links.
 func goRoot(ctx context.Context, dir string) (string, error) {
-	var env struct{ GOROOT, GOVERSION, GOMODCACHE string }
-	text, err := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE").Output()
-	if err == nil {
-		err = json.Unmarshal(text, &env)
+	env, err := readGoEnv(ctx)
+	if err == nil && !env.supported() && strings.HasSuffix(env.GOTOOLCHAIN, "auto") {
+		env, err = readGoEnv(ctx, "GOTOOLCHAIN="+toolchain)
 	}
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("go env: %w", err)
-	case !strings.HasPrefix(env.GOVERSION, "go1.26"):
-		return "", fmt.Errorf("%w, not %s (GOTOOLCHAIN=go1.26.8 in the environment selects it)",
-			ErrUnsupported, env.GOVERSION)
+		return "", err
+	case !env.supported():
+		return "", fmt.Errorf("%w, not %s (GOTOOLCHAIN=%s in the environment selects it)",
+			ErrUnsupported, env.GOVERSION, toolchain)
 	case !strings.HasPrefix(env.GOROOT, env.GOMODCACHE):
 		return env.GOROOT, nil
 	}

@@ -43,5 +43,6 @@
 // as on Linux, unless it depends on addresses (the order of a large map whose keys are structs with
 // pointers), on the moments of garbage collections (finalizers), or on code that differs between systems.
 //
-// Both need Go 1.26, and Build needs Linux.
+// Both need Go 1.26, which a newer go command downloads unless GOTOOLCHAIN forbids it. Build needs
+// Linux.
 package seeded

@@ -155,6 +155,29 @@ func TestSeeded_GoMayBeInTheModuleCache(t *testing.T) {
 	}
 }
 
+// A newer go command names a supported version if GOTOOLCHAIN asks for one.
+func TestSeeded_NewerGoSelectsASupportedVersion(t *testing.T) {
+	installed, err := exec.LookPath("go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	script := fmt.Sprintf(`#!/bin/sh
+case $GOTOOLCHAIN in
+go1.26.*) GOTOOLCHAIN=%q PATH=%q exec %q "$@" ;;
+*) printf '{"GOVERSION":"go1.99","GOTOOLCHAIN":"auto"}' ;;
+esac
+`, os.Getenv("GOTOOLCHAIN"), os.Getenv("PATH"), installed)
+	if err := os.WriteFile(filepath.Join(dir, "go"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	t.Setenv("GOTOOLCHAIN", "auto")
+	if err := seeded.Build(t.Context(), filepath.Join(dir, "out"), "./testdata/program"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSeeded_AnotherGoVersionIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "go"), []byte("#!/bin/sh\nprintf '{\"GOVERSION\":\"go1.99\"}'\n"), 0o700); err != nil {
