@@ -58,7 +58,7 @@ run-cluster: ## start a cluster of three nodes in one process, first on 127.0.0.
 	$(GO) run ./cmd/server --dev 3 $(ARGS)
 
 .PHONY: lab
-lab: ## write the laboratory (twelve experiments in the browser) to dist/lab, for any web server; `go run ./cmd/lab` serves it here
+lab: ## write the laboratory (thirteen experiments in the browser) to dist/lab, for any web server; `go run ./cmd/lab` serves it here
 	$(GO) run ./cmd/lab -write dist/lab
 
 .PHONY: learn
