@@ -55,9 +55,12 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 		}
 		t.markAt(0, n.at, "entry", when(leads, text), false)
 		if leads {
-			t.detail(0, "", "replica.Host.Propose",
-				"%s writes “%s” at the end of its log, a file on its disk, and sends it to the others.",
-				nodeName(n.at), text)
+			log := "its log, a file on its disk"
+			if t.commitsInMemory() {
+				log = "its log, without waiting for the disk"
+			}
+			t.detail(0, "", "replica.Host.Propose", "%s writes “%s” at the end of %s, and sends it to the others.",
+				nodeName(n.at), text, log)
 		}
 	}
 	if !leads && changes >= missedEntries {
@@ -235,11 +238,17 @@ func (t *narrator) addLateStates() {
 	}
 }
 
+// commitsInMemory reports whether the nodes of this run confirm an entry before it is on disk.
+func (t *narrator) commitsInMemory() bool {
+	o := t.order
+	return o.Fsync == "never" || o.Fsync == "everysec" || o.Bug == "early-ack" || o.Bug == "skipped-fsync"
+}
+
 // tellCommit adds the commit of a client's entry at the leader.
 func (t *narrator) tellCommit(n *nodeView) {
 	t.markAt(-.3, n.at, "commit", "committed", false)
 	where := "on disk"
-	if o := t.order; o.Fsync == "never" || o.Fsync == "everysec" || o.Bug == "early-ack" || o.Bug == "skipped-fsync" {
+	if t.commitsInMemory() {
 		where = "in memory"
 	}
 	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority: the change is **committed**.",
