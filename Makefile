@@ -201,7 +201,7 @@ $(SEAWEED)/bin/weed:
 	micromamba create -y -q -p $(SEAWEED) -c conda-forge seaweedfs=4.18
 
 .PHONY: test-s3
-test-s3: $(SEAWEED)/bin/weed ## backups in a real SeaweedFS, with cut connections and damaged objects (micromamba installs it in SEAWEED if it is missing)
+test-s3: $(SEAWEED)/bin/weed ## backups and an archive in a real SeaweedFS, with cut connections and damaged objects (micromamba installs it in SEAWEED if it is missing)
 	WEED=$(SEAWEED)/bin/weed $(GO) test -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
 
 .PHONY: test-undo

@@ -21,8 +21,8 @@ func Build() string { return version.Build() }
 // docs/configuration.md describes them.
 type Config struct {
 	config.Server
-	// Import is a backup, or a snapshot file of Redis or Valkey, with which a new node begins. Its data
-	// directory must be new.
+	// Import is a backup, an archive, or a snapshot file of Redis or Valkey, with which a new node begins.
+	// Its data directory must be new.
 	Import string
 	// ObjectStore opens a URL that begins with s3://. vega-server sets it, so that other programs need not
 	// link a library for S3. nil: such URLs are refused.

@@ -54,6 +54,8 @@ type Node struct {
 	admin     *admin.HTTP      // nil: none
 	console   *console.Console // nil: no admin port
 	traces    *otlp.Exporter   // nil: none
+	archiver  archiver         // nil: none
+	archived  archivedNode
 	users     *auth.Users
 	certs     *certs.Certificates
 	peerCerts *certs.Certificates
@@ -96,16 +98,12 @@ func Launch(cfg Config) (*Node, error) {
 		return nil, errors.New("import and join: a node that joins a cluster " +
 			"gets the cluster's data; import into the cluster's first node")
 	}
+	n := &Node{cfg: cfg, ready: make(chan struct{}), loaded: make(chan struct{}), closed: make(chan struct{})}
+	n.archiver = n.newArchiver()
 	if cfg.Machine == nil {
-		cfg.Machine = &node.Machine{Network: network.OS()}
+		n.cfg.Machine = &node.Machine{Network: network.OS()}
 	}
-	n := &Node{
-		cfg:     cfg,
-		network: cfg.Machine.Network,
-		ready:   make(chan struct{}),
-		loaded:  make(chan struct{}),
-		closed:  make(chan struct{}),
-	}
+	n.network = n.cfg.Machine.Network
 	if err := n.loadSecurity(); err != nil {
 		return nil, err
 	}
@@ -178,6 +176,7 @@ func (n *Node) open(adminLn net.Listener) (err error) {
 	if err != nil {
 		return err
 	}
+	n.archived.Node = n.node
 	n.cfg.Partitions = n.node.Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
@@ -281,6 +280,9 @@ func (n *Node) load(ctx context.Context) {
 				"libraries", len(libraries), "err", err)
 		}
 	}
+	if n.archiver != nil {
+		n.archiver.Start()
+	}
 	n.cfg.Logger.Debug("ready", "keys", n.node.Keys(), "took", time.Since(began).Round(time.Millisecond))
 	close(n.ready)
 }
@@ -354,6 +356,9 @@ func (n *Node) Close(ctx context.Context) error {
 		n.watchers.Wait()
 		n.node.HandOver(ctx)
 		errs := []error{n.server.Stop(ctx), n.proxy.Close()}
+		if n.archiver != nil {
+			n.archiver.Stop()
+		}
 		n.stopTraces(ctx)
 		if n.admin != nil {
 			errs = append(errs, n.admin.Close(ctx))

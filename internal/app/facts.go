@@ -64,6 +64,7 @@ func (n *Node) Facts() admin.Facts {
 			Written:             st.Snapshot.Written,
 			Failed:              st.Snapshot.Failed,
 		},
+		Archive:  n.archiveFacts(),
 		Server:   srv.Server,
 		Commands: admin.CommandsOf(&srv),
 	}

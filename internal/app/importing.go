@@ -10,18 +10,21 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
 // checkImport returns an error if this program cannot read Config.Import.
 func (c *Config) checkImport() error {
 	if backup.IsObjectURL(c.Import) && c.ObjectStore == nil {
-		return errors.New("this program cannot use object storage")
+		return errNoObjectStore
 	}
 	return backup.CheckPlace(c.Import)
 }
 
-// openImport opens Config.Import, which is a file or else a backup.
+// openImport opens Config.Import, which is a file, a backup or an archive.
 func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 	place := c.Import
 	dir, name := backup.Local(vfs.OS(), filepath.Dir(place)), filepath.Base(place)
@@ -45,12 +48,45 @@ func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 	}
 	b, err := backup.Open(dir)
 	if errors.Is(err, backup.ErrNoBackup) {
+		if from, err := c.importArchive(ctx, dir); !errors.Is(err, archive.ErrNoArchive) {
+			return from, err
+		}
 		err = fmt.Errorf("not a snapshot file, and %w; vega-client load reads append-only directories", err)
 	}
 	if err != nil {
 		return node.ImportSource{}, err
 	}
 	return node.ImportSource{Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources()}, nil
+}
+
+// importArchive opens the newest state of an archive.
+func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from node.ImportSource, err error) {
+	if inBrowser {
+		return from, archive.ErrNoArchive
+	}
+	r, err := archive.Open(ctx, dir)
+	if err != nil {
+		return from, err
+	}
+	plan, err := undo.FromArchive(r).Plan(ctx, undo.Latest())
+	if err != nil {
+		return from, fmt.Errorf("%w; vega-client cluster undo --archive may restore an earlier moment", err)
+	}
+	leftOut, err := plan.LeftOut(ctx)
+	if err != nil {
+		return from, err
+	}
+	c.Logger.Info("importing an archive", "last_write", plan.Time)
+	if !leftOut.IsZero() {
+		c.Logger.Warn("some writes are left out, because the archive lacks a part of a transaction", "from", leftOut)
+	}
+	functions, err := r.Functions(ctx)
+	if functions != nil {
+		from.Libraries, err = rdb.RestoreLibraries(functions)
+	}
+	from.Load = plan.Load
+	from.Entries, from.Bytes = plan.BaseSize()
+	return from, err
 }
 
 // splitObjectURL returns the folder and the last part of a URL. That is "" for a bucket, and after a slash.

@@ -29,6 +29,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		Users:    &node.UserHooks{Prepare: n.prepareUsers, List: n.listUsers, Changed: n.usersChanged},
 		Requests: n.serveNode,
 		Report:   n.report,
+		Archiver: n.archiver,
 	}
 	if !c.HasPeers() {
 		o.PeerAddr = "" // a cluster of one node, which no other node can join

@@ -107,6 +107,9 @@ func (a *admin) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		if err != nil {
 			return nil, &wire.Error{Status: wire.InvalidArgument, Text: err.Error()}
 		}
+		if err := a.claimArchive(ctx, r); err != nil {
+			return nil, err
+		}
 		result, err := a.meta.propose(ctx, op)
 		if err != nil {
 			return nil, &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}

@@ -46,6 +46,8 @@ type ClusterOptions struct {
 	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crossing.Period
 	TLS             *tls.Config
 	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
+	// Archiver uploads the history; nil: the node refuses the setting archive.
+	Archiver Archiver
 	// BeforeDrop is called before a split deletes the moved keys, so that tests can delay that. It may be nil.
 	BeforeDrop func(ctx context.Context)
 	// Requests serves a connection on which another node forwards requests of its clients; see

@@ -55,6 +55,8 @@ func clusterSettings() []clusterSetting {
 			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
 			checkLeaders},
 		{settingEvents, "", "if not empty, it replaces the setting of this name on each node", config.CheckKeyspaceEvents},
+		{settingArchive, "", "s3://BUCKET/PREFIX or a shared directory that gets all writes", checkArchivePlace},
+		{settingArchiveKeep, "168h", "how far back a restore from the archive can go", checkDuration},
 	}
 }
 

@@ -16,24 +16,33 @@ import (
 
 // describeBase is recorder.Options.Describe.
 func (n *Node) describeBase(m snapshot.Meta) (history.Base, error) {
-	if m.Cluster != n.dir.Cluster {
-		return history.Base{}, snapshot.ErrForeign
-	}
-	state := replica.State{Term: m.Term, Index: m.Index, Stamp: m.Stamp}
-	g, err := replica.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
+	g, err := n.groupOf(m)
 	if err != nil {
 		return history.Base{}, err
 	}
-	b := history.Base{Time: max(m.Stamp, g.State().Stamp), Holder: n.holder()}
+	return n.baseOf(m, g), nil
+}
+
+// groupOf returns the state of the group in a snapshot.
+func (n *Node) groupOf(m snapshot.Meta) (*replica.Group, error) {
+	if m.Cluster != n.dir.Cluster {
+		return nil, snapshot.ErrForeign
+	}
+	state := replica.State{Term: m.Term, Index: m.Index, Stamp: m.Stamp}
+	return replica.RestoreGroup(n.opts.Commands, m.Group, state, m.State)
+}
+
+func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) history.Base {
+	b := history.Base{Time: max(m.Stamp, g.State().Stamp), Holder: n.Holder()}
 	b.Cursor = history.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: history.BatchID(g.Passed())}
 	for _, split := range g.Splits() {
 		b.Children = append(b.Children, split.Into)
 	}
-	return b, nil
+	return b
 }
 
-// holder returns history.Base.Holder. The files of two nodes differ, even at the same index.
-func (n *Node) holder() uint32 { return binary.BigEndian.Uint32(n.dir.Node[:]) }
+// Holder returns history.Base.Holder. The files of two nodes differ, even at the same index.
+func (n *Node) Holder() uint32 { return binary.BigEndian.Uint32(n.dir.Node[:]) }
 
 // HistoryInventory returns what this node has for a restore, or ErrNoHistory.
 func (n *Node) HistoryInventory() (history.Inventory, error) {
@@ -50,7 +59,7 @@ func (n *Node) HistoryInventory() (history.Inventory, error) {
 // this node does not have it.
 func (n *Node) ReadBase(b history.Base, offset int64, most int) (data []byte, size int64, err error) {
 	r := n.recorder.Load()
-	if r == nil || b.Holder != n.holder() {
+	if r == nil || b.Holder != n.Holder() {
 		return nil, 0, os.ErrNotExist
 	}
 	data = make([]byte, most)

@@ -15,7 +15,7 @@ type ImportSource struct {
 	File snapshot.File // the node closes it
 
 	Load      func(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error
-	Entries   uint64
+	Entries   uint64 // an estimate
 	Bytes     int64
 	Libraries [][]byte // source code
 }
@@ -26,7 +26,10 @@ func (i *importer) readBackup(ctx context.Context, from *ImportSource) (keys int
 	i.presize(min(from.Entries, uint64(from.Bytes))) // the manifest is not verified yet
 	i.libraries = from.Libraries
 	err = from.Load(ctx, i.workers, i.backupSink, func(bytes int64) { i.progress.done.Add(bytes) })
-	return int(from.Entries), err
+	for _, p := range i.partitions {
+		keys += p.Table.Len()
+	}
+	return keys, err
 }
 
 // backupSink returns the sink for one file.

@@ -34,6 +34,7 @@ type nodeReport struct {
 	Transactions *wire.TransactionStatus `json:"transactions,omitempty"`
 	Usage        *usageReport            `json:"usage,omitempty"`
 	History      []history.Span          `json:"history,omitempty"`
+	Archive      *wire.ArchiveStatus     `json:"archive,omitempty"`
 }
 
 // sendReport describes a snapshot that the node is sending.
@@ -54,6 +55,9 @@ func (c *statusCollector) local() nodeReport {
 		}
 	}
 	r.History = c.recorder.Load().Spans()
+	if c.o.Archiver != nil {
+		r.Archive = c.o.Archiver.Status()
+	}
 	r.Node.Admission, r.Node.ClockJumps = c.admission(), c.clockJumps.Load()
 	if settings := c.o.Settings; settings != nil {
 		r.Node.Settings = settings()
@@ -216,6 +220,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 		spans = append(spans, r.History...)
 	}
 	s.History = historyStatus(len(s.Partitions), spans)
+	s.Archive = archiveStatus(view, s, reports)
 	s.MovesWaiting = meta.Waiting(view)
 	s.Splits = splitStatus(view, reports)
 	return s

@@ -75,6 +75,20 @@ tests:
               summary: "a: the certificate of the peer port expires in 9d 22h 0m 0s"
               runbook: docs/operations.md#let-others-in-users-and-tls
 
+  - interval: 1m
+    input_series: # the uploads of a have stopped; b catches up after a short outage
+      - {series: 'vegadb_archive_lag_seconds{instance="a"}', values: '0+60x10'}
+      - {series: 'vegadb_archive_lag_seconds{instance="b"}', values: '1 1 30 90 1x7'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: VegaDBArchiveLags, exp_alerts: []}
+      - eval_time: 5m
+        alertname: VegaDBArchiveLags
+        exp_alerts:
+          - exp_labels: {instance: a, severity: page}
+            exp_annotations:
+              summary: "the archive lacks the last 5m 0s of the writes at a"
+              runbook: docs/operations.md#a-continuous-archive
+
   - interval: 1h
     input_series: # one machine backs up every day; the other one has stopped
       - {series: 'vegadb_backup_last_success_timestamp_seconds{cluster="daily", instance="a"}', values: '0x23 86400x23 172800x6'}

@@ -1,5 +1,5 @@
 # Alerts for VegaDB. Each one means that a person should look; the anchor in `runbook` says what to do.
-# severity "page": clients notice. severity "ticket": they will, if nobody acts.
+# severity "page": clients notice, or data is at risk. severity "ticket": they will, if nobody acts.
 groups:
   - name: vegadb
     rules:
@@ -60,6 +60,14 @@ groups:
         annotations:
           summary: "the latest backup of cluster {{ $labels.cluster }} is {{ humanizeDuration $value }} old"
           runbook: docs/operations.md#a-backup-every-night
+      - alert: VegaDBArchiveLags
+        # After a longer outage than the setting history, the archive has a gap.
+        expr: vegadb_archive_lag_seconds > 60
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "the archive lacks the last {{ humanizeDuration $value }} of the writes at {{ $labels.instance }}"
+          runbook: docs/operations.md#a-continuous-archive
 
       # Memory and connections
       - alert: VegaDBMemoryNearLimit

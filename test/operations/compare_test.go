@@ -22,7 +22,7 @@ var changing = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`), "TIME"},
 	{regexp.MustCompile(`\d[\d,.]* (B|KiB|MiB|GiB)\b`), "SIZE"},
 	{regexp.MustCompile(`\b\d[\d.]*(ms|s|m|h)\b`), "DURATION"},
-	{regexp.MustCompile(`\d[\d,]*( keys| entries| files| records| segments| bytes)`), "N$1"},
+	{regexp.MustCompile(`\d[\d,]*( keys| entries| files| objects| records| segments| bytes)`), "N$1"},
 	{regexp.MustCompile(`(epoch|keys:) \d+`), "$1 N"},
 	{regexp.MustCompile(`^group \d+: raft, .*$`), "group N: raft, …"},
 	{regexp.MustCompile(`\d+ replicas? moved`), "N replicas moved"},

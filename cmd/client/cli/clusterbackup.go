@@ -223,15 +223,19 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Use:   "verify DIR",
 		Short: "Read a backup from end to end and check every byte",
 		Long: `Read all files of a backup and compare them with their checksums. This needs no server.
-If files are damaged or missing, they are listed, and the exit code is 9.
+If files are damaged or missing, they are listed, and the exit code is 9. DIR can also be
+an archive (cluster settings archive). Its gaps are listed, too.
 
 ` + s3Help,
 		Example: `  vega-client cluster backup verify /backups/2030-01-31`,
 		Args:    exactly("DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := a.openBackup(cmd.Context(), args[0])
+			b, r, err := a.openBackupOrArchive(cmd.Context(), args[0])
 			if err != nil {
 				return err
+			}
+			if r != nil {
+				return a.verifyArchive(cmd.Context(), r, args[0])
 			}
 			if err := a.verifyBackup(cmd.Context(), b, args[0]); err != nil {
 				return err
@@ -284,6 +288,13 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 	if err != nil || len(problems) == 0 {
 		return err
 	}
+	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable",
+		dir, countOf(len(problems), "file"), status.Thousands(int64(len(b.Files))))
+	return a.reportProblems(problems, text, backupHint)
+}
+
+// reportProblems prints the first problems, and returns an error with their summary.
+func (a *app) reportProblems(problems []error, text, hint string) error {
 	const most = 20
 	for i, problem := range problems {
 		if i == most {
@@ -294,10 +305,8 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 			fmt.Fprintln(a.env.Err, problem)
 		}
 	}
-	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable",
-		dir, countOf(len(problems), "file"), status.Thousands(int64(len(b.Files))))
 	if a.json {
 		text += ": " + problems[0].Error()
 	}
-	return &checkError{text: text, hint: backupHint}
+	return &checkError{text: text, hint: hint}
 }

@@ -18,18 +18,24 @@ import (
 )
 
 func (a *app) clusterHistoryCommand() *cobra.Command {
-	return &cobra.Command{
+	var place string
+	cmd := &cobra.Command{
 		Use:   "history",
 		Short: "List the flushes and swaps that cluster undo can take back",
 		Long: `Print how far back cluster undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
 its time and user. The user is missing if the node that had the request does not answer.
 
 A line without an id is a request that has failed, or was part of a script or transaction.
-To undo that, use --to with a time shortly before it.`,
-		Example: `  vega-client cluster history`,
-		Args:    exactly(),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context()) },
+To undo that, use --to with a time shortly before it.
+
+With --archive, no server is needed, and the gaps of the archive are listed, too.`,
+		Example: `  vega-client cluster history
+  vega-client cluster history --archive s3://my-bucket/vegadb`,
+		Args: exactly(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context(), place) },
 	}
+	cmd.Flags().StringVar(&place, "archive", "", archiveFlagHelp)
+	return cmd
 }
 
 func reachOf(past *undo.Past) *wire.HistoryStatus {
@@ -40,12 +46,8 @@ func reachOf(past *undo.Past) *wire.HistoryStatus {
 // eventTime formats a time as --to takes it.
 func eventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
-func (a *app) listHistory(ctx context.Context) error {
-	db, err := a.db(ctx)
-	if err != nil {
-		return err
-	}
-	past, err := undo.Open(ctx, db)
+func (a *app) listHistory(ctx context.Context, place string) error {
+	past, archived, err := a.openPast(ctx, place)
 	if err != nil {
 		return err
 	}
@@ -53,12 +55,20 @@ func (a *app) listHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	fields := map[string]any{"history": reachOf(past), "events": slices.Concat([]undo.Event{}, events)}
+	lines := []string{status.History(reachOf(past), a.env.Now())}
+	if archived != nil {
+		for _, gap := range archived.Gaps() {
+			lines = append(lines, gap.Error())
+		}
+		fields["gaps"] = lines[1:]
+	}
 	if a.json {
-		writeJSON(a.env.Out, map[string]any{"history": reachOf(past), "events": slices.Concat([]undo.Event{}, events)})
+		writeJSON(a.env.Out, fields)
 		return nil
 	}
 	var out strings.Builder
-	out.WriteString(status.History(reachOf(past), a.env.Now()) + "\n\n")
+	out.WriteString(strings.Join(lines, "\n") + "\n\n")
 	var rows [][]cell
 	for _, e := range events {
 		id := "–"

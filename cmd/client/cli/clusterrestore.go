@@ -37,6 +37,9 @@ Two flags prevent mistakes. If the backup belongs to another cluster, --into-oth
 is needed. If the cluster already has entries, --overwrite is needed: entries with the same
 key are replaced, and all others stay.
 
+DIR can also be an archive (cluster settings archive). Its newest state is then first
+written to the directory for temporary files (TMPDIR).
+
 ` + s3Help,
 		Example: `  vega-client cluster restore /backups/2030-01-31 --into-other-cluster    into a new cluster
   vega-client cluster restore /backups/2030-01-31 --overwrite             back to what it was`,
@@ -62,7 +65,7 @@ type refusedError struct{ text, hint string }
 func (e *refusedError) Error() string { return e.text }
 
 func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
-	b, err := a.openBackup(ctx, dir)
+	b, archived, err := a.openBackupOrArchive(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -70,8 +73,19 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if err != nil {
 		return err
 	}
+	if archived != nil {
+		b = &backup.Backup{Manifest: backup.Manifest{ClusterID: archived.ClusterID}}
+	}
 	if err := mayRestore(ctx, db, b, r); err != nil {
 		return err
+	}
+	if archived != nil {
+		var remove func()
+		b, remove, err = a.latestBackup(ctx, archived)
+		defer remove()
+		if err != nil {
+			return err
+		}
 	}
 	if err := a.verifyBackup(ctx, b, dir); err != nil {
 		return err

@@ -2,10 +2,8 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,9 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/cluster/status"
-	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -27,7 +22,7 @@ import (
 // undoJob is one run of cluster undo.
 type undoJob struct {
 	to, before       string
-	into             string
+	into, archive    string
 	only             undo.Selection
 	overwrite, exact bool
 	dryRun           bool
@@ -44,14 +39,15 @@ is torn, and the state before a flush or a swap is exact. cluster history lists 
 The keys go into the running cluster, not at one moment. Without --overwrite or --exact,
 only missing keys are written. As with any write, a full cache evicts others for them.
 With --into, the cluster stays as it is, and the state becomes a backup for cluster restore
-or vega-server --import.
+or vega-server --import. With --archive and --into, no server is needed.
 
 The client needs the memory of the largest partition. Without --into, it also keeps a
 backup of the selected keys in the directory for temporary files (TMPDIR).`,
 		Example: `  vega-client cluster undo --before last --dry-run        what would come back?
   vega-client cluster undo --before 4711                  undo the flush with this id
   vega-client cluster undo --to 5m --prefix cart: --overwrite
-  vega-client cluster undo --to 2030-01-31T04:00:00Z --into /backups/at-four`,
+  vega-client cluster undo --to 2030-01-31T04:00:00Z --into /backups/at-four
+  vega-client cluster undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := job.check(a.session.conn.database); err != nil {
@@ -69,6 +65,7 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
 	f.BoolVar(&job.exact, "exact", false, "as --overwrite, and delete the selected keys that did not exist then")
 	f.BoolVar(&job.dryRun, "dry-run", false, "only count the keys")
 	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead")
+	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
 	return cmd
 }
 
@@ -127,11 +124,7 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 }
 
 func (a *app) undo(ctx context.Context, job *undoJob) error {
-	db, err := a.db(ctx)
-	if err != nil {
-		return err
-	}
-	past, err := undo.Open(ctx, db)
+	past, archived, err := a.openPast(ctx, job.archive)
 	if err != nil {
 		return err
 	}
@@ -139,25 +132,36 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	if err != nil {
 		return err
 	}
-	plan, err := past.Plan(ctx, target)
-	if gap, ok := errors.AsType[*history.GapError](err); ok {
-		hint := status.History(reachOf(past), a.env.Now())
-		return &refusedError{"that moment cannot be restored: " + gap.Error(), hint}
-	}
+	plan, err := a.plan(ctx, past, archived, target)
 	if err != nil {
 		return err
 	}
 	if job.into != "" {
 		return a.undoInto(ctx, plan, job)
 	}
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	if archived != nil {
+		topology, err := db.Topology(ctx)
+		if err != nil {
+			return err
+		}
+		if topology.ClusterID != archived.ClusterID {
+			return &refusedError{"the archive is from another cluster", "use --into, and then cluster restore"}
+		}
+	}
 	return a.undoInPlace(ctx, db, plan, job)
 }
 
-func (a *app) writePlan(ctx context.Context, plan *undo.Plan, dir backup.Folder, job *undoJob) (*backup.Backup, error) {
+func (a *app) writePlan(
+	ctx context.Context, plan *undo.Plan, dir backup.Folder, only undo.Selection,
+) (*backup.Backup, error) {
 	show, stop := a.backupProgress("replayed")
 	defer stop()
 	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.env.Now, Progress: show}
-	if _, err := plan.Write(ctx, dir, job.only, o); err != nil {
+	if _, err := plan.Write(ctx, dir, only, o); err != nil {
 		return nil, err
 	}
 	return backup.Open(dir)
@@ -176,7 +180,7 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	if err != nil {
 		return err
 	}
-	b, err := a.writePlan(ctx, plan, dir, job)
+	b, err := a.writePlan(ctx, plan, dir, job.only)
 	if err != nil {
 		return err
 	}
@@ -189,12 +193,8 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 }
 
 func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Plan, job *undoJob) error {
-	temporary, err := os.MkdirTemp("", "vega-undo-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(temporary)
-	b, err := a.writePlan(ctx, plan, backup.Local(vfs.OS(), temporary), job)
+	b, remove, err := a.temporaryBackup(ctx, plan, job.only)
+	defer remove()
 	if err != nil {
 		return err
 	}

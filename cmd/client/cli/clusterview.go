@@ -64,6 +64,9 @@ func (v *view) summaryText(s style, h status.Health) string {
 	if st.History != nil {
 		fmt.Fprintf(&out, "  %s\n", status.History(st.History, time.UnixMilli(st.TimeMs)))
 	}
+	if st.Archive != nil {
+		fmt.Fprintf(&out, "  %s\n", status.Archive(st.Archive))
+	}
 	for _, r := range h.Reasons {
 		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -131,6 +132,7 @@ func statusCode(err error) int {
 		{client.ErrMemoryLimit, exitBusy},
 		{client.ErrNoSpace, exitBusy},
 		{context.DeadlineExceeded, exitBusy},
+		{backup.ErrDamaged, exitCheck},
 	} {
 		if errors.Is(err, c.target) {
 			return c.code

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
 // maxDev is the maximum number of nodes for --dev. They all run in this process.
@@ -42,6 +43,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 			commandline.OneLine(err.Error()))
 		env.Exit(1)
 	}}}
+	cfg.Node.ObjectStore = s3.Open
 	if keep {
 		cfg.Dir = c.DataDir
 	}

@@ -33,7 +33,7 @@ func Run(env *Env) int {
 	})
 	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
 	importing = root.Flags().String("import", "",
-		"begin with the data of a backup, or of a snapshot file of Redis or Valkey: a path or s3://…")
+		"begin with the data of a backup or an archive, or of a snapshot file of Redis or Valkey: a path or s3://…")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
 		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p),
 		p.Version(fmt.Sprintf("peer protocol %d", transport.NewestVersion)), p.Licenses())

@@ -19,3 +19,16 @@ func History(h *wire.HistoryStatus, now time.Time) string {
 	return fmt.Sprintf("undo reaches back to %s (%s)", since.UTC().Format(time.RFC3339),
 		max(now.Sub(since), 0).Truncate(time.Second))
 }
+
+// Archive describes the uploads to the archive.
+func Archive(a *wire.ArchiveStatus) string {
+	lag := (time.Duration(a.LagMs) * time.Millisecond).Round(100 * time.Millisecond)
+	text := fmt.Sprintf("archive %s is at most %s behind", a.Place, lag)
+	if !a.Whole {
+		text = fmt.Sprintf("archive %s is not up to date", a.Place)
+	}
+	if a.Error != "" {
+		text += ": " + a.Error
+	}
+	return text
+}

@@ -39,6 +39,9 @@ func (r *Recorder) NoteRequest(request history.Request) {
 	signal(r.due) // nothing else shows a flush in a script, so it must not wait for the next second
 }
 
+// Requests returns the last requests, oldest first.
+func (r *Recorder) Requests() []history.Request { return r.requests.list() }
+
 func (q *requests) list() []history.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()

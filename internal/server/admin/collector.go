@@ -83,6 +83,9 @@ func newCollector(source Source) Collector {
 		reportData(s, &f)
 		reportLog(s, &f)
 		reportServer(s, &f)
+		if f.Archive != nil {
+			reportArchive(s, f.Archive)
+		}
 		if f.Cluster != nil {
 			reportCluster(s, f.Cluster)
 			reportRaft(s, f.Cluster)
@@ -149,6 +152,16 @@ func reportLog(s Scrape, f *Facts) {
 	for result, n := range map[string]uint64{"ok": f.Snapshot.Written, "failed": f.Snapshot.Failed} {
 		s.Counter("snapshots_total", "Rounds of snapshots that ended, by result.", float64(n), "result", result)
 	}
+}
+
+func reportArchive(s Scrape, a *Archive) {
+	s.Gauge("archive_lag_seconds", "Age of the oldest write that the archive may lack, in the partitions "+
+		"that this node leads. Usually up to 1. Only with the setting archive.", a.LagSeconds)
+	s.Counter("archive_uploaded_bytes_total", "Bytes of records and snapshots stored in the archive.",
+		float64(a.UploadedBytes))
+	s.Counter("archive_failures_total", "Attempts to upload to the archive, or to delete from it, that failed.",
+		float64(a.Failures))
+	s.Counter("archive_gaps_total", "Times that this node lacked the next records for the archive.", float64(a.Gaps))
 }
 
 func reportServer(s Scrape, f *Facts) {

@@ -42,6 +42,7 @@ type Facts struct {
 	Memory   Memory    `json:"memory"`
 	Log      Log       `json:"log"`
 	Snapshot Snapshot  `json:"snapshot"`
+	Archive  *Archive  `json:"archive,omitempty"` // nil: the cluster has none
 	Server   Server    `json:"server"`
 	Cluster  *Cluster  `json:"cluster,omitempty"` // nil: the node has no peer address
 	Commands []Command `json:"commands"`          // only commands that were called
@@ -64,6 +65,14 @@ type Node struct {
 	Evicted    uint64           `json:"evicted_keys_total"`
 	Watched    int              `json:"watched"`
 	WatchBytes int              `json:"watch_bytes"`
+}
+
+// Archive describes the node's uploads to the archive.
+type Archive struct {
+	LagSeconds    float64 `json:"lag_seconds"`
+	UploadedBytes uint64  `json:"uploaded_bytes_total"`
+	Failures      uint64  `json:"failures_total"`
+	Gaps          uint64  `json:"gaps_total"`
 }
 
 // Memory is the memory usage of the data.

@@ -14,7 +14,8 @@
 // partition before a transaction that another one cannot reach. The place where it ends is the cut.
 //
 // The bases are from different moments. So one of them may have a part of a transaction whose other parts are
-// after the cut. Plan looks beyond the cut for that, and then begins again with an older base.
+// after the cut. Plan looks beyond the cut for that, and then begins again with an older base. An archive may
+// lack these parts, so its bases say how far the other partitions must reach (FromArchive).
 //
 // Write replays one partition at a time, so it needs the memory of the largest. A partition that was split
 // off after its parent's base begins with a copy of the parent's keys, and needs the memory of both.
@@ -30,5 +31,5 @@
 //
 // # Left out
 //
-// The history has no function libraries, users or settings. A backup gets the present libraries.
+// The history has no function libraries, users or settings. A backup gets the newest libraries.
 package undo

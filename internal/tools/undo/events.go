@@ -11,9 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/history"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Event is a flush or a swap.
@@ -35,12 +33,11 @@ func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event:
 // seconds for a leader.
 const requestWithin = 15 * time.Second
 
-// Events returns the flushes and swaps in the history of a running cluster, oldest first.
+// Events returns the flushes and swaps in the history, oldest first.
 func (p *Past) Events(ctx context.Context) (events []Event, err error) {
-	source := &client.History{Client: p.db, Flags: wire.HistoryEvents | wire.HistoryCommands}
 	// Each flush and swap has a record in partition 0.
 	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {
-		page, err := source.Read(ctx, 0, after)
+		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*history.GapError](err); gap || err == nil && page.Last == after {
 			after, ok = p.spanFrom(after + 1)
 			continue

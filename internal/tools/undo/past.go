@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
@@ -31,10 +32,11 @@ type Source interface {
 type Past struct {
 	Source            Source
 	history.Inventory // of all nodes
-	// Ends are after all transactions of which a base has a part.
+	// In a running cluster, Ends are after all transactions of which a base has a part.
 	Ends history.Position
 
-	db *client.Client // nil: the source is no running cluster
+	events  history.Source  // has only the flushes and swaps, as commands
+	archive *archive.Reader // nil: the source is a running cluster
 }
 
 // Open lists the snapshots and records on all nodes of a cluster. The user needs the role admin.
@@ -44,7 +46,7 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Past{Source: source, db: db}
+	p := &Past{Source: source, events: &client.History{Client: db, Flags: wire.HistoryEvents | wire.HistoryCommands}}
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
 			var one history.Inventory

@@ -153,6 +153,9 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 	if late != nil {
 		return late, nil
 	}
+	if p.past.archive != nil {
+		return p.lateInArchive(), nil
+	}
 	m.Stop = beyondEnd
 	return p.lookBeyond(ctx, m, latest)
 }

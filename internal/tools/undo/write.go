@@ -64,10 +64,15 @@ func (p *Plan) Write(
 	return out.Finish(functions)
 }
 
+// output takes the entries of each partition, as backup.Composer does.
+type output interface {
+	Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error
+}
+
 // writer is the state of one call of Write.
 type writer struct {
 	*Plan
-	out     *backup.Composer
+	out     output
 	only    Selection
 	cut     map[int]history.Cursor
 	applier *redo.Applier

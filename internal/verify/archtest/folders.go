@@ -31,7 +31,7 @@ var mayImport = map[string]string{
 
 	// The assembly of a node.
 	"app": "auth request client cluster/... command engine node/... script server/... storage/... tools/backup " +
-		"types verify/faultfs",
+		"tools/archive tools/undo types verify/faultfs",
 
 	// Front ends. They reach the data through a request.Backend.
 	"server": "auth request server/metrics server/native server/netloop server/pubsub server/redis " +
@@ -129,7 +129,7 @@ var mustNotImport = map[string]string{
 // simulate crashes and full disks. They may import os for error values, but must not call
 // functions that open or change files.
 const noDirectFiles = "cluster/replica command engine/... node node/recorder auth storage/... " +
-	"tools/backup types/..."
+	"tools/archive tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.
 var fileCalls = map[string]bool{

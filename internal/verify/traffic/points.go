@@ -50,7 +50,8 @@ func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 	for i := range points + points/4 {
 		at := w.Began.Add(time.Duration(rng.Int64N(int64(w.Ended.Sub(w.Began)))))
 		if i >= points && len(past.Bases) > 0 {
-			at = time.UnixMilli(past.Bases[rng.IntN(len(past.Bases))].Time + rng.Int64N(3) - 1)
+			near := past.Bases[rng.IntN(len(past.Bases))].Time + rng.Int64N(3) - 1
+			at = time.UnixMilli(max(near, w.Began.UnixMilli())) // an archive may begin just before the workload
 		}
 		state, err := checker.Restored(w.t.Context(), past, undo.At(at))
 		if err == nil {

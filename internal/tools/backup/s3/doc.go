@@ -1,4 +1,4 @@
-// Package s3 keeps backups in Amazon S3, or in another store with its API. It implements backup.Folder with
+// Package s3 keeps backups and archives in Amazon S3, or in another store with its API. It implements backup.Folder with
 // the library minio-go.
 //
 //	dir, err := s3.Open(ctx, "s3://my-bucket/vegadb/monday")
@@ -21,6 +21,6 @@
 //
 // # Limits
 //
-// An upload takes 16 MiB of memory, and a download 8 MiB. A file has at most 156 GiB. A request fails after
+// An upload takes up to 24 MiB of memory, and a download 8 MiB. A file has at most 156 GiB. A request fails after
 // a minute without progress, and after ten attempts.
 package s3

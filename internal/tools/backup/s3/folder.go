@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// partBytes is the size of the parts of an upload, of which S3 allows 10,000.
-const partBytes = 16 << 20
+const (
+	// partBytes is the size of the parts of an upload, of which S3 allows 10,000.
+	partBytes  = 16 << 20
+	smallBytes = 5 << 20
+)
 
 // folder implements backup.Folder. It exists as long as an object has its prefix.
 type folder struct {
@@ -62,13 +66,29 @@ func (f folder) List() (names []string, err error) {
 // may return, for the end of the file.
 var errAbandoned = errors.New("the upload was abandoned")
 
+// upload stores an object. One of up to smallBytes takes one request, and only as much memory as it has bytes.
+func (f folder) upload(name string, in io.Reader) error {
+	var head bytes.Buffer
+	size, err := io.CopyN(&head, in, smallBytes)
+	switch err {
+	case io.EOF:
+		in = bytes.NewReader(head.Bytes())
+	case nil:
+		in, size = io.MultiReader(&head, in), -1
+	default:
+		return err
+	}
+	// The store checks the MD5. A signed SHA-256 of each chunk, the default without TLS, would only cost time.
+	options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true, DisableContentSha256: true}
+	_, err = f.client.PutObject(f.ctx, f.bucket, f.prefix+name, in, size, options)
+	return f.explain(err)
+}
+
 func (f folder) Put(name string, write func(io.Writer) error) error {
 	in, out := io.Pipe()
 	uploaded := make(chan error, 1)
 	go func() {
-		options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true}
-		_, err := f.client.PutObject(f.ctx, f.bucket, f.prefix+name, in, -1, options)
-		err = f.explain(err)
+		err := f.upload(name, in)
 		in.CloseWithError(err) // write gets it
 		uploaded <- err
 	}()

@@ -52,7 +52,7 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 		switch {
 		case r.URL.Query().Has("uploads"):
 			fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
-		case r.Method == http.MethodPost:
+		case r.Method == http.MethodPost, r.Method == http.MethodPut && !r.URL.Query().Has("partNumber"):
 			completed.Store(true)
 		case r.Method == http.MethodDelete:
 			aborted.Store(true)
@@ -65,11 +65,13 @@ func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = dir.Put("file", func(w io.Writer) error {
-		fmt.Fprint(w, "one half")
-		return io.ErrUnexpectedEOF
-	})
-	if !errors.Is(err, io.ErrUnexpectedEOF) || completed.Load() || !aborted.Load() {
-		t.Errorf("error: %v; completed: %t; aborted: %t", err, completed.Load(), aborted.Load())
+	for _, size := range []int{10, smallBytes + 10} {
+		err = dir.Put("file", func(w io.Writer) error {
+			_, _ = w.Write(make([]byte, size))
+			return io.ErrUnexpectedEOF
+		})
+		if !errors.Is(err, io.ErrUnexpectedEOF) || completed.Load() || aborted.Load() != (size > smallBytes) {
+			t.Errorf("%d bytes: %v; completed: %t; aborted: %t", size, err, completed.Load(), aborted.Load())
+		}
 	}
 }

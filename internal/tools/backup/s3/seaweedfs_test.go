@@ -4,7 +4,6 @@ package s3
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -102,22 +101,6 @@ func newWorld(t *testing.T) *world {
 			t.Fatal(err)
 		}
 	}
-
-	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 })
-	var err error
-	w.db, err = client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}, Timeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = w.db.Close() })
-	for i := range 160 { // each file gets two parts
-		key, value := fmt.Sprint("key-", i), make([]byte, 256<<10)
-		_, _ = rand.Read(value)
-		if _, err := w.db.Put(t.Context(), key, value); err != nil {
-			t.Fatal(err)
-		}
-		w.data[key] = string(value)
-	}
 	return w
 }
 
@@ -178,6 +161,8 @@ func expectError(t *testing.T, err error, text string) {
 
 func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	w := newWorld(t)
+	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr())
+	w.write(t, 160, 256<<10) // each file gets two parts
 
 	t.Run("a backup has all data, and is not overwritten", func(t *testing.T) {
 		dir := w.folder(t, "whole")

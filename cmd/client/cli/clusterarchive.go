@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// What the commands for backups and for the history do with an archive.
+
+const archiveFlagHelp = "read the archive at `PLACE` instead of the nodes' disks"
+
+// openArchive opens a place. The error matches archive.ErrNoArchive if that has none.
+func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, error) {
+	dir, err := a.backupFolder(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	return archive.Open(ctx, dir)
+}
+
+// openBackupOrArchive returns one of them.
+func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Backup, *archive.Reader, error) {
+	b, err := a.openBackup(ctx, place)
+	if !errors.Is(err, backup.ErrNoBackup) {
+		return b, nil, err
+	}
+	r, archiveErr := a.openArchive(ctx, place)
+	if errors.Is(archiveErr, archive.ErrNoArchive) {
+		return nil, nil, err
+	}
+	return nil, r, archiveErr
+}
+
+// openPast opens the history in an archive. If place is "", it opens that of the running cluster.
+func (a *app) openPast(ctx context.Context, place string) (*undo.Past, *archive.Reader, error) {
+	if place == "" {
+		db, err := a.db(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		past, err := undo.Open(ctx, db)
+		return past, nil, err
+	}
+	r, err := a.openArchive(ctx, place)
+	if err != nil {
+		return nil, nil, err
+	}
+	return undo.FromArchive(r), r, nil
+}
+
+// plan finds the state at a target, and explains a gap. r is the archive of past; nil: it has none.
+func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, target undo.Target) (*undo.Plan, error) {
+	plan, err := past.Plan(ctx, target)
+	if gap, ok := errors.AsType[*history.GapError](err); ok {
+		hint := status.History(reachOf(past), a.env.Now())
+		if r != nil && len(r.Gaps()) > 0 {
+			hint = "cluster history --archive lists the gaps; cluster undo --archive restores a moment outside of them"
+		}
+		return nil, &refusedError{"that moment cannot be restored: " + gap.Error(), hint}
+	}
+	if err != nil {
+		return nil, err
+	}
+	leftOut, err := plan.LeftOut(ctx)
+	if !leftOut.IsZero() {
+		fmt.Fprintf(a.env.Err, "some writes from %s on are left out, because the archive lacks a part of a transaction\n",
+			eventTime(leftOut))
+	}
+	return plan, err
+}
+
+// temporaryBackup writes a state to a new directory. Call remove, also after an error.
+func (a *app) temporaryBackup(
+	ctx context.Context, plan *undo.Plan, only undo.Selection,
+) (b *backup.Backup, remove func(), err error) {
+	dir, err := os.MkdirTemp("", "vega-undo-")
+	if err != nil {
+		return nil, func() {}, err
+	}
+	b, err = a.writePlan(ctx, plan, backup.Local(vfs.OS(), dir), only)
+	return b, func() { _ = os.RemoveAll(dir) }, err
+}
+
+// latestBackup writes the newest state of an archive as temporaryBackup does.
+func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Backup, remove func(), err error) {
+	plan, err := a.plan(ctx, undo.FromArchive(r), r, undo.Latest())
+	if err != nil {
+		return nil, func() {}, err
+	}
+	if !a.json {
+		fmt.Fprintln(a.env.Err, "restoring", stateWords(plan))
+	}
+	return a.temporaryBackup(ctx, plan, undo.Selection{})
+}
+
+// verifyArchive reads all objects, and finds the newest state.
+func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string) error {
+	show, stop := a.backupProgress("verified")
+	problems, err := r.Verify(ctx, show)
+	stop()
+	if err != nil {
+		return err
+	}
+	if len(problems) > 0 {
+		return a.reportProblems(problems, place+": "+countOf(len(problems), "problem"),
+			"the moments that need these objects cannot be restored, but all others can")
+	}
+	past := undo.FromArchive(r)
+	plan, err := a.plan(ctx, past, r, undo.Latest())
+	if err != nil {
+		return err
+	}
+	objects, bytes := r.Size()
+	if a.json {
+		writeJSON(a.env.Out, map[string]any{
+			"dir": place, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
+			"history": reachOf(past), "moment": plan.Time.UTC(), "whole": true,
+		})
+		return nil
+	}
+	words := fmt.Sprintf("%s of cluster %s has no gap and no damage: %s, %s, %s; it ends with %s",
+		place, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
+		byteSize(float64(bytes)), stateWords(plan))
+	return a.printDone(words, words, nil)
+}

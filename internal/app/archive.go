@@ -1,0 +1,69 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"runtime"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/server/admin"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+var errNoObjectStore = errors.New("this program cannot use object storage")
+
+// inBrowser lets the linker leave archives out of the laboratory.
+const inBrowser = runtime.GOARCH == "wasm"
+
+// archiver is an *archive.Archiver.
+type archiver interface {
+	node.Archiver
+	Start()
+	Stop()
+	Counts() archive.Counts
+}
+
+// archivedNode is an archive.Node. Its field is set when the node is open.
+type archivedNode struct{ *node.Node }
+
+func (n *archivedNode) OpenBase(
+	ctx context.Context, partition int, atLeast uint64,
+) (archive.Base, snapshot.File, error) {
+	b, err := n.Node.OpenBase(ctx, partition, atLeast)
+	return archive.Base{Base: b.Base, Needs: b.Needs, Bytes: b.Info.Bytes, Entries: b.Info.Entries}, b.File, err
+}
+
+// newArchiver returns nil for a node without a disk, and for a simulated one, which must not touch real files.
+func (n *Node) newArchiver() archiver {
+	if inBrowser || n.cfg.InMemory || n.cfg.Machine != nil {
+		return nil
+	}
+	return archive.New(archive.Options{Node: &n.archived, Open: n.cfg.openArchive, Logger: n.cfg.Logger})
+}
+
+func (c *Config) openArchive(ctx context.Context, place string) (backup.Folder, error) {
+	switch {
+	case !backup.IsObjectURL(place):
+		return backup.Local(vfs.OS(), place), nil
+	case c.ObjectStore == nil:
+		return nil, errNoObjectStore
+	}
+	return c.ObjectStore(ctx, place)
+}
+
+// archiveFacts returns nil if the cluster has no archive.
+func (n *Node) archiveFacts() *admin.Archive {
+	if n.archiver == nil {
+		return nil
+	}
+	s, counts := n.archiver.Status(), n.archiver.Counts()
+	if s == nil {
+		return nil
+	}
+	return &admin.Archive{
+		LagSeconds: float64(s.LagMs) / 1000, UploadedBytes: counts.Bytes, Failures: counts.Failures, Gaps: counts.Gaps,
+	}
+}

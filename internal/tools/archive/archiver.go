@@ -1,0 +1,229 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// Node is the node whose history is uploaded. Package node describes the methods.
+type Node interface {
+	Now() int64
+	Holder() uint32
+	ArchiveSettings() (place string, keep time.Duration)
+	Led() []int
+
+	HistoryInventory() (history.Inventory, error)
+	HistoryEnd(ctx context.Context, partition int) (uint64, error)
+	ReadHistory(partition int, after uint64) (page history.Page, atEnd bool, err error)
+	SyncHistory(ctx context.Context, partition int) error
+	OpenBase(ctx context.Context, partition int, atLeast uint64) (Base, snapshot.File, error)
+
+	FlushRequests() []history.Request
+	DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error)
+}
+
+// Options configure an Archiver.
+type Options struct {
+	Node Node
+	// Open returns the folder of a place. Its requests may end with ctx.
+	Open   func(ctx context.Context, place string) (backup.Folder, error)
+	Logger *slog.Logger
+}
+
+const (
+	// uploadEvery is about the time whose writes are lost with all nodes.
+	uploadEvery = time.Second
+	// maxBackoff is the longest pause after failures.
+	maxBackoff = 5 * time.Second
+	// lastRoundTime limits the uploads of a node that stops.
+	lastRoundTime = 2 * time.Second
+	warnEvery     = time.Minute
+)
+
+// Archiver uploads the history of the partitions that a node leads. Its methods are safe for concurrent use.
+type Archiver struct {
+	o        Options
+	ctx      context.Context // ends when Stop has waited for long enough
+	cancel   context.CancelFunc
+	stopping chan struct{}
+	running  sync.WaitGroup
+
+	mu       sync.Mutex
+	place    string           // guarded by mu; of the jobs
+	jobs     map[int]progress // guarded by mu; by partition, or one of the following numbers
+	counts   Counts           // guarded by mu
+	warnedAt int64            // guarded by mu; unix ms
+}
+
+// The jobs that belong to no partition.
+const (
+	jobOpen = -1 - iota
+	jobNode
+	jobTrim
+)
+
+// progress is the state of a job.
+type progress struct {
+	since int64 // it has uploaded all that is older, unix ms; 0: it does not count for the lag
+	whole bool  // see wire.ArchiveStatus
+	err   error // of its last round
+}
+
+// Counts are totals since the node's start.
+type Counts struct {
+	Bytes    uint64 // of uploaded records and snapshots
+	Failures uint64
+	Gaps     uint64
+}
+
+// New returns an Archiver that does nothing yet.
+func New(o Options) *Archiver {
+	a := &Archiver{o: o, stopping: make(chan struct{}), jobs: map[int]progress{}}
+	a.ctx, a.cancel = context.WithCancel(context.Background())
+	return a
+}
+
+// Claim makes a place the archive of the node's cluster. It must be empty, or that archive already.
+func (a *Archiver) Claim(ctx context.Context, place string) error {
+	local, err := a.o.Node.HistoryInventory()
+	if err != nil {
+		return err
+	}
+	dir, err := a.o.Open(ctx, place)
+	if err != nil {
+		return err
+	}
+	begun := time.UnixMilli(a.o.Node.Now()).UTC()
+	return claim(dir, marker{formatName, formatVersion, local.ClusterID, local.Roots, begun})
+}
+
+// Start starts the goroutines, which follow the cluster's settings. The node must be ready.
+func (a *Archiver) Start() {
+	a.running.Go(func() {
+		tick := time.NewTicker(uploadEvery)
+		defer tick.Stop()
+		for {
+			place, _ := a.o.Node.ArchiveSettings()
+			a.turnTo(place)
+			if place != "" {
+				a.serve(place)
+			}
+			select {
+			case <-tick.C:
+			case <-a.stopping:
+				return
+			}
+		}
+	})
+}
+
+// Stop uploads the last records, and waits for the goroutines. Call it once, before the node closes.
+func (a *Archiver) Stop() {
+	close(a.stopping)
+	limit := time.AfterFunc(lastRoundTime, a.cancel)
+	a.running.Wait()
+	limit.Stop()
+	a.cancel()
+}
+
+// turnTo forgets the jobs of an earlier session. The lag stays if the place does.
+func (a *Archiver) turnTo(place string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	open := progress{since: a.o.Node.Now()}
+	if place == a.place {
+		open.err = a.jobs[jobOpen].err
+		for _, p := range a.jobs {
+			if p.since != 0 {
+				open.since = min(open.since, p.since)
+			}
+		}
+	}
+	a.place = place
+	a.jobs = map[int]progress{jobOpen: open}
+}
+
+// update changes the progress of a job.
+func (a *Archiver) update(job int, change func(*progress)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p := a.jobs[job]
+	change(&p)
+	a.jobs[job] = p
+}
+
+func (a *Archiver) forget(job int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.jobs, job)
+}
+
+func (a *Archiver) count(more Counts) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.counts.Bytes += more.Bytes
+	a.counts.Gaps += more.Gaps
+}
+
+// report stores the result of a job's round. It logs an error unless that was done recently.
+func (a *Archiver) report(job int, err error) {
+	if errors.Is(err, context.Canceled) {
+		return
+	}
+	a.update(job, func(p *progress) {
+		p.err = err
+		if err == nil {
+			return
+		}
+		a.counts.Failures++
+		if now := a.o.Node.Now(); now-a.warnedAt >= warnEvery.Milliseconds() {
+			a.warnedAt = now
+			a.o.Logger.Warn("the archive is not up to date; the node keeps trying", "place", a.place, "err", err)
+		}
+	})
+}
+
+// Counts returns the present totals.
+func (a *Archiver) Counts() Counts {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.counts
+}
+
+// Status describes the uploads of this node; nil: the cluster has no archive.
+func (a *Archiver) Status() *wire.ArchiveStatus {
+	place, _ := a.o.Node.ArchiveSettings()
+	if place == "" {
+		return nil
+	}
+	led := a.o.Node.Led()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := &wire.ArchiveStatus{Place: place}
+	if place != a.place {
+		return s
+	}
+	s.Whole = !slices.ContainsFunc(led, func(partition int) bool { return !a.jobs[partition].whole })
+	now := a.o.Node.Now()
+	for _, job := range slices.Sorted(maps.Keys(a.jobs)) {
+		p := a.jobs[job]
+		if p.since != 0 {
+			s.Whole = s.Whole && p.whole
+			s.LagMs = max(s.LagMs, now-p.since)
+		}
+		if p.err != nil {
+			s.Error = p.err.Error()
+		}
+	}
+	return s
+}

@@ -1,0 +1,148 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+const (
+	// maxBaseAge is the age from which a partition with new records gets a base, so that old objects can go.
+	maxBaseAge = 24 * time.Hour
+	// minBaseAge limits the bases of a partition with many writes.
+	minBaseAge = 5 * time.Minute
+	// basePause follows each attempt, because a node whose disk is full may get one gap after another.
+	basePause = 3 * time.Second
+)
+
+// baseUploads is the state of a partition's bases. A snapshot is uploaded by a goroutine of its own, so that
+// the records do not wait for it.
+type baseUploads struct {
+	newest  baseName
+	result  chan baseResult // nil: no upload runs
+	waiting *Base           // its snapshot is uploaded, but not all records before it are
+	err     error           // of the last upload
+	endedAt time.Time
+}
+
+type baseResult struct {
+	base Base
+	err  error
+}
+
+func (b *baseUploads) busy() bool { return b.result != nil || b.waiting != nil }
+
+// floor returns the index from which the newest records have no gap. ok is false if they reach back to
+// the partition's beginning, or to a base.
+func (u *uploader) floor() (index uint64, ok bool) {
+	for _, c := range slices.Backward(u.chapters) {
+		if c.kind == first {
+			return c.start, c.start > u.bases.newest.file.index
+		}
+	}
+	return 0, false
+}
+
+func (u *uploader) lacksBase() bool {
+	_, lacks := u.floor()
+	return lacks
+}
+
+// wantsBase returns the lowest index of a snapshot that is worth an upload; 0: none is.
+func (u *uploader) wantsBase() (atLeast uint64) {
+	if floor, lacks := u.floor(); lacks {
+		return floor
+	}
+	base := u.bases.newest
+	if base.at == 0 && u.partition >= u.marker.Partitions { // until then, its parent's new bases are useless
+		return u.chapters[0].start
+	}
+	age := time.Duration(u.node.Now()-max(base.at, u.marker.Begun.UnixMilli())) * time.Millisecond
+	_, keep := u.node.ArchiveSettings()
+	if u.cursor > base.file.index && age >= min(keep/2, maxBaseAge) {
+		return u.cursor
+	}
+	// A restore should not read more records than keys. The node may have a snapshot from their second half.
+	later := u.chapters
+	for len(later) > 0 && later[0].start <= base.file.index {
+		later = later[1:]
+	}
+	if len(later) > 0 && int64(len(later))*chapterWeight >= base.bytes && age >= minBaseAge {
+		return later[len(later)/2].start
+	}
+	return 0
+}
+
+// tendBases takes the next step towards a new base. It does not wait for the upload of a snapshot.
+func (u *uploader) tendBases(leads bool) error {
+	b := &u.bases
+	select {
+	case r := <-b.result:
+		b.result = nil
+		b.err, b.endedAt = r.err, time.Now()
+		if r.err == nil {
+			b.waiting = &r.base
+		}
+	default:
+	}
+	if b.waiting != nil && (b.waiting.Index <= u.cursor || !leads) {
+		if b.waiting.Index <= u.cursor {
+			if err := u.putJSON(basePath(u.partition, b.waiting.name()), b.waiting); err != nil {
+				return err
+			}
+			b.newest = b.waiting.name()
+		}
+		b.waiting = nil
+	}
+	if b.busy() || !leads || u.stops() || time.Since(b.endedAt) < basePause {
+		return nil
+	}
+	if atLeast := u.wantsBase(); atLeast > 0 {
+		result := make(chan baseResult, 1)
+		b.result = result
+		u.all.Go(func() {
+			base, err := u.uploadSnapshot(u.partition, atLeast)
+			if err != nil {
+				err = fmt.Errorf("upload a base of partition %d: %w", u.partition, err)
+			}
+			result <- baseResult{base, err}
+		})
+	}
+	return nil
+}
+
+func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
+	if err := s.take(s.baseTurn); err != nil {
+		return Base{}, err
+	}
+	defer func() { <-s.baseTurn }()
+	base, f, err := s.node.OpenBase(s.ctx, partition, atLeast)
+	if err != nil {
+		return Base{}, err
+	}
+	defer f.Close()
+	base.At = s.node.Now()
+	err = s.write(basePath(partition, base.name().file), func(out io.Writer) error {
+		return copyAll(s.ctx, out, f, base.Bytes)
+	})
+	if err == nil {
+		s.count(Counts{Bytes: uint64(base.Bytes)})
+	}
+	return base, err
+}
+
+// copyAll copies a file of this size, unless ctx ends.
+func copyAll(ctx context.Context, out io.Writer, in io.ReaderAt, size int64) error {
+	const step = 1 << 20
+	for at := int64(0); at < size; at += step {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, err := io.CopyN(out, io.NewSectionReader(in, at, step), min(step, size-at)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

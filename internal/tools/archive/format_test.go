@@ -1,0 +1,128 @@
+package archive
+
+import (
+	"bytes"
+	"encoding/binary"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
+	f.Add(object{after: 1, last: 7, time: 1766080012345, bytes: 90, holder: 0xeb, events: true}.String())
+	f.Add(baseName{snapshotName{7, 0xba5e}, 1766080012345, 300}.String())
+	f.Add(snapshotName{7, 1}.String() + ".tmp")
+	f.Add(chapter{7, first}.String())
+	f.Fuzz(func(t *testing.T, name string) {
+		kinds := 0
+		count := func(_ any, ok bool) {
+			if ok {
+				kinds++
+			}
+		}
+		count(parseObject(chapter{}, name))
+		count(parseBaseName(name))
+		count(parseSnapshotName(name))
+		count(parseChapter(name))
+		count(parsePartitionDir(name))
+		if kinds > 1 || kinds == 1 && strings.HasSuffix(name, ".tmp") {
+			t.Errorf("%q has %d meanings", name, kinds)
+		}
+	})
+}
+
+func FuzzUnseal_RefusesAnyChange(f *testing.F) {
+	f.Add([]byte("some content"), uint(3), byte(1))
+	f.Fuzz(func(t *testing.T, content []byte, at uint, flip byte) {
+		block := s2.Encode(nil, content)
+		sealed := binary.LittleEndian.AppendUint32(block, checksum("path", block))
+		sealed[at%uint(len(sealed))] ^= flip
+		if got, ok := unseal("path", sealed); ok != (flip == 0) || ok && !bytes.Equal(got, content) {
+			t.Errorf("%q, %v", got, ok)
+		}
+		unseal("path", content)
+	})
+}
+
+// overtaken lets another cluster claim the folder just before its first upload.
+type overtaken struct {
+	backup.Folder
+	other func()
+}
+
+func (o overtaken) Put(name string, write func(io.Writer) error) error {
+	o.other()
+	return o.Folder.Put(name, write)
+}
+
+func TestClaim_OfTwoClustersAtOnceLeavesOneOwner(t *testing.T) {
+	dir := backup.Local(vfs.NewMem(), "/archive")
+	markerOf := func(digit string) marker {
+		return marker{Format: formatName, Version: 1, ClusterID: strings.Repeat(digit, clusterDigits), Partitions: 1}
+	}
+	var faster error
+	slower := claim(overtaken{dir, func() { faster = claim(dir, markerOf("a")) }}, markerOf("b"))
+	if m, err := readMarker(dir); faster != nil || slower == nil || err != nil || m.ClusterID != markerOf("a").ClusterID {
+		t.Errorf("the claims have returned %v and %v; the marker is %v, %v", faster, slower, m, err)
+	}
+}
+
+func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
+	s := store{backup.Local(vfs.NewMem(), "/archive")}
+	err := claim(s.root, marker{Format: formatName, Version: 1, ClusterID: strings.Repeat("a", 32), Partitions: 1})
+	for i, ends := range [][2]uint64{{0, 4}, {2, 3}, {2, 7}, {4, 6}, {6, 9}, {0, 2}} {
+		page := history.Page{After: ends[0], Last: ends[1]}
+		for index := page.After + 1; index <= page.Last; index++ {
+			page.Records = append(page.Records, history.Record{Index: index})
+		}
+		o := object{chapter: chapter{start: uint64(i % 2)}, after: page.After, last: page.Last}
+		if err == nil {
+			err = s.put(o.path(0), s2.Encode(nil, page.Append(nil)))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := Open(t.Context(), s.root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []byte
+	err = history.Drain(t.Context(), r, history.NewMerger(history.Position{{}}), func(t *history.Transaction) error {
+		got = append(got, '0'+byte(t.Parts[0].Index))
+		return nil
+	})
+	if string(got) != "123456789" || err != nil {
+		t.Errorf("%s, %v", got, err)
+	}
+}
+
+func TestRetention_KeepsABaseUntilTheNextOneCanServe(t *testing.T) {
+	base := func(index uint64, children []int, needs ...history.Cursor) Base {
+		return Base{Base: history.Base{Cursor: history.Cursor{Index: index}, Children: children}, Needs: needs}
+	}
+	for name, c := range map[string]struct {
+		newer Base
+		other aged
+		want  uint64
+	}{
+		"it can":                      {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
+		"its child has no old base":   {base(9, []int{1}), aged{}, 5},
+		"its child has no folder":     {base(9, []int{2}), aged{}, 5},
+		"a transaction may lack part": {base(9, nil, history.Cursor{Partition: 1, Index: 4}), aged{}, 5},
+		"the other part is in a base": {
+			base(9, nil, history.Cursor{Partition: 1, Index: 4}), aged{newest: history.Cursor{Index: 4}}, 9},
+	} {
+		all := []aged{{old: []Base{base(5, nil), c.newer}}, c.other}
+		dropUnfit(all)
+		if got := all[0].old[len(all[0].old)-1].Index; got != c.want {
+			t.Errorf("%s: the base at %d is kept", name, got)
+		}
+	}
+}

@@ -1,0 +1,266 @@
+package archive_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/verify/traffic"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const place = "s3://bucket/archive"
+
+var errDown = errors.New("the store is down")
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// world is a store in memory, and a client of the nodes that upload to it.
+type world struct {
+	*testing.T
+	dir backup.Folder // without faults
+	// fault is called before each listing and each upload of a node. It may block.
+	fault atomic.Pointer[func(path string) error]
+	db    *client.Client
+}
+
+func newWorld(t *testing.T) *world {
+	t.Parallel()
+	w := &world{T: t, dir: backup.Local(vfs.NewMem(), "/archive")}
+	w.heal()
+	return w
+}
+
+func (w *world) inject(fault func(path string) error) { w.fault.Store(&fault) }
+func (w *world) heal()                                { w.inject(func(string) error { return nil }) }
+
+// refuse fails the requests whose path has a part.
+func (w *world) refuse(part string) {
+	w.inject(func(path string) error {
+		if strings.Contains(path, part) {
+			return errDown
+		}
+		return nil
+	})
+}
+
+type faulty struct {
+	backup.Folder
+	w *world
+}
+
+func (f faulty) Sub(name string) backup.Folder { return faulty{f.Folder.Sub(name), f.w} }
+
+func (f faulty) List() ([]string, error) {
+	if err := (*f.w.fault.Load())(f.String()); err != nil {
+		return nil, err
+	}
+	return f.Folder.List()
+}
+
+func (f faulty) Put(name string, write func(io.Writer) error) error {
+	if err := (*f.w.fault.Load())(f.Path(name)); err != nil {
+		return err
+	}
+	return f.Folder.Put(name, write)
+}
+
+func (w *world) useStore(c *vegadb.Config) {
+	c.Fsync, c.Partitions = "never", 2
+	c.ObjectStore = func(context.Context, string) (backup.Folder, error) { return faulty{w.dir, w}, nil }
+}
+
+// start starts a single node with two partitions, and connects to it.
+func (w *world) start(dataDir string, more ...func(*vegadb.Config)) *vegadb.Node {
+	onDisk := func(c *vegadb.Config) { c.InMemory, c.DataDir = false, dataDir }
+	node := vegadbtest.Start(w.T, append([]func(*vegadb.Config){w.useStore, onDisk}, more...)...)
+	w.connect(node.Addr())
+	return node
+}
+
+func (w *world) connect(addrs ...string) {
+	db := must(client.Open(w.Context(), client.Options{Addresses: addrs, Timeout: time.Minute}))
+	w.Cleanup(func() { _ = db.Close() })
+	w.db = db
+}
+
+// eventually repeats a check until it passes.
+func (w *world) eventually(check func() error) {
+	w.Helper()
+	deadline := time.Now().Add(3 * time.Minute)
+	for err := check(); err != nil; err = check() {
+		if time.Now().After(deadline) {
+			w.Fatal(err)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func (w *world) trySet(key, value string) error {
+	request := wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value}
+	_, err := w.db.Admin(w.Context(), request.Append(nil))
+	return err
+}
+
+func (w *world) set(key, value string) {
+	w.Helper()
+	w.eventually(func() error { return w.trySet(key, value) })
+}
+
+// awaitStatus waits for a status of the archive.
+func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
+	w.Helper()
+	w.eventually(func() error {
+		var s wire.ClusterStatus
+		reply, err := w.db.Admin(w.Context(), []byte(`{"op":"status"}`))
+		if err == nil {
+			err = json.Unmarshal(reply, &s)
+		}
+		if err == nil && (s.Archive == nil || !wanted(s.Archive)) {
+			err = fmt.Errorf("the status is %+v", s.Archive)
+		}
+		return err
+	})
+}
+
+func (w *world) awaitError(text string) {
+	w.Helper()
+	w.awaitStatus(func(s *wire.ArchiveStatus) bool { return strings.Contains(s.Error, text) })
+}
+
+// awaitUploads waits until the status says that the archive has all writes so far.
+func (w *world) awaitUploads() {
+	w.Helper()
+	since := time.Now().Add(traffic.ClockError)
+	for {
+		asked, lag := time.Now(), time.Duration(0)
+		w.awaitStatus(func(s *wire.ArchiveStatus) bool {
+			lag = time.Duration(s.LagMs) * time.Millisecond
+			return s.Whole && s.Error == ""
+		})
+		if asked.Add(-lag).After(since) {
+			return
+		}
+		if time.Since(since) > 3*time.Minute {
+			w.Fatal("the lag stays at", lag)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func (w *world) do(args ...string) string {
+	w.Helper()
+	raw := make([][]byte, len(args))
+	for i := range args {
+		raw[i] = []byte(args[i])
+	}
+	reply, err := w.db.DoRaw(w.Context(), raw, false, 2)
+	if err != nil || reply[0] == '-' {
+		w.Fatalf("%v: %q, %v", args[0], reply, err)
+	}
+	return string(reply)
+}
+
+// tryWrite is write for a cluster, which may be electing a leader.
+func (w *world) tryWrite(value string) error {
+	reply, err := w.db.DoRaw(w.Context(), bytes.Fields([]byte("MSET a "+value+" b "+value)), false, 2)
+	if err == nil && reply[0] == '-' {
+		err = errors.New(string(reply))
+	}
+	return err
+}
+
+// write gives a value to the keys a and b, which are in the partitions 1 and 0, in one transaction. It returns a
+// time between this write and the next one.
+func (w *world) write(value string) time.Time {
+	w.Helper()
+	w.do("MSET", "a", value, "b", value)
+	at := time.Now().Add(traffic.ClockError)
+	time.Sleep(time.Until(at.Add(traffic.ClockError)))
+	return at
+}
+
+func (w *world) open() *archive.Reader { return must(archive.Open(w.Context(), w.dir)) }
+
+// valuesAt returns those of a and b.
+func (w *world) valuesAt(target undo.Target) (string, error) {
+	r, err := archive.Open(w.Context(), w.dir)
+	if err != nil {
+		return "", err
+	}
+	state, err := checker.Restored(w.Context(), undo.FromArchive(r), target)
+	return fmt.Sprint(state["a"], state["b"]), err
+}
+
+func (w *world) expect(target undo.Target, value string) {
+	w.Helper()
+	if got, err := w.valuesAt(target); err != nil || got != fmt.Sprintf("[%s] [%[1]s]", value) {
+		w.Errorf("the values are %s, %v; want %s", got, err, value)
+	}
+}
+
+func (w *world) expectError(err error, text string) {
+	w.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		w.Errorf("the error is %v, want %q", err, text)
+	}
+}
+
+func (w *world) problems() error {
+	problems, err := w.open().Verify(w.Context(), nil)
+	return errors.Join(append(problems, err)...)
+}
+
+// file is an object of the archive.
+type file struct {
+	dir  backup.Folder
+	name string
+}
+
+// files returns the objects of a partition with an ending, in ascending order.
+func (w *world) files(partition int, ending string) (all []file) {
+	dirs := []backup.Folder{w.dir.Sub(fmt.Sprintf("p%05d", partition))}
+	for i := 0; i < len(dirs); i++ {
+		for _, name := range must(dirs[i].List()) {
+			if !strings.Contains(name, ".") {
+				dirs = append(dirs, dirs[i].Sub(name))
+			}
+			all = append(all, file{dirs[i], name})
+		}
+	}
+	return slices.DeleteFunc(all, func(f file) bool { return !strings.HasSuffix(f.name, ending) })
+}
+
+func (f file) read() []byte {
+	in := must(f.dir.Open(f.name))
+	defer in.Close()
+	return must(io.ReadAll(io.NewSectionReader(in, 0, must(in.Size()))))
+}
+
+func (f file) replace(content []byte) {
+	must(0, f.dir.Put(f.name, func(out io.Writer) error {
+		_, err := out.Write(content)
+		return err
+	}))
+}

@@ -1,0 +1,122 @@
+package archive
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+const (
+	formatName    = "vegadb-archive"
+	formatVersion = 1
+
+	markerPrefix, markerSuffix = "cluster-", ".json"
+	maxMarkerBytes             = 4 << 10
+	clusterDigits              = 32
+)
+
+// ErrNoArchive means that a folder has no archive.
+var ErrNoArchive = errors.New("has no archive")
+
+// marker makes a folder the archive of a cluster.
+type marker struct {
+	Format     string    `json:"format"`
+	Version    int       `json:"version"`
+	ClusterID  string    `json:"cluster_id"`
+	Partitions int       `json:"partitions"` // with which the cluster began
+	Begun      time.Time `json:"begun"`
+}
+
+// owners returns the clusters with a marker among the names of a folder.
+func owners(names []string) (clusters []string) {
+	for _, name := range names {
+		id := strings.TrimSuffix(strings.TrimPrefix(name, markerPrefix), markerSuffix)
+		if len(id) == clusterDigits && name == markerName(id) {
+			clusters = append(clusters, id)
+		}
+	}
+	return clusters
+}
+
+func markerName(cluster string) string { return markerPrefix + cluster + markerSuffix }
+
+// readMarker returns the marker of a folder. The error matches ErrNoArchive if there is none.
+func readMarker(dir backup.Folder) (m marker, err error) {
+	names, err := dir.List()
+	clusters := owners(names)
+	switch {
+	case err != nil:
+		return m, err
+	case len(clusters) == 0:
+		return m, fmt.Errorf("%s %w", dir, ErrNoArchive)
+	case len(clusters) > 1:
+		return m, fmt.Errorf("%s belongs to several clusters: delete the wrong one of %s and %s",
+			dir, markerName(clusters[0]), markerName(clusters[1]))
+	}
+	f, err := dir.Open(markerName(clusters[0]))
+	if err != nil {
+		return m, err
+	}
+	text, err := readAll(f, maxMarkerBytes)
+	if err != nil {
+		return m, err
+	}
+	err = json.Unmarshal(text, &m)
+	if m.Version > formatVersion {
+		return m, fmt.Errorf("%s has format version %d: use a newer program", dir, m.Version)
+	}
+	if err != nil || m.Format != formatName || m.ClusterID != clusters[0] ||
+		m.Partitions < 1 || m.Partitions > history.MaxPartitions {
+		return m, fmt.Errorf("%s is %w", f.Name(), backup.ErrDamaged)
+	}
+	return m, nil
+}
+
+func errForeign(dir backup.Folder, cluster string) error {
+	return fmt.Errorf("%s is the archive of another cluster (%.8s): choose an empty place", dir, cluster)
+}
+
+// claim makes an empty folder the archive of a cluster, unless it is that already. It does not rely on conditional
+// writes: of two clusters that claim a folder at once, at least one sees the marker of the other, and gives up.
+func claim(dir backup.Folder, m marker) error {
+	names, err := dir.List()
+	if err != nil {
+		return err
+	}
+	name := markerName(m.ClusterID)
+	if err := checkOwners(dir, names, m.ClusterID); err != nil || slices.Contains(names, name) {
+		return err
+	}
+	if slices.ContainsFunc(names, func(other string) bool { return !strings.HasPrefix(other, name) }) { // a cut attempt
+		return fmt.Errorf("%s is not empty: choose an empty place", dir)
+	}
+	if _, err := dir.Make(); err != nil {
+		return err
+	}
+	if err := dir.Put(name, func(out io.Writer) error { return json.NewEncoder(out).Encode(m) }); err != nil {
+		return err
+	}
+	if names, err = dir.List(); err == nil {
+		err = checkOwners(dir, names, m.ClusterID)
+	}
+	if err != nil {
+		return errors.Join(err, dir.Remove(name))
+	}
+	return nil
+}
+
+func checkOwners(dir backup.Folder, names []string, cluster string) error {
+	for _, owner := range owners(names) {
+		if owner != cluster {
+			return errForeign(dir, owner)
+		}
+	}
+	return nil
+}

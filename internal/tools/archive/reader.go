@@ -1,0 +1,275 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// aheadBytes limits the stored bytes of a partition's objects that are downloaded before they are needed.
+const aheadBytes = 256 << 10
+
+// Reader reads an archive, as far as it went when it was opened. It is safe for concurrent use.
+type Reader struct {
+	history.Inventory
+	Ends history.Position // of all partitions; without Cursor.Passed
+
+	store
+	tracks   []*track
+	problems []error // of the objects that Open could do without
+}
+
+// track is what an archive has of one partition.
+type track struct {
+	objects []object // in ascending order of both ends; none lies within another
+	bases   []Base   // in ascending order
+	end     uint64
+	// lost is set if the partition has existed for a while, and has neither records nor a base.
+	lost bool
+
+	mu    sync.Mutex
+	ahead map[object]history.Page // guarded by mu
+}
+
+// Open lists all objects of an archive. The error matches ErrNoArchive if the folder has none.
+func Open(ctx context.Context, dir backup.Folder) (*Reader, error) {
+	m, err := readMarker(dir)
+	if err != nil {
+		return nil, err
+	}
+	r := &Reader{Inventory: history.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
+	count, err := r.partitions()
+	if err != nil {
+		return nil, err
+	}
+	for partition := range max(count, r.Roots) {
+		t, err := r.readTrack(ctx, partition)
+		if err != nil {
+			return nil, err
+		}
+		r.tracks = append(r.tracks, t)
+	}
+	r.findLost()
+	for partition, t := range r.tracks {
+		r.Ends = append(r.Ends, history.Cursor{Partition: partition, Index: t.end})
+		for _, s := range t.spans(partition) {
+			r.Spans = append(r.Spans, s.Span)
+		}
+		for _, b := range t.bases {
+			r.Bases = append(r.Bases, b.Base)
+		}
+	}
+	return r, r.readRequests()
+}
+
+func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
+	stored, err := r.list(partition)
+	if err != nil {
+		return nil, err
+	}
+	chapters := make([][]object, len(stored.chapters))
+	err = forEach(ctx, len(chapters), func(i int) (err error) {
+		chapters[i], err = r.listChapter(partition, stored.chapters[i])
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	t := &track{objects: withoutRepeats(slices.Concat(chapters...))}
+	if n := len(t.objects); n > 0 {
+		t.end = t.objects[n-1].last
+	}
+	bases, problems := make([]Base, len(stored.bases)), make([]error, len(stored.bases))
+	err = forEach(ctx, len(bases), func(i int) error {
+		name := stored.bases[i]
+		bases[i], problems[i] = r.getBase(partition, name)
+		if !slices.Contains(stored.snapshots, name.file) {
+			problems[i] = fmt.Errorf("%s is missing: %w", r.url(basePath(partition, name.file)), backup.ErrDamaged)
+		}
+		return unlessDamaged(problems[i])
+	})
+	for i := range bases { // without one of them, an older base serves
+		t.end = max(t.end, stored.bases[i].file.index)
+		if problems[i] == nil {
+			t.bases = append(t.bases, bases[i])
+		} else {
+			r.problems = append(r.problems, problems[i])
+		}
+	}
+	return t, err
+}
+
+func unlessDamaged(err error) error {
+	if errors.Is(err, backup.ErrDamaged) {
+		return nil
+	}
+	return err
+}
+
+// withoutRepeats sorts objects, and removes each one whose records an earlier one has.
+func withoutRepeats(objects []object) []object {
+	slices.SortFunc(objects, func(a, b object) int {
+		return cmp.Or(cmp.Compare(a.after, b.after), cmp.Compare(b.last, a.last))
+	})
+	kept := objects[:0]
+	for _, o := range objects {
+		if len(kept) == 0 || o.last > kept[len(kept)-1].last {
+			kept = append(kept, o)
+		}
+	}
+	return kept
+}
+
+// findLost marks the partitions without objects, except those that may just have been split off.
+func (r *Reader) findLost() {
+	mark := func(partition int) {
+		for partition >= len(r.tracks) && partition < history.MaxPartitions {
+			r.tracks = append(r.tracks, &track{})
+		}
+		if partition >= 0 && partition < len(r.tracks) {
+			t := r.tracks[partition]
+			t.lost = len(t.objects) == 0 && len(t.bases) == 0
+		}
+	}
+	for root := range r.Roots {
+		mark(root)
+	}
+	for _, t := range r.tracks {
+		for _, b := range t.bases {
+			for _, child := range b.Children {
+				mark(child)
+			}
+		}
+	}
+}
+
+func (r *Reader) readRequests() error {
+	names, err := r.folder(requestsDir).List()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if strings.Contains(name, ".") { // a temporary file
+			continue
+		}
+		var some []history.Request
+		if err := r.getJSON(requestsDir+"/"+name, &some); unlessDamaged(err) != nil {
+			return err
+		} else if err != nil {
+			r.problems = append(r.problems, err)
+		}
+		r.Requests = append(r.Requests, some...)
+	}
+	return nil
+}
+
+// find returns the objects from the one with the index after+1 on. It returns none at the end.
+func (r *Reader) find(partition int, after uint64) ([]object, error) {
+	if partition >= len(r.tracks) {
+		return nil, nil
+	}
+	t := r.tracks[partition]
+	rest := t.objects[sort.Search(len(t.objects), func(i int) bool { return t.objects[i].last > after }):]
+	if t.lost || after < t.end && (len(rest) == 0 || rest[0].after > after) {
+		return nil, &history.GapError{Partition: partition, After: after}
+	}
+	return rest, nil
+}
+
+// Read implements history.Source. If an object is damaged or has gone, the error matches backup.ErrDamaged.
+func (r *Reader) Read(ctx context.Context, partition int, after uint64) (history.Page, error) {
+	rest, err := r.find(partition, after)
+	if len(rest) == 0 {
+		return history.Page{After: after, Last: after}, err
+	}
+	t := r.tracks[partition]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, ok := t.ahead[rest[0]]; !ok {
+		if err := r.readAhead(ctx, partition, rest); err != nil {
+			return history.Page{}, err
+		}
+	}
+	page := t.ahead[rest[0]]
+	delete(t.ahead, rest[0])
+	page.Skip(after)
+	return page, nil
+}
+
+// readAhead downloads the first object, and some after it at the same time. The track's lock is held.
+func (r *Reader) readAhead(ctx context.Context, partition int, objects []object) error {
+	count := 1
+	for bytes := int64(0); count < min(len(objects), atOnce) && bytes+objects[count].bytes <= aheadBytes; count++ {
+		bytes += objects[count].bytes
+	}
+	pages, errs := make([]history.Page, count), make([]error, count)
+	err := forEach(ctx, count, func(i int) error {
+		pages[i], errs[i] = r.getPage(partition, objects[i])
+		return nil
+	})
+	t := r.tracks[partition]
+	t.ahead = map[object]history.Page{}
+	for i := 0; i < count && err == nil; i++ {
+		if errs[i] == nil { // a damaged object matters only when it is needed
+			t.ahead[objects[i]] = pages[i]
+		}
+	}
+	return cmp.Or(err, errs[0])
+}
+
+// ReadEvents is Read that leaves out all records but flushes and swaps. It downloads only the objects with these.
+func (r *Reader) ReadEvents(partition int, after uint64) (history.Page, error) {
+	rest, err := r.find(partition, after)
+	if len(rest) == 0 {
+		return history.Page{After: after, Last: after}, err
+	}
+	if !rest[0].events {
+		return history.Page{After: after, Last: rest[0].last}, nil
+	}
+	page, err := r.getPage(partition, rest[0])
+	page.Skip(after)
+	page.Records = slices.DeleteFunc(page.Records, func(r history.Record) bool { return !r.AllKeys })
+	return page, err
+}
+
+// Base returns the whole description of one of Inventory.Bases. It is zero for any other base.
+func (r *Reader) Base(b history.Base) Base {
+	if b.Partition < len(r.tracks) {
+		for _, whole := range r.tracks[b.Partition].bases {
+			if whole.Index == b.Index && whole.Holder == b.Holder {
+				return whole
+			}
+		}
+	}
+	return Base{}
+}
+
+// OpenBase opens the snapshot of a base.
+func (r *Reader) OpenBase(_ context.Context, b history.Base) (snapshot.File, error) {
+	return r.open(basePath(b.Partition, snapshotName{b.Index, b.Holder}))
+}
+
+// Functions returns the newest libraries as the payload of FUNCTION DUMP; nil: there are none.
+func (r *Reader) Functions(context.Context) ([]byte, error) {
+	revisions, err := r.revisions()
+	if err != nil {
+		return nil, err
+	}
+	if len(revisions) == 0 {
+		return nil, fmt.Errorf("%s is missing: %w", r.folder(functionsDir), backup.ErrDamaged)
+	}
+	payload, err := r.get(revisions[len(revisions)-1])
+	if len(payload) == 0 {
+		return nil, err
+	}
+	return payload, nil
+}

@@ -1,0 +1,268 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+const (
+	checksumBytes = 4
+	// maxObjectBytes is more than the largest record. It limits an object, and also its content.
+	maxObjectBytes = math.MaxInt32
+	// atOnce is the number of requests to the store that a node or a reader has in flight.
+	atOnce = 16
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// store reads and writes the objects of an archive. Their paths have slashes.
+type store struct{ root backup.Folder }
+
+func (s store) folder(path string) backup.Folder {
+	dir := s.root
+	for name := range strings.SplitSeq(path, "/") {
+		dir = dir.Sub(name)
+	}
+	return dir
+}
+
+// locate takes the path of an object in a folder.
+func (s store) locate(path string) (dir backup.Folder, name string) {
+	slash := strings.LastIndexByte(path, '/')
+	return s.folder(path[:slash]), path[slash+1:]
+}
+
+// url returns the name of an object for messages.
+func (s store) url(path string) string {
+	dir, name := s.locate(path)
+	return dir.Path(name)
+}
+
+func (s store) damaged(path string) error {
+	return fmt.Errorf("%s is %w", s.url(path), backup.ErrDamaged)
+}
+
+// write creates an object, and its folder if that is missing.
+func (s store) write(path string, write func(io.Writer) error) error {
+	dir, name := s.locate(path)
+	err := dir.Put(name, write)
+	if errors.Is(err, os.ErrNotExist) {
+		if _, err = dir.Make(); err == nil {
+			err = dir.Put(name, write)
+		}
+	}
+	return err
+}
+
+func (s store) open(path string) (snapshot.File, error) {
+	dir, name := s.locate(path)
+	f, err := dir.Open(name)
+	if errors.Is(err, os.ErrNotExist) {
+		err = fmt.Errorf("%s is missing: %w", s.url(path), backup.ErrDamaged)
+	}
+	return f, err
+}
+
+func (s store) remove(path string) error {
+	dir, name := s.locate(path)
+	return dir.Remove(name)
+}
+
+func checksum(path string, block []byte) uint32 {
+	return crc32.Update(crc32.Checksum([]byte(path), castagnoli), castagnoli, block)
+}
+
+// put stores a result of s2.Encode.
+func (s store) put(path string, block []byte) error {
+	sealed := binary.LittleEndian.AppendUint32(block, checksum(path, block))
+	return s.write(path, func(out io.Writer) error {
+		_, err := out.Write(sealed)
+		return err
+	})
+}
+
+func (s store) putJSON(path string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return s.put(path, s2.Encode(nil, text))
+}
+
+// get returns the content of an object. If that is missing or damaged, the error matches backup.ErrDamaged.
+func (s store) get(path string) ([]byte, error) {
+	f, err := s.open(path)
+	if err != nil {
+		return nil, err
+	}
+	sealed, err := readAll(f, maxObjectBytes)
+	if err != nil {
+		return nil, err
+	}
+	content, ok := unseal(path, sealed)
+	if !ok {
+		return nil, s.damaged(path)
+	}
+	return content, nil
+}
+
+func unseal(path string, sealed []byte) (content []byte, ok bool) {
+	end := len(sealed) - checksumBytes
+	if end < 0 || checksum(path, sealed[:end]) != binary.LittleEndian.Uint32(sealed[end:]) {
+		return nil, false
+	}
+	if size, err := s2.DecodedLen(sealed[:end]); err != nil || size > maxObjectBytes {
+		return nil, false
+	}
+	content, err := s2.Decode(nil, sealed[:end])
+	return content, err == nil
+}
+
+// readAll reads a file of at most so many bytes, and closes it.
+func readAll(f snapshot.File, most int64) ([]byte, error) {
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	if size > most {
+		return nil, fmt.Errorf("%s is %w: it has %d bytes", f.Name(), backup.ErrDamaged, size)
+	}
+	all := make([]byte, size)
+	if _, err := io.ReadFull(io.NewSectionReader(f, 0, size), all); err != nil {
+		return nil, fmt.Errorf("read %s: %w", f.Name(), err)
+	}
+	return all, nil
+}
+
+func (s store) getJSON(path string, value any) error {
+	text, err := s.get(path)
+	if err == nil && json.Unmarshal(text, value) != nil {
+		err = s.damaged(path)
+	}
+	return err
+}
+
+func (s store) getPage(partition int, o object) (history.Page, error) {
+	content, err := s.get(o.path(partition))
+	if err != nil {
+		return history.Page{}, err
+	}
+	page, err := history.DecodePage(content)
+	if err != nil || page.After != o.after || page.Last != o.last {
+		return history.Page{}, fmt.Errorf("%w, or a newer version has written it", s.damaged(o.path(partition)))
+	}
+	return page, nil
+}
+
+func basePath(partition int, name fmt.Stringer) string {
+	return partitionDir(partition) + "/" + name.String()
+}
+
+func (s store) getBase(partition int, name baseName) (b Base, err error) {
+	err = s.getJSON(basePath(partition, name), &b)
+	return b, err
+}
+
+// contents are the names in the folder of a partition, in ascending order of indexes.
+type contents struct {
+	chapters  []chapter
+	bases     []baseName
+	snapshots []snapshotName
+}
+
+func (s store) list(partition int) (c contents, err error) {
+	names, err := s.folder(partitionDir(partition)).List()
+	for _, name := range names {
+		if one, ok := parseChapter(name); ok {
+			c.chapters = append(c.chapters, one)
+		} else if one, ok := parseBaseName(name); ok {
+			c.bases = append(c.bases, one)
+		} else if one, ok := parseSnapshotName(name); ok {
+			c.snapshots = append(c.snapshots, one)
+		}
+	}
+	return c, err
+}
+
+func (s store) chapter(partition int, c chapter) backup.Folder {
+	return s.folder(partitionDir(partition)).Sub(c.String())
+}
+
+// listChapter returns the objects in ascending order of their beginnings.
+func (s store) listChapter(partition int, c chapter) (objects []object, err error) {
+	names, err := s.chapter(partition, c).List()
+	for _, name := range names {
+		if o, ok := parseObject(c, name); ok {
+			objects = append(objects, o)
+		}
+	}
+	return objects, err
+}
+
+// partitions returns the number above the highest partition with a folder.
+func (s store) partitions() (count int, err error) {
+	names, err := s.root.List()
+	for _, name := range names {
+		if partition, ok := parsePartitionDir(name); ok {
+			count = max(count, partition+1)
+		}
+	}
+	return count, err
+}
+
+// revisions returns the paths of the function libraries, oldest first.
+func (s store) revisions() (paths []string, err error) {
+	names, err := s.folder(functionsDir).List()
+	for _, name := range names {
+		var revision uint64
+		_, _ = fmt.Sscanf(name, "%d", &revision)
+		if path := functionsPath(revision); path == functionsDir+"/"+name {
+			paths = append(paths, path)
+		}
+	}
+	return paths, err
+}
+
+func functionsPath(revision uint64) string { return fmt.Sprintf("%s/%020d", functionsDir, revision) }
+
+// forEach calls do for the numbers below count, atOnce at a time. The first error ends it.
+func forEach(ctx context.Context, count int, do func(i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var all sync.WaitGroup
+	turns := make(chan struct{}, atOnce)
+	for i := 0; i < count && ctx.Err() == nil; i++ {
+		turns <- struct{}{}
+		all.Go(func() {
+			if err := do(i); err != nil {
+				cancel(err)
+			}
+			<-turns
+		})
+	}
+	all.Wait()
+	return context.Cause(ctx)
+}
+
+// newest returns the object that ends last.
+func newest(objects []object) object {
+	return slices.MaxFunc(objects, func(a, b object) int { return cmp.Compare(a.last, b.last) })
+}

@@ -1,0 +1,127 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// aged is what the retention knows of a partition.
+type aged struct {
+	contents
+	old    []Base         // from before the horizon, oldest first
+	newest history.Cursor // of all bases
+}
+
+// trim deletes the objects that no state from a time on needs. horizon is in unix ms. Several nodes may run it at
+// once, and it may end at any point.
+func (s store) trim(ctx context.Context, horizon int64) error {
+	count, err := s.partitions()
+	if err != nil {
+		return err
+	}
+	all := make([]aged, count)
+	if err := forEach(ctx, count, func(i int) error { return s.readAged(i, horizon, &all[i]) }); err != nil {
+		return err
+	}
+	dropUnfit(all)
+	for _, a := range all {
+		if n := len(a.old); n > 0 {
+			if err := s.trimBefore(ctx, &a.old[n-1], a.contents); err != nil {
+				return err
+			}
+		}
+	}
+	revisions, err := s.revisions()
+	if err != nil {
+		return err
+	}
+	const spare = 2 // a reader may have listed the one before the newest
+	return forEach(ctx, len(revisions)-spare, func(i int) error { return s.remove(revisions[i]) })
+}
+
+func (s store) readAged(partition int, horizon int64, a *aged) (err error) {
+	a.contents, err = s.list(partition)
+	if err != nil {
+		return err
+	}
+	for i, name := range a.bases {
+		if name.at > horizon && i < len(a.bases)-1 || !slices.Contains(a.snapshots, name.file) {
+			continue
+		}
+		base, err := s.getBase(partition, name)
+		if errors.Is(err, backup.ErrDamaged) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		a.newest = base.Cursor
+		if name.at <= horizon {
+			a.old = append(a.old, base)
+		}
+	}
+	return nil
+}
+
+// dropUnfit removes old bases from the end of each list, until a restore can surely begin with the last one. It cannot
+// if a child has no base, or if the archive may lack the other parts of a transaction.
+func dropUnfit(all []aged) {
+	lacksBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
+	unmet := func(need history.Cursor) bool {
+		return need.Partition >= len(all) || !Reaches(all[need.Partition].newest, need)
+	}
+	for dropped := true; dropped; {
+		dropped = false
+		for i := range all {
+			a := &all[i]
+			n := len(a.old)
+			if n > 0 && (slices.ContainsFunc(a.old[n-1].Children, lacksBase) || slices.ContainsFunc(a.old[n-1].Needs, unmet)) {
+				a.old, dropped = a.old[:n-1], true
+			}
+		}
+	}
+}
+
+// trimBefore deletes the bases and records of a partition before a base. The bases go first, so that none
+// stays without its records.
+func (s store) trimBefore(ctx context.Context, keep *Base, stored contents) error {
+	partition := keep.Partition
+	var paths []string
+	for _, b := range stored.bases {
+		if b.file.index < keep.Index {
+			paths = append(paths, basePath(partition, b))
+		}
+	}
+	for _, f := range stored.snapshots {
+		if f.index < keep.Index {
+			paths = append(paths, basePath(partition, f))
+		}
+	}
+	for _, path := range paths {
+		if err := s.remove(path); err != nil {
+			return err
+		}
+	}
+	for i, c := range stored.chapters {
+		if c.start > keep.Index {
+			break
+		}
+		objects, err := s.listChapter(partition, c)
+		if err != nil {
+			return err
+		}
+		listed := len(objects)
+		objects = slices.DeleteFunc(objects, func(o object) bool { return o.last > keep.Index })
+		if err := forEach(ctx, len(objects), func(i int) error { return s.remove(objects[i].path(partition)) }); err != nil {
+			return err
+		}
+		if len(objects) == listed && i < len(stored.chapters)-1 {
+			_ = s.chapter(partition, c).Delete() // it may have the temporary file of a cut upload
+		}
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// span is a history.Span with the time of its end, unix ms.
+type span struct {
+	history.Span
+	until int64
+}
+
+// spans returns the parts without a gap, oldest first.
+func (t *track) spans(partition int) (joined []span) {
+	var all []span
+	for _, o := range t.objects {
+		s := span{history.Span{Partition: partition, After: o.after, Last: o.last, Since: history.NoBase}, o.time}
+		if o.chapter.kind == born && o.after == o.chapter.start {
+			s.Since = 0
+		}
+		all = append(all, s)
+	}
+	for _, b := range t.bases {
+		all = append(all, span{history.Span{Partition: partition, After: b.Index, Last: b.Index, Since: b.At}, b.Time})
+	}
+	slices.SortStableFunc(all, func(a, b span) int { return cmp.Compare(a.After, b.After) })
+	for _, s := range all {
+		if len(joined) == 0 || s.After > joined[len(joined)-1].Last {
+			joined = append(joined, s)
+			continue
+		}
+		last := &joined[len(joined)-1]
+		last.Last, last.until = max(last.Last, s.Last), max(last.until, s.until)
+		if last.Since == history.NoBase {
+			last.Since = s.Since
+		}
+	}
+	return joined
+}
+
+// Gaps returns an error for each time after a partition's first base that cannot be restored.
+func (r *Reader) Gaps() (gaps []error) {
+	format := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
+	for partition, t := range r.tracks {
+		var before *span // the last one with a base
+		open := false    // a later one has none
+		for _, s := range t.spans(partition) {
+			open = s.Since == history.NoBase
+			if open {
+				continue
+			}
+			if before != nil {
+				gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s to %s can be restored",
+					partition, before.Last, format(before.until), format(s.Since)))
+			}
+			before = &s
+		}
+		switch {
+		case before == nil && (open || t.lost):
+			gaps = append(gaps, fmt.Errorf("partition %d has no base", partition))
+		case before != nil && (open || before.Last < t.end):
+			gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s on can be restored",
+				partition, before.Last, format(before.until)))
+		}
+	}
+	return gaps
+}
+
+// Size returns the number and the bytes of the objects with records or keys.
+func (r *Reader) Size() (objects int, bytes int64) {
+	for _, t := range r.tracks {
+		objects += len(t.objects) + len(t.bases)
+		for _, o := range t.objects {
+			bytes += o.bytes
+		}
+		for _, b := range t.bases {
+			bytes += b.Bytes
+		}
+	}
+	return objects, bytes
+}
+
+// Verify reads all objects. It returns one problem for each gap, and for each object that is damaged or missing.
+// Another failure ends it with an error. progress may be nil.
+func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (problems []error, err error) {
+	problems = slices.Concat(r.problems, r.Gaps())
+	done := backup.Progress{Of: len(r.tracks)}
+	var mu sync.Mutex // guards problems and done
+	note := func(bytes int64, err error) error {
+		mu.Lock()
+		defer mu.Unlock()
+		done.Bytes += bytes
+		if progress != nil {
+			progress(done)
+		}
+		if errors.Is(err, backup.ErrDamaged) {
+			problems = append(problems, err)
+		}
+		return unlessDamaged(err)
+	}
+	for partition, t := range r.tracks {
+		err := forEach(ctx, len(t.objects), func(i int) error {
+			_, err := r.getPage(partition, t.objects[i])
+			return note(t.objects[i].bytes, err)
+		})
+		for i := 0; i < len(t.bases) && err == nil; i++ {
+			err = cmp.Or(note(t.bases[i].Bytes, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
+		}
+		if err != nil {
+			return nil, err
+		}
+		done.Partitions++
+	}
+	_, err = r.Functions(ctx)
+	err = note(0, err)
+	return problems, err
+}
+
+func (r *Reader) verifyBase(ctx context.Context, b *Base) error {
+	f, err := r.OpenBase(ctx, b.Base)
+	if err != nil {
+		return err
+	}
+	info, err := snapshot.VerifyFile(f)
+	if errors.Is(err, snapshot.ErrCorrupt) {
+		return fmt.Errorf("%s is %w: %w", f.Name(), backup.ErrDamaged, err)
+	}
+	if err == nil && (int(info.Group) != b.Partition+1 || info.Index != b.Index) {
+		return fmt.Errorf("%s is %w: it has another partition or index", f.Name(), backup.ErrDamaged)
+	}
+	return err
+}

@@ -1,0 +1,195 @@
+//go:build seaweedfs
+
+package s3
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const archivePlace = "s3://backups/archive"
+
+func (w *world) connect(t *testing.T, addrs ...string) {
+	db, err := client.Open(t.Context(), client.Options{Addresses: addrs, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	w.db = db
+}
+
+func (w *world) setArchive(t *testing.T) error {
+	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: archivePlace}
+	_, err := w.db.Admin(t.Context(), request.Append(nil))
+	return err
+}
+
+// write adds keys with random values of this size.
+func (w *world) write(t *testing.T, keys, bytes int) {
+	for range keys {
+		key, value := fmt.Sprint("key-", len(w.data)), make([]byte, bytes)
+		_, _ = rand.Read(value)
+		if _, err := w.db.Put(t.Context(), key, value); err != nil {
+			t.Fatal(err)
+		}
+		w.data[key] = string(value)
+	}
+}
+
+// awaitArchive waits for a status. waited is the time from the call to the request for it.
+func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, waited time.Duration) bool) {
+	t.Helper()
+	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		var s wire.ClusterStatus
+		waited := time.Since(begun)
+		reply, err := w.db.Admin(t.Context(), []byte(`{"op":"status"}`))
+		if err == nil && json.Unmarshal(reply, &s) == nil && s.Archive != nil && wanted(s.Archive, waited) {
+			t.Logf("%+v", s.Archive)
+			return
+		}
+		if waited > 3*time.Minute {
+			t.Fatalf("%+v, %v", s.Archive, err)
+		}
+	}
+}
+
+func upToDate(s *wire.ArchiveStatus, waited time.Duration) bool {
+	return s.Whole && s.Error == "" && s.LagMs+50 < waited.Milliseconds()
+}
+
+func (w *world) archiveProblems(t *testing.T) error {
+	r, err := archive.Open(t.Context(), w.folder(t, "archive"))
+	if err != nil {
+		return err
+	}
+	problems, err := r.Verify(t.Context(), nil)
+	return errors.Join(append(problems, err)...)
+}
+
+func importError() error {
+	c := vegadb.DefaultConfig()
+	c.Addr, c.AdminAddr = "127.0.0.1:0", ""
+	c.InMemory = true
+	c.Import, c.ObjectStore = archivePlace, Open
+	_, err := vegadb.Start(c)
+	return err
+}
+
+func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
+	w := newWorld(t)
+	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions, c.ObjectStore = 2, Open })
+	w.connect(t, cluster.Addrs()...)
+	w.write(t, 160, 256<<10) // each base gets two parts
+
+	t.Log("wrong credentials")
+	useStore(t, w.proxy, "wrong")
+	expectError(t, w.setArchive(t), "check the credentials")
+	useStore(t, w.proxy, "secret")
+
+	t.Log("cut uploads")
+	var count atomic.Int64
+	w.breakRequests(t, func(r *http.Request) bool { return r.Method == http.MethodPut && count.Add(1)%2 == 1 })
+	if err := w.setArchive(t); err != nil {
+		t.Fatal(err)
+	}
+	w.awaitArchive(t, upToDate)
+	w.write(t, 20, 100)
+	w.awaitArchive(t, upToDate)
+
+	t.Log("a failover while the store is down")
+	w.breakRequests(t, func(*http.Request) bool { return true })
+	w.write(t, 40, 256<<10)
+	w.awaitArchive(t, func(s *wire.ArchiveStatus, _ time.Duration) bool {
+		return strings.Contains(s.Error, w.proxy) && s.LagMs > 2000
+	})
+	if err := cluster.Stop(t.Context(), 0); err != nil {
+		t.Fatal(err)
+	}
+	w.write(t, 20, 100)
+	w.breaks.Store(nil)
+	w.awaitArchive(t, upToDate)
+
+	t.Log("a node with wrong credentials")
+	useStore(t, w.proxy, "wrong")
+	if _, err := cluster.Restart(0); err != nil {
+		t.Fatal(err)
+	}
+	w.awaitArchive(t, func(s *wire.ArchiveStatus, _ time.Duration) bool {
+		return strings.Contains(s.Error, "check the credentials")
+	})
+	useStore(t, w.proxy, "secret")
+	w.write(t, 20, 100)
+	w.awaitArchive(t, upToDate)
+
+	t.Log("all nodes are gone")
+	w.write(t, 20, 100) // nodes that stop in order upload these
+	if err := errors.Join(cluster.Close(t.Context()), w.archiveProblems(t)); err != nil {
+		t.Fatal(err)
+	}
+	dataDir := t.TempDir()
+	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) {
+		c.InMemory, c.DataDir = false, dataDir
+		c.Import, c.ObjectStore = archivePlace, Open
+	}).Addr())
+	got := map[string]string{}
+	_, err := backup.Scan(t.Context(), w.db, backup.Options{}, func(e backup.Entry) error {
+		got[string(e.Key)] = string(e.Value)
+		return nil
+	})
+	if err != nil || !maps.Equal(got, w.data) {
+		t.Errorf("%d of %d entries: %v", len(got), len(w.data), err)
+	}
+	expectError(t, w.setArchive(t), "is the archive of another cluster")
+
+	t.Log("a damaged and a missing object")
+	dir, name := w.largestRecords(t)
+	if err := dir.Put(name, func(out io.Writer) error { return json.NewEncoder(out).Encode("damaged") }); err != nil {
+		t.Fatal(err)
+	}
+	expectError(t, w.archiveProblems(t), dir.Path(name)+" is damaged")
+	expectError(t, importError(), dir.Path(name)+" is damaged")
+	if err := dir.Remove(name); err != nil {
+		t.Fatal(err)
+	}
+	expectError(t, w.archiveProblems(t), "partition 0 has a gap")
+	expectError(t, importError(), "partition 0 has a gap")
+}
+
+// largestRecords returns an object of partition 0 from the time in which the store was down.
+func (w *world) largestRecords(t *testing.T) (dir backup.Folder, name string) {
+	partition := w.folder(t, "archive/p00000")
+	chapters, _ := partition.List()
+	var most int64
+	for _, chapter := range chapters {
+		if strings.Contains(chapter, ".") {
+			continue
+		}
+		names, _ := partition.Sub(chapter).List()
+		for _, one := range names {
+			var ignored, bytes int64
+			if _, _ = fmt.Sscanf(one, "%d-%d-%d-%d", &ignored, &ignored, &ignored, &bytes); bytes > most {
+				dir, name, most = partition.Sub(chapter), one, bytes
+			}
+		}
+	}
+	if dir == nil {
+		t.Fatal("there are no records")
+	}
+	return dir, name
+}
