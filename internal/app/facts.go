@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -52,8 +53,9 @@ func (n *Node) Facts() admin.Facts {
 			Watched:    st.Watched,
 			WatchBytes: st.WatchBytes,
 		},
-		Memory: admin.Memory{UsedBytes: st.UsedBytes, LimitBytes: st.LimitBytes, RefusedWrites: st.Refused},
-		Log:    logFacts(&st.Log),
+		Memory:  admin.Memory{UsedBytes: st.UsedBytes, LimitBytes: st.LimitBytes, RefusedWrites: st.Refused},
+		Log:     logFacts(&st.Log),
+		History: historyFacts(st.History),
 		Snapshot: admin.Snapshot{
 			Running:             st.Snapshot.Running,
 			Progress:            st.Snapshot.Progress,
@@ -116,3 +118,13 @@ const (
 	segmentOverhead = 1 << 20
 	recordOverhead  = 1 << 20
 )
+
+func historyFacts(h *node.HistoryStats) *admin.History {
+	if h == nil {
+		return nil
+	}
+	return &admin.History{
+		DiskBytes: h.DiskBytes, LimitBytes: h.LimitBytes, BufferedBytes: h.BufferedBytes,
+		Since: h.Since, WithoutBase: h.WithoutBase, Gaps: h.Losses,
+	}
+}

@@ -153,7 +153,7 @@ func (a *Applier) single(t *store.Table, ops []byte) error {
 			defer t.UnlockMask(t.AllStripes())
 		}
 		a.swapDatabases(t, 0)
-	case opClock, opTime, opOnce, opSplit, opTransaction:
+	case opClock, opTime, opOnce, opSplit, opTransaction, opFlushed:
 		a.result = Result{Status: wire.OK}
 		a.emit(0)
 	case opCall:
@@ -239,7 +239,10 @@ func (a *Applier) several(t *store.Table, ops []byte) error {
 		case opTime:
 			a.now = a.op.expireAt
 			fallthrough
-		case opClock, opCheck, opOnce:
+		case opClock, opCheck, opOnce, opFlushed:
+			if a.op.code == opFlushed && a.effects != nil {
+				a.effects.Flushed = uint16(a.op.delta)
+			}
 			a.result = Result{Status: wire.OK}
 			a.emit(i)
 		case opCall:

@@ -74,8 +74,7 @@
 //	5 expire        expire at i64
 //	6 persist
 //	7 get
-//	8 flush         no key; must be the only op of its entry. With flag 16: only the database in the flags' lower
-//	                four bits
+//	8 flush         no key; must be the only op of its entry. Flag 16: only the database in the lower 4 flag bits
 //	9 clock         no key; carries the entry's stamp and changes nothing
 //	10 check        if version u64: flag 4
 //	11 call         no key of its own; number of arguments uvarint, each after its length: a command of Spec.Do
@@ -85,12 +84,12 @@
 //	14 once         no key; session id, sequence, acked as in the header; length uvarint, reply
 //	                Flag 1: the reply is left out. Flag 2: the session has the form of version 2
 //	15 watch        [flag 1: all keys that begin with key] expire at i64
-//	16 swap         no key; must be the only op of its entry. The flags are the numbers of two
-//	                databases, four bits each
+//	16 swap         no key; must be the only op of its entry. The flags are two databases, four bits each
 //	17 split        no key; new partition << 16 | its first slot, i64; flag 1: watches of prefixes go on
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn
+//	21 flushed      no key; a bit for each database, i64: the entry has a flush as deletes, and the history lists it
 //
 // In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).
 //

@@ -21,7 +21,8 @@ import (
 //	HSET h f v         call HSET h f v
 type Effects struct {
 	Ops     []byte
-	AllKeys bool // Ops flush or swap
+	AllKeys bool   // Ops flush or swap
+	Flushed uint16 // has a bit for each database that a script or transaction has flushed, key by key
 	// Taken has the sideloaded values, which are not in Ops yet. The owner must close them.
 	Taken []Taken
 	now   int64 // the time of the last op
@@ -39,7 +40,7 @@ type Taken struct {
 // Reset empties e for an entry with this stamp. It keeps the memory of Ops.
 func (e *Effects) Reset(stamp int64) {
 	e.Ops = e.Ops[:0]
-	e.AllKeys = false
+	e.AllKeys, e.Flushed = false, 0
 	e.Taken = nil
 	e.now = stamp
 }

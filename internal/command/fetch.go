@@ -1,8 +1,6 @@
 package command
 
-import (
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-)
+import "github.com/prakashpandey/vegadb/internal/storage/store"
 
 // FetchAtOnce is the maximum number of entries, and of keys, for one call of Fetch. With more, the
 // processor would run out of buffers for outstanding loads.

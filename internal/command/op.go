@@ -33,6 +33,7 @@ const (
 	opTake    = 19
 
 	opTransaction = 20
+	opFlushed     = 21
 )
 
 // OpFlags are the options of an op. They are part of the log's format.
@@ -128,6 +129,7 @@ var formats = [...]struct {
 	opTake:    {hasExpiry, hasKey | mayExpire | hasKind | hasDelta},
 
 	opTransaction: {0, hasValue},
+	opFlushed:     {0, hasDelta},
 }
 
 // PutOp are the options of AppendPut.
@@ -210,6 +212,11 @@ func AppendFlush(dst []byte, db int) []byte {
 		return append(dst, opFlush, 0)
 	}
 	return append(dst, opFlush, byte(flushOne)|byte(db))
+}
+
+// AppendFlushed appends an op that changes nothing, and sets Effects.Flushed. It needs peer protocol 15.
+func AppendFlushed(dst []byte, dbs uint16) []byte {
+	return appendNumber(append(dst, opFlushed, 0), int64(dbs))
 }
 
 // AppendSwap appends an op that exchanges the keys of two databases of the partition. It must be

@@ -1,8 +1,6 @@
 package command
 
-import (
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-)
+import "github.com/prakashpandey/vegadb/internal/storage/store"
 
 // returnsData reports whether the result of an op can contain stored values. The result of any
 // other op is at most a few times as large as its request.

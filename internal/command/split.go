@@ -1,8 +1,6 @@
 package command
 
-import (
-	"bytes"
-)
+import "bytes"
 
 // Split is the order to a partition to give the slots from At on to a new partition. Package
 // replica describes it.

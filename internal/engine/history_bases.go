@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -44,7 +43,7 @@ func (h *historyReader) basePiece() (wire.HistoryPiece, error) {
 func (h *historyReader) onlyEvents(page *history.Page) {
 	track, _, _ := h.partition.History() // it has returned the page
 	for left := eventPages; ; left-- {
-		page.Records = slices.DeleteFunc(page.Records, func(r history.Record) bool { return !r.AllKeys })
+		page.KeepEvents()
 		if len(page.Records) > 0 || left == 0 {
 			return
 		}

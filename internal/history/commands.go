@@ -26,20 +26,20 @@ func (c *Command) Append(dst []byte) []byte {
 // DecodeCommands returns the commands in Record.Ops of a page that was requested as commands, or ErrDamaged.
 // The arguments are views into ops.
 func DecodeCommands(ops []byte) (commands []Command, err error) {
-	d := decoder{rest: ops}
-	for len(d.rest) > 0 {
-		c := Command{Database: d.below(database.Count+1) - 1, Time: int64(d.number())}
+	d := decoderOf(ops)
+	for len(d.Unread) > 0 {
+		c := Command{Database: d.below(database.Count+1) - 1, Time: int64(d.Number())}
 		highest := 0
-		c.Keys = make([]int, d.count())
+		c.Keys = make([]int, d.Count(1))
 		for i := range c.Keys {
 			c.Keys[i] = d.below(len(ops))
 			highest = max(highest, c.Keys[i])
 		}
-		c.Args = make([][]byte, d.count())
+		c.Args = make([][]byte, d.Count(1))
 		for i := range c.Args {
-			c.Args[i] = d.bytes()
+			c.Args[i] = d.Bytes()
 		}
-		if d.failed || highest >= len(c.Args) {
+		if d.Failed || highest >= len(c.Args) {
 			return nil, ErrDamaged
 		}
 		commands = append(commands, c)

@@ -29,6 +29,7 @@
 //	         flag 2   split: new partition | its first slot
 //	         flag 4   the log time before it went back
 //	         flag 8   no field: the ops flush or swap
+//	         flag 16  the databases that a script has flushed, as bits
 //	end      partition | index | epoch | counter | list of children
 //	command  database + 1 | time | list of the places of keys | list of arguments
 //

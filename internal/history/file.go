@@ -76,10 +76,10 @@ func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 	if err := readAt(r, b, offset); err != nil {
 		return h, err
 	}
-	d := decoder{rest: b[blockHeaderBytes:]}
+	d := decoderOf(b[blockHeaderBytes:])
 	length := binary.LittleEndian.Uint32(b)
-	h = BlockHead{d.number(), d.number(), offset + blockHeaderBytes + int64(length), binary.LittleEndian.Uint32(b[4:])}
-	if d.failed || h.Next > size || length > math.MaxInt32 {
+	h = BlockHead{d.Number(), d.Number(), offset + blockHeaderBytes + int64(length), binary.LittleEndian.Uint32(b[4:])}
+	if d.Failed || h.Next > size || length > math.MaxInt32 {
 		return BlockHead{}, ErrDamaged
 	}
 	return h, nil

@@ -69,12 +69,12 @@ func (e *End) Append(dst []byte) []byte {
 
 // DecodeEnd returns an End, or ErrDamaged.
 func DecodeEnd(b []byte) (e End, err error) {
-	d := decoder{rest: b}
-	e.Cursor = Cursor{d.below(MaxPartitions), d.number(), BatchID{d.number(), d.number()}}
-	for range d.count() {
+	d := decoderOf(b)
+	e.Cursor = Cursor{d.below(MaxPartitions), d.Number(), BatchID{d.Number(), d.Number()}}
+	for range d.Count(1) {
 		e.Children = append(e.Children, d.below(MaxPartitions))
 	}
-	if d.failed || len(d.rest) > 0 {
+	if d.Failed || len(d.Unread) > 0 {
 		return End{}, ErrDamaged
 	}
 	return e, nil

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"math"
+	"slices"
 )
 
 // Record is what one log entry has changed in its partition.
@@ -20,6 +22,9 @@ type Record struct {
 	// that had expired by then stay absent.
 	TimeBefore int64
 	AllKeys    bool // Ops flush or swap databases
+	// Flushed has a bit for each database that a script or transaction has flushed. That deletes key by key, so
+	// this is only a remark. It is in the part of partition 0, and the batch has all partitions.
+	Flushed uint16
 }
 
 // BatchID names a batch of a cluster, as txn.ID does. Each partition commits ids in ascending order.
@@ -55,6 +60,7 @@ const (
 	hasSplit
 	hasTimeBefore
 	allKeys
+	hasFlushed
 	knownFlags = 1<<iota - 1
 )
 
@@ -66,8 +72,11 @@ var ErrDamaged = errors.New("the history is damaged, or a newer version has writ
 
 // Empty reports whether the record says nothing. Such a record is not stored.
 func (r *Record) Empty() bool {
-	return len(r.Ops) == 0 && len(r.Batch.Members) == 0 && r.Split.At == 0 && r.TimeBefore == 0
+	return len(r.Ops) == 0 && len(r.Batch.Members) == 0 && r.Split.At == 0 && r.TimeBefore == 0 && r.Flushed == 0
 }
+
+// IsEvent reports whether the record has a flush or a swap, also as a remark.
+func (r *Record) IsEvent() bool { return r.AllKeys || r.Flushed != 0 }
 
 // Append appends the encoding.
 func (r *Record) Append(dst []byte) []byte {
@@ -92,20 +101,24 @@ func (r *Record) Append(dst []byte) []byte {
 	if r.AllKeys {
 		dst[flagsAt] |= allKeys
 	}
+	if r.Flushed != 0 {
+		dst[flagsAt] |= hasFlushed
+		dst = appendNumbers(dst, uint64(r.Flushed))
+	}
 	return appendBytes(dst, r.Ops)
 }
 
 func (d *decoder) record() (r Record) {
 	flags := d.below(knownFlags + 1)
-	r.Index = d.number()
-	r.Time = int64(d.number())
+	r.Index = d.Number()
+	r.Time = int64(d.Number())
 	if flags&hasBatch != 0 {
-		r.Batch.ID = BatchID{d.number(), d.number()}
-		r.Batch.Members = make([]Member, d.count())
+		r.Batch.ID = BatchID{d.Number(), d.Number()}
+		r.Batch.Members = make([]Member, d.Count(1))
 		for i := range r.Batch.Members {
-			r.Batch.Members[i] = Member{d.below(MaxPartitions), d.number()}
+			r.Batch.Members[i] = Member{d.below(MaxPartitions), d.Number()}
 			if i > 0 && r.Batch.Members[i].Partition <= r.Batch.Members[i-1].Partition {
-				d.fail()
+				d.Fail()
 			}
 		}
 	}
@@ -113,10 +126,13 @@ func (d *decoder) record() (r Record) {
 		r.Split = Split{d.below(MaxPartitions), uint16(d.below(MaxPartitions))}
 	}
 	if flags&hasTimeBefore != 0 {
-		r.TimeBefore = int64(d.number())
+		r.TimeBefore = int64(d.Number())
 	}
 	r.AllKeys = flags&allKeys != 0
-	r.Ops = d.bytes()
+	if flags&hasFlushed != 0 {
+		r.Flushed = uint16(d.AtMost(math.MaxUint16))
+	}
+	r.Ops = d.Bytes()
 	return r
 }
 
@@ -140,10 +156,10 @@ func (p *Page) Append(dst []byte) []byte {
 
 // DecodePage returns a page whose ops are views into b, or ErrDamaged.
 func DecodePage(b []byte) (Page, error) {
-	d := decoder{rest: b}
-	p := Page{After: d.number(), Last: d.number(), Complete: int64(d.number())}
+	d := decoderOf(b)
+	p := Page{After: d.Number(), Last: d.Number(), Complete: int64(d.Number())}
 	previous := p.After
-	for len(d.rest) > 0 {
+	for len(d.Unread) > 0 {
 		r := d.record()
 		if r.Index <= previous {
 			return Page{}, ErrDamaged
@@ -151,10 +167,20 @@ func DecodePage(b []byte) (Page, error) {
 		previous = r.Index
 		p.Records = append(p.Records, r)
 	}
-	if d.failed || previous > p.Last {
+	if d.Failed || previous > p.Last {
 		return Page{}, ErrDamaged
 	}
 	return p, nil
+}
+
+// KeepEvents removes all records but events. A remark loses its ops, which delete each key.
+func (p *Page) KeepEvents() {
+	p.Records = slices.DeleteFunc(p.Records, func(r Record) bool { return !r.IsEvent() })
+	for i := range p.Records {
+		if r := &p.Records[i]; !r.AllKeys {
+			r.Ops = nil
+		}
+	}
 }
 
 // Skip removes the records up to an index, which is from After to Last.

@@ -21,6 +21,7 @@ const (
 	versionRules   = 13 // package auth: users with ACL rules, and VEGA AS RULES
 	versionAcross  = 13 // package engine: requests across partitions
 	versionGrowth  = 14 // up to ring.MaxPartitions partitions, and splits that copy first
+	versionFlushed = 15 // package command, AppendFlushed
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only
@@ -52,6 +53,11 @@ func (n *Node) MayNamePredecessors() bool {
 // MayCoordinate reports whether all nodes can take part in a request across partitions.
 func (n *Node) MayCoordinate() bool {
 	return !n.clustered.Load() || n.meta.agreedVersion() >= versionAcross
+}
+
+// MayMarkFlushes reports whether all nodes know command.AppendFlushed.
+func (n *Node) MayMarkFlushes() bool {
+	return !n.clustered.Load() || n.meta.agreedVersion() >= versionFlushed
 }
 
 // MayNameClients reports whether all nodes accept the name and address of an administrator in VEGA AS.

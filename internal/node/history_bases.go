@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
 	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -72,6 +73,48 @@ func (n *Node) NoteFlush(command, user, client string) {
 	n.recorder.Load().NoteRequest(history.Request{Time: n.Now(), Command: command, User: user, Client: client})
 }
 
+// HistoryStats describe the history on this node's disk.
+type HistoryStats struct {
+	recorder.Stats
+	// Since is the time from which on this node has bases and records for all its replicas, except WithoutBase.
+	// Zero: since the beginning.
+	Since       time.Time
+	WithoutBase int // replicas that have no base since their last gap
+}
+
+// historyStats returns nil if the node records none.
+func (n *Node) historyStats() *HistoryStats {
+	r := n.recorder.Load()
+	if r == nil {
+		return nil
+	}
+	st := &HistoryStats{Stats: r.Stats()}
+	var since int64
+	newest := newestSpans(r.Spans())
+	for _, p := range n.present() {
+		if span := newest[p.Number]; span.Since == history.NoBase {
+			st.WithoutBase++
+		} else {
+			since = max(since, span.Since)
+		}
+	}
+	if since != 0 {
+		st.Since = time.UnixMilli(since)
+	}
+	return st
+}
+
+// newestSpans returns the last span of each partition.
+func newestSpans(spans []history.Span) map[int]history.Span {
+	newest := map[int]history.Span{}
+	for _, span := range spans {
+		if span.Last >= newest[span.Partition].Last {
+			newest[span.Partition] = span
+		}
+	}
+	return newest
+}
+
 // historyStatus returns nil if no node records.
 func historyStatus(partitions int, spans []history.Span) *wire.HistoryStatus {
 	if len(spans) == 0 {
@@ -91,12 +134,7 @@ const (
 // wantsBase reports whether the history needs snapshots now, because it has had a gap. Only the snapshotter's
 // goroutine calls it.
 func (s *snapshotter) wantsBase() bool {
-	newest := map[int]history.Span{}
-	for _, span := range s.files.recorder.Load().Spans() {
-		if span.Last >= newest[span.Partition].Last {
-			newest[span.Partition] = span
-		}
-	}
+	newest := newestSpans(s.files.recorder.Load().Spans())
 	lacks := func(p *Partition) bool {
 		span := newest[p.Number]
 		return span.Since == history.NoBase && span.After < span.Last && p.mode.Load() != modeAbsent

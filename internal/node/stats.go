@@ -32,6 +32,7 @@ type Stats struct {
 	Log        wal.Stats              `json:"log"`
 	Snapshot   nodeapi.SnapshotStatus `json:"snapshot"`
 	Cluster    *ClusterStats          `json:"cluster"` // nil: no peer address
+	History    *HistoryStats          `json:"history"` // nil: the node records none, or is not ready
 }
 
 // Stats returns the statistics. It is fast enough to be called every second.
@@ -64,6 +65,7 @@ func (n *Node) Stats() Stats {
 			st.Types[typ.Name] += int64(table.Kinds[typ.Kind])
 		}
 	}
+	st.History = n.historyStats()
 	st.Watched, st.WatchBytes = n.watchStats()
 	if n.log != nil {
 		st.Log = n.log.Stats()

@@ -102,3 +102,16 @@ tests:
             exp_annotations:
               summary: "the latest backup of cluster stopped is 1d 7h 0m 0s old"
               runbook: docs/operations.md#a-backup-every-night
+
+  - interval: 15s
+    input_series: # an old gap is no news
+      - {series: 'vegadb_history_gaps_total{instance="a"}', values: '0x4 1x80'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: VegaDBHistoryGap
+        exp_alerts:
+          - exp_labels: {instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a has lost records of the history: undo and change feeds need another replica for them"
+              runbook: docs/operations.md#undo-a-mistake
+      - {eval_time: 20m, alertname: VegaDBHistoryGap, exp_alerts: []}

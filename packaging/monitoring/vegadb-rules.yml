@@ -45,6 +45,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write snapshots: its log grows"
           runbook: docs/operations.md#disk-log-and-snapshots
+      - alert: VegaDBHistoryGap
+        expr: increase(vegadb_history_gaps_total[15m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has lost records of the history: undo and change feeds need another replica for them"
+          runbook: docs/operations.md#undo-a-mistake
       - alert: VegaDBDamagedReplica
         expr: vegadb_replicas_damaged > 0
         for: 15m

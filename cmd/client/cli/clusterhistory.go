@@ -25,8 +25,7 @@ func (a *app) clusterHistoryCommand() *cobra.Command {
 		Long: `Print how far back cluster undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
 its time and user. The user is missing if the node that had the request does not answer.
 
-A line without an id is a request that has failed, or was part of a script or transaction.
-To undo that, use --to with a time shortly before it.
+The state before a flush in a script or transaction is the state before all its writes.
 
 With --archive, no server is needed, and the gaps of the archive are listed, too.`,
 		Example: `  vega-client cluster history
@@ -71,11 +70,7 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 	out.WriteString(strings.Join(lines, "\n") + "\n\n")
 	var rows [][]cell
 	for _, e := range events {
-		id := "–"
-		if e.ID != 0 {
-			id = strconv.FormatUint(e.ID, 10)
-		}
-		rows = append(rows, plainCells(id, eventTime(e.Time), e.Command,
+		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command,
 			orElse(resp.OneLine([]byte(e.User)), "–"), orElse(resp.OneLine([]byte(e.Client)), "–")))
 	}
 	if len(rows) == 0 {

@@ -41,6 +41,9 @@ only missing keys are written. As with any write, a full cache evicts others for
 With --into, the cluster stays as it is, and the state becomes a backup for cluster restore
 or vega-server --import. With --archive and --into, no server is needed.
 
+Functions, users and settings have no history. The cluster keeps them, and a backup gets
+the newest functions.
+
 The client needs the memory of the largest partition. Without --into, it also keeps a
 backup of the selected keys in the directory for temporary files (TMPDIR).`,
 		Example: `  vega-client cluster undo --before last --dry-run        what would come back?
@@ -113,10 +116,10 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 	}
 	for _, e := range slices.Backward(events) {
 		switch {
-		case e.ID == 0 && j.before == "last": // an older flush may be the wrong one
-			hint := "it has failed or was part of a script: give an id from cluster history, or use --to"
-			return undo.Target{}, &refusedError{"the last flush or swap has no id", hint}
-		case e.ID != 0 && (j.before == "last" || j.before == strconv.FormatUint(e.ID, 10)):
+		case j.before == "last" && e.GapFollows:
+			hint := "a later one may be in the gap: give an id from cluster history"
+			return undo.Target{}, &refusedError{"the history has a gap after the last known flush or swap", hint}
+		case j.before == "last", j.before == strconv.FormatUint(e.ID, 10):
 			return e.Before(), nil
 		}
 	}
@@ -164,6 +167,9 @@ func (a *app) writePlan(
 	if _, err := plan.Write(ctx, dir, only, o); err != nil {
 		return nil, err
 	}
+	for _, err := range plan.Unreadable {
+		fmt.Fprintf(a.env.Err, "%s another base was used: %v\n", a.errStyle().yellow("warning:"), err)
+	}
 	return backup.Open(dir)
 }
 
@@ -189,7 +195,16 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 		return nil
 	}
 	words := fmt.Sprintf("%s is in %s: %s", stateWords(plan), job.into, countOf(int(b.Entries), "entry"))
+	words += "\n" + functionsNote(b)
 	return a.printDone(words, words, nil)
+}
+
+// functionsNote says which function libraries a backup of an earlier state has.
+func functionsNote(b *backup.Backup) string {
+	if b.Functions == nil {
+		return "it has no function libraries: they have no history, and there are none now"
+	}
+	return "it has the newest function libraries, because they have no history"
 }
 
 func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Plan, job *undoJob) error {

@@ -35,7 +35,7 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	w.run(t, "-n", "3", "hget", "a:h", "f").want(t, exitOK, "old\n", "")
 
 	into := filepath.Join(t.TempDir(), "before")
-	undo("--into", into).want(t, exitOK, "~4 entries", "")
+	undo("--into", into).want(t, exitOK, "~4 entries\nit has no function libraries", "")
 	w.run(t, "cluster", "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
 	w.run(t, "cluster", "undo", "--to", "-5m").want(t, exitUsage, "", "~want a past time")
 
@@ -46,6 +46,24 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 		}
 	}
 	undo().want(t, exitCondition, "", "~partition 1 has a gap")
+}
+
+func TestUndo_FindsAFlushInAScript(t *testing.T) {
+	dir := t.TempDir()
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory, c.DataDir = false, dir
+		c.Fsync, c.Partitions = "never", 4
+	})
+	w.run(t, "flushall")
+	w.run(t, "set", "a", "old")
+	w.run(t, "eval", "redis.call('FLUSHDB') redis.call('SET', 'a', 'new')", "0").want(t, exitOK, "\n", "")
+	w.run(t, "mset", "b", "new", "c", "new")
+	w.run(t, "set", "d", "new")
+	w.run(t, "set", "e", "new")
+	w.run(t, "flushall", "nonsense") // it fails
+	w.run(t, "cluster", "history").want(t, exitOK, "~FLUSHDB 0 (script or transaction)  default", "")
+	w.run(t, "cluster", "undo", "--before", "last", "--exact").want(t, exitOK, "~made later: 4 keys, deleted", "")
+	w.run(t, "get", "a").want(t, exitOK, "old\n", "")
 }
 
 // fillScript writes 700 keys of 4 KB, which take more than half of a memory limit of 4 MiB.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -38,78 +39,36 @@ func (w *Writer) String(s string) {
 }
 
 // Reader reads what a Writer has built. After the first error, all methods return zero values.
-type Reader struct {
-	rest    []byte
-	damaged bool
-}
+type Reader struct{ varint.Reader }
 
 // ErrDamaged is the error of a Reader. Never change it.
 var ErrDamaged = &wire.Error{Status: wire.Internal, Text: "a message between nodes is damaged"}
 
 // NewReader returns a Reader. The slices that it returns are views into body.
-func NewReader(body []byte) *Reader { return &Reader{rest: body} }
-
-func (r *Reader) fail() {
-	r.rest = nil
-	r.damaged = true
-}
-
-// Number reads an unsigned varint.
-func (r *Reader) Number() uint64 {
-	n, size := binary.Uvarint(r.rest)
-	if size <= 0 {
-		r.fail()
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
+func NewReader(body []byte) *Reader { return &Reader{varint.Reader{Unread: body}} }
 
 // Int reads a number below 2^31.
 func (r *Reader) Int() int { return int(r.AtMost(math.MaxInt32)) }
 
-// AtMost reads a number. One above limit is an error.
-func (r *Reader) AtMost(limit uint64) uint64 {
-	n := r.Number()
-	if n > limit {
-		r.fail()
-		return 0
-	}
-	return n
-}
-
-// Count reads the length of a list whose items have at least one byte each. So a damaged length
-// cannot make the caller loop or allocate beyond the size of the body.
-func (r *Reader) Count() int { return int(r.AtMost(uint64(len(r.rest)))) }
+// Count reads the length of a list whose items have at least one byte each.
+func (r *Reader) Count() int { return r.Reader.Count(1) }
 
 // Bool reads 0 or 1.
 func (r *Reader) Bool() bool { return r.Number() != 0 }
 
-// Bytes reads a length, and so many bytes.
-func (r *Reader) Bytes() []byte {
-	n := r.Int()
-	if n > len(r.rest) {
-		r.fail()
-		return nil
-	}
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
-}
-
 // Rest reads all remaining bytes.
 func (r *Reader) Rest() []byte {
-	rest := r.rest
-	r.rest = nil
+	rest := r.Unread
+	r.Unread = nil
 	return rest
 }
 
 // More reports whether bytes remain. A list at the end of a body needs no length.
-func (r *Reader) More() bool { return len(r.rest) > 0 }
+func (r *Reader) More() bool { return len(r.Unread) > 0 }
 
 // Err returns ErrDamaged if a method has met the end of the body or an invalid number.
 func (r *Reader) Err() error {
-	if r.damaged {
+	if r.Failed {
 		return ErrDamaged
 	}
 	return nil

@@ -129,16 +129,16 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		AutoLeave:    cs.GetAutoLeave(),
 		Revision:     c.Revision,
 	}
-	d := decoder{b: context}
+	d := decoderOf(context)
 	if len(context) > 0 { // an entry that leaves a joint configuration has no context
-		next.Revision = max(next.Revision, d.uvarint())
+		next.Revision = max(next.Revision, d.Number())
 	}
 	next.nodes = slices.Clone(c.nodes)
 	for _, added := range d.replicaNodes() {
 		next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return p.id == added.id })
 		next.nodes = append(next.nodes, added)
 	}
-	if d.failed {
+	if d.Failed {
 		return nil, fmt.Errorf("index %d: a configuration change with a context that cannot be read", index)
 	}
 	next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return !next.Has(p.id) })
@@ -174,13 +174,13 @@ func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
 }
 
 func (d *decoder) configuration() *Configuration {
-	c := &Configuration{Index: d.uvarint(), Revision: d.uvarint()}
+	c := &Configuration{Index: d.Number(), Revision: d.Number()}
 	for _, ids := range []*[]uint64{&c.Voters, &c.Learners, &c.Outgoing, &c.LearnersNext} {
-		for range d.count(1) {
-			*ids = append(*ids, d.uvarint())
+		for range d.Count(1) {
+			*ids = append(*ids, d.Number())
 		}
 	}
-	c.AutoLeave = d.byte() == 1
+	c.AutoLeave = d.Byte() == 1
 	c.nodes = d.replicaNodes()
 	return c
 }
@@ -239,12 +239,12 @@ func (c *Configuration) check() error {
 }
 
 func (d *decoder) replicaNodes() (all []replicaNode) {
-	if len(d.b) == 0 {
+	if len(d.Unread) == 0 {
 		return nil
 	}
-	for range d.count(17) {
-		p := replicaNode{id: d.uvarint()}
-		copy(p.node[:], d.bytes(16))
+	for range d.Count(17) {
+		p := replicaNode{id: d.Number()}
+		copy(p.node[:], d.Fixed(16))
 		all = append(all, p)
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -101,7 +102,7 @@ func decodeState(b []byte) (s groupState, err error) {
 		return s, fmt.Errorf("%w: version %d, this program knows %d", errState, b[0],
 			splitVersion|withReplyRoom|withParticipant)
 	}
-	d := decoder{b: b[1:]}
+	d := decoderOf(b[1:])
 	s.conf, s.sessions = d.configuration(), d.sessions()
 	if version >= watchedVersion {
 		s.watches = d.watches()
@@ -118,7 +119,7 @@ func decodeState(b []byte) (s groupState, err error) {
 	if b[0]&withParticipant != 0 {
 		s.participant, s.logTime = d.participant()
 	}
-	if d.failed || len(d.b) != 0 {
+	if d.Failed || len(d.Unread) != 0 {
 		return groupState{}, fmt.Errorf("%w: cut off or with bytes behind it", errState)
 	}
 	return s, nil
@@ -149,7 +150,7 @@ func (s *watches) append(dst []byte) []byte {
 
 func (d *decoder) watches() *watches {
 	s := &watches{}
-	all := make([]*keyWatch, d.count(7))
+	all := make([]*keyWatch, d.Count(7))
 	type queued struct {
 		at wire.Place
 		w  *keyWatch
@@ -157,19 +158,19 @@ func (d *decoder) watches() *watches {
 	var queue []queued
 	for i := range all {
 		w := &keyWatch{}
-		w.Prefix = d.byte() == 1
-		w.Key = string(d.bytes(d.uvarint()))
-		w.began, w.Until = d.varint(), d.varint()
-		w.from = wire.Place{Index: d.uvarint(), Seen: uint32(d.uvarint())}
-		for range d.count(changeBytes) {
+		w.Prefix = d.Byte() == 1
+		w.Key = string(d.Bytes())
+		w.began, w.Until = d.Signed(), d.Signed()
+		w.from = wire.Place{Index: d.Number(), Seen: uint32(d.Number())}
+		for range d.Count(changeBytes) {
 			var c wire.Change
-			rest, err := c.Decode(d.b)
+			rest, err := c.Decode(d.Unread)
 			if err != nil {
-				d.fail()
+				d.Fail()
 				return nil
 			}
-			body := bytes.Clone(d.b[:len(d.b)-len(rest)])
-			d.b = rest
+			body := bytes.Clone(d.Unread[:len(d.Unread)-len(rest)])
+			d.Unread = rest
 			w.changes.push(change{c.At, body})
 			queue = append(queue, queued{c.At, w})
 			s.bytes += len(body) + changeOverhead
@@ -218,14 +219,14 @@ func (s *Sessions) appendRoom(dst []byte) []byte {
 }
 
 func (d *decoder) room(s *Sessions) {
-	s.maxValue, s.term = d.varint(), d.uvarint()
-	s.since, s.reclaimedAt = d.varint(), d.varint()
+	s.maxValue, s.term = d.Signed(), d.Number()
+	s.since, s.reclaimedAt = d.Signed(), d.Signed()
 	if s.maxValue <= 0 {
-		d.fail()
+		d.Fail()
 	}
 	for _, ses := range s.sorted() {
 		for i := range ses.outcomes {
-			ses.outcomes[i].at = d.varint()
+			ses.outcomes[i].at = d.Signed()
 		}
 	}
 }
@@ -250,76 +251,25 @@ func (o *outcome) append(dst []byte) []byte {
 	return dst
 }
 
-// decoder reads what the append methods write. After an error it returns zeros, and failed is set. It
-// checks each count against the remaining bytes before it allocates memory.
-type decoder struct {
-	b      []byte
-	failed bool
-}
+// decoder reads what the append methods write.
+type decoder struct{ varint.Reader }
 
-func (d *decoder) fail() { d.failed, d.b = true, nil }
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) bytes(n uint64) []byte {
-	if n > uint64(len(d.b)) {
-		d.fail()
-		return nil
-	}
-	v := d.b[:n:n]
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) byte() byte {
-	if b := d.bytes(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-// count reads the number of elements that follow. Each element has at least size bytes.
-func (d *decoder) count(size int) int {
-	n := d.uvarint()
-	if n > uint64(len(d.b)/size) {
-		d.fail()
-		return 0
-	}
-	return int(n)
-}
+func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
 func (d *decoder) sessions() *Sessions {
 	s := NewSessions()
-	s.floor, s.purgedAt = d.varint(), d.varint()
-	n := d.count(18)
+	s.floor, s.purgedAt = d.Signed(), d.Signed()
+	n := d.Count(18)
 	for range n {
 		ses := &session{}
-		copy(ses.id[:], d.bytes(16))
+		copy(ses.id[:], d.Fixed(16))
 		id := command.Session{ID: ses.id}
 		ses.created = id.CreatedAt()
-		ses.acked = d.uvarint()
-		outcomes := d.count(2)
+		ses.acked = d.Number()
+		outcomes := d.Count(2)
 		for range outcomes {
 			ses.outcomes = append(ses.outcomes, d.outcome())
-			if d.failed {
+			if d.Failed {
 				return s
 			}
 			s.outcomes++
@@ -327,7 +277,7 @@ func (d *decoder) sessions() *Sessions {
 		}
 		s.byID[ses.id] = ses
 		s.capacity += cap(ses.outcomes)
-		if d.failed {
+		if d.Failed {
 			return s
 		}
 	}
@@ -335,22 +285,22 @@ func (d *decoder) sessions() *Sessions {
 }
 
 func (d *decoder) outcome() outcome {
-	o := outcome{seq: d.uvarint()}
-	results := d.count(8)
+	o := outcome{seq: d.Number()}
+	results := d.Count(8)
 	for range results {
 		var r result
-		if b := d.bytes(2); b != nil {
+		if b := d.Fixed(2); b != nil {
 			r.status = wire.Status(binary.LittleEndian.Uint16(b))
 		}
-		r.kind, r.cut = command.ResultKind(d.byte()), d.byte() == 1
-		r.int = d.varint()
-		r.version = d.uvarint()
-		r.expireAt = d.varint()
+		r.kind, r.cut = command.ResultKind(d.Byte()), d.Byte() == 1
+		r.int = d.Signed()
+		r.version = d.Number()
+		r.expireAt = d.Signed()
 		var value []byte
-		if b := d.bytes(d.uvarint()); len(b) > 0 {
+		if b := d.Bytes(); len(b) > 0 {
 			value = append([]byte(nil), b...)
 		}
-		if d.failed {
+		if d.Failed {
 			return o
 		}
 		o.add(r, value)

@@ -133,14 +133,14 @@ func decodeMessage(b []byte) (*Message, error) {
 		q, err := decodeRound(b)
 		return &Message{Round: q}, err
 	}
-	d := decoder{b: b}
+	d := decoderOf(b)
 	v := &message{}
 	v.m.Raft = &v.raft
-	group := d.uvarint()
-	v.kind = raftpb.MessageType(d.byte())
-	flags := d.byte()
+	group := d.Number()
+	v.kind = raftpb.MessageType(d.Byte())
+	flags := d.Byte()
 	for i := range v.nums {
-		v.nums[i] = d.uvarint()
+		v.nums[i] = d.Number()
 	}
 	if group > 1<<32-1 || flags&^(msgReject|msgContext|msgEntries) != 0 || !isPeerMessage(v.kind) {
 		return nil, fmt.Errorf("%w: group %d, type %d, flags %#x", ErrMessage, group, v.kind, flags)
@@ -157,7 +157,7 @@ func decodeMessage(b []byte) (*Message, error) {
 	v.reject = flags&msgReject != 0
 	r.Reject = &v.reject
 	if flags&msgContext != 0 {
-		r.Context = d.bytes(d.uvarint())
+		r.Context = d.Bytes()
 		if r.Context == nil {
 			r.Context = []byte{}
 		}
@@ -165,7 +165,7 @@ func decodeMessage(b []byte) (*Message, error) {
 	if flags&msgEntries != 0 {
 		r.Entries = d.entries()
 	}
-	if d.failed || len(d.b) != 0 {
+	if d.Failed || len(d.Unread) != 0 {
 		return nil, fmt.Errorf("%w: a message is cut off or has bytes behind it", ErrMessage)
 	}
 	if !isValid(r) {
@@ -228,26 +228,26 @@ type wireEntry struct {
 }
 
 func (d *decoder) entries() []*raftpb.Entry {
-	n := d.count(4)
+	n := d.Count(4)
 	if n == 0 {
-		d.fail()
+		d.Fail()
 		return nil
 	}
 	all := make([]wireEntry, n)
 	entries := make([]*raftpb.Entry, n)
 	for i := range all {
 		w := &all[i]
-		w.kind = raftpb.EntryType(d.byte())
-		w.term = d.uvarint()
-		w.index = d.uvarint()
+		w.kind = raftpb.EntryType(d.Byte())
+		w.term = d.Number()
+		w.index = d.Number()
 		if w.kind != raftpb.EntryNormal && w.kind != raftpb.EntryConfChangeV2 {
-			d.fail()
+			d.Fail()
 			return nil
 		}
 		w.e.Type = &w.kind
 		w.e.Term = &w.term
 		w.e.Index = &w.index
-		w.e.Data = d.bytes(d.uvarint())
+		w.e.Data = d.Bytes()
 		entries[i] = &w.e
 	}
 	return entries

@@ -62,14 +62,14 @@ func flagIf(set bool, flag byte) byte {
 func (d *decoder) participant() (s participant, logTime int64) {
 	s.high = d.id()
 	if s.high.IsZero() {
-		d.fail()
+		d.Fail()
 	}
 	s.shared = map[int]txn.ID{}
-	for range d.count(3) {
+	for range d.Count(3) {
 		other := d.partition()
 		s.shared[other] = d.id()
 	}
-	flags := d.byte()
+	flags := d.Byte()
 	if flags == 0 {
 		return s, 0
 	}
@@ -79,36 +79,36 @@ func (d *decoder) participant() (s participant, logTime int64) {
 		allWritten: flags&batchAllWritten != 0,
 		keys:       map[string]bool{},
 	}
-	for range d.count(1) {
+	for range d.Count(1) {
 		l.Participants = append(l.Participants, d.partition())
 	}
-	for range d.count(2) {
-		key := d.bytes(d.uvarint())
-		l.keys[string(key)] = d.byte() == 1
+	for range d.Count(2) {
+		key := d.Bytes()
+		l.keys[string(key)] = d.Byte() == 1
 	}
 	s.pending = &pendingBatch{locks: l, writes: d.entry(), replies: d.entry()}
 	l.lockSessions(s.pending.replies)
-	return s, d.varint()
+	return s, d.Signed()
 }
 
-func (d *decoder) id() txn.ID { return txn.ID{Epoch: d.uvarint(), Counter: d.uvarint()} }
+func (d *decoder) id() txn.ID { return txn.ID{Epoch: d.Number(), Counter: d.Number()} }
 
 func (d *decoder) partition() int {
-	n := d.uvarint()
+	n := d.Number()
 	if n >= ring.Slots {
-		d.fail()
+		d.Fail()
 	}
 	return int(n)
 }
 
 // entry returns a copy of an entry of package command, or nil.
 func (d *decoder) entry() []byte {
-	b := d.bytes(d.uvarint())
+	b := d.Bytes()
 	if len(b) == 0 {
 		return nil
 	}
 	if len(b) < command.HeaderBytes || command.Count(b) > len(b) {
-		d.fail()
+		d.Fail()
 		return nil
 	}
 	return bytes.Clone(b)

@@ -78,23 +78,23 @@ func isRound(b []byte) bool { return len(b) >= roundHead && b[0] == 0 && b[1] >=
 
 // decodeRound decodes a round. The result points into b.
 func decodeRound(b []byte) (*Round, error) {
-	d := decoder{b: b[roundHead:]}
-	q := &Round{Answer: b[1] == typeAnswer, Seq: d.uvarint()}
-	q.body = d.b
-	for len(d.b) > 0 {
+	d := decoderOf(b[roundHead:])
+	q := &Round{Answer: b[1] == typeAnswer, Seq: d.Number()}
+	q.body = d.Unread
+	for len(d.Unread) > 0 {
 		d.roundEntry()
 	}
-	if d.failed {
+	if d.Failed {
 		return nil, fmt.Errorf("%w: a round that is cut off", ErrMessage)
 	}
 	return q, nil
 }
 
 func (d *decoder) roundEntry() roundEntry {
-	group := d.uvarint()
-	e := roundEntry{group: uint32(group), to: d.uvarint(), from: d.uvarint(), term: d.uvarint()}
+	group := d.Number()
+	e := roundEntry{group: uint32(group), to: d.Number(), from: d.Number(), term: d.Number()}
 	if group > 1<<32-1 {
-		d.fail()
+		d.Fail()
 	}
 	return e
 }
@@ -261,7 +261,7 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 		return
 	}
 	yes := q.confirmations[:0]
-	for d := (decoder{b: m.body}); len(d.b) > 0; {
+	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		if r := h.rafts[e.group]; r != nil && r.c.Hard.Replica == e.to && r.term == e.term && r.lead == e.from {
 			e.to, e.from = e.from, e.to
@@ -284,7 +284,7 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 		q.ranked++
 		p.rank = q.ranked
 	}
-	for d := (decoder{b: m.body}); len(d.b) > 0; {
+	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		r := h.rafts[e.group]
 		if r == nil || r.role != raft.StateLeader || r.c.Hard.Replica != e.to ||

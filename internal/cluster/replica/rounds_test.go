@@ -17,7 +17,7 @@ type sentRound struct {
 }
 
 func (q sentRound) entries() (all []roundEntry) {
-	for d := (decoder{b: q.m.body}); len(d.b) > 0; {
+	for d := decoderOf(q.m.body); len(d.Unread) > 0; {
 		all = append(all, d.roundEntry())
 	}
 	return all
@@ -468,7 +468,7 @@ func BenchmarkRound(b *testing.B) {
 				var yes []byte
 				q := fx.Out[nodeID(2)]
 				_ = DecodeMessages(q, func(m *Message) {
-					for d := (decoder{b: m.Round.body}); len(d.b) > 0; {
+					for d := decoderOf(m.Round.body); len(d.Unread) > 0; {
 						e := d.roundEntry()
 						e.to, e.from = e.from, e.to
 						yes = e.append(yes)

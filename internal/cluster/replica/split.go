@@ -122,18 +122,18 @@ func (b *borders) append(dst []byte) []byte {
 
 func (d *decoder) borders() (b borders) {
 	slot := func() uint16 {
-		n := d.uvarint()
+		n := d.Number()
 		if n >= ring.Slots {
-			d.fail()
+			d.Fail()
 		}
 		return uint16(n)
 	}
 	b.end = slot()
-	for range d.count(2) {
+	for range d.Count(2) {
 		b.splits = append(b.splits, command.Split{At: slot(), Into: int(slot())})
 	}
 	if !b.any() {
-		d.fail()
+		d.Fail()
 	}
 	return b
 }

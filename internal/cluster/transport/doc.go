@@ -133,6 +133,7 @@
 //	   package node: callSplitReady; a replica can begin with a replica.RecordFork in its own log
 //	   package command: KeepWatches
 //	   packages node and relay: reports and updates in large clusters; frames of leaders have a number
+//	15 package command: AppendFlushed
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that

@@ -6,7 +6,7 @@ import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 // raise NewestVersion. The package comment has the rules and the list under "Versions".
 const (
 	OldestVersion = 9
-	NewestVersion = 14
+	NewestVersion = 15
 )
 
 // newest returns the highest version that this node offers.

@@ -71,6 +71,7 @@ type writer interface {
 	MayLogReads() bool
 	MayNamePredecessors() bool
 	MayCoordinate() bool
+	MayMarkFlushes() bool
 	Transactions() *node.Transactions
 	Sharding() *node.Sharding
 }

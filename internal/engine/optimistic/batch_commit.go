@@ -168,8 +168,11 @@ func (b *batch) entries() []node.Part {
 			add(j.recorder)
 		}
 	}
+	marksFlush := ws.flushed != 0 && ws.writes > 0 && ws.runner.Node.MayMarkFlushes()
 	if ws.listed && ws.view != nil {
 		partitions = slices.Clone(ws.runner.Partitions[:ws.view.Slots.Len()])
+	} else if marksFlush && ws.home == nil { // so that the history has a state just before the flush
+		partitions = slices.Clone(ws.runner.Partitions[:ws.runner.Slots.Load().Len()])
 	}
 	slices.SortFunc(partitions, func(a, b *node.Partition) int { return a.Number - b.Number })
 
@@ -190,6 +193,10 @@ func (b *batch) entries() []node.Part {
 		var writes partitionOps
 		if i := slices.IndexFunc(ws.logs, func(l partitionOps) bool { return l.partition == p }); i >= 0 {
 			writes = ws.logs[i]
+		}
+		if marksFlush && p.Number == 0 {
+			writes.ops = command.AppendFlushed(slices.Clip(writes.ops), ws.flushed)
+			writes.count++
 		}
 		c.Execute(ws.now, writes.ops, writes.count)
 		parts[n] = node.Part{Partition: p, Entry: c.Entry(), Hold: hold}

@@ -3,7 +3,6 @@ package optimistic
 import (
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -54,7 +53,7 @@ type workspace struct {
 	logs      []partitionOps
 	sideloads []*node.Sideload  // large collections that the writes take
 	messages  []dataset.Message // are published after the commit
-	flushed   [database.Count]bool
+	flushed   uint16            // a bit for each database
 	// listed is set if a job has used a command about all keys, so that it depends on partitions.
 	listed bool
 	// mayWrite is set if a job could have written, had it read other values. Its reply is then stored
@@ -170,7 +169,7 @@ func (ws *workspace) reset() {
 	ws.runner.Node.ClaimMemory(&ws.claim, 0)
 	clear(ws.usedAt)
 	clear(ws.used)
-	clear(ws.flushed[:])
+	ws.flushed = 0
 	ws.used = ws.used[:0]
 	ws.copied = 0
 	if len(ws.pipeline.changed) > 0 {

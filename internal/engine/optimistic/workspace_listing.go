@@ -155,7 +155,7 @@ func (l listing) Failure() error {
 // but not after a flush.
 func (l listing) countKeys() (n int64) {
 	ws := l.ws
-	flushed := ws.flushed[ws.Database]
+	flushed := ws.flushed&(1<<ws.Database) != 0
 	if !flushed {
 		n = l.count()
 	}
@@ -196,8 +196,10 @@ func (l listing) flush(w *resp.Writer, db int) error {
 			return err
 		}
 	}
-	for i := range ws.flushed {
-		ws.flushed[i] = ws.flushed[i] || i == db || db == database.All
+	if db == database.All {
+		ws.flushed = 1<<database.Count - 1
+	} else {
+		ws.flushed |= 1 << db
 	}
 	w.OK()
 	return nil

@@ -91,6 +91,7 @@ func (t *Track) Apply(g *replica.Group, table *store.Table, e *Entry, sink comma
 
 	r := &t.record
 	*r = history.Record{Index: e.Index, Time: stamp, Ops: t.effects.Ops, AllKeys: t.effects.AllKeys}
+	r.Flushed = t.effects.Flushed
 	r.Batch.Members = e.Joined
 	if pending != nil && g.Locks() == nil && commits(e.Payload) {
 		r.Batch = t.batchOf(pending)

@@ -36,7 +36,7 @@ func (r *Recorder) NoteRequest(request history.Request) {
 	defer q.mu.Unlock()
 	q.all = append(q.all[max(len(q.all)+1-maxRequests, 0):], request)
 	q.unsaved = true
-	signal(r.due) // nothing else shows a flush in a script, so it must not wait for the next second
+	signal(r.due) // so that a kill rarely loses it
 }
 
 // Requests returns the last requests, oldest first.

@@ -46,9 +46,6 @@ type HistoryPiece struct {
 
 const historyPieceHeader = 16 + 8
 
-// HistoryPieceOverhead is the size of a reply without HistoryPiece.Data.
-const HistoryPieceOverhead = FrameOverhead + historyPieceHeader
-
 // Append appends the encoding.
 func (p *HistoryPiece) Append(dst []byte) []byte {
 	return append(le.AppendUint64(append(dst, p.Cluster[:]...), p.Size), p.Data...)

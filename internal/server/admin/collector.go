@@ -86,6 +86,9 @@ func newCollector(source Source) Collector {
 		if f.Archive != nil {
 			reportArchive(s, f.Archive)
 		}
+		if f.History != nil {
+			reportHistory(s, f.History)
+		}
 		if f.Cluster != nil {
 			reportCluster(s, f.Cluster)
 			reportRaft(s, f.Cluster)
@@ -162,6 +165,17 @@ func reportArchive(s Scrape, a *Archive) {
 	s.Counter("archive_failures_total", "Attempts to upload to the archive, or to delete from it, that failed.",
 		float64(a.Failures))
 	s.Counter("archive_gaps_total", "Times that this node lacked the next records for the archive.", float64(a.Gaps))
+}
+
+func reportHistory(s Scrape, h *History) {
+	s.Gauge("history_disk_bytes", "Disk space of the history's records and old snapshots.", float64(h.DiskBytes))
+	s.Gauge("history_limit_bytes", "Disk space that history-disk-percent allows now.", float64(h.LimitBytes))
+	s.Gauge("history_buffered_bytes", "Records of the history that wait for the disk.", float64(h.BufferedBytes))
+	s.Gauge("history_since_timestamp_seconds",
+		"Time back to which this node can restore its replicas that have a base; 0: the beginning.", timestamp(h.Since))
+	s.Gauge("history_replicas_without_base", "Replicas on this node without a snapshot since their history's last gap.",
+		float64(h.WithoutBase))
+	s.Counter("history_gaps_total", "Times that records of the history could not be stored or read.", float64(h.Gaps))
 }
 
 func reportServer(s Scrape, f *Facts) {

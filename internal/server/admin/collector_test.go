@@ -45,6 +45,7 @@ func TestMetrics_ShowTheFacts(t *testing.T) {
 		`vegadb_tls_certificate_expiry_timestamp_seconds{port="data"} 1.8e+09`,
 		`vegadb_connections{protocol="resp"} 40`, `vegadb_connections_closed_total{reason="idle_timeout"} 1`,
 		`vegadb_log_refused_writes_total{reason="no_space"} 2`, `vegadb_snapshots_total{result="failed"} 1`,
+		"vegadb_history_disk_bytes 4096\n", "vegadb_history_since_timestamp_seconds 1000\n", "vegadb_history_gaps_total 2\n",
 		`vegadb_command_errors_total{command="set"} 2`,
 		`vegadb_command_duration_seconds_bucket{command="get",le="4e-06"} 1.23e+06`,
 		`vegadb_command_duration_seconds_bucket{command="get",le="+Inf"} 1.234567e+06`,

@@ -43,6 +43,7 @@ type Facts struct {
 	Log      Log       `json:"log"`
 	Snapshot Snapshot  `json:"snapshot"`
 	Archive  *Archive  `json:"archive,omitempty"` // nil: the cluster has none
+	History  *History  `json:"history,omitempty"` // nil: the node records none, or is not ready
 	Server   Server    `json:"server"`
 	Cluster  *Cluster  `json:"cluster,omitempty"` // nil: the node has no peer address
 	Commands []Command `json:"commands"`          // only commands that were called
@@ -109,6 +110,16 @@ type Snapshot struct {
 	LastError           string    `json:"last_error,omitempty"`
 	Written             uint64    `json:"written_total"`
 	Failed              uint64    `json:"failed_total"`
+}
+
+// History is the state of the history on this node, for undo and the change feed.
+type History struct {
+	DiskBytes     int64     `json:"disk_bytes"`
+	LimitBytes    int64     `json:"limit_bytes"`
+	BufferedBytes int64     `json:"buffered_bytes"`
+	Since         time.Time `json:"since"` // zero: since the beginning
+	WithoutBase   int       `json:"replicas_without_base"`
+	Gaps          uint64    `json:"gaps_total"`
 }
 
 // Server holds statistics of the data port.

@@ -30,6 +30,7 @@ func busyNode() *fake {
 		Memory: Memory{UsedBytes: 300 << 20, LimitBytes: 2 << 30, RefusedWrites: 3},
 		Log: Log{Segments: 3, DiskBytes: 192 << 20, LiveBytes: 100 << 20, Records: 55, Commits: 44, RefusedBusy: 1, RefusedNoSpace: 2,
 			Fsync: Histogram{BoundsSeconds: []float64{.001, .01}, Counts: []uint64{90, 9, 1}, SumSeconds: .2}},
+		History:  &History{DiskBytes: 4096, Since: time.Unix(1000, 0), Gaps: 2},
 		Snapshot: Snapshot{LastOK: time.Now().Add(-time.Minute), LastBytes: 50 << 20, Written: 4, Failed: 1, LastError: "<script>alert(1)</script>"},
 		Server: Server{Connections: map[string]int64{"resp": 40, "native": 2}, Closed: map[string]uint64{"peer": 10, "idle_timeout": 1},
 			Accepted: 53, ReceivedBytes: 1000, SentBytes: 2000, Hits: 10, Misses: 4, CertificateExpiry: map[string]time.Time{"data": time.Unix(1_800_000_000, 0)}},

@@ -237,7 +237,7 @@ func (r *Reader) ReadEvents(partition int, after uint64) (history.Page, error) {
 	}
 	page, err := r.getPage(partition, rest[0])
 	page.Skip(after)
-	page.Records = slices.DeleteFunc(page.Records, func(r history.Record) bool { return !r.AllKeys })
+	page.KeepEvents()
 	return page, err
 }
 

@@ -281,7 +281,7 @@ func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, e
 			r := &page.Records[i]
 			b.page = r.Append(b.page)
 			o.time = r.Time
-			o.events = o.events || r.AllKeys
+			o.events = o.events || r.IsEvent()
 		}
 		o.last = page.Last
 	}

@@ -28,6 +28,7 @@
 //     or as long as a transaction has waited for a partition.
 //   - The state before a flush or a swap has exactly the writes before it.
 //   - A gap between a base and the target is an error. Write then leaves no backup.
+//   - Instead of a base that cannot be read, Write takes that of another replica, or an older one.
 //
 // # Left out
 //

@@ -11,22 +11,23 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/history"
 )
 
 // Event is a flush or a swap.
 type Event struct {
-	// ID is the index of its record in partition 0. It is 0 for a request without a record: that has failed,
-	// or was part of a script or transaction, which deletes key by key.
-	ID      uint64    `json:"id,omitempty"`
+	ID      uint64    `json:"id"` // the index of its record in partition 0
 	Time    time.Time `json:"time"`
 	Command string    `json:"command"` // such as "FLUSHDB 3"
-	// User and Client are empty if the node that had the request does not answer.
+	// GapFollows says that the history lacks records after it, so that it may not be the last event.
+	GapFollows bool `json:"gap_follows,omitempty"`
+	// User and Client are empty if the node that had the request does not answer, or has lost it in a crash.
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
 }
 
-// Before returns the target just before an event with an ID.
+// Before returns the target just before an event.
 func (e *Event) Before() Target { return Target{time: e.Time.UnixMilli(), event: e.ID} }
 
 // requestWithin is how far the times of a request and its record may differ. A flush waits up to ten
@@ -39,6 +40,9 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {
 		page, err := p.events.Read(ctx, 0, after)
 		if _, gap := errors.AsType[*history.GapError](err); gap || err == nil && page.Last == after {
+			for i := range events {
+				events[i].GapFollows = true
+			}
 			after, ok = p.spanFrom(after + 1)
 			continue
 		}
@@ -79,11 +83,28 @@ func appendEvent(events []Event, r *history.Record) ([]Event, error) {
 		}
 		texts = append(texts, text)
 	}
+	if r.Flushed != 0 {
+		texts = append(texts, flushesOf(r.Flushed)+" (script or transaction)")
+	}
 	return append(events, Event{ID: r.Index, Time: time.UnixMilli(r.Time), Command: strings.Join(texts, ", ")}), err
 }
 
-// withUsers gives each event the user of the request of its kind that is nearest in time, and adds the
-// other requests since the first record.
+// flushesOf describes history.Record.Flushed.
+func flushesOf(databases uint16) string {
+	if databases == 1<<database.Count-1 {
+		return "FLUSHALL"
+	}
+	var texts []string
+	for number := range database.Count {
+		if databases&(1<<number) != 0 {
+			texts = append(texts, "FLUSHDB "+strconv.Itoa(number))
+		}
+	}
+	return strings.Join(texts, ", ")
+}
+
+// withUsers gives each event the user of the request of its kind that is nearest in time. A request without a
+// record has had no effect, and is left out.
 func (p *Past) withUsers(events []Event) []Event {
 	type match struct {
 		event, request int
@@ -108,13 +129,5 @@ func (p *Past) withUsers(events []Event) []Event {
 			hasUser[m.event], used[m.request] = true, true
 		}
 	}
-	since, _ := history.Reach(len(p.Ends), p.Spans)
-	for j, r := range p.Requests {
-		if !used[j] && r.Time >= since {
-			e := Event{Time: time.UnixMilli(r.Time), Command: r.Command, User: r.User, Client: r.Client}
-			events = append(events, e)
-		}
-	}
-	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
 	return events
 }

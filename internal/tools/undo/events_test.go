@@ -18,3 +18,12 @@ func TestEvents_AFlushWhoseRequestIsLostHasNoUser(t *testing.T) {
 		t.Errorf("the events are %+v", events)
 	}
 }
+
+func TestEvents_AFailedFlushIsNoEvent(t *testing.T) {
+	var past Past
+	past.Requests = []history.Request{{Time: 999, Command: "FLUSHALL", User: "ann"}, {Time: 2000, Command: "FLUSHALL"}}
+	events := past.withUsers([]Event{{ID: 1, Time: time.UnixMilli(1000), Command: "FLUSHALL"}})
+	if len(events) != 1 || events[0].User != "ann" {
+		t.Errorf("the events are %+v", events)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/history"
 )
 
@@ -30,7 +31,8 @@ func (t Target) excludes(partition int, r *history.Record) bool {
 
 // allows reports whether a base seems to be before the target.
 func (t Target) allows(b *history.Base) bool {
-	return b.Time <= t.time && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
+	early := b.Time <= t.time || mutant.On(mutant.FutureBase)
+	return early && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
 }
 
 // Plan says how to make a state. Its records have been read once.
@@ -39,15 +41,19 @@ type Plan struct {
 	// Time is that of the last write in the state; zero: it has none.
 	Time time.Time
 
-	past  *Past
-	bases map[int]history.Base // the other partitions begin with a split
+	// Unreadable has the errors of the bases that Write has replaced by others.
+	Unreadable []error
+
+	past   *Past
+	target Target
+	bases  map[int]history.Base // the other partitions begin with a split
 }
 
 // Plan finds the cut for a target. If the history does not reach it, the error is a *history.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	left := p.candidates(target)
 	for {
-		plan := &Plan{past: p, bases: left.newest()}
+		plan := &Plan{past: p, target: target, bases: left.newest()}
 		late, err := plan.cut(ctx, target)
 		if err != nil {
 			return nil, err
@@ -150,7 +156,7 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 			late = append(late, c.Partition)
 		}
 	}
-	if late != nil {
+	if late != nil || mutant.On(mutant.LateBase) {
 		return late, nil
 	}
 	if p.past.archive != nil {

@@ -59,6 +59,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"a child has no base": {1,
 			[][]*history.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
 			[]history.Base{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
+		"a base is after the target": {1,
+			[][]*history.Record{{write(1), write(30)}}, []history.Base{base(0, 2, 30, none)}, none, "0:1"},
 		"a gap before the base": {1,
 			[][]*history.Record{{nil, write(2), write(3), write(30)}}, []history.Base{base(0, 2, 2, none)}, none, "0:3"},
 		"a gap after the base": {1,

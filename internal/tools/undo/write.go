@@ -33,8 +33,38 @@ func (s *Selection) has(stored []byte) bool {
 }
 
 // Write writes the selected keys of the state as a backup. dir must be empty or missing, and stays so after
-// an error.
+// an error. If a base is damaged or its node is gone, Write makes a new plan without it, and begins again.
 func (p *Plan) Write(
+	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
+) (*backup.Manifest, error) {
+	for {
+		m, err := p.write(ctx, dir, only, o)
+		bad, ok := errors.AsType[*baseError](err)
+		if !ok || ctx.Err() != nil {
+			return m, err
+		}
+		past := *p.past
+		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b history.Base) bool {
+			return b.Cursor == bad.base.Cursor && b.Holder == bad.base.Holder
+		})
+		next, noOther := past.Plan(ctx, p.target)
+		if noOther != nil {
+			return nil, fmt.Errorf("%w; and without that base: %w", err, noOther)
+		}
+		next.Unreadable = append(p.Unreadable, bad)
+		*p = *next
+	}
+}
+
+// baseError says that a base cannot be read.
+type baseError struct {
+	base history.Base
+	error
+}
+
+func (e *baseError) Unwrap() error { return e.error }
+
+func (p *Plan) write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
 ) (*backup.Manifest, error) {
 	functions, err := p.past.Source.Functions(ctx)
@@ -84,7 +114,7 @@ func (w *writer) fromBase(ctx context.Context, base history.Base) error {
 	if base.Index > 0 {
 		f, err := w.past.Source.OpenBase(ctx, base)
 		if err != nil {
-			return err
+			return &baseError{base, err}
 		}
 		_, err = snapshot.LoadFile(f, func(m snapshot.Meta) (snapshot.Sink, error) {
 			if int(m.Group) != base.Partition+1 || m.Index != base.Index {
@@ -94,7 +124,7 @@ func (w *writer) fromBase(ctx context.Context, base history.Base) error {
 			return table.LoadAll, nil
 		})
 		if err != nil {
-			return err
+			return &baseError{base, err}
 		}
 	}
 	return w.replay(ctx, table, base.Cursor)

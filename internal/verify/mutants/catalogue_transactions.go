@@ -79,4 +79,8 @@ var acrossPartitions = []entry{
 		"server", "TestSecondStep_FindsEachChangeSinceTheFirst", false},
 	{mutant.TornHistory, "the records of a batch do not name each other", "recorder `Track.Apply`",
 		"../client", "TestFeed_HasWholeTransactionsAlsoAfterARestart", false},
+	{mutant.FutureBase, "a restore begins with a base after its target", "undo `Target.allows`",
+		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut", false},
+	{mutant.LateBase, "a restore keeps a base with a part of a later transaction", "undo `Plan.cut`",
+		"tools/undo", "TestPlan_ChoosesBasesBeforeTheCut", false},
 }

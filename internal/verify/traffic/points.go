@@ -26,11 +26,10 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 		t.Fatal(err)
 	}
 	events, err := past.Events(ctx)
-	first := slices.IndexFunc(events, func(e undo.Event) bool { return e.ID != 0 })
-	if first < 0 || events[first].Command != "FLUSHALL" || events[first].User != "default" {
+	if len(events) == 0 || events[0].Command != "FLUSHALL" || events[0].User != "default" {
 		t.Fatalf("traffic: the flush is not among %+v: %v", events, err)
 	}
-	state, err := checker.Restored(ctx, past, events[first].Before())
+	state, err := checker.Restored(ctx, past, events[0].Before())
 	if err == nil {
 		err = w.Check(state, w.Ended, time.Now())
 	}

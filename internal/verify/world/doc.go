@@ -96,6 +96,8 @@
 //	watches       a watcher sees each change once and in order, also when it continues from a position
 //	feed          the history, replayed, tears no transaction and ends with the data of the cluster. A change feed has
 //	              each transaction once and whole. Only the loss of a disk or a node causes a gap
+//	undo          with serial, and transfers of a bank: restore points, and states of the replayed history as a standby
+//	              shows them, are prefixes of a serial order. They have no later write, and lack no earlier one
 //	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key
 //	              that the policy protects. Copies count, so the keys that are left fit after a restart
 //	backups       a backup is complete or marked as incomplete, also after a power cut. It has all writes that were acknowledged

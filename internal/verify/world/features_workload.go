@@ -21,6 +21,7 @@ const (
 	featureScans        = "scans"
 	featureWatches      = "watches"
 	featureFeed         = "feed"
+	featureUndo         = "undo"    // only with serial
 	featureBackups      = "backups" // and a restore into a second cluster
 	featureCache        = "cache"   // and a small memory limit with eviction
 )
@@ -45,6 +46,7 @@ var workloadFeatures = []feature{
 	{featureScans, 7, ""},
 	{featureWatches, 6, "versions,databases"},
 	{featureFeed, 4, "versions"},
+	{featureUndo, 1, "versions"},
 	{featureBackups, 8, ""},
 	{featureCache, 8, "versions,settings,large,expiry,backups,serial,databases"},
 }
@@ -82,5 +84,7 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.EvictsNewest:       small + "-faults none -features cache",
 	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
 	mutant.TornHistory:        across + "-faults none -features feed",
+	mutant.FutureBase:         across + "-faults none -features serial,across,undo",
+	mutant.LateBase:           across + "-faults none -features serial,across,undo",
 	mutant.UnsyncedBackup:     small + "-faults none -features backups",
 }

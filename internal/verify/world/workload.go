@@ -41,6 +41,11 @@ func (w *World) startWorkloads(ctx context.Context) {
 		start(l)
 		return l
 	})
+	replayed := sync.OnceValue(func() *replay {
+		l := newReplay(w)
+		start(l)
+		return l
+	})
 	for _, name := range strings.Split(w.cfg.Features, ",") {
 		switch name {
 		case featureTransactions:
@@ -76,7 +81,11 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featureWatches:
 			start(&watches{ledger: book()})
 		case featureFeed:
-			start(newFeed(w))
+			start(newFeed(replayed()))
+		case featureUndo:
+			if w.cfg.uses(featureSerial) {
+				start(newPasts(replayed()))
+			}
 		case featureBackups:
 			w.workloads.backups = newBackups(book())
 			start(w.workloads.backups)

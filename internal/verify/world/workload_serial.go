@@ -39,6 +39,7 @@ func newSerial(w *World) *serial {
 		Lists:  2 + w.cfg.random("lists").IntN(7),
 		Now:    w.rec.Now,
 		Expiry: true,
+		Bank:   w.cfg.uses(featureUndo),
 		Scans:  w.cfg.uses(featureAcross),
 	})}
 	anyNode := func(port string) func(*user) string {

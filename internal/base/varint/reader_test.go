@@ -1,0 +1,31 @@
+package varint
+
+import (
+	"encoding/binary"
+	"math"
+	"testing"
+)
+
+func FuzzReader_ReadsWholeMessagesAndRefusesCutOnes(f *testing.F) {
+	f.Add(uint64(math.MaxUint64), int64(math.MinInt64), "key")
+	f.Add(uint64(0), int64(math.MaxInt64), "")
+	f.Add(uint64(128), int64(-1), "\xff")
+	f.Fuzz(func(t *testing.T, number uint64, signed int64, text string) {
+		message := binary.AppendVarint(binary.AppendUvarint([]byte{7}, number), signed)
+		message = append(binary.AppendUvarint(message, uint64(len(text))), text...)
+		for end := range len(message) + 1 {
+			r := Reader{Unread: message[:end]}
+			same := r.Byte() == 7 && r.Number() == number && r.Signed() == signed && string(r.Bytes()) == text
+			if whole := end == len(message); r.Failed == whole || whole && !same || len(r.Unread) > 0 {
+				t.Fatalf("%d bytes of %x: %+v", end, message, r)
+			}
+		}
+	})
+}
+
+func TestReader_RefusesNumbersAboveTheirLimit(t *testing.T) {
+	list, number := Reader{Unread: []byte{2, 0, 0, 0}}, Reader{Unread: []byte{2}}
+	if list.Count(2) != 0 || !list.Failed || number.AtMost(1) != 0 || !number.Failed {
+		t.Errorf("%+v, %+v", list, number)
+	}
+}

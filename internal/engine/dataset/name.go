@@ -1,0 +1,29 @@
+package dataset
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// NameOf returns the name of a request's command. A script is named by the first digits of its SHA-1.
+func NameOf(r *request.Request) string {
+	const digits = 8
+	if r.Form != request.Single || len(r.Commands) == 0 {
+		return "transaction"
+	}
+	c := r.Commands[0]
+	name := strings.ToUpper(c.Spec.FullName())
+	switch {
+	case !request.IsScript(c.Spec):
+		return name
+	case strings.HasPrefix(name, "FCALL"):
+		return fmt.Sprintf("function %.64s", c.Args[1])
+	case strings.HasPrefix(name, "EVALSHA"):
+		return "script " + strings.ToLower(string(c.Args[1][:min(len(c.Args[1]), digits)]))
+	}
+	sum := sha1.Sum(c.Args[1])
+	return fmt.Sprintf("script %x", sum[:digits/2])
+}

@@ -1,0 +1,197 @@
+//go:build faketime
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/history/redo"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// replay is a workload that replays the history of the cluster, with the writes of all other workloads, on tables
+// of its own, as a standby does. These must end with the cluster's data.
+type replay struct {
+	*user
+	source  *client.History
+	merger  *history.Merger
+	applier *redo.Applier
+	tables  map[int]*store.Table
+	lost    bool // no node has the next records
+	stop    context.CancelFunc
+	// observers are called after each transaction. An error fails the run.
+	observers []func() error
+}
+
+func newReplay(w *World) *replay {
+	l := &replay{user: w.newUser("replay", 1), applier: redo.NewApplier(types.Table()), tables: map[int]*store.Table{}}
+	var start history.Position
+	for number := range w.cfg.Partitions {
+		start = append(start, history.Cursor{Partition: number})
+		l.tables[number] = store.New(store.Options{Stripes: 1})
+	}
+	l.source = &client.History{Client: l.client, Wait: time.Second}
+	l.merger = history.NewMerger(start)
+	return l
+}
+
+func (l *replay) run(context.Context) {
+	reading, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	go func() { l.lost = l.w.readerEnded(reading, history.Follow(reading, l.source, l.merger, l.apply, nil)) }()
+}
+
+// mayLoseHistory reports whether the last copy of a record can be lost with its disk or node, or be deleted by a
+// wrong clock.
+func (w *World) mayLoseHistory() bool {
+	return slices.ContainsFunc([]string{kindDisk, kindFull, kindDamage, kindDescriptors}, w.has) ||
+		slices.ContainsFunc([]string{featureMembers, featureWiped, featureWrongClock}, w.cfg.uses) || w.skew != skew{}
+}
+
+// readerEnded checks the reason why a reader of the history has ended, and reports whether that is a gap.
+func (w *World) readerEnded(ctx context.Context, err error) (gap bool) {
+	switch {
+	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
+	case errors.Is(err, client.ErrCompacted) && w.mayLoseHistory():
+		w.happened("feed: gaps")
+		return true
+	default:
+		w.fail("a reader of the history ends: %v", err)
+	}
+	return false
+}
+
+// apply applies a transaction to the tables.
+func (l *replay) apply(t *history.Transaction) error {
+	l.w.happened("feed: transactions")
+	for _, part := range t.Parts {
+		if err := l.applier.Apply(l.tables[part.Partition], part.Record); err != nil {
+			return err
+		}
+		if part.Split.At != 0 {
+			l.split(l.tables[part.Partition], part.Split)
+		}
+	}
+	if t.Partial {
+		return fmt.Errorf("at %v, it has half of a transaction", l.merger.Position())
+	}
+	for _, observe := range l.observers {
+		if err := observe(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// find returns a copy of a key in the tables.
+func (l *replay) find(key string) (e backup.Entry, found bool) {
+	for _, table := range l.tables {
+		withEntry(table, []byte(key), func(_ *store.Stripe, _ uint64, stored *store.Entry) {
+			e = backup.Entry{Key: []byte(key), Value: bytes.Clone(stored.Value), Typed: stored.Kind != store.KindString}
+			if e.Typed {
+				e.Value = types.Table().Dump(stored)
+			}
+			found = true
+		})
+	}
+	return e, found
+}
+
+// withEntry calls f if a table has a key.
+func withEntry(t *store.Table, key []byte, f func(s *store.Stripe, h uint64, e *store.Entry)) {
+	h := t.Hash(key)
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	var e store.Entry
+	if s.Find(h, key, &e) {
+		f(s, h, &e)
+	}
+}
+
+func keysOf(t *store.Table) (keys [][]byte) {
+	image := t.Image()
+	defer image.Close()
+	for some := image.Next(nil); len(some) > 0; some = image.Next(some[:0]) {
+		for i := range some {
+			keys = append(keys, bytes.Clone(some[i].Key))
+		}
+	}
+	return keys
+}
+
+func (l *replay) split(parent *store.Table, split history.Split) {
+	child := store.New(store.Options{Stripes: 1})
+	l.tables[split.Into] = child
+	for _, key := range keysOf(parent) {
+		if ring.Slot(key) < split.At {
+			continue
+		}
+		withEntry(parent, key, func(s *store.Stripe, h uint64, e *store.Entry) {
+			to := child.Stripe(0)
+			to.Lock()
+			to.PutCopy(child.Hash(key), key, e, store.Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind})
+			to.Unlock()
+			s.Delete(h, key)
+		})
+	}
+}
+
+func (l *replay) check(ctx context.Context) {
+	defer l.stop()
+	l.w.eventually(ctx, "the replayed history", func() error {
+		if l.lost || len(l.w.result.Broken) > 0 {
+			return nil
+		}
+		want, err := scanAll(ctx, l.client, 1000, 0)
+		if err == nil {
+			err = l.compare(want)
+		}
+		if err == nil {
+			l.w.happened("feed: replays compared")
+		}
+		return err
+	})
+}
+
+// compare returns an error unless the tables have the entries of a scan. Keys that may have expired do not count.
+func (l *replay) compare(want map[string]client.Entry) (err error) {
+	for number := range len(l.tables) {
+		table := l.tables[number]
+		for _, key := range slices.CompactFunc(keysOf(table), bytes.Equal) {
+			withEntry(table, key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
+				w, found := want[string(key)]
+				value := e.Value
+				if e.Kind != store.KindString {
+					value = types.Table().Dump(e)
+				}
+				expiresAt := time.UnixMilli(e.ExpireAt)
+				switch {
+				case !found && e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second:
+				case !found || w.Version != e.Version || !bytes.Equal(w.Value, value) ||
+					e.ExpireAt != 0 && !w.ExpiresAt.Equal(expiresAt):
+					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v", key, e.Version, value, w)
+				default:
+					w.Key = "" // compared
+					want[string(key)] = w
+				}
+			})
+		}
+	}
+	for key, e := range want {
+		if e.Key != "" && err == nil {
+			return fmt.Errorf("it lacks %q, and is at %v", key, l.merger.Position())
+		}
+	}
+	return err
+}
