@@ -101,6 +101,7 @@ func TestRollingUpgrade_TransactionsAcrossPartitionsBeginWithTheLastNode(t *test
 		t.Fatal("the keys are in one partition")
 	}
 	oldRouter, newRouter := startOlderRouter(t, c), startRouter(t, c).Addr()
+	awaitReply(t, newRouter, "EXISTS a b\r\n", ":0") // its first refusal shows the router that there is no coordinator
 	var counters []*counter
 	for i, addr := range []string{oldRouter, newRouter} {
 		counters = append(counters,

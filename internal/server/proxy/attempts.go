@@ -272,7 +272,7 @@ func (p *part) Run() {
 			f.conn.rememberSource(cmd)
 		}
 	}
-	if !p.divides {
+	if !p.divides && !p.refusedInAdvance() {
 		p.send()
 	}
 	switch {

@@ -86,7 +86,8 @@ func (c *Conn) newCommand(r *request.Request, slots *ring.Table) *forward {
 		f.keys = append(f.keys, maphash.Bytes(keySeed, keys.At(i)))
 	}
 	f.ownDeadline = spec.Kind == command.KindEngine
-	f.onWorker = len(f.keys) == 0
+	f.probes = f.parts[0].across() && spec.Merge != command.MergeNone && c.cluster.noCoordinator.Load()
+	f.onWorker = len(f.keys) == 0 || f.probes
 	return f
 }
 

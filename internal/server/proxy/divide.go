@@ -43,6 +43,37 @@ func (p *part) scattered() bool {
 		string(p.reply.Body) == refusal.Text
 }
 
+// refusedInAdvance asks with a read whether the cluster still refuses the keys of a write, and takes that
+// refusal as the reply. The write itself must not ask: if a restart broke its connection, its outcome would
+// be unknown, and it could no longer be divided.
+func (p *part) refusedInAdvance() bool {
+	f := p.forward
+	if !f.probes || p.doubt {
+		return false
+	}
+	cmd, err := f.conn.commandOf(p.req.Body, nil)
+	if err != nil {
+		return false
+	}
+	pieces := Divide(cmd.Spec, cmd.Args, f.conn.Slots())
+	if len(pieces) < 2 {
+		return false
+	}
+	probe := part{forward: f, partition: p.partition}
+	probe.req.Op = wire.OpCommand
+	probe.req.OpFlags = wire.CommandReads
+	probe.req.Body = CommandBody(f.proto, [][]byte{[]byte("EXISTS"), pieces[0].Args[1], pieces[1].Args[1]})
+	probe.send()
+	if probe.executed() {
+		f.conn.cluster.noCoordinator.Store(false)
+	}
+	if !probe.scattered() {
+		return false
+	}
+	p.reply, p.err = probe.reply, nil
+	return true
+}
+
 // sendInPieces divides a scattered part, and joins the replies. If the command cannot be divided, the
 // refusal stays.
 func (p *part) sendInPieces() {
@@ -53,6 +84,7 @@ func (p *part) sendInPieces() {
 	if err != nil || cmd.Spec.Merge == command.MergeNone {
 		return
 	}
+	c.cluster.noCoordinator.Store(true)
 	pieces := Divide(cmd.Spec, cmd.Args, c.Slots())
 	for len(pieces) == 1 { // the table of slots here is up to a second older than a split
 		if time.Now().After(f.deadline) || c.ctx.Err() != nil {

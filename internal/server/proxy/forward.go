@@ -34,6 +34,7 @@ type forward struct {
 	ownDeadline bool
 	// onWorker is set if the connection's goroutine must not make the attempts.
 	onWorker bool
+	probes   bool // the worker begins with refusedInAdvance
 	// sessionReads is set for a RESP client at the level SessionReads.
 	sessionReads bool
 
