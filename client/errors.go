@@ -52,6 +52,8 @@ var (
 	ErrMemoryLimit error = &sentinel{Status(wire.MemoryLimit), "memory limit reached"}
 	// ErrNoSpace: the server's disk is full. Nothing was changed.
 	ErrNoSpace error = &sentinel{Status(wire.NoSpace), "no space on the server's disk"}
+	// ErrReadOnly: the cluster is a standby. Nothing was changed.
+	ErrReadOnly error = &sentinel{Status(wire.ReadOnly), "the cluster is a standby"}
 	// ErrTimeout: the deadline passed before a read was answered, or before a write was executed. The write
 	// has not taken effect.
 	ErrTimeout error = &sentinel{Status(wire.Timeout), "timed out"}

@@ -144,6 +144,7 @@ var commandStatus = []struct {
 	{"CLUSTERDOWN", wire.Unavailable},
 	{"LOADING", wire.Loading},
 	{"MISCONF", wire.NoSpace},
+	{"READONLY", wire.ReadOnly},
 	{"NOAUTH", wire.Unauthenticated},
 	{"WRONGPASS", wire.Unauthenticated},
 }

@@ -52,6 +52,7 @@ func (n *Node) Facts() admin.Facts {
 			Evicted:    st.Evicted,
 			Watched:    st.Watched,
 			WatchBytes: st.WatchBytes,
+			StandbyLag: st.StandbyLag,
 		},
 		Memory:  admin.Memory{UsedBytes: st.UsedBytes, LimitBytes: st.LimitBytes, RefusedWrites: st.Refused},
 		Log:     logFacts(&st.Log),

@@ -153,7 +153,11 @@ func TestRoles_AllowEachCommandByWhatItCanDo(t *testing.T) {
 		}
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
 			err := u.Permit(spec, args, 0)
-			if (err == nil) != (role >= cmp.Or(least[spec.Access], Admin)) {
+			needs := cmp.Or(least[spec.Access], Admin)
+			if spec.Name == "replay" { // it counts as a write, because it would flood the audit log
+				needs = Admin
+			}
+			if (err == nil) != (role >= needs) {
 				t.Errorf("%s: %q: %v", role, args, err)
 			}
 		})

@@ -86,6 +86,7 @@ func (a *Applier) Apply(t *store.Table, index uint64, entry []byte, sink Sink) e
 	a.table = t
 	a.now = a.h.stamp
 	a.refused = false
+	a.flushed, a.swapped = false, false
 	a.entry, a.counts = entry, false
 	switch {
 	case a.h.count == 1:
@@ -226,7 +227,6 @@ func (a *Applier) several(t *store.Table, ops []byte) error {
 		stripes = 0
 	}
 	t.LockMask(stripes)
-	a.flushed, a.swapped = false, false
 	a.refused = a.refuse || conditional && !a.holds(t, ops) && !mutant.On(mutant.UncheckedCommit)
 	for i := range int(a.h.count) {
 		ops, _ = a.op.decode(ops) // the first pass has checked this

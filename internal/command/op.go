@@ -247,7 +247,7 @@ func AppendCall(dst []byte, args [][]byte) []byte {
 }
 
 // AppendTime appends an op that changes nothing. The ops after it are executed as if the time was
-// now, in unix ms, which must not be after the entry's stamp. A script uses it, because its
+// now, in unix ms, which only on a standby may be after the entry's stamp. A script uses it, because its
 // commands have had their results before their entry gets a stamp.
 func AppendTime(dst []byte, now int64) []byte {
 	return binary.LittleEndian.AppendUint64(append(dst, opTime, 0), uint64(now))

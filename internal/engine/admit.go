@@ -247,7 +247,7 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 	spec := r.Commands[0].Spec
 	awaits := r.Frame != nil && r.Frame.OpFlags&wire.CommandAwait != 0
 	hasKeys := request.RoleInTransaction(spec) == request.OnData && spec.Keyed()
-	return !awaits && !isWatch(r) && (hasKeys || spec == migrate)
+	return !awaits && !isWatch(r) && (hasKeys || spec == migrate || r.IsReplay())
 }
 
 // locate finds the one partition of a request in a cluster, and checks that this node leads it. A

@@ -149,6 +149,8 @@ func (c *Conn) chooseForCommand(r *request.Request, cmd *request.Command) strate
 		return strategyDirect
 	case request.IsScript(spec):
 		return strategyScript
+	case r.IsReplay():
+		return strategyOptimistic
 	}
 	return strategyOther
 }

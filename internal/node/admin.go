@@ -32,6 +32,9 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 	if n.cluster == nil {
 		return nil, ErrNotClustered
 	}
+	if r.Op == wire.AdminStandby {
+		return n.adminStandby(ctx, &r)
+	}
 	return n.admin.execute(ctx, &r)
 }
 

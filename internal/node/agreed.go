@@ -22,6 +22,7 @@ const (
 	versionAcross  = 13 // package engine: requests across partitions
 	versionGrowth  = 14 // up to ring.MaxPartitions partitions, and splits that copy first
 	versionFlushed = 15 // package command, AppendFlushed
+	versionStandby = 15 // meta.SettingStandby
 )
 
 // settingAgreed is the highest protocol version that all members support, as stored in the meta group. Only

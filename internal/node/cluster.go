@@ -190,6 +190,7 @@ const (
 	callWrites          = 12 // the node's recent wire.TransactionCounts
 	callSplitReady      = 13 // has the node copied the keys for a split? See split_copy.go
 	callUsage           = 16 // the node's usageReport
+	callStandby         = 17 // see standbyCall
 )
 
 // openCluster starts to listen for peers.
@@ -292,7 +293,7 @@ func newClusterParts(n *Node, boot uint64) clusterParts {
 	parts.groups = &groups{cluster: c, files: n.files, now: &n.now, splitter: parts.splitter}
 	parts.splitter.groups, parts.splitter.requests = parts.groups, parts.requests
 	crossings := &parts.transactions.Crossings
-	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, crossings}}
+	parts.admin = &admin{c, &statusCollector{c, parts.sender, parts.receiver, &n.sweeper.clockJumps, &n.standby, crossings}}
 	c.sharding = newSharding(c, parts.admin.status)
 	parts.sharding = c.sharding
 	return parts
@@ -469,7 +470,11 @@ func (n *Node) setUpGroups(ctx context.Context) error {
 	if err := n.groups.restore(ctx, recovered); err != nil {
 		return err
 	}
-	n.meta.changed = n.cluster.metaChanged
+	n.meta.changed = func() {
+		n.standby.update(n.meta.view.Load())
+		n.cluster.metaChanged()
+	}
+	n.standby.update(n.meta.view.Load())
 	n.cluster.publishUsers() // before the node is ready; the next change of the meta state needs a majority
 	n.sharding.metaChanged()
 	if n.clustered.Load() {

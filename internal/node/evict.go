@@ -76,7 +76,8 @@ func (n *Node) SetEviction(name string) {
 	n.evictor.notify() // the limit may be lower, too
 }
 
-func (e *evictor) enabled() bool { return e.policy.Load() != nil }
+// enabled is false on a standby, which deletes only what its source deletes.
+func (e *evictor) enabled() bool { return e.policy.Load() != nil && !e.n.standby.on.Load() }
 
 // canEvict reports whether a write can expect eviction to free memory.
 func (e *evictor) canEvict() bool { return e.enabled() && !e.exhausted.Load() }

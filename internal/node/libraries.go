@@ -64,9 +64,14 @@ func (c *cluster) awaitCurrent(ctx context.Context) error {
 // SetLibraries replaces the function libraries, if seen is still the result of Libraries. It
 // returns when all reachable nodes have the new libraries. They are as durable as the list of
 // members. by identifies the write of a session, which takes effect only once; nil: the client will
-// not repeat it.
-func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libraries, all []Library) error {
-	op := &meta.SetLibraries{Libraries: all}
+// not repeat it. replayed is as Part.Replayed.
+func (n *Node) SetLibraries(
+	ctx context.Context, by *command.Session, seen *Libraries, all []Library, replayed bool,
+) error {
+	if replayed && !n.standby.on.Load() { // older nodes could not read the command
+		return errNoStandby
+	}
+	op := &meta.SetLibraries{Libraries: all, Replayed: replayed}
 	if seen != nil {
 		op.Seen = seen.Revision
 	}
@@ -90,6 +95,9 @@ func (n *Node) SetLibraries(ctx context.Context, by *command.Session, seen *Libr
 	}
 	if err != nil {
 		return &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
+	}
+	if result.Code != meta.OK && !replayed && n.meta.view.Load().Standby() {
+		return ErrReadOnly
 	}
 	if err = libraryError(result); err == nil {
 		n.cluster.awaitLibraries(ctx, n.meta.view.Load().Libraries)

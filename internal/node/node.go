@@ -118,6 +118,7 @@ type Node struct {
 	solo         soloWriter
 	sweeper      sweeper
 	evictor      evictor
+	standby      standby
 	// observation reports changes of keys to the server.
 	observation store.Observation
 

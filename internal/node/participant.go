@@ -50,6 +50,7 @@ var ErrClockBehind = errors.New("the clock of a partition's leader is more than 
 func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(txn.Answer, error)) error {
 	now := n.Now()
 	var body []byte
+	replayed := false
 	prepare, prepares := m.(*txn.Prepare)
 	if prepares && len(prepare.Body) > 0 {
 		body = prepare.Body
@@ -57,6 +58,7 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 		if err != nil {
 			return fmt.Errorf("batch %v, partition %d: %w", prepare.ID, p.Number, err)
 		}
+		replayed = parts.Time == ReplayTime
 		if parts.Time-now > monoclock.Tolerance {
 			return ErrClockBehind
 		}
@@ -74,6 +76,9 @@ func (n *Node) Participate(p *Partition, m txn.Message, hold *Hold, done func(tx
 		return wal.ErrBusy // it is about to become a Raft group
 	case !prepares:
 		return n.requests.proposeUnlimited(p, now, entry, &messageWaiter{done: done})
+	}
+	if err := n.standby.admit(replayed); err != nil && body != nil { // a barrier has none
+		return err
 	}
 	if err := checkHolds([]Part{{Partition: p, Hold: hold}}); err != nil {
 		return err

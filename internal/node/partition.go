@@ -62,6 +62,7 @@ type Partition struct {
 	clientBytes      clientBytes // changed under mu: see countClientBytes
 	nodeClientMemory *clientMemory
 	backups          *backups
+	standby          *standby
 
 	positions positions // log positions that replies wait for
 

@@ -28,6 +28,7 @@ func (n *Node) makePartitions(count int) {
 	n.partitions = make([]*Partition, count)
 	for i := range n.partitions {
 		p := &Partition{
+			standby:          &n.standby,
 			Number:           i,
 			Table:            tables.unused,
 			tables:           tables,

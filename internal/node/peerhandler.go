@@ -111,6 +111,8 @@ func (h *peerHandler) Call(ctx context.Context, from ring.NodeID, kind uint8, bo
 		return n.handleFlush(ctx, body, true)
 	case callChangeDatabases:
 		return n.handleChange(ctx, body)
+	case callStandby:
+		return n.handleStandby(ctx, body)
 	case callLibraries:
 		return nil, n.cluster.handleLibraries(ctx, body)
 	}

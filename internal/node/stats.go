@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -33,6 +34,8 @@ type Stats struct {
 	Snapshot   nodeapi.SnapshotStatus `json:"snapshot"`
 	Cluster    *ClusterStats          `json:"cluster"` // nil: no peer address
 	History    *HistoryStats          `json:"history"` // nil: the node records none, or is not ready
+	// StandbyLag is in seconds; nil: the cluster is no standby.
+	StandbyLag *float64 `json:"standby_lag_seconds,omitempty"`
 }
 
 // Stats returns the statistics. It is fast enough to be called every second.
@@ -52,6 +55,9 @@ func (n *Node) Stats() Stats {
 		Evicted:    n.evictor.evicted.Load(),
 		Snapshot:   n.SnapshotStatus(),
 		Cluster:    n.ClusterStats(),
+	}
+	if s := n.standby.status(); s != nil {
+		st.StandbyLag = new(float64(max(n.Now()-cmp.Or(s.CompleteMs, n.startedAt.UnixMilli()), 0)) / 1000)
 	}
 	if !st.Ready {
 		return st // Load is still using the tables and the log

@@ -22,6 +22,7 @@ type statusCollector struct {
 	sender     *snapshotSender
 	receiver   *snapshotReceiver
 	clockJumps *atomic.Uint64 // of the node
+	standby    *standby
 	crossings  *Crossings
 }
 
@@ -221,6 +222,7 @@ func (c *statusCollector) collect(ctx context.Context) *wire.ClusterStatus {
 	}
 	s.History = historyStatus(len(s.Partitions), spans)
 	s.Archive = archiveStatus(view, s, reports)
+	s.Standby = c.standby.status()
 	s.MovesWaiting = meta.Waiting(view)
 	s.Splits = splitStatus(view, reports)
 	return s

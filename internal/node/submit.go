@@ -41,13 +41,16 @@ func (n *Node) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos u
 	if err := n.admit(); err != nil {
 		return 0, err
 	}
+	parts := [...]Part{{Partition: p, Entry: entry, Sink: sink}}
+	if err := n.standby.admitPart(&parts[0]); err != nil {
+		return 0, err
+	}
 	if p.hold != nil {
 		return 0, p.hold.refuseWrite()
 	}
 	if p.mode.Load() != modeSolo {
 		return 0, n.requests.propose(p, now, entry, large, sink)
 	}
-	parts := [...]Part{{Partition: p, Entry: entry, Sink: sink}}
 	if err := n.limit.admitSolo(parts[:]...); err != nil {
 		return 0, err
 	}
@@ -60,6 +63,7 @@ type Part struct {
 	Entry     []byte // each part needs its own, because each gets its own time stamp
 	Sink      Waiter
 	Hold      *Hold       // if it is no longer valid, the error is ErrCheckFailed; may be nil
+	Replayed  bool        // it comes from the source of a standby
 	own       bool        // an internal entry that helps to free space: it may use the log's reserve
 	lock      *sync.Mutex // locked by submitAll
 }
@@ -93,6 +97,9 @@ func (n *Node) submitAll(now int64, parts []Part, alone bool) (pos uint64, err e
 		pending.run(&n.solo)
 	}()
 	if err := n.admit(); err != nil || len(parts) == 0 {
+		return 0, err
+	}
+	if err := n.standby.admitPart(&parts[0]); err != nil {
 		return 0, err
 	}
 	if err := checkHolds(parts); err != nil {

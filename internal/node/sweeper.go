@@ -118,13 +118,14 @@ func (r *rest) skips(absent bool) bool {
 func (s *sweeper) sweep(p *Partition, clockEntryAt *time.Time, began time.Time) {
 	n := s.n
 	now := n.Now()
+	due := n.standby.expiryTime(now)
 	p.mu.Lock()
 	limit := p.sweepable.limit(n, p)
-	stale := p.group.LogTime().Ahead(now) && p.Locks() == nil || p.group.NeedsPurge(now)
+	stale := p.group.LogTime().Ahead(now) && p.Locks() == nil || p.group.NeedsPurge(due)
 	p.countClientBytes() // the replica may have been loaded, replaced or removed
 	p.mu.Unlock()
 	p.endReservations(func() { p.reserved.expire(&n.limit, n.Now(), p.leads()) })
-	swept := p.sweepTable(limit, now)
+	swept := p.sweepTable(limit, due)
 	s.expired.Add(uint64(swept.Removed))
 	s.removeWatched(p, now, swept.Kept)
 	s.sweepFields(p, now)
@@ -188,7 +189,7 @@ func (s *sweeper) sweepFields(p *Partition, now int64) {
 	if !n.Leads(p) {
 		return
 	}
-	found, fields := p.Table.ExpiredFields(now, sweepBatch)
+	found, fields := p.Table.ExpiredFields(n.standby.expiryTime(now), sweepBatch)
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return fields > 0 && bytes.Equal(key, found) })
 	for range min((fields+command.ExpiredAtOnce-1)/command.ExpiredAtOnce, fieldWrites) {
 		keys = append(keys, found)

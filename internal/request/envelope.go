@@ -48,7 +48,7 @@ const BundleName = "exec"
 
 // IsEnvelope reports whether a command is VEGA EXEC, VEGA COMMIT or VEGA AS.
 func IsEnvelope(spec *command.Spec) bool {
-	return spec.Kind == command.KindEngine && spec.Parent != nil && spec.Keyed()
+	return spec.Kind == command.KindEngine && spec.Parent != nil && spec.Keyed() && !isReplay(spec)
 }
 
 // Unwrap replaces a Single request whose command IsEnvelope with the request inside.

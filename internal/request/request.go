@@ -221,6 +221,11 @@ func IsScript(spec *command.Spec) bool {
 	return spec.Kind == command.KindEngine && spec.Group == "scripting" && spec.Keyed()
 }
 
+// IsReplay reports whether the request is a VEGA REPLAY.
+func (r *Request) IsReplay() bool { return r.Form == Single && isReplay(r.Commands[0].Spec) }
+
+func isReplay(spec *command.Spec) bool { return spec.Parent != nil && spec.Name == "replay" }
+
 // MayWrite reports whether a command can change data.
 func MayWrite(spec *command.Spec) bool {
 	return spec.Flags&command.FlagWrite != 0 || IsScript(spec) && spec.Flags&command.FlagReadOnly == 0

@@ -14,6 +14,9 @@ import (
 // Every command passes it or CheckIn, whether it arrives alone, in a transaction or in a script.
 // maxValue is the setting max-value-bytes.
 func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error {
+	if spec.Kind == command.KindEngine && isReplay(spec) && !r.Rights().MayAdmin() { // its ops pass no check
+		return ErrKeyDenied
+	}
 	if r.User != nil && !r.User.PermitsAtOnce(spec, args) {
 		db := r.Database
 		if r.Form == Transaction || r.Form == AllOrNothing {

@@ -41,7 +41,7 @@ func newWorld(t testing.TB) *world {
 	w.nets = strings.NewReplacer("10.0.0.", fmt.Sprintf("127.%d.%d.", a, b), "10.1.0.", fmt.Sprintf("127.%d.%d.", a, b+1))
 	w.makeStandIns()
 	w.serveSystemctl()
-	for _, machine := range []string{operator, "db1", "db2", "db3", "db4", "other"} {
+	for _, machine := range []string{operator, "db1", "db2", "db3", "db4", "other", "standby"} {
 		w.install(machine)
 	}
 	t.Cleanup(w.stopAll)

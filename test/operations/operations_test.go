@@ -81,7 +81,12 @@ var steps = map[string]step{
 	}, after: func(p *player) {
 		p.sh(operator, "vega-client cluster backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
-	"Restore": {before: func(p *player) { p.startOther() }},
+	"Restore": {before: func(p *player) { p.startOther("other", "10.1.0.1") }},
+	"A standby cluster": {before: func(p *player) { p.startOther("standby", "10.1.0.2") }},
+	"After the loss of a site": {before: func(p *player) { p.w.kill("standby") }, after: func(p *player) {
+		p.sh(operator, "until grep -q promoted follow.log && grep -q promoted back.log; do sleep 0.1; done")
+		p.sh(operator, "test $(vega-client exists key-1 key-2000 city | tr -dc 0-9) = 2")
+	}},
 	"Check and repair": {
 		on:     "db1",
 		before: func(p *player) { p.w.must(p.w.stop("db1", "vega-server.service")) },
@@ -242,12 +247,12 @@ func (p *player) addNode(n string) {
 	p.w.learnIDs()
 }
 
-// startOther starts a single node at 10.1.0.1 with the users and CA of the cluster.
-func (p *player) startOther() {
-	p.sh(operator, `vega-server certs certs other=10.1.0.1
-ssh other mkdir -p /etc/systemd/system/vega-server.service.d
-scp certs/other/* users.toml other:/etc/vegadb/
-sed 's/10.0.0.2/10.1.0.1/; /VEGA_JOIN/d' vega-server-cluster.conf | ssh other 'cat > /etc/systemd/system/vega-server.service.d/cluster.conf'
-ssh other systemctl start vega-server
-until vega-client --addr 10.1.0.1:8342 ping; do sleep 0.1; done`)
+// startOther starts a single node with the users and CA of the cluster.
+func (p *player) startOther(machine, address string) {
+	p.sh(operator, fmt.Sprintf(`vega-server certs certs %s=%s
+ssh %[1]s mkdir -p /etc/systemd/system/vega-server.service.d
+scp certs/%[1]s/* users.toml %[1]s:/etc/vegadb/
+sed 's/10.0.0.2/%[2]s/; /VEGA_JOIN/d' vega-server-cluster.conf | ssh %[1]s 'cat > /etc/systemd/system/vega-server.service.d/cluster.conf'
+ssh %[1]s systemctl start vega-server
+until vega-client --addr %[2]s:8342 ping; do sleep 0.1; done`, machine, address))
 }

@@ -64,6 +64,7 @@ func Cluster() []Row {
 		joinRow(),
 		splitRow(),
 		dialsRow(),
+		standbyRow(),
 	}
 }
 

@@ -67,6 +67,9 @@ func (v *view) summaryText(s style, h status.Health) string {
 	if st.Archive != nil {
 		fmt.Fprintf(&out, "  %s\n", status.Archive(st.Archive))
 	}
+	if st.Standby != nil {
+		fmt.Fprintf(&out, "  %s\n", status.Standby(st.Standby, time.UnixMilli(st.TimeMs)))
+	}
 	for _, r := range h.Reasons {
 		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)
 	}

@@ -262,6 +262,8 @@ func hint(err error, code int) string {
 		return "delete entries, wait until they expire, or raise the server's --memory-limit"
 	case errors.Is(err, client.ErrNoSpace):
 		return "free space on the server's disk; then writes work again"
+	case errors.Is(err, client.ErrReadOnly):
+		return "write to its source, or make it the primary with vega-client promote"
 	case errors.Is(err, client.ErrTooLarge):
 		return "vega-server --help lists the limits: --max-value-bytes and others"
 	}

@@ -58,7 +58,7 @@ type feedCommand struct {
 }
 
 func transactionJSON(t *client.Transaction, position string) feedLine {
-	line := feedLine{Time: t.Time.UTC().Format("2006-01-02T15:04:05.000Z07:00"), Position: position}
+	line := feedLine{Time: preciseTime(t.Time), Position: position}
 	for _, c := range t.Commands {
 		out := feedCommand{TimeMs: c.Time.UnixMilli()}
 		if c.Database >= 0 {

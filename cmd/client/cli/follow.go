@@ -91,7 +91,7 @@ func (a *app) followCommand() *cobra.Command {
 	var sample int
 	cmd := &cobra.Command{
 		Use:   "follow URL",
-		Short: "Copy a running Redis or Valkey and all its writes",
+		Short: "Copy a running Redis, Valkey or VegaDB and all its writes",
 		Long: `Copy all data of a running Redis or Valkey to VegaDB, and then repeat each of its writes, until
 Ctrl-C or the switch-over. The old server sees a replica; nothing changes for its clients. URL is
 redis://user:password@host:port, or rediss:// with TLS; the password can also be in the variable
@@ -106,14 +106,33 @@ The switch-over, with the same URL while another vega-client follows:
   2. waits until VegaDB has everything,
   3. lets the old server refuse writes, so that none can get lost, and ends following.
 
-If keys or commands were left out, it names them and changes nothing, unless --force is given.`,
+If keys or commands were left out, it names them and changes nothing, unless --force is given.
+
+With vega://user:password@host:port the source is another VegaDB, and this one becomes its standby:
+it refuses writes, and shows only whole transactions. Both users need the role admin. --switch
+exchanges the roles; if the source is lost, use vega-client promote. --json prints the lag each second.`,
 		Example: `  vega-client follow redis://old:6379
   vega-client follow redis://old:6379 --verify
-  vega-client follow redis://old:6379 --switch`,
+  vega-client follow redis://old:6379 --switch
+  vega-client --addr standby:8342 follow vega://first:8342`,
 		Args: exactly("URL"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if switching.Force && !change {
 				return usagef("--force needs --switch")
+			}
+			if isVegaURL(args[0]) {
+				if verify || switching.Force {
+					return usagef("--verify and --force are for a Redis or Valkey")
+				}
+				from, to, err := a.openBoth(cmd.Context(), args[0], &source)
+				if err != nil {
+					return err
+				}
+				defer from.Close()
+				if change {
+					return a.switchClusters(cmd.Context(), from, to, switching.Pause)
+				}
+				return a.followCluster(cmd.Context(), from, to, replace)
 			}
 			server, err := a.source(args[0], &source)
 			if err != nil {

@@ -75,7 +75,7 @@ the lines of standard input as commands.`,
 	for group, commands := range map[string][]*cobra.Command{
 		groupData: {a.scanCommand(), a.changesCommand(), a.casCommand()},
 		groupBulk: {
-			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(),
+			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.promoteCommand(),
 			a.leadCommand(), a.benchCommand(), a.checkCommand(),
 		},
 		groupServer: {a.clusterCommand(), a.statsCommand(), a.versionCommand(), a.licensesCommand()},

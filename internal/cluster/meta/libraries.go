@@ -23,12 +23,17 @@ type Library struct {
 type SetLibraries struct {
 	Seen      uint64    `json:"seen"`      // revision of the present libraries; 0: there were never any
 	Libraries []Library `json:"libraries"` // ascending by name
+	// Replayed is set if they are those of a standby's source. A standby takes no others.
+	Replayed bool `json:"replayed,omitempty"`
 }
 
 // Type is "set-libraries".
 func (c *SetLibraries) Type() string { return "set-libraries" }
 
 func (c *SetLibraries) apply(s *State) (bool, Result) {
+	if c.Replayed != s.Standby() {
+		return false, refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")
+	}
 	if seen := s.Libraries; seen == nil && c.Seen != 0 || seen != nil && c.Seen != seen.Revision {
 		return false, refuse(Stale, "another client has changed the function libraries; try again")
 	}

@@ -79,6 +79,12 @@ func (s *State) Setting(key string) string {
 	return ""
 }
 
+// SettingStandby is set while the cluster is a standby.
+const SettingStandby = "standby"
+
+// Standby reports whether the cluster refuses the writes of clients.
+func (s *State) Standby() bool { return s.Setting(SettingStandby) != "" }
+
 // SetUsers replaces the users of the whole cluster by those of a users file. "" removes them. The proposer
 // must check the text.
 type SetUsers struct {

@@ -289,6 +289,10 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 			g.watches.maxBytes = g.watches.bytes
 		}
 		g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
+		// The changes of keys are found by their names, and a flush or swap among other ops has none.
+		if g.applier.ChangedAllKeys() {
+			g.watches.dropChanges(func(*keyWatch) bool { return true }, index)
+		}
 		g.watches.expire(stamp)
 		if g.watches.none() {
 			g.watches = nil

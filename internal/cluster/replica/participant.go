@@ -195,10 +195,6 @@ func (g *Group) commit(t *store.Table, index, term uint64, stamp int64, b *pendi
 		if err := g.applyWatched(t, index, b.writes, nil); err != nil {
 			return err
 		}
-		// The changes of keys are found by their names, and a flush or swap among other ops has none.
-		if g.watches != nil && command.Count(b.writes) > 1 && g.applier.ChangedAllKeys() {
-			g.watches.dropChanges(func(*keyWatch) bool { return true }, index)
-		}
 	}
 	if b.replies != nil {
 		g.sessions.tick(b.replies, term, stamp)

@@ -134,6 +134,7 @@
 //	   package command: KeepWatches
 //	   packages node and relay: reports and updates in large clusters; frames of leaders have a number
 //	15 package command: AppendFlushed
+//	   packages meta and node: a standby (meta.SettingStandby, callStandby, replayed libraries and batches)
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (package node, agreed.go). From then on a node that

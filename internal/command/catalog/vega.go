@@ -73,6 +73,15 @@ func vegaCommands() []*command.Spec {
 					"its address and its ACL rules; after ADMIN the name and the address; otherwise prefixes of keys.",
 			},
 			{
+				Name: "replay", Arity: 5, Flags: command.FlagWrite | command.FlagNoScript | command.FlagNoMulti,
+				Categories: "admin dangerous", Since: "7.2.0", Complexity: "That of the writes",
+				Syntax: "key expected writes", Kind: command.KindEngine,
+				FirstKey: 2, LastKey: 2, KeyStep: 1, KeyFlags: "RW access update",
+				MayBeLong: func(place int) bool { return place > 2 },
+				Summary: "Applies writes from the history of another cluster to a standby, as one transaction, " +
+					"if the key has the expected value. Returns whether it had. vega-client follow sends it.",
+			},
+			{
 				Name: "trace", Arity: -2, Flags: flags, Categories: "connection",
 				Since: "7.2.0", Complexity: "O(1)", Syntax: "[traceparent]",
 				Summary: "Sets the trace (W3C Trace Context) that this connection's next commands belong to, " +

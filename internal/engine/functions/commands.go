@@ -40,7 +40,7 @@ type Call struct {
 
 // Execute executes a call, and writes its reply unless it returns an error.
 func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
-	return functionCommands[c.Name](ctx, access{f, c.Session, c.SeesOthers}, w, c.Args)
+	return functionCommands[c.Name](ctx, access{f, c.Session, c.SeesOthers, false}, w, c.Args)
 }
 
 // Restore adds libraries by their sources, and replaces those with the same name.
@@ -129,6 +129,9 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	policy := "append"
 	if len(args) > 3 {
 		policy = strings.ToLower(string(args[3]))
+	}
+	if policy == "replay" { // FLUSH on a standby
+		policy, f.replays = "flush", true
 	}
 	switch {
 	case len(args) > 4:

@@ -22,7 +22,7 @@ import (
 type Store interface {
 	Libraries(ctx context.Context) (*node.Libraries, error)
 	LibrariesSetBy(ctx context.Context, by *command.Session) bool
-	SetLibraries(ctx context.Context, by *command.Session, seen *node.Libraries, all []node.Library) error
+	SetLibraries(ctx context.Context, by *command.Session, seen *node.Libraries, all []node.Library, replay bool) error
 }
 
 // Options configure Libraries. All fields are required.
@@ -153,6 +153,7 @@ type access struct {
 	session *command.Session // nil: the client will not repeat the request
 	// seesOthers is set if the user may see the arguments of other clients' calls.
 	seesOthers bool
+	replays    bool // it copies the libraries of a standby's source
 }
 
 // change replaces the libraries by the result of edit, which may change the list that it gets. If
@@ -178,7 +179,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 		for i, l := range all {
 			sources[i] = l.source
 		}
-		err = f.o.Store.SetLibraries(ctx, f.session, now.source, sources)
+		err = f.o.Store.SetLibraries(ctx, f.session, now.source, sources, f.replays)
 		if !errors.Is(err, node.ErrLibrariesChanged) {
 			return err
 		}

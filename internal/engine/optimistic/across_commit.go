@@ -62,6 +62,8 @@ func (b *batch) prepareEntries() error {
 		return wal.ErrNoSpace
 	case refused && refusal.Status == wire.MemoryLimit:
 		return node.ErrMemoryLimit
+	case refused && refusal.Status == wire.ReadOnly:
+		return node.ErrReadOnly
 	}
 	return err
 }
@@ -83,7 +85,9 @@ func (b *batch) confirmAll() error {
 	// If the clocks disagree about an expiry, only an entry with the time of the batch ends the conflicts.
 	hopeless := func(j *job) bool { return j.conflicts > 2*reservePartitionsAfter }
 	if len(ws.used) > 0 && slices.ContainsFunc(b.jobs, hopeless) {
-		return b.prepareEntries()
+		if err := b.prepareEntries(); !errors.Is(err, node.ErrReadOnly) {
+			return err
+		}
 	}
 	_, current, err := ws.view.Confirm(ws.view.reads(), ws.listed)
 	switch {

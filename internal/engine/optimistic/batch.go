@@ -123,8 +123,9 @@ func (b *batch) execute() (ended int) {
 				}
 				continue
 			}
-		case n > 1 && (errors.Is(err, wal.ErrTooLarge) || errors.Is(err, node.ErrMemoryLimit)):
-			most = n / 2 // only the jobs that are too large get the error
+		case n > 1 && (errors.Is(err, wal.ErrTooLarge) || errors.Is(err, node.ErrMemoryLimit)),
+			n > 1 && errors.Is(err, node.ErrReadOnly):
+			most = n / 2 // only the jobs that are its cause get the error
 			continue
 		}
 		ws.runner.endJobs(jobs, b.outcomes, ws.position, err)
@@ -275,7 +276,7 @@ func (b *batch) attempt(most int) (n int, again bool) {
 func (b *batch) mayJoin(n int) bool {
 	ws, j := b.ws, b.taken[n]
 	switch {
-	case j.slow, j.reservation != nil:
+	case j.slow, j.reservation != nil, j.request.IsReplay(), b.taken[0].request.IsReplay():
 		return false
 	case j.home != ws.home: // without declared keys, ws.home is known after the first job
 		return false

@@ -1,6 +1,7 @@
 package optimistic
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -44,7 +45,8 @@ func (b *batch) commit() (err error) {
 	}
 	storeRefused := false
 	onlyReplies := ws.writes == 0 && len(ws.messages) == 0
-	if onlyReplies && (errors.Is(err, wal.ErrNoSpace) || errors.Is(err, node.ErrMemoryLimit)) {
+	full := errors.Is(err, wal.ErrNoSpace) || errors.Is(err, node.ErrMemoryLimit)
+	if onlyReplies && (full || errors.Is(err, node.ErrReadOnly)) {
 		logged, storeRefused = false, true
 		err = b.confirmReads() // reading goes on
 	}
@@ -163,6 +165,13 @@ func (b *batch) entries() []node.Part {
 	for i := range ws.used {
 		add(ws.used[i].Partition)
 	}
+	maxValue := ws.runner.Live.Current().MaxValueBytes
+	if ws.replays {
+		maxValue = command.MaxValueBytes // the source has had its own limit
+		for i := range ws.logs {
+			add(ws.logs[i].Partition)
+		}
+	}
 	for _, j := range b.jobs {
 		if j.storesReply() {
 			add(j.recorder)
@@ -179,7 +188,7 @@ func (b *batch) entries() []node.Part {
 	hold := b.hold()
 	parts := make([]node.Part, len(partitions))
 	for n, p := range partitions {
-		c := command.NewCommit(ws.runner.Live.Current().MaxValueBytes)
+		c := command.NewCommit(maxValue)
 		for i := range ws.used {
 			if k := &ws.used[i]; k.Partition == p {
 				c.Check([]byte(k.key), k.version)
@@ -190,16 +199,13 @@ func (b *batch) entries() []node.Part {
 				c.Once(*j.session, j.replyToStore())
 			}
 		}
-		var writes partitionOps
-		if i := slices.IndexFunc(ws.logs, func(l partitionOps) bool { return l.partition == p }); i >= 0 {
-			writes = ws.logs[i]
-		}
+		writes := *cmp.Or(ws.logs.Of(p), &dataset.PartitionWrites{})
 		if marksFlush && p.Number == 0 {
-			writes.ops = command.AppendFlushed(slices.Clip(writes.ops), ws.flushed)
-			writes.count++
+			writes.Ops = command.AppendFlushed(slices.Clip(writes.Ops), ws.flushed)
+			writes.Count++
 		}
-		c.Execute(ws.now, writes.ops, writes.count)
-		parts[n] = node.Part{Partition: p, Entry: c.Entry(), Hold: hold}
+		c.Execute(ws.now, writes.Ops, writes.Count)
+		parts[n] = node.Part{Partition: p, Entry: c.Entry(), Hold: hold, Replayed: ws.replays}
 	}
 	return parts
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/inplace"
+	"github.com/prakashpandey/vegadb/internal/engine/running"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -63,7 +64,7 @@ func newDirectRun(e *Runner) *directRun {
 func (c *Conn) TryDirect(r *request.Request, out *request.Reply) (done bool) {
 	e := c.runner
 	// Eviction locks partitions, so it comes first. A job decides about requests at the limit.
-	if e.Host.Monitored() || e.Node.MemoryFull() || c.timeIsOld(r) {
+	if e.Host.Monitored() || e.Node.MemoryFull() || r.IsReplay() || c.timeIsOld(r) {
 		return false
 	}
 	d := e.directRuns.Get().(*directRun)
@@ -256,9 +257,9 @@ func (d *directRun) executed(reply []byte) {
 
 // runLua is workspace.runLua without the means to stop a script from outside: the quota ends it first.
 func (d *directRun) runLua(w *resp.Writer, s *script.Script, in script.Input) error {
-	e, id := d.ws.runner, idOf(s)
-	backoff := e.backoffs.of(id)
-	if backoff.skip(id) {
+	e, id := d.ws.runner, running.IDOf(s)
+	backoff := e.backoffs.Of(id)
+	if backoff.Skip(id) {
 		return d.fail(inplace.ErrUnsuitable)
 	}
 	in.Seed = rand.Int32()
@@ -269,9 +270,9 @@ func (d *directRun) runLua(w *resp.Writer, s *script.Script, in script.Input) er
 	}
 	switch d.failure {
 	case nil:
-		backoff.succeeded(id)
+		backoff.Succeeded(id)
 	case inplace.ErrUnsuitable:
-		backoff.failed(id)
+		backoff.Failed(id)
 	}
 	return d.failure
 }

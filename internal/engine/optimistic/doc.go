@@ -11,7 +11,8 @@
 //	workspace*.go  the copies of the keys, and the commands on them
 //	across*.go     in a cluster, the loop and the commit for jobs with keys of several partitions
 //	script*.go     Lua, and ending a script
-//	direct*.go     on a single node, the attempt on the tables themselves that comes before a job
+//	replay.go      on a standby, the job that applies the writes of its source
+//	direct.go      on a single node, the attempt on the tables themselves that comes before a job
 //
 // # Invariants
 //

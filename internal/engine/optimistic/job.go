@@ -121,6 +121,9 @@ func (c *Conn) newJob(r *request.Request, at Location) *job {
 	e := c.runner
 	j := e.jobs.Get().(*job)
 	j.conn, j.run = c, runRequest
+	if r.IsReplay() {
+		j.run = runReplay
+	}
 	j.home, j.slot = at.Home, at.Slot
 	j.slots = at.Slots
 	j.request.Set(r)

@@ -37,7 +37,7 @@ type Runner struct {
 	reserveUntil atomic.Int64 // unix ns: see reserveTime
 
 	directRuns sync.Pool // of *directRun
-	backoffs   backoffs
+	backoffs   running.Backoffs
 	undone     atomic.Uint64 // see UndoneAttempts
 }
 

@@ -50,7 +50,7 @@ type workspace struct {
 	// writes counts the writes. A copy that one of them has changed has a version above unwritten.
 	writes    uint64
 	unwritten uint64
-	logs      []partitionOps
+	logs      dataset.Writes
 	sideloads []*node.Sideload  // large collections that the writes take
 	messages  []dataset.Message // are published after the commit
 	flushed   uint16            // a bit for each database
@@ -61,6 +61,7 @@ type workspace struct {
 	mayWrite bool
 	// mustConfirm asks for a read permit, also if no key was used.
 	mustConfirm bool
+	replays     bool // the only job is a VEGA REPLAY
 
 	memory     jobMemory
 	copiesSize store.Memory
@@ -108,13 +109,6 @@ type usedKey struct {
 	written  bool   // it is a key of a write
 	carried  bool   // the copy is that of a batch in flight, and version is the one that it will have
 	lastUser *job   // see noteUse
-}
-
-// partitionOps are the writes to one partition so far, without the header of an entry.
-type partitionOps struct {
-	partition *node.Partition
-	ops       []byte
-	count     int
 }
 
 func newWorkspace(e *Runner) *workspace {
@@ -180,6 +174,7 @@ func (ws *workspace) reset() {
 	ws.listed = false
 	ws.mayWrite = false
 	ws.mustConfirm = false
+	ws.replays = false
 	if ws.memory.bytes > 2*batchBytes { // the buffers of a large job would stay uncounted
 		ws.used = nil
 		ws.usedAt = map[string]int{}

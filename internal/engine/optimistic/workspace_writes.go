@@ -2,7 +2,6 @@ package optimistic
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -209,15 +208,11 @@ func (ws *workspace) log(key, entry []byte) {
 		ws.direct.tables.Log(key, entry)
 		return
 	}
-	p, op := ws.runner.Partition(key), entry[command.HeaderBytes:]
-	for i := range ws.logs {
-		if l := &ws.logs[i]; l.partition == p {
-			l.ops = append(l.ops, op...)
-			l.count++
-			return
-		}
+	now := int64(0)
+	if ws.replays {
+		now = ws.now
 	}
-	ws.logs = append(ws.logs, partitionOps{partition: p, ops: slices.Clone(op), count: 1})
+	ws.logs.AddAt(ws.runner.Partition(key), entry[command.HeaderBytes:], now)
 }
 
 // logValues adds the new values of keys to the writes of their partitions.

@@ -6,4 +6,6 @@
 //	err := lua.Run(w, s, script.Input{Control: &run.Control})
 //
 // Ending a script is always safe, because it writes nothing before its end.
+//
+// [Backoffs] remembers which scripts must run as jobs, because their direct attempts were wasted.
 package running

@@ -32,12 +32,13 @@ const (
 	AdminSettings  AdminOp = "settings"  // reply: AdminSettingsReply; with key: first sets key to value
 	AdminUsers     AdminOp = "users"     // reply: AdminUsersReply; with document: replaces all users first
 	AdminToken     AdminOp = "token"     // reply: AdminTokenReply
+	AdminStandby   AdminOp = "standby"   // reply: AdminStandbyReply; with value "on" or "off": first changes that
 )
 
 // AdminOps lists every administrative operation.
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
-		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken}
+		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby}
 }
 
 // AdminRequest is the body of an ADMIN request. Operations without a reply type above are answered with an
@@ -55,6 +56,8 @@ type AdminRequest struct {
 	// Seen is UsersMark of the users that Document is to replace. If the cluster has others,
 	// nothing changes. "": it replaces any.
 	Seen string `json:"seen,omitempty"`
+	// CompleteMs is a follower's report to its standby: see StandbyStatus.
+	CompleteMs int64 `json:"complete_ms,omitempty"`
 }
 
 // Errors in the body of ADMIN.
@@ -89,6 +92,8 @@ func (r *AdminRequest) Reads() bool {
 		return r.Key == ""
 	case AdminUsers:
 		return r.Document == ""
+	case AdminStandby:
+		return r.Value == "" && r.CompleteMs == 0
 	}
 	return false
 }
@@ -135,6 +140,12 @@ func (r *AdminRequest) check() error {
 		}
 	case AdminUsers:
 		may.Document, may.Seen = r.Document, r.Seen
+	case AdminStandby:
+		if r.Value == "on" || r.Value == "off" {
+			may.Value = r.Value
+		} else {
+			may.CompleteMs = r.CompleteMs
+		}
 	default:
 		return ErrAdminOp
 	}
@@ -314,6 +325,8 @@ type ClusterStatus struct {
 	History *HistoryStatus `json:"history,omitempty"`
 	// Archive is nil without the setting archive.
 	Archive *ArchiveStatus `json:"archive,omitempty"`
+	// Standby is nil unless the cluster is one.
+	Standby *StandbyStatus `json:"standby,omitempty"`
 }
 
 // ArchiveStatus describes the uploads to the archive: of one node, or the worst of a cluster.
@@ -324,6 +337,19 @@ type ArchiveStatus struct {
 	Whole bool   `json:"whole"`
 	LagMs int64  `json:"lag_ms"`
 	Error string `json:"error,omitempty"` // of an upload that has not succeeded since
+}
+
+// StandbyStatus describes a cluster that refuses the writes of clients, and takes those of another cluster.
+type StandbyStatus struct {
+	// CompleteMs is a time in unix ms: the standby has every write that its source has acknowledged before it.
+	// 0: no follower has reported since the node started.
+	CompleteMs int64 `json:"complete_ms"`
+}
+
+// AdminStandbyReply answers the operation standby.
+type AdminStandbyReply struct {
+	Standby *StandbyStatus `json:"standby,omitempty"` // nil: the cluster is none
+	Silent  []string       `json:"silent,omitempty"`  // for people: the nodes that have not answered, and why
 }
 
 // HistoryStatus says which earlier states can be restored from the nodes that answer.

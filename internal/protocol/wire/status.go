@@ -42,6 +42,7 @@ const (
 	Loading        Status = 47
 	Corrupt        Status = 48
 	Internal       Status = 49
+	ReadOnly       Status = 50
 
 	NotLeader      Status = 64
 	WrongEpoch     Status = 65
@@ -117,6 +118,7 @@ var statusTable = [...]StatusInfo{
 	{Loading, "LOADING", RetrySafe, "LOADING", "The server is still loading its data. Nothing was executed."},
 	{Corrupt, "CORRUPT", RetryNone, "ERR", "Stored data failed its checksum. See the server's log for the file."},
 	{Internal, "INTERNAL", RetryUnknown, "ERR", "An internal error of the server. See the server's log for details."},
+	{ReadOnly, "READ_ONLY", RetryNone, "READONLY", "The cluster is a standby. Writes are refused; reads still work."},
 
 	{NotLeader, "NOT_LEADER", RetrySafe, "MOVED", "Another node is the leader of the key's partition. Nothing was executed. Fetch the topology and retry there."},
 	{WrongEpoch, "WRONG_EPOCH", RetrySafe, "TRYAGAIN", "The client used an outdated topology. Nothing was executed. Fetch the topology and retry."},

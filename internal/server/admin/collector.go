@@ -116,6 +116,10 @@ func reportData(s Scrape, f *Facts) {
 	s.Counter("expired_keys_total", "Expired keys deleted.", float64(f.Node.Expired))
 	s.Counter("clock_jumps_total", "Times that the system clock was set by more than 10 s, "+
 		"or the machine was suspended. Keys expire by the new time.", float64(f.Node.ClockJumps))
+	if lag := f.Node.StandbyLag; lag != nil {
+		s.Gauge("standby_lag_seconds", "Only on a standby: it has all writes that its source has acknowledged "+
+			"this long ago. Until a follower reports, the time since the node's start.", *lag)
+	}
 	s.Gauge("watched_keys",
 		"Keys and prefixes whose changes are remembered because clients watch them, in each partition.",
 		float64(f.Node.Watched))

@@ -66,6 +66,8 @@ type Node struct {
 	Evicted    uint64           `json:"evicted_keys_total"`
 	Watched    int              `json:"watched"`
 	WatchBytes int              `json:"watch_bytes"`
+	// StandbyLag is in seconds; nil: the cluster is no standby.
+	StandbyLag *float64 `json:"standby_lag_seconds,omitempty"`
 }
 
 // Archive describes the node's uploads to the archive.

@@ -155,6 +155,9 @@ func explain(v *status.View, r *wire.AdminRequest) *Consequences {
 		return &Consequences{Question: "Replace the users of all nodes?", Button: "Replace",
 			Text: "The users in the file replace those of the cluster and of the nodes' own files. " +
 				"Users who are not in it must log in again, and cannot."}
+	case wire.AdminStandby:
+		return &Consequences{Question: fmt.Sprintf("Turn standby %s?", r.Value), Button: "Change",
+			Text: "A standby refuses all writes of clients. vega-client follow and promote change this safely."}
 	case wire.AdminToken:
 		return &Consequences{Question: "Show the cluster's secret?", Button: "Show",
 			Text: "A new node needs it to join. A person who has it can add nodes, and so read and write everything."}

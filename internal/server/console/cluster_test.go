@@ -81,6 +81,8 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 			r.Key, r.Value = "replicas", "5"
 		case wire.AdminUsers:
 			r.Document = "[users.ann]"
+		case wire.AdminStandby:
+			r.Value = "on"
 		case wire.AdminStatus:
 			continue
 		}

@@ -22,6 +22,35 @@ func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent b
 	if err != nil {
 		return replyError(err.Error())
 	}
+	if err := restore(ctx, db, &Record{Key: r.Key, Value: dumpFirst(v)}, ifAbsent); err != nil {
+		return err
+	}
+	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
+	k.addRest(v, r)
+	if k.err != nil {
+		(&remoteKey{ctx: context.WithoutCancel(ctx), db: db, key: r.Key}).write("DEL")
+	}
+	return k.err
+}
+
+// Commands calls each with the commands that create the key of a record with a type. If the record has more than
+// whole bytes and is a collection, they are those of storeInPieces. The arguments are valid during the call.
+func Commands(r *Record, whole int, each func(args [][]byte) error) error {
+	k := &remoteKey{key: r.Key, elsewhere: each}
+	if len(r.Value) > whole {
+		v, err := rdb.Restore(r.Value)
+		if err == nil && (len(v.Elements) > 0 || v.Type == rdb.StreamType) {
+			k.write("RESTORE", decimal(0), dumpFirst(v), []byte("REPLACE"))
+			k.addRest(v, r)
+			return k.err
+		}
+	}
+	k.write("RESTORE", decimal(r.ExpireAt), r.Value, []byte("ABSTTL"), []byte("REPLACE"))
+	return k.err
+}
+
+// dumpFirst returns a collection with only its first element, as DUMP does.
+func dumpFirst(v *rdb.Value) []byte {
 	first := *v
 	first.Elements = v.Elements[:min(1, len(v.Elements))]
 	if v.Type == rdb.StreamType && len(v.Stream.Entries) > 0 {
@@ -29,14 +58,15 @@ func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent b
 		s.Entries, s.Last = s.Entries[:1], s.Entries[0].ID
 		first.Stream = &s
 	}
-	if err := restore(ctx, db, &Record{Key: r.Key, Value: rdb.Dump(&first)}, ifAbsent); err != nil {
-		return err
-	}
-	k := &remoteKey{ctx: ctx, db: db, key: r.Key}
+	return rdb.Dump(&first)
+}
+
+// addRest adds what dumpFirst leaves out of v, which is the value of r.
+func (k *remoteKey) addRest(v *rdb.Value, r *Record) {
 	if v.Type == rdb.StreamType {
 		k.addEntries(v.Stream)
 	} else {
-		k.addElements(v.Type, v.Elements[len(first.Elements):])
+		k.addElements(v.Type, v.Elements[min(1, len(v.Elements)):])
 	}
 	switch {
 	case r.ExpireAt > 0:
@@ -44,10 +74,6 @@ func storeInPieces(ctx context.Context, db *client.Client, r *Record, ifAbsent b
 	case r.TTL > 0:
 		k.write("PEXPIRE", decimal(r.TTL))
 	}
-	if k.err != nil {
-		(&remoteKey{ctx: context.WithoutCancel(ctx), db: db, key: r.Key}).write("DEL")
-	}
-	return k.err
 }
 
 // inPieces calls send with the arguments of some elements at a time. add appends those of one element.

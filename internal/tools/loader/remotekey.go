@@ -18,6 +18,8 @@ type remoteKey struct {
 	db  *client.Client
 	key []byte
 	err error // a replyError if the server has refused a command
+	// elsewhere takes the writes instead of db; it may be nil.
+	elsewhere func(args [][]byte) error
 }
 
 // replyError is the error reply of a command.
@@ -36,6 +38,14 @@ func (k *remoteKey) write(command string, args ...[]byte) {
 // writeEach executes a command many times in one request. args has for each time the number of
 // arguments, and then these.
 func (k *remoteKey) writeEach(command string, args [][]byte) {
+	if k.elsewhere != nil {
+		for len(args) > 0 {
+			n, _ := resp.ParseInt(args[0])
+			k.write(command, args[1:1+n]...)
+			args = args[1+n:]
+		}
+		return
+	}
 	if string(args[0]) == strconv.Itoa(len(args)-1) { // only once; it may be too large for a script
 		k.write(command, args[1:]...)
 		return
@@ -46,6 +56,10 @@ func (k *remoteKey) writeEach(command string, args [][]byte) {
 
 func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 	if k.err != nil {
+		return v
+	}
+	if k.elsewhere != nil {
+		k.err = k.elsewhere(args)
 		return v
 	}
 	reply, err := k.db.DoKey(k.ctx, k.key, args, readOnly, 2)

@@ -1,0 +1,17 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Standby says how far a standby is behind its source.
+func Standby(s *wire.StandbyStatus, now time.Time) string {
+	if s.CompleteMs == 0 {
+		return "standby: refuses writes, and no follower reports"
+	}
+	lag := max(now.Sub(time.UnixMilli(s.CompleteMs)), 0)
+	return fmt.Sprintf("standby: refuses writes, and is at most %v behind its source", lag.Round(100*time.Millisecond))
+}

@@ -1,0 +1,227 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// A standby takes only the writes that a follower replays from another cluster: see decision 0076.
+//
+// Its log time stays behind those writes. Otherwise it would delete a key whose EXPIRE is still on the way.
+// Reads judge expiry by the clock as always, so no client sees such a key.
+
+// ReplayTime is the argument of command.Commit.Execute that marks replayed writes. They have times of their own.
+const ReplayTime = 1
+
+// standbyMarginMs is how far log time stays behind the follower. A write that the follower has not seen yet may
+// have an earlier time, from a slow commit or from another clock.
+const standbyMarginMs = monoclock.Tolerance + 5000
+
+// The errors of this file are shared, so never change them.
+var (
+	// ErrReadOnly refuses the write of a client.
+	ErrReadOnly = &wire.Error{
+		Status: wire.ReadOnly,
+		Text:   "You can't write against a read only replica: this cluster is a standby.",
+	}
+	errNoStandby = &wire.Error{Status: wire.Unsupported, Text: "only a standby takes replayed writes"}
+)
+
+// standby is the node's view of the setting meta.SettingStandby.
+type standby struct {
+	on atomic.Bool
+	// complete is the follower's last report: the cluster has all writes that its source has acknowledged before
+	// this time, unix ms. It is 0 after a start, which is safe: log time then stands still.
+	complete atomic.Int64
+}
+
+// update takes the setting from the meta state, which may be nil.
+func (s *standby) update(view *meta.State) {
+	if on := view != nil && view.Standby(); on != s.on.Load() {
+		s.complete.Store(0)
+		s.on.Store(on)
+	}
+}
+
+// report takes a time for complete.
+func (s *standby) report(complete int64) {
+	for was := s.complete.Load(); was < complete && !s.complete.CompareAndSwap(was, complete); {
+		was = s.complete.Load()
+	}
+}
+
+// status returns nil unless the cluster is a standby.
+func (s *standby) status() *wire.StandbyStatus {
+	if !s.on.Load() {
+		return nil
+	}
+	return &wire.StandbyStatus{CompleteMs: s.complete.Load()}
+}
+
+// expiryTime returns the time up to which expired keys may be deleted. Both times are unix ms.
+func (s *standby) expiryTime(now int64) int64 {
+	if !s.on.Load() {
+		return now
+	}
+	return max(min(now, s.complete.Load()-standbyMarginMs), ReplayTime)
+}
+
+// stampTime returns the time for the stamp of an entry.
+func (s *standby) stampTime(logTime replica.LogTime, now int64) int64 {
+	if !s.on.Load() || logTime.Ahead(now) {
+		return now
+	}
+	return max(s.expiryTime(now), int64(logTime))
+}
+
+// admit returns an error unless a write fits the cluster's role. The caller has called lockWrites.
+func (s *standby) admit(replayed bool) error {
+	switch on := s.on.Load(); {
+	case on && !replayed:
+		return ErrReadOnly
+	case replayed && !on:
+		return errNoStandby
+	}
+	return nil
+}
+
+// admitPart is admit for any entry. The node's own entries have no sink, and change only what has expired.
+func (s *standby) admitPart(part *Part) error {
+	if !s.on.Load() && !part.Replayed {
+		return nil
+	}
+	if _, watches := command.WatchOf(part.Entry); watches || part.Sink == nil {
+		return nil
+	}
+	return s.admit(part.Replayed)
+}
+
+// standbyCall is the body of callStandby. The reply is a wire.StandbyStatus, or null.
+type standbyCall struct {
+	Await    string `json:"await,omitempty"` // a value of the setting
+	Complete int64  `json:"complete,omitempty"`
+}
+
+// standbyTimeout is how long a node waits for the others, unless they have to finish their writes.
+const standbyTimeout = time.Second
+
+// adminStandby executes wire.AdminStandby.
+func (n *Node) adminStandby(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
+	timeout := standbyTimeout
+	if r.Value != "" {
+		if err := n.setStandby(ctx, r.Value); err != nil {
+			return nil, err
+		}
+	}
+	if r.Value == switchOn {
+		timeout += MaxLockWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	body, err := json.Marshal(standbyCall{r.Value, r.CompleteMs})
+	if err != nil {
+		return nil, err
+	}
+	members := n.meta.view.Load().Members
+	statuses, errs := make([]wire.StandbyStatus, len(members)), make([]error, len(members))
+	var all sync.WaitGroup
+	for i := range members {
+		if m := &members[i]; m.State != meta.Removed {
+			all.Go(func() { errs[i] = n.callStandby(ctx, m, body, &statuses[i]) })
+		}
+	}
+	all.Wait()
+	reply := wire.AdminStandbyReply{Standby: n.standby.status()}
+	for i := range members {
+		if errs[i] != nil {
+			reply.Silent = append(reply.Silent, fmt.Sprintf("%s (%v)", members[i].Addr, errs[i]))
+		} else if reply.Standby != nil {
+			reply.Standby.CompleteMs = max(reply.Standby.CompleteMs, statuses[i].CompleteMs)
+		}
+	}
+	return json.Marshal(reply)
+}
+
+func (n *Node) setStandby(ctx context.Context, value string) error {
+	op := &meta.SetSetting{Key: meta.SettingStandby}
+	if value == switchOn {
+		if view := n.meta.view.Load(); len(view.Members) > 1 && agreedVersion(view) < versionStandby {
+			return errOldNodes
+		}
+		op.Value = switchOn
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	defer cancel()
+	result, err := n.meta.propose(ctx, op)
+	if err != nil {
+		return &wire.Error{Status: wire.UnknownOutcome, Text: err.Error()}
+	}
+	if result.Code != meta.OK {
+		return &wire.Error{Status: wire.InvalidArgument, Text: result.Text}
+	}
+	return nil
+}
+
+func (n *Node) callStandby(ctx context.Context, m *meta.Member, body []byte, to *wire.StandbyStatus) (err error) {
+	switch {
+	case m.ID == n.cluster.self:
+		body, err = n.handleStandby(ctx, body)
+	case m.Up():
+		body, err = n.cluster.transport.CallNode(ctx, m.ID, callStandby, body)
+	default:
+		err = errors.New("it is down")
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, to)
+}
+
+// handleStandby answers callStandby. With Await "on", it returns when this node has applied the last write of a
+// client that it has accepted as a leader.
+func (n *Node) handleStandby(ctx context.Context, body []byte) ([]byte, error) {
+	var call standbyCall
+	if err := json.Unmarshal(body, &call); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+MaxLockWait)
+	defer cancel()
+	for call.Await != "" && n.standby.on.Load() != (call.Await == switchOn) {
+		if !timeutil.Sleep(ctx, time.Millisecond) {
+			return nil, errors.New("the setting has not arrived in time")
+		}
+	}
+	if call.Await == switchOn {
+		for _, p := range n.present() {
+			if err := n.finishWrites(ctx, p); err != nil {
+				return nil, fmt.Errorf("partition %d: %w", p.Number, err)
+			}
+		}
+	}
+	n.standby.report(call.Complete)
+	return json.Marshal(n.standby.status())
+}
+
+// finishWrites waits for the writes that p has admitted so far.
+func (n *Node) finishWrites(ctx context.Context, p *Partition) error {
+	p.lockWrites().Unlock() // a write may have seen the old setting
+	if !p.leads() {
+		return nil // the next leader decides about these writes before it permits a read
+	}
+	if err := n.AwaitUnlocked(ctx, p); p.leads() {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,200 @@
+package standby
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// ErrNotEmpty refuses a first copy that would delete data. See Follower.Replace.
+var ErrNotEmpty = errors.New("the target has data, and is not a standby of this source")
+
+// begin gives t a state with a position.
+func (f *Follower) begin(ctx context.Context, t *target) error {
+	var role wire.AdminStandbyReply
+	err := t.retry(ctx, func() (err error) {
+		if role, err = admin(ctx, f.Target, wire.AdminRequest{}); err != nil {
+			return err
+		}
+		return t.load(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	own := role.Standby != nil && t.state != state{}
+	if own && t.state.Position != "" && !f.Replace {
+		f.tell("continuing after %s", timeOf(t.state.CompleteMs).UTC().Format(time.RFC3339))
+		return nil
+	}
+	mayDelete := own || f.Replace
+	source := &client.History{Client: f.Source}
+	err = t.retry(ctx, func() error {
+		if err := f.checkClusters(ctx, source); err != nil {
+			return err
+		}
+		return f.makeStandby(ctx, mayDelete)
+	})
+	if err != nil {
+		return err
+	}
+	f.copying.Store(true)
+	defer f.copying.Store(false)
+	for {
+		again, err := f.copy(ctx, t, source)
+		if !again {
+			return err
+		}
+		f.tell("the copy begins again: %v", err)
+		if !timeutil.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+// checkClusters returns an error if no standby could work. source learns its cluster.
+func (f *Follower) checkClusters(ctx context.Context, source *client.History) error {
+	switch role, err := admin(ctx, f.Source, wire.AdminRequest{}); {
+	case err != nil:
+		return fmt.Errorf("the source: %w", err)
+	case role.Standby != nil:
+		return errors.New("the source is a standby itself: follow the cluster that takes the writes")
+	}
+	if _, err := source.Ends(ctx); err != nil {
+		return fmt.Errorf("the source: %w", err)
+	}
+	from, err := f.Source.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	to, err := f.Target.Topology(ctx)
+	if err == nil && from.ClusterID == to.ClusterID {
+		err = errors.New("the source and the target are the same cluster")
+	}
+	return err
+}
+
+// makeStandby lets the target refuse writes.
+func (f *Follower) makeStandby(ctx context.Context, mayDelete bool) error {
+	if !mayDelete {
+		if err := checkEmpty(ctx, f.Target); err != nil {
+			return err
+		}
+	}
+	_, err := adminAll(ctx, f.Target, "")
+	if err == nil {
+		_, err = adminAll(ctx, f.Target, on)
+	}
+	if err != nil || mayDelete {
+		return err
+	}
+	err = checkEmpty(ctx, f.Target)
+	if err == ErrNotEmpty { // a client was faster
+		_, undone := admin(ctx, f.Target, wire.AdminRequest{Value: off})
+		return errors.Join(err, undone)
+	}
+	return err
+}
+
+func checkEmpty(ctx context.Context, db *client.Client) error {
+	for _, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
+		if err == nil {
+			err = ErrNotEmpty
+		}
+		return err
+	}
+	l, err := librariesOf(ctx, db)
+	if len(l.sources) > 0 {
+		return ErrNotEmpty
+	}
+	return err
+}
+
+// copier writes the entries of a backup in groups.
+type copier struct {
+	target *target
+	state  state
+	ops    []byte
+	entry  []byte // buffer
+	err    error  // of the target
+}
+
+// copy replaces the data of the standby. again reports whether another attempt may succeed.
+func (f *Follower) copy(ctx context.Context, t *target, source *client.History) (again bool, err error) {
+	c := &copier{target: t, state: state{Copy: rand.Text()}, ops: command.AppendFlush(nil, database.All)}
+	f.keys.Store(0)
+	if err := c.commit(ctx); err != nil {
+		return false, err
+	}
+	offer, _ := f.Source.Offer() // the backup has all writes before this time; 0: not known
+	m, err := backup.Scan(ctx, f.Source, backup.Options{}, func(e backup.Entry) error {
+		f.keys.Add(1)
+		return c.add(ctx, &e)
+	})
+	switch {
+	case c.err != nil:
+		return false, c.err
+	case err != nil:
+		return passes(err) || errors.Is(err, backup.ErrInterrupted) || errors.Is(err, backup.ErrSplit), err
+	case m.Moment.IsZero():
+		return false, errors.New("the source has nodes of an older version")
+	}
+	if err := t.retry(ctx, func() error { return f.copyFunctions(ctx) }); err != nil {
+		return false, err
+	}
+	var position history.Position
+	for _, file := range m.Files {
+		position = append(position, history.Cursor{Partition: file.Partition, Index: file.Index})
+	}
+	c.state.Position = source.FormatPosition(position)
+	c.state.CompleteMs = int64(offer.ClockMs)
+	if err := c.commit(ctx); err != nil {
+		return false, err
+	}
+	f.tell("copied %d keys; following", f.keys.Load())
+	return false, nil
+}
+
+// add puts an entry into the group. Its ops have no time, so nothing expires on the way.
+func (c *copier) add(ctx context.Context, e *backup.Entry) error {
+	if !e.Typed {
+		c.ops = command.AppendPut(c.ops, e.Key, e.Value, command.PutOp{ExpireAt: e.ExpireAt})
+		return c.commitFull(ctx)
+	}
+	r := loader.Record{Key: e.Key, Value: e.Value, Typed: true, ExpireAt: e.ExpireAt}
+	return loader.Commands(&r, groupBytes, func(args [][]byte) error {
+		spec, err := types.Table().Resolve(args)
+		if err == nil {
+			c.entry, err = spec.Encode(command.Begin(c.entry[:0]), args, 0)
+		}
+		if err != nil {
+			return fmt.Errorf("key %.100q: %w", e.Key, err)
+		}
+		c.ops = append(c.ops, c.entry[command.HeaderBytes:]...)
+		return c.commitFull(ctx)
+	})
+}
+
+func (c *copier) commitFull(ctx context.Context) error {
+	if len(c.ops) < groupBytes {
+		return nil
+	}
+	return c.commit(ctx)
+}
+
+func (c *copier) commit(ctx context.Context) error {
+	c.err = c.target.commit(ctx, c.ops, c.state)
+	c.ops = c.ops[:0]
+	return c.err
+}

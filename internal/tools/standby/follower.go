@@ -1,0 +1,221 @@
+package standby
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+const (
+	// groupBytes ends a group. A group has at most that, and one more transaction.
+	groupBytes = 512 << 10
+	// groupEvery is the least time between two groups, unless they are full. Each has a high fixed cost.
+	groupEvery = 20 * time.Millisecond
+	// reportEvery is how often an idle source confirms that it has nothing new, and the standby learns of that.
+	reportEvery = 200 * time.Millisecond
+)
+
+// ErrNeedsCopy means that a standby cannot continue. It stays as it is, and Follower.Replace copies anew.
+var ErrNeedsCopy = errors.New("the standby needs a new copy")
+
+// Follower keeps Target equal to Source. Both users need the role admin.
+type Follower struct {
+	Source, Target *client.Client
+	// Replace deletes what Target has, and begins with a new copy.
+	Replace bool
+	// Tell gets the events that an operator wants to know of. It may be nil, and is called concurrently.
+	Tell func(format string, args ...any)
+
+	keys, transactions, completeMs atomic.Int64
+	copying                        atomic.Bool
+}
+
+// Status is how far a Follower is.
+type Status struct {
+	Copying            bool
+	Keys, Transactions int64 // that this Follower has copied, and applied since
+	// Complete is a time: the standby has all writes that the source has acknowledged before it. Zero: not known.
+	Complete time.Time
+}
+
+// Status may be called from any goroutine.
+func (f *Follower) Status() Status {
+	return Status{f.copying.Load(), f.keys.Load(), f.transactions.Load(), timeOf(f.completeMs.Load())}
+}
+
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms)
+}
+
+func (f *Follower) tell(format string, args ...any) {
+	if f.Tell != nil {
+		f.Tell(format, args...)
+	}
+}
+
+// newTarget returns a target that tells once of each wait that lasts.
+func (f *Follower) newTarget() *target {
+	const lasting = 3
+	failures := 0
+	return &target{db: f.Target, waits: func(err error) {
+		if err == nil {
+			if failures >= lasting {
+				f.tell("going on")
+			}
+			failures = 0
+			return
+		}
+		failures++
+		if failures == lasting {
+			f.tell("waiting: %v", err)
+		}
+	}}
+}
+
+// Run returns nil when the standby is promoted. It waits while either cluster is away.
+func (f *Follower) Run(ctx context.Context) error {
+	t := f.newTarget()
+	if err := f.begin(ctx, t); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var others sync.WaitGroup
+	others.Go(func() { cancel(f.report(ctx)) })
+	others.Go(func() { f.followFunctions(ctx) })
+	err := errOvertaken
+	for err == errOvertaken && t.state.Position != "" {
+		err = f.follow(ctx, t)
+	}
+	cancel(err)
+	others.Wait()
+	switch err = context.Cause(ctx); {
+	case err == errPromoted:
+		return nil
+	case errors.Is(err, client.ErrCompacted), errors.Is(err, client.ErrTooLarge):
+		return fmt.Errorf("%w: %w", ErrNeedsCopy, err)
+	}
+	return err
+}
+
+// report tells the standby how far it is, until it is promoted.
+func (f *Follower) report(ctx context.Context) error {
+	t := f.newTarget()
+	for timeutil.Sleep(ctx, reportEvery) {
+		reply, err := admin(ctx, f.Target, wire.AdminRequest{CompleteMs: f.completeMs.Load()})
+		if err == nil && reply.Standby == nil {
+			if err = t.load(ctx); err == nil && t.state == (state{}) {
+				return errPromoted
+			}
+		}
+		if err != nil && !passes(err) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// stream applies the history after one state.
+type stream struct {
+	*Follower
+	target *target
+	source *client.History
+	merger *history.Merger
+
+	// The next group.
+	ops   []byte
+	count int64
+}
+
+// follow returns only with an error.
+func (f *Follower) follow(ctx context.Context, t *target) error {
+	source := &client.History{Client: f.Source, Flags: wire.HistoryConfirm, Wait: reportEvery}
+	position, err := source.ParsePosition(t.state.Position)
+	f.advance(t.state.CompleteMs)
+	if err == nil {
+		_, err = source.Ends(ctx) // it refuses another cluster
+	}
+	if err != nil && !passes(err) {
+		return err
+	}
+	s := &stream{Follower: f, target: t, source: source, merger: history.NewMerger(position)}
+	return history.Follow(ctx, source, s.merger,
+		func(t *history.Transaction) error { return s.add(ctx, t) },
+		func() error { return s.idle(ctx) })
+}
+
+func (f *Follower) advance(completeMs int64) {
+	f.completeMs.Store(max(f.completeMs.Load(), completeMs))
+}
+
+// add puts a transaction into the group, and commits a group that is full.
+func (s *stream) add(ctx context.Context, t *history.Transaction) error {
+	s.count++
+	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return p.AllKeys }) {
+		return s.addAllKeys(ctx, t)
+	}
+	for _, part := range t.Parts {
+		if len(part.Ops) > 0 {
+			s.ops = append(command.AppendTime(s.ops, part.Time), part.Ops...)
+		}
+	}
+	if len(s.ops) < groupBytes {
+		return nil
+	}
+	return s.commit(ctx)
+}
+
+// addAllKeys ends the group with a flush or a swap, which each part has.
+func (s *stream) addAllKeys(ctx context.Context, t *history.Transaction) error {
+	ops := t.Parts[0].Ops
+	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return !bytes.Equal(p.Ops, ops) }) {
+		return fmt.Errorf("%w: the source is a standby itself, or has been one", ErrNeedsCopy)
+	}
+	s.ops = command.AppendDelete(s.ops, []byte(Key), command.DeleteOp{}) // a swap would move it
+	s.ops = append(s.ops, ops...)
+	return s.commit(ctx)
+}
+
+// idle commits the group when the source has nothing more. An idle source causes no write.
+func (s *stream) idle(ctx context.Context) error {
+	if s.source.FormatPosition(s.merger.Position()) == s.target.state.Position {
+		s.advance(s.merger.Complete())
+		return nil
+	}
+	began := time.Now()
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	timeutil.Sleep(ctx, groupEvery-time.Since(began)) // history.Follow notices the end of ctx
+	return nil
+}
+
+func (s *stream) commit(ctx context.Context) error {
+	next := s.target.state
+	next.Position = s.source.FormatPosition(s.merger.Position())
+	next.CompleteMs = max(s.merger.Complete(), s.completeMs.Load())
+	if err := s.target.commit(ctx, s.ops, next); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	s.advance(next.CompleteMs)
+	s.transactions.Add(s.count)
+	s.ops, s.count = s.ops[:0], 0
+	if cap(s.ops) > 4*groupBytes {
+		s.ops, s.target.body = nil, nil
+	}
+	return nil
+}

@@ -1,0 +1,204 @@
+package standby_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+	"github.com/prakashpandey/vegadb/internal/verify/testports"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const patience = 2 * time.Minute
+
+func connect(t *testing.T, addrs ...string) *client.Client {
+	t.Helper()
+	db, err := client.Open(t.Context(), client.Options{Addresses: addrs, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+// start starts a cluster, which may have one node.
+func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config)) (*vegadb.DevCluster, *client.Client) {
+	t.Helper()
+	c := vegadbtest.StartCluster(t, nodes, append(options, func(c *vegadb.Config) { c.Partitions = partitions })...)
+	return c, connect(t, c.Addrs()...)
+}
+
+// node is a single node that keeps its address.
+type node struct {
+	*vegadb.Node
+	db      *client.Client
+	restart func(options ...func(*vegadb.Config))
+}
+
+func startNode(t *testing.T, partitions int) *node {
+	n, dir, address := &node{}, t.TempDir(), fmt.Sprint("127.0.0.1:", testports.Take(t, 4))
+	n.restart = func(options ...func(*vegadb.Config)) {
+		if n.Node != nil {
+			vegadbtest.Stop(t, n.Node)
+		}
+		n.Node = vegadbtest.Start(t, append(options, func(c *vegadb.Config) {
+			c.InMemory, c.DataDir, c.Addr, c.Partitions, c.Fsync = false, dir, address, partitions, "never"
+		})...)
+	}
+	n.restart()
+	n.db = connect(t, address)
+	return n
+}
+
+// run executes commands that must succeed, and returns the last reply.
+func run(t *testing.T, db *client.Client, commands ...[]any) (reply any) {
+	t.Helper()
+	for _, c := range commands {
+		var err error
+		if reply, err = db.Do(t.Context(), c[0].(string), c[1:]...); err != nil {
+			t.Fatalf("%.100v: %v", c, err)
+		}
+	}
+	return reply
+}
+
+func words(all ...any) []any { return all }
+
+// dial returns a connection in Redis's protocol.
+func dial(t *testing.T, address string) *redis.Conn {
+	t.Helper()
+	c, err := (&redis.Server{Address: address, Timeout: patience}).Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func eventually(t *testing.T, try func() error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := clustertest.Poll(ctx, try); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// following is a Follower on a goroutine.
+type following struct {
+	*standby.Follower
+	t      *testing.T
+	cancel context.CancelFunc
+	ended  chan struct{}
+	err    error
+}
+
+func follow(t *testing.T, f *standby.Follower) *following {
+	ctx, cancel := context.WithCancel(t.Context())
+	f.Tell = t.Logf
+	r := &following{Follower: f, t: t, cancel: cancel, ended: make(chan struct{})}
+	go func() {
+		defer close(r.ended)
+		r.err = f.Run(ctx)
+	}()
+	t.Cleanup(r.stop)
+	return r
+}
+
+func (f *following) stop() {
+	f.cancel()
+	<-f.ended
+}
+
+// result waits until Run returns by itself.
+func (f *following) result() error {
+	f.t.Helper()
+	select {
+	case <-f.ended:
+	case <-time.After(patience):
+		f.t.Fatal("the follower does not end")
+	}
+	return f.err
+}
+
+// await waits until the follower reports that the standby has all earlier writes.
+func (f *following) await() {
+	f.t.Helper()
+	goal := time.Now().Add(25 * time.Millisecond) // a node's clock is not exact
+	eventually(f.t, func() error {
+		select {
+		case <-f.ended:
+			return clustertest.Stop(fmt.Errorf("the follower has ended: %w", f.err))
+		default:
+		}
+		if s := f.Status(); s.Complete.Before(goal) {
+			return fmt.Errorf("the follower is behind: %+v", s)
+		}
+		return nil
+	})
+}
+
+// awaitEqual waits until both clusters have the same keys. Some may be about to expire.
+func (f *following) awaitEqual() {
+	f.t.Helper()
+	f.await()
+	eventually(f.t, func() error { return difference(f.t.Context(), f.Source, f.Target) })
+}
+
+type value struct {
+	bytes    string
+	typed    bool
+	expireAt int64
+}
+
+func difference(ctx context.Context, source, target *client.Client) error {
+	var all [2]map[string]value
+	var errs [2]error
+	var both sync.WaitGroup
+	soon := time.Now().Add(time.Second).UnixMilli()
+	for i, db := range []*client.Client{source, target} {
+		all[i] = map[string]value{}
+		both.Go(func() {
+			_, errs[i] = backup.Scan(ctx, db, backup.Options{}, func(e backup.Entry) error {
+				if string(e.Key) != standby.Key && (e.ExpireAt == 0 || e.ExpireAt > soon) {
+					all[i][string(e.Key)] = value{string(e.Value), e.Typed, e.ExpireAt}
+				}
+				return nil
+			})
+		})
+	}
+	both.Wait()
+	if err := errors.Join(errs[:]...); err != nil {
+		return err
+	}
+	for key, want := range all[0] {
+		if got, ok := all[1][key]; !ok || !got.equal(want) {
+			return fmt.Errorf("%q is %.200q, want %.200q", key, fmt.Sprint(got), fmt.Sprint(want))
+		}
+		delete(all[1], key)
+	}
+	for key := range all[1] {
+		return fmt.Errorf("only the standby has %q", key)
+	}
+	return nil
+}
+
+func (v value) equal(other value) bool {
+	if v == other || !v.typed || !other.typed || v.expireAt != other.expireAt {
+		return v == other
+	}
+	a, errA := new(rdb.Restorer).RestoreAtMost([]byte(v.bytes), 0)
+	b, errB := new(rdb.Restorer).RestoreAtMost([]byte(other.bytes), 0)
+	return errA == nil && errB == nil && types.Table().Equal(a, b)
+}
