@@ -85,6 +85,6 @@ var workloadMutants = map[mutant.Bug]string{
 	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
 	mutant.TornHistory:        across + "-faults none -features feed",
 	mutant.FutureBase:         across + "-faults none -features serial,across,undo",
-	mutant.LateBase:           across + "-faults none -features serial,across,undo",
+	mutant.LateBase:           across + "-faults clocks,links -features serial,across,traps,undo",
 	mutant.UnsyncedBackup:     small + "-faults none -features backups",
 }
