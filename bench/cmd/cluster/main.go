@@ -16,6 +16,7 @@ import (
 	"context"
 	"flag"
 	"path/filepath"
+	"sync"
 
 	"github.com/prakashpandey/vegadb/bench/internal/peer"
 	"github.com/prakashpandey/vegadb/bench/internal/report"
@@ -49,7 +50,20 @@ func main() {
 	}.Main()
 }
 
-// setUp says who is compared, and builds etcd.
+// builtLate builds its program only if a row needs it, because that takes minutes.
+type builtLate struct {
+	peer.ClusterKind
+	build func() error
+}
+
+func (b builtLate) Start(ctx context.Context, dir string) (*peer.Cluster, error) {
+	if err := b.build(); err != nil {
+		return nil, err
+	}
+	return b.ClusterKind.Start(ctx, dir)
+}
+
+// setUp says who is compared.
 func setUp(ctx context.Context, o suite.Options, env *rows.Env, machine *report.Machine) error {
 	env.Clusters.Vega = peer.VegaCluster{Program: o.Server, Debug: env.Profiles != ""}
 	if o.Against != "" {
@@ -58,14 +72,14 @@ func setUp(ctx context.Context, o suite.Options, env *rows.Env, machine *report.
 		return nil
 	}
 	etcd := filepath.Join(env.Dir, "etcdnode")
-	if err := peer.Build(ctx, filepath.Join(o.Repository, "bench"), "./cmd/etcdnode", etcd); err != nil {
-		return err
-	}
+	build := sync.OnceValue(func() error {
+		return peer.Build(ctx, filepath.Join(o.Repository, "bench"), "./cmd/etcdnode", etcd)
+	})
 	releases, err := peer.Releases(ctx, env.Installed, env.Log)
 	if err != nil {
 		return err
 	}
-	env.Clusters.Etcd = peer.EtcdCluster{Program: etcd}
+	env.Clusters.Etcd = builtLate{peer.EtcdCluster{Program: etcd}, build}
 	for _, server := range releases {
 		env.Clusters.Redis = append(env.Clusters.Redis, peer.RedisReplication{Server: server})
 	}

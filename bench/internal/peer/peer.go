@@ -50,8 +50,9 @@ type Server struct {
 	Dir       string // its files
 	Proc      *proc.Process
 
-	start func(*Server) error // starts the process again on the same port and directory
-	ready func(context.Context, *Server) error
+	variables []string            // for its environment, as NAME=value
+	start     func(*Server) error // starts the process again on the same port and directory
+	ready     func(context.Context, *Server) error
 }
 
 // Kind makes servers of one kind.
@@ -112,6 +113,9 @@ type Certificate struct{ Cert, Key string }
 // run starts the server's process. With a delay, strace makes each fdatasync longer by that time.
 func (s *Server) run(delay time.Duration, program string, args ...string) (err error) {
 	name := filepath.Base(program)
+	if s.variables != nil {
+		program, args = "env", slices.Concat(s.variables, []string{program}, args)
+	}
 	if delay > 0 {
 		// With -D the server is our child, and strace ends with it.
 		args = slices.Concat([]string{

@@ -21,20 +21,29 @@ var (
 
 // Find returns the server in a folder of its own below dir. micromamba installs it there when it is missing.
 func (r Release) Find(ctx context.Context, dir string, log func(string, ...any)) (Redis, error) {
+	program, err := r.install(ctx, dir, log)
+	if err != nil {
+		return Redis{}, err
+	}
+	return Redis{Program: program, Called: r.name + " " + Version(ctx, program, "--version")}, nil
+}
+
+// install returns the path of the program.
+func (r Release) install(ctx context.Context, dir string, log func(string, ...any)) (string, error) {
 	prefix := filepath.Join(dir, r.pkg+"-"+r.version)
 	program, err := filepath.Abs(filepath.Join(prefix, "bin", r.program))
 	if err != nil {
-		return Redis{}, err
+		return "", err
 	}
 	if _, err := os.Stat(program); err != nil {
 		log("installing %s %s with micromamba", r.name, r.version)
 		cmd := exec.CommandContext(ctx, "micromamba", "create", "-y",
 			"-q", "-p", prefix, "-c", "conda-forge", r.pkg+"="+r.version)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			return Redis{}, fmt.Errorf("micromamba installs %s %s: %w\n%s", r.name, r.version, err, out)
+			return "", fmt.Errorf("micromamba installs %s %s: %w\n%s", r.name, r.version, err, out)
 		}
 	}
-	return Redis{Program: program, Called: r.name + " " + Version(ctx, program, "--version")}, nil
+	return program, nil
 }
 
 // Releases returns Redis and Valkey, in this order.

@@ -10,6 +10,8 @@ type Vega struct {
 	Debug   bool     // serve profiles on the admin port
 	More    []string // arguments, such as --import
 	TLS     Certificate
+
+	Variables []string // for its environment, as NAME=value
 }
 
 // Name implements Kind.
@@ -24,6 +26,7 @@ func (v Vega) Start(ctx context.Context, dir string, d Durability) (*Server, err
 	return launch(ctx, &Server{
 		Name:      v.Name(),
 		AdminAddr: admin,
+		variables: v.Variables,
 		ready:     respReady,
 		TLS:       v.TLS != Certificate{},
 		start:     func(s *Server) error { return s.run(0, v.Program, append(v.args(s, d), v.More...)...) },

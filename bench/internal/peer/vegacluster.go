@@ -19,6 +19,7 @@ type VegaCluster struct {
 	Fsync     Durability    // empty: Always
 	Debug     bool          // serve profiles on the admin port
 	Args      []string      // further ones
+	Variables []string      // for their environment, as NAME=value
 	SyncDelay time.Duration // added to each sync
 	Leaders   string        // the cluster's setting of this name; empty: its default
 }
@@ -76,7 +77,7 @@ func (v VegaCluster) Join(c *Cluster, dir string) error {
 
 // add gives the cluster one more node, which has not started.
 func (v VegaCluster) add(c *Cluster) error {
-	s := &Server{Name: v.Name(), ready: respReady}
+	s := &Server{Name: v.Name(), ready: respReady, variables: v.Variables}
 	if err := c.freeAddrs(&s.Addr, &s.AdminAddr, &s.PeerAddr, &s.ProxyAddr); err != nil {
 		return err
 	}

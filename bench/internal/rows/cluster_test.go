@@ -16,8 +16,8 @@ func TestRows_EveryRowAboutAClusterIsNamedOnce(t *testing.T) {
 		}
 		seen[r.Name] = true
 	}
-	if len(Cluster()) != 22 {
-		t.Errorf("%d rows, want 22", len(Cluster()))
+	if len(Cluster()) != 25 {
+		t.Errorf("%d rows, want 25", len(Cluster()))
 	}
 }
 

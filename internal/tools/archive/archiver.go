@@ -50,6 +50,12 @@ const (
 	warnEvery     = time.Minute
 )
 
+// claimTime is less than a client waits for its request, so that it learns the reason.
+const claimTime = 4 * time.Second
+
+var errSlowStore = errors.New("the store has not answered in time: " +
+	"check the server's AWS_ENDPOINT_URL, credentials and network, and try again")
+
 // Archiver uploads the history of the partitions that a node leads. Its methods are safe for concurrent use.
 type Archiver struct {
 	o        Options
@@ -99,12 +105,25 @@ func (a *Archiver) Claim(ctx context.Context, place string) error {
 	if err != nil {
 		return err
 	}
-	dir, err := a.o.Open(ctx, place)
-	if err != nil {
-		return err
+	m := marker{formatName, formatVersion, local.ClusterID, local.Roots, time.UnixMilli(a.o.Node.Now()).UTC()}
+	result := make(chan error, 1)
+	go func() { // it ends soon after ctx
+		dir, err := a.o.Open(ctx, place)
+		if err == nil {
+			err = claim(dir, m)
+		}
+		result <- err
+	}()
+	var limit <-chan time.Time
+	if backup.IsObjectURL(place) {
+		limit = time.After(claimTime)
 	}
-	begun := time.UnixMilli(a.o.Node.Now()).UTC()
-	return claim(dir, marker{formatName, formatVersion, local.ClusterID, local.Roots, begun})
+	select {
+	case err := <-result:
+		return err
+	case <-limit:
+		return errSlowStore
+	}
 }
 
 // Start starts the goroutines, which follow the cluster's settings. The node must be ready.

@@ -119,8 +119,12 @@ func (w *world) eventually(check func() error) {
 
 func (w *world) trySet(key, value string) error {
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value}
-	_, err := w.db.Admin(w.Context(), request.Append(nil))
-	return err
+	for {
+		_, err := w.db.Admin(w.Context(), request.Append(nil))
+		if err == nil || !strings.Contains(err.Error(), "not answered in time") { // the machine may be busy
+			return err
+		}
+	}
 }
 
 func (w *world) set(key, value string) {

@@ -110,7 +110,7 @@ type writer struct {
 
 func (w *writer) fromBase(ctx context.Context, base history.Base) error {
 	table := store.New(store.Options{})
-	defer table.Close()
+	defer func() { table.Close() }()
 	if base.Index > 0 {
 		f, err := w.past.Source.OpenBase(ctx, base)
 		if err != nil {
@@ -120,6 +120,8 @@ func (w *writer) fromBase(ctx context.Context, base history.Base) error {
 			if int(m.Group) != base.Partition+1 || m.Index != base.Index {
 				return nil, fmt.Errorf("%s has partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
 			}
+			table.Close()
+			table = store.New(store.Options{SizeHint: int(m.Entries)})
 			table.SetTime(m.Stamp)
 			return table.LoadAll, nil
 		})

@@ -102,11 +102,22 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	expectError(t, w.setArchive(t), "check the credentials")
 	useStore(t, w.proxy, "secret")
 
+	t.Log("a store that does not answer")
+	w.breakRequests(t, func(r *http.Request) bool {
+		<-r.Context().Done()
+		return true
+	})
+	expectError(t, w.setArchive(t), "the store has not answered in time")
+
 	t.Log("cut uploads")
 	var count atomic.Int64
 	w.breakRequests(t, func(r *http.Request) bool { return r.Method == http.MethodPut && count.Add(1)%2 == 1 })
-	if err := w.setArchive(t); err != nil {
-		t.Fatal(err)
+	for attempt := 1; ; attempt++ { // SeaweedFS is slow until it has made its volumes
+		if err := w.setArchive(t); err == nil {
+			break
+		} else if attempt == 20 {
+			t.Fatal(err)
+		}
 	}
 	w.awaitArchive(t, upToDate)
 	w.write(t, 20, 100)
