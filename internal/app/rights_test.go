@@ -332,7 +332,7 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 func leastRole(spec *command.Spec) auth.Role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
-		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore":
+		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore", "vega|replay":
 		return auth.Admin
 	case "publish", "spublish":
 		return auth.Write

@@ -210,10 +210,10 @@ func idempotencyKeyOf(r *request.Request) *command.Session {
 func (c *Conn) manageFunctions(r *request.Request) {
 	e := c.engine
 	call := functions.Call{
-		Name:       r.Commands[0].Spec.Name,
-		Args:       request.CloneArgs(r.Commands[0].Args),
-		Session:    idempotencyKeyOf(r),
-		SeesOthers: r.Rights().MayAdmin(),
+		Name:    r.Commands[0].Spec.Name,
+		Args:    request.CloneArgs(r.Commands[0].Args),
+		Session: idempotencyKeyOf(r),
+		Admin:   r.Rights().MayAdmin(),
 	}
 	c.inBackground(func(later *request.Reply) error {
 		if err := e.runner.Functions.Execute(e.Ctx, later.W, call); err != nil {

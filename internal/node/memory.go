@@ -72,6 +72,12 @@ func (n *Node) OverMemoryLimit() bool {
 	return over
 }
 
+// AboveMemoryCeiling is OverMemoryLimit for replayed writes, which may exceed the limit by a quarter.
+func (n *Node) AboveMemoryCeiling() bool {
+	l := &n.limit
+	return (l.full.Load() || l.belowMinimum() || l.memory.Data() > ceiling(l.memory.Limit())) && n.OverMemoryLimit()
+}
+
 // MemoryFull is OverMemoryLimit for a caller that refuses nothing. Both may evict keys, so the caller
 // must hold no lock.
 func (n *Node) MemoryFull() bool {

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
 // undoJob is one run of cluster undo.
@@ -88,14 +89,14 @@ func (j *undoJob) check(selected int) error {
 	return nil
 }
 
-func (j *undoJob) mode() undo.Mode {
+func (j *undoJob) mode() putback.Mode {
 	switch {
 	case j.exact:
-		return undo.Exact
+		return putback.Exact
 	case j.overwrite:
-		return undo.Overwrite
+		return putback.Overwrite
 	}
-	return undo.KeepPresent
+	return putback.KeepPresent
 }
 
 // target returns the state that --to or --before names.
@@ -218,7 +219,7 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 	end := every(200*time.Millisecond, func() {
 		line.show(progressText("entries", p.Loaded.Load(), 0, false, a.env.Now().Sub(begin)))
 	})
-	counts, err := undo.Put(ctx, db, b, undo.PutOptions{
+	counts, err := putback.Put(ctx, db, b, putback.Options{
 		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.env.Now, Progress: &p,
 	})
 	end()
@@ -235,7 +236,7 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 }
 
 // summary returns one line for each kind of key, with its count and the action taken.
-func (j *undoJob) summary(c undo.Counts) string {
+func (j *undoJob) summary(c putback.Counts) string {
 	var out strings.Builder
 	add := func(n int, kind string, changed bool, change, otherwise string) {
 		if changed && j.dryRun {
@@ -246,7 +247,7 @@ func (j *undoJob) summary(c undo.Counts) string {
 		fmt.Fprintf(&out, "  %s: %s, %s\n", kind, countOf(n, "key"), otherwise)
 	}
 	add(c.Missing, "missing now", true, "written", "")
-	add(c.Present, "still there", j.mode() != undo.KeepPresent, "replaced", "kept (see --overwrite)")
+	add(c.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
 	add(c.Newer, "made later", j.exact, "deleted", "kept (see --exact)")
 	if c.Expired > 0 {
 		add(c.Expired, "expired", false, "", "left out")

@@ -57,6 +57,7 @@ type writer interface {
 
 	MemoryFull() bool
 	OverMemoryLimit() bool
+	AboveMemoryCeiling() bool
 	PeersLackMemoryFor(partition int) bool
 	CountOverdueScripts(delta int32)
 	PeerHasOverdueScript() bool

@@ -34,13 +34,13 @@ type Call struct {
 	Name    string           // of the subcommand, in lower case
 	Args    [][]byte         // beginning with FUNCTION
 	Session *command.Session // the idempotency key; nil: the client will not repeat the call
-	// SeesOthers is set if the user may see the arguments of other clients' calls.
-	SeesOthers bool
+	// Admin is set if the user may see the arguments of other clients' calls, and write to a standby.
+	Admin bool
 }
 
 // Execute executes a call, and writes its reply unless it returns an error.
 func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
-	return functionCommands[c.Name](ctx, access{f, c.Session, c.SeesOthers, false}, w, c.Args)
+	return functionCommands[c.Name](ctx, access{f, c.Session, c.Admin, false}, w, c.Args)
 }
 
 // Restore adds libraries by their sources, and replaces those with the same name.
@@ -134,6 +134,8 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 		policy, f.replays = "flush", true
 	}
 	switch {
+	case f.replays && !f.admin:
+		return &resp.Error{Code: "NOPERM", Text: "only an administrator may write to a standby"}
 	case len(args) > 4:
 		return functionArguments(args)
 	case policy != "append" && policy != "flush" && policy != "replace":
@@ -271,7 +273,7 @@ func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) er
 		w.BulkString(run.Name)
 		w.BulkString("command")
 		words := run.Command
-		if !f.seesOthers { // keys and arguments belong to another client
+		if !f.admin { // keys and arguments belong to another client
 			words = words[:min(len(words), 2)]
 		}
 		w.Array(len(words))

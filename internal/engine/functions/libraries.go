@@ -151,9 +151,8 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 type access struct {
 	*Libraries
 	session *command.Session // nil: the client will not repeat the request
-	// seesOthers is set if the user may see the arguments of other clients' calls.
-	seesOthers bool
-	replays    bool // it copies the libraries of a standby's source
+	admin   bool             // see Call
+	replays bool             // it copies the libraries of a standby's source
 }
 
 // change replaces the libraries by the result of edit, which may change the list that it gets. If

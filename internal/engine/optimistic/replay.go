@@ -45,7 +45,7 @@ func (t replayTarget) Begin(allKeys bool) error {
 	if allKeys {
 		return listing(t).reserve(request.Command{})
 	}
-	if t.ws.runner.Node.OverMemoryLimit() {
+	if t.ws.runner.Node.AboveMemoryCeiling() { // its source may be at the same limit, and delete keys next
 		return request.ErrOutOfMemory
 	}
 	return nil

@@ -194,7 +194,7 @@ func (c *copier) commitFull(ctx context.Context) error {
 }
 
 func (c *copier) commit(ctx context.Context) error {
-	c.err = c.target.commit(ctx, c.ops, c.state)
+	c.err = c.target.commit(ctx, c.ops, c.state, false)
 	c.ops = c.ops[:0]
 	return c.err
 }

@@ -20,7 +20,8 @@ import (
 
 const (
 	// groupBytes ends a group. A group has at most that, and one more transaction.
-	groupBytes = 512 << 10
+	groupBytes    = 512 << 10
+	maxGroupCount = 1 << 16 // transactions
 	// groupEvery is the least time between two groups, unless they are full. Each has a high fixed cost.
 	groupEvery = 20 * time.Millisecond
 	// reportEvery is how often an idle source confirms that it has nothing new, and the standby learns of that.
@@ -40,6 +41,9 @@ type Follower struct {
 
 	keys, transactions, completeMs atomic.Int64
 	copying                        atomic.Bool
+	// groupLimit is the most transactions in the next group. It is halved when the standby refuses a group, and
+	// doubled when it takes a full one. Few bytes of ops can need much memory, as in COPY.
+	groupLimit int64
 }
 
 // Status is how far a Follower is.
@@ -97,8 +101,9 @@ func (f *Follower) Run(ctx context.Context) error {
 	var others sync.WaitGroup
 	others.Go(func() { cancel(f.report(ctx)) })
 	others.Go(func() { f.followFunctions(ctx) })
+	f.groupLimit = maxGroupCount
 	err := errOvertaken
-	for err == errOvertaken && t.state.Position != "" {
+	for (err == errOvertaken || err == errGroupRefused) && t.state.Position != "" {
 		err = f.follow(ctx, t)
 	}
 	cancel(err)
@@ -106,6 +111,8 @@ func (f *Follower) Run(ctx context.Context) error {
 	switch err = context.Cause(ctx); {
 	case err == errPromoted:
 		return nil
+	case errors.Is(err, ErrNeedsCopy):
+		return err
 	case errors.Is(err, client.ErrCompacted), errors.Is(err, client.ErrTooLarge):
 		return fmt.Errorf("%w: %w", ErrNeedsCopy, err)
 	}
@@ -173,7 +180,7 @@ func (s *stream) add(ctx context.Context, t *history.Transaction) error {
 			s.ops = append(command.AppendTime(s.ops, part.Time), part.Ops...)
 		}
 	}
-	if len(s.ops) < groupBytes {
+	if len(s.ops) < groupBytes && s.count < s.groupLimit {
 		return nil
 	}
 	return s.commit(ctx)
@@ -208,8 +215,17 @@ func (s *stream) commit(ctx context.Context) error {
 	next := s.target.state
 	next.Position = s.source.FormatPosition(s.merger.Position())
 	next.CompleteMs = max(s.merger.Complete(), s.completeMs.Load())
-	if err := s.target.commit(ctx, s.ops, next); err != nil {
+	err := s.target.commit(ctx, s.ops, next, s.count > 1)
+	switch {
+	case err == errGroupRefused:
+		s.groupLimit = s.count / 2
+		return err
+	case isRefusal(err):
+		return fmt.Errorf("%w: it cannot take a transaction of its source: %w", ErrNeedsCopy, err)
+	case err != nil:
 		return cmp.Or(ctx.Err(), err)
+	case s.count >= s.groupLimit:
+		s.groupLimit = min(2*s.groupLimit, maxGroupCount)
 	}
 	s.advance(next.CompleteMs)
 	s.transactions.Add(s.count)

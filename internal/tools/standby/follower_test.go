@@ -8,12 +8,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
 )
@@ -181,6 +185,58 @@ func TestFollower_WaitsAtTheMemoryLimitAndEvictsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.awaitEqual()
+}
+
+func TestFollower_KeepsUpWithACacheOfTheSameSize(t *testing.T) {
+	t.Parallel()
+	cache := func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 2<<20, "allkeys-lru" }
+	_, source := start(t, 1, 1, cache)
+	_, target := start(t, 1, 2, cache)
+	f := follow(t, &standby.Follower{Source: source, Target: target})
+	f.await()
+	for i := range 200 {
+		run(t, source, words("SET", i, strings.Repeat("x", 30<<10)))
+	}
+	f.awaitEqual()
+}
+
+// The ops are a few bytes, but their copies together exceed the memory of one transaction.
+func TestFollower_DividesAGroupThatTheStandbyRefuses(t *testing.T) {
+	t.Parallel()
+	_, source := start(t, 1, 1)
+	_, target := start(t, 1, 4, func(c *vegadb.Config) { c.MemoryLimit = 4 << 20 })
+	f := follow(t, &standby.Follower{Source: source, Target: target})
+	run(t, source, words("SET", "original", strings.Repeat("x", 400<<10)))
+	f.await()
+	f.stop()
+	for i := range 40 {
+		run(t, source, words("COPY", "original", i), words("DEL", i))
+	}
+	follow(t, &standby.Follower{Source: source, Target: target}).awaitEqual()
+}
+
+func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
+	t.Parallel()
+	_, source := start(t, 1, 1)
+	_, target := start(t, 1, 1)
+	f := follow(t, &standby.Follower{Source: source, Target: target})
+	f.await()
+	before := time.Now()
+	f.await()
+	run(t, source, words("SET", "later", 1))
+	f.await()
+	past, err := undo.Open(t.Context(), target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := past.Plan(t.Context(), undo.At(before))
+	if err == nil {
+		_, err = plan.Write(t.Context(), backup.Local(vfs.OS(), t.TempDir()), undo.Selection{}, backup.Options{})
+	}
+	// On a very slow machine, the write is more than 15 s after the target.
+	if !strings.Contains(fmt.Sprint(err), "history of a standby") && time.Since(before) < 10*time.Second {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestFollower_RefusesWhatWouldLoseData(t *testing.T) {

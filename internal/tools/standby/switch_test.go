@@ -101,6 +101,9 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 				}
 			}
 			refuses(put, "NOPERM")
+			if _, err := conn.Do("FUNCTION", "RESTORE", "", "REPLAY"); !strings.Contains(fmt.Sprint(err), "NOPERM") {
+				t.Errorf("FUNCTION RESTORE REPLAY: %v", err)
+			}
 		}
 		if n := run(t, db, words("EXISTS", "k")); n != int64(0) {
 			t.Errorf("%d nodes: the key was written", nodes)

@@ -7,17 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Key has the state of a standby, in database 0. Promote deletes it.
-const Key = "vegadb:standby"
+const Key = history.StandbyKey
 
 // state is the value of Key, as JSON.
 type state struct {
@@ -41,6 +43,8 @@ const (
 var (
 	// errOvertaken means that another Follower has changed Key.
 	errOvertaken = errors.New("another vega-client follow writes to the standby")
+	// errGroupRefused means that the standby may take the same transactions in smaller groups.
+	errGroupRefused = errors.New("the standby has refused a group")
 	// errPromoted means that Key is gone.
 	errPromoted = errors.New("the standby was promoted")
 )
@@ -69,8 +73,8 @@ func (t *target) load(ctx context.Context) (err error) {
 }
 
 // commit applies ops and stores the next state, both or neither. It keeps trying while the standby is away or
-// full. After errOvertaken, t has the state of the other Follower.
-func (t *target) commit(ctx context.Context, ops []byte, next state) error {
+// full. After errOvertaken, t has the state of the other Follower. divisible allows errGroupRefused.
+func (t *target) commit(ctx context.Context, ops []byte, next state, divisible bool) error {
 	next.Version = stateVersion
 	next.Step = t.state.Step + 1
 	value, err := json.Marshal(next)
@@ -96,6 +100,8 @@ func (t *target) commit(ctx context.Context, ops []byte, next state) error {
 			return err
 		case bytes.Equal(t.stored, value): // by an attempt whose reply was lost
 			return nil
+		case bytes.Equal(t.stored, before) && divisible && (isRefusal(failure) || lacksMemory(failure)):
+			return errGroupRefused
 		case bytes.Equal(t.stored, before) && failure != nil:
 			return failure
 		case len(t.stored) == 0:
@@ -147,9 +153,21 @@ func passes(err error) bool {
 		ended := errors.Is(err, client.ErrCanceled) || errors.Is(err, client.ErrClosed)
 		return !ended && wire.Status(e.Status).Retry() != wire.RetryNone
 	}
-	reply, ok := errors.AsType[resp.ServerError](err)
-	code, _, _ := bytes.Cut([]byte(reply), []byte(" "))
-	return ok && slices.Contains([]string{"BUSY", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "OOM", "MISCONF"}, string(code))
+	return slices.Contains([]string{"BUSY", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "OOM", "MISCONF"}, codeOf(err))
+}
+
+// isRefusal reports whether the standby will never take the same ops.
+func isRefusal(err error) bool { return codeOf(err) == "ERR" || errors.Is(err, client.ErrTooLarge) }
+
+func lacksMemory(err error) bool {
+	return codeOf(err) == "OOM" || errors.Is(err, client.ErrMemoryLimit)
+}
+
+// codeOf returns the first word of an error reply; "": err is none.
+func codeOf(err error) string {
+	reply, _ := errors.AsType[resp.ServerError](err)
+	code, _, _ := strings.Cut(string(reply), " ")
+	return code
 }
 
 func valueOf(reply []byte) (resp.Value, error) {

@@ -5,7 +5,6 @@
 //	events, err := past.Events(ctx)                // flushes and swaps
 //	plan, err := past.Plan(ctx, events[0].Before()) // or undo.At(time)
 //	manifest, err := plan.Write(ctx, dir, undo.Selection{}, backup.Options{})
-//	counts, err := undo.Put(ctx, client, b, undo.PutOptions{})
 //
 // # The cut
 //

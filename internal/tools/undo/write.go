@@ -3,6 +3,7 @@ package undo
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,8 +25,8 @@ type Selection struct {
 	Databases []int
 }
 
-// has takes a key as it is stored.
-func (s *Selection) has(stored []byte) bool {
+// Has reports whether a key is selected. It takes the key as it is stored.
+func (s *Selection) Has(stored []byte) bool {
 	db, key := database.Split(stored)
 	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
 	return (len(s.Databases) == 0 || slices.Contains(s.Databases, db)) &&
@@ -160,9 +161,33 @@ func (w *writer) replay(ctx context.Context, table *store.Table, at history.Curs
 		at.Index = min(page.Last, last)
 		table.FreeGarbage()
 	}
-	entries := filtered{table.Image(), func(key []byte) bool { return ring.Slot(key) < end && w.only.has(key) }}
+	if err := w.checkStandby(table); err != nil {
+		return err
+	}
+	entries := filtered{table.Image(), func(key []byte) bool { return ring.Slot(key) < end && w.only.Has(key) }}
 	defer entries.Close()
 	return w.out.Add(ctx, at.Partition, at.Index, entries)
+}
+
+// checkStandby refuses the state of a standby that has writes after the target. A standby's log time is
+// behind that of its source.
+func (w *writer) checkStandby(table *store.Table) error {
+	key := []byte(history.StandbyKey)
+	hash := table.Hash(key)
+	stripe := table.Stripe(hash)
+	stripe.Lock()
+	defer stripe.Unlock()
+	var e store.Entry
+	var state struct {
+		CompleteMs int64 `json:"complete_ms"`
+	}
+	found := stripe.Find(hash, key, &e) && json.Unmarshal(e.Value, &state) == nil
+	if !found || w.target.event != 0 || state.CompleteMs <= w.target.time {
+		return nil
+	}
+	ahead := time.Duration(state.CompleteMs-w.target.time) * time.Millisecond
+	return fmt.Errorf("the times in the history of a standby are early, so this state has writes of %v after the "+
+		"target: use --before, an earlier time, or the history of the source", ahead.Round(time.Millisecond))
 }
 
 // split replays a new partition, unless it has a base. It gets the parent's slots below end.

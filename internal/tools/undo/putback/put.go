@@ -1,4 +1,4 @@
-package undo
+package putback
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
 // Mode says what Put does with the keys that exist now.
@@ -25,9 +26,9 @@ const (
 	Exact                   // also, the selected keys that the backup lacks are deleted
 )
 
-// PutOptions configure Put.
-type PutOptions struct {
-	Only     Selection
+// Options configure Put.
+type Options struct {
+	Only     undo.Selection
 	Mode     Mode
 	DryRun   bool // only count
 	Now      func() time.Time
@@ -52,7 +53,7 @@ const (
 
 // Put writes the selected keys of a backup into a running cluster, like a client and not at one moment. It
 // keeps the names of the cluster's selected keys in memory. After an error, it can be called again.
-func Put(ctx context.Context, db *client.Client, b *backup.Backup, o PutOptions) (Counts, error) {
+func Put(ctx context.Context, db *client.Client, b *backup.Backup, o Options) (Counts, error) {
 	present, err := selectedKeys(ctx, db, o.Only)
 	if err != nil {
 		return Counts{}, err
@@ -78,13 +79,13 @@ func Put(ctx context.Context, db *client.Client, b *backup.Backup, o PutOptions)
 	return counts, err
 }
 
-func selectedKeys(ctx context.Context, db *client.Client, only Selection) (map[string]struct{}, error) {
+func selectedKeys(ctx context.Context, db *client.Client, only undo.Selection) (map[string]struct{}, error) {
 	keys := map[string]struct{}{}
 	for e, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes()) {
 		if err != nil {
 			return nil, err
 		}
-		if only.has([]byte(e.Key)) {
+		if only.Has([]byte(e.Key)) {
 			keys[e.Key] = struct{}{}
 		}
 	}
@@ -93,11 +94,11 @@ func selectedKeys(ctx context.Context, db *client.Client, only Selection) (map[s
 
 // load counts and writes the entries of a backup. It removes their keys from present.
 func load(
-	ctx context.Context, db *client.Client, b *backup.Backup, o PutOptions, present map[string]struct{},
+	ctx context.Context, db *client.Client, b *backup.Backup, o Options, present map[string]struct{},
 ) (Counts, error) {
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
-	in := &oldEntries{PutOptions: o, next: next, unmatched: present}
+	in := &oldEntries{Options: o, next: next, unmatched: present}
 	err := loader.Load(ctx, in, loader.LoadOptions{
 		Name: "the old state", Store: loader.StoreIn(db, o.Mode == KeepPresent), Retry: loader.Retry,
 		Concurrency: putConcurrency, Now: o.Now,
@@ -127,7 +128,7 @@ func deleteAll(ctx context.Context, db *client.Client, keys []string) error {
 
 // oldEntries counts the entries of a backup, and returns those that are to be written.
 type oldEntries struct {
-	PutOptions
+	Options
 	next      func() (backup.Entry, error, bool)
 	unmatched map[string]struct{} // the cluster's keys that the backup has not had so far
 	counts    Counts
@@ -139,7 +140,7 @@ func (r *oldEntries) Read(out *loader.Record) error {
 		if !ok || err != nil {
 			return cmp.Or(err, io.EOF)
 		}
-		if r.Only.has(e.Key) && r.count(&e) && !r.DryRun {
+		if r.Only.Has(e.Key) && r.count(&e) && !r.DryRun {
 			*out = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, ExpireAt: e.ExpireAt}
 			return nil
 		}
