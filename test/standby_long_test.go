@@ -21,7 +21,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
@@ -62,7 +61,7 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 	defer log.Close()
 	for started := 1; s.t.Context().Err() == nil; started++ {
 		ctx, kill := context.WithCancel(s.t.Context())
-		timer := time.AfterFunc(time.Second+time.Duration(rng.Int64N(int64(4*time.Second))), func() {
+		timer := time.AfterFunc(2*time.Second+time.Duration(rng.Int64N(int64(4*time.Second))), func() {
 			if kills.Err() == nil {
 				kill()
 			}
@@ -90,21 +89,66 @@ type moment struct {
 	since, until time.Time
 }
 
-// look returns an error until a follower has reported.
+// readAll returns all keys as a client of the standby sees them. It is much faster than a backup.
+func (s *sites) readAll(ctx context.Context) (checker.State, error) {
+	reply, err := s.db.Do(ctx, "EVAL_RO", `local all = {}
+		for _, key in ipairs(redis.call('KEYS', '*')) do
+			local isList = redis.call('TYPE', key).ok == 'list'
+			all[#all + 1] = {key, isList and redis.call('LRANGE', key, 0, -1) or redis.call('GET', key)}
+		end
+		return all`, 0)
+	if err != nil {
+		return nil, err
+	}
+	state := checker.State{}
+	for _, pair := range reply.([]any) {
+		key := pair.([]any)[0].(string)
+		switch value := pair.([]any)[1].(type) {
+		case string:
+			state[key] = strings.Split(value, ",")
+		case []any:
+			for _, element := range value {
+				state[key] = append(state[key], element.(string))
+			}
+		}
+	}
+	return state, nil
+}
+
+// look returns an error until the first copy is complete.
 func (s *sites) look(ctx context.Context) (m moment, err error) {
-	var reply wire.AdminStandbyReply
-	text, err := s.db.Admin(ctx, []byte(`{"op":"standby"}`))
-	if err == nil {
-		err = json.Unmarshal(text, &reply)
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a new attempt is faster than the wait for a node
+	defer cancel()
+	if m.state, err = s.readAll(ctx); err != nil {
+		return m, err
 	}
-	if err != nil || reply.Standby == nil || reply.Standby.CompleteMs == 0 {
-		return m, fmt.Errorf("no follower reports: %v", err)
-	}
-	m.since = time.UnixMilli(reply.Standby.CompleteMs).Add(-traffic.ClockError)
-	m.state, err = traffic.Scan(ctx, s.db)
 	m.until = time.Now()
+	var claim struct {
+		Complete int64 `json:"complete_ms"`
+	}
+	text := strings.Join(m.state[standby.Key], ",")
 	delete(m.state, standby.Key)
-	return m, err
+	if json.Unmarshal([]byte(text), &claim) != nil || claim.Complete == 0 {
+		return m, fmt.Errorf("the state of the standby is %q", text)
+	}
+	m.since = time.UnixMilli(claim.Complete).Add(-traffic.ClockError)
+	return m, nil
+}
+
+// awaitFollower waits until the standby has the writes up to now.
+func (s *sites) awaitFollower() {
+	s.t.Helper()
+	now := time.Now()
+	err := clustertest.Poll(within(s.t), func() error {
+		m, err := s.look(within(s.t))
+		if err == nil && m.since.Before(now) {
+			err = fmt.Errorf("the standby is at %v", m.since)
+		}
+		return err
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // checkStandby looks at a standby at 100 random moments or more, while nodes of both sites and the follower are
@@ -112,6 +156,7 @@ func (s *sites) look(ctx context.Context) (m moment, err error) {
 func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sites) time.Time) {
 	seed := cmp.Or(*seedSet, rand.Uint64())
 	t.Logf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
+	clustertest.Client(t) // builds it, before any time limit runs
 	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}
 	s.db = s.second.Client(t)
 	pause := max(10*time.Millisecond, *lasting/5000) // each moment is checked against the whole history
@@ -124,6 +169,7 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 	t.Cleanup(follower.Wait)
 	t.Cleanup(looker.Wait)
 	follower.Go(func() { s.follow(faults, rand.New(rand.NewPCG(seed, 1))) })
+	s.awaitFollower()
 	var moments []moment
 	var count atomic.Int64
 	looker.Go(func() {
@@ -132,6 +178,8 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 			if m, err := s.look(faults); err == nil {
 				moments = append(moments, m)
 				count.Add(1)
+			} else if testing.Verbose() {
+				t.Logf("no moment: %v", err)
 			}
 		}
 	})
@@ -143,16 +191,17 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 		both.Go(func() { killAndSplit(t, s.second, seed+1000*round+500) })
 		both.Go(func() { killAndSplit(t, s.first, seed+1000*round) })
 		both.Wait()
+		t.Logf("%d moments so far", count.Load())
 	}
 	calm()
 	looker.Wait()
-	s.work.Await(50)
+	s.awaitFollower()
 	complete := end(s)
 	follower.Wait()
 
 	last := moment{since: complete, until: time.Now()}
 	if err := clustertest.Poll(within(t), func() (err error) {
-		last.state, err = traffic.Scan(within(t), s.db)
+		last.state, err = s.readAll(within(t))
 		return err
 	}); err != nil {
 		t.Fatal(err)
@@ -189,16 +238,6 @@ func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
 func TestStandby_ShowsPrefixesUnderKillsUntilItsSourceIsLost(t *testing.T) {
 	t.Parallel()
 	checkStandby(t, clustertest.Options{Partitions: 4}, clustertest.Options{Partitions: 3}, func(s *sites) time.Time {
-		err := clustertest.Poll(within(t), func() error { // the last follower has started
-			m, err := s.look(within(t))
-			if err == nil && time.Since(m.since) > time.Second {
-				err = fmt.Errorf("the standby is at %v", m.since)
-			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
 		s.first.Node(1).Kill()
 		lost := time.Now()
 		text, err := s.client(within(t), "promote", "--json").Output()
