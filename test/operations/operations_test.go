@@ -81,7 +81,7 @@ var steps = map[string]step{
 	}, after: func(p *player) {
 		p.sh(operator, "vega-client cluster backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
-	"Restore": {before: func(p *player) { p.startOther("other", "10.1.0.1") }},
+	"Restore":           {before: func(p *player) { p.startOther("other", "10.1.0.1") }},
 	"A standby cluster": {before: func(p *player) { p.startOther("standby", "10.1.0.2") }},
 	"After the loss of a site": {before: func(p *player) { p.w.kill("standby") }, after: func(p *player) {
 		p.sh(operator, "until grep -q promoted follow.log && grep -q promoted back.log; do sleep 0.1; done")
@@ -148,7 +148,7 @@ func (p *player) play(b *block, c command) {
 		machine = operator
 	}
 	want := masked(strings.Join(c.output, "\n"))
-	fails := len(c.output) > 0 && strings.HasPrefix(c.output[0], "vega-client: ")
+	fails := len(c.output) > 0 && (strings.HasPrefix(c.output[0], "vega-client: ") || strings.HasPrefix(c.output[0], "(error) "))
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {

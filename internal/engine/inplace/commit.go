@@ -66,7 +66,11 @@ func (t *Transaction) StoreReply(recorder *node.Partition, id command.Session, r
 func (t *Transaction) Commit() (position uint64, err error) {
 	parts := t.submitted[:0]
 	for i := range t.parts {
-		if p := &t.parts[i]; p.ops > 0 {
+		p := &t.parts[i]
+		if t.writtenKeys > 0 { // the history must order the writes after what they have read
+			t.beginEntry(p)
+		}
+		if p.ops > 0 {
 			command.SetCount(p.entry, p.ops)
 			parts = append(parts, node.Part{Partition: p.partition, Entry: p.entry})
 		}
