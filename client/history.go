@@ -67,6 +67,10 @@ func (h *History) expect(cluster string) error {
 	return nil
 }
 
+// Connects returns how many connections the client has made. While it stays the same, no server that answers has
+// restarted, unless a router hides that.
+func (h *History) Connects() uint64 { return h.Client.connects.Load() }
+
 // Read implements history.Source. A gap is also ErrCompacted.
 func (h *History) Read(ctx context.Context, partition int, after uint64) (history.Page, error) {
 	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.Wait.Milliseconds()), After: after}

@@ -78,7 +78,7 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from nod
 	}
 	c.Logger.Info("importing an archive", "last_write", plan.Time)
 	if !leftOut.IsZero() {
-		c.Logger.Warn("some writes are left out, because the archive lacks a part of a transaction", "from", leftOut)
+		c.Logger.Warn("writes may be left out: the archive lacks a partition, or a part of a transaction", "from", leftOut)
 	}
 	functions, err := r.Functions(ctx)
 	if functions != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -89,6 +90,9 @@ func (w *waiter) look(now int64) (args [][]byte, refusal []byte) {
 	e := w.conn.engine
 	rd := &w.conn.reader
 	spec := w.cmd.Spec
+	if spec.Kind == command.KindWrite && e.Node.IsStandby() { // so a worker leaves the old site after a switch
+		return nil, errorReply(dataset.ClientError(node.ErrReadOnly, request.NoSlot))
+	}
 	rd.out = &rd.unused
 	rd.now = now
 	rd.slots = e.Slots.Load()
@@ -408,9 +412,11 @@ func (e *Engine) Swapped() {
 	e.Cleared()
 }
 
-// LeadersChanged wakes the blocking commands for partitions that this node no longer leads.
+// LeadersChanged wakes the blocking commands for partitions that this node no longer leads, and all on a standby.
 func (e *Engine) LeadersChanged() {
-	if e.Node.Clustered() {
+	if e.Node.IsStandby() {
+		e.Cleared()
+	} else if e.Node.Clustered() {
 		e.queues.WakeIf(func(key string) bool { return !e.Node.Leads(e.Partition([]byte(key))) })
 	}
 }

@@ -47,6 +47,9 @@ type standby struct {
 	complete atomic.Int64
 }
 
+// IsStandby reports whether the cluster refuses the writes of clients.
+func (n *Node) IsStandby() bool { return n.standby.on.Load() }
+
 // update takes the setting from the meta state, which may be nil.
 func (s *standby) update(view *meta.State) {
 	if on := view != nil && view.Standby(); on != s.on.Load() {

@@ -72,8 +72,8 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	}
 	leftOut, err := plan.LeftOut(ctx)
 	if !leftOut.IsZero() {
-		fmt.Fprintf(a.env.Err, "some writes from %s on are left out, because the archive lacks a part of a transaction\n",
-			eventTime(leftOut))
+		fmt.Fprintf(a.env.Err, "writes from %s on may be left out: the archive lacks a partition, or a part of a "+
+			"transaction\n", eventTime(leftOut))
 	}
 	return plan, err
 }

@@ -58,6 +58,7 @@ type writer interface {
 	MemoryFull() bool
 	OverMemoryLimit() bool
 	AboveMemoryCeiling() bool
+	IsStandby() bool
 	PeersLackMemoryFor(partition int) bool
 	CountOverdueScripts(delta int32)
 	PeerHasOverdueScript() bool

@@ -36,10 +36,10 @@ func ChannelKind(sharded bool) pubsub.Kind {
 // CheckLeaders tells the engine and the clients with caches when this node has lost a partition. It could
 // learn of changes late from then on.
 func (s *Shared) CheckLeaders() {
+	s.Engine.LeadersChanged()
 	if !s.Local.Clustered() {
 		return
 	}
-	s.Engine.LeadersChanged()
 	slots := s.Slots.Load()
 	lost := s.ledBy != nil && s.ledBy != slots // another node may lead a partition that was split off
 	led := make([]bool, slots.Len())

@@ -269,6 +269,34 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 	w.expectError(w.problems(), "partition 1 has no base")
 }
 
+func TestReader_NamesAChildWithoutObjects(t *testing.T) {
+	w := newWorld(t)
+	w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
+	w.set("archive", place)
+	w.write("before")
+	w.awaitUploads()
+	child := len(w.open().Ends)
+	w.refuse(fmt.Sprintf("p%05d", child))
+	w.eventually(func() error {
+		topology, err := w.db.Topology(t.Context())
+		if err != nil || len(topology.Partitions) > child {
+			return err
+		}
+		_, err = w.db.Admin(t.Context(), []byte(`{"op":"split","partition":0,"force":true}`))
+		return fmt.Errorf("no split: %v", err)
+	})
+	w.eventually(func() error {
+		if err := w.problems(); !strings.Contains(fmt.Sprint(err), fmt.Sprint("partition ", child)) {
+			return fmt.Errorf("the problems are: %v", err)
+		}
+		return nil
+	})
+	plan := must(undo.FromArchive(w.open()).Plan(t.Context(), undo.Latest()))
+	if must(plan.LeftOut(t.Context())).IsZero() {
+		t.Error("a restore does not say that it may lack writes")
+	}
+}
+
 func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 	w := newWorld(t)
 	node := w.start(t.TempDir())

@@ -9,6 +9,7 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/history"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -24,6 +25,7 @@ type Reader struct {
 	Ends history.Position // of all partitions; without Cursor.Passed
 
 	store
+	openedAt time.Time
 	tracks   []*track
 	problems []error // of the objects that Open could do without
 }
@@ -47,6 +49,7 @@ func Open(ctx context.Context, dir backup.Folder) (*Reader, error) {
 		return nil, err
 	}
 	r := &Reader{Inventory: history.Inventory{ClusterID: m.ClusterID, Roots: m.Partitions}, store: store{dir}}
+	r.openedAt = time.Now()
 	count, err := r.partitions()
 	if err != nil {
 		return nil, err
@@ -150,6 +153,11 @@ func (r *Reader) findLost() {
 			}
 		}
 	}
+}
+
+// Lacks reports whether the archive has no object of a partition.
+func (r *Reader) Lacks(partition int) bool {
+	return partition >= len(r.tracks) || len(r.tracks[partition].objects)+len(r.tracks[partition].bases) == 0
 }
 
 func (r *Reader) readRequests() error {

@@ -110,8 +110,8 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 	}
 	for partition, t := range r.tracks {
 		err := forEach(ctx, len(t.objects), func(i int) error {
-			_, err := r.getPage(partition, t.objects[i])
-			return note(t.objects[i].bytes, err)
+			page, err := r.getPage(partition, t.objects[i])
+			return note(t.objects[i].bytes, cmp.Or(err, r.checkChildren(&page)))
 		})
 		for i := 0; i < len(t.bases) && err == nil; i++ {
 			err = cmp.Or(note(t.bases[i].Bytes, r.verifyBase(ctx, &t.bases[i])), ctx.Err())
@@ -124,6 +124,17 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 	_, err = r.Functions(ctx)
 	err = note(0, err)
 	return problems, err
+}
+
+// checkChildren returns an error if a page has the split of a partition that should have objects by now.
+func (r *Reader) checkChildren(page *history.Page) error {
+	for _, record := range page.Records {
+		overdue := r.openedAt.Sub(time.UnixMilli(record.Time)) > 5*uploadEvery
+		if child := record.Split.Into; record.Split.At != 0 && overdue && r.Lacks(child) {
+			return fmt.Errorf("partition %d was split off, and all its objects are missing: %w", child, backup.ErrDamaged)
+		}
+	}
+	return nil
 }
 
 func (r *Reader) verifyBase(ctx context.Context, b *Base) error {

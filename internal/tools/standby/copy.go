@@ -157,6 +157,11 @@ func (f *Follower) copy(ctx context.Context, t *target, source *client.History) 
 	for _, file := range m.Files {
 		position = append(position, history.Cursor{Partition: file.Partition, Index: file.Index})
 	}
+	last, err := marksAt(ctx, source, position)
+	if err != nil {
+		return false, err
+	}
+	c.state.Marks = last.String()
 	c.state.Position = source.FormatPosition(position)
 	c.state.CompleteMs = int64(offer.ClockMs)
 	if err := c.commit(ctx); err != nil {

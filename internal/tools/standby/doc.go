@@ -23,7 +23,8 @@
 //   - After the first copy, the standby has a prefix of a serial order of the source's transactions, and Key has
 //     its position. So no restart, retry or second Follower applies a transaction twice or skips one.
 //   - The standby has every write that the source has acknowledged before the reported time.
-//   - A gap in the source's history is an error, which leaves the standby as it is.
+//   - A gap in the source's history is an error, which leaves the standby as it is. So is a source that has
+//     lost writes which the standby has (marks.go).
 //   - Switch never lets both clusters take writes.
 //
 // # Goroutines

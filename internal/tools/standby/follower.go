@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -142,6 +143,7 @@ type stream struct {
 	target *target
 	source *client.History
 	merger *history.Merger
+	marks  marks // of the last records in the next group, or before it
 
 	// The next group.
 	ops   []byte
@@ -159,8 +161,13 @@ func (f *Follower) follow(ctx context.Context, t *target) error {
 	if err != nil && !passes(err) {
 		return err
 	}
-	s := &stream{Follower: f, target: t, source: source, merger: history.NewMerger(position)}
-	return history.Follow(ctx, source, s.merger,
+	last, err := parseMarks(t.state.Marks)
+	if err != nil {
+		return err
+	}
+	s := &stream{Follower: f, target: t, source: source, merger: history.NewMerger(position), marks: last}
+	checked := &checkedSource{History: source, last: maps.Clone(last), checked: map[int]uint64{}}
+	return history.Follow(ctx, checked, s.merger,
 		func(t *history.Transaction) error { return s.add(ctx, t) },
 		func() error { return s.idle(ctx) })
 }
@@ -172,6 +179,9 @@ func (f *Follower) advance(completeMs int64) {
 // add puts a transaction into the group, and commits a group that is full.
 func (s *stream) add(ctx context.Context, t *history.Transaction) error {
 	s.count++
+	for _, part := range t.Parts {
+		s.marks[part.Partition] = mark{part.Index, part.Time}
+	}
 	if slices.ContainsFunc(t.Parts, func(p history.Part) bool { return p.AllKeys }) {
 		return s.addAllKeys(ctx, t)
 	}
@@ -214,6 +224,7 @@ func (s *stream) idle(ctx context.Context) error {
 func (s *stream) commit(ctx context.Context) error {
 	next := s.target.state
 	next.Position = s.source.FormatPosition(s.merger.Position())
+	next.Marks = s.marks.String()
 	next.CompleteMs = max(s.merger.Complete(), s.completeMs.Load())
 	err := s.target.commit(ctx, s.ops, next, s.count > 1)
 	switch {

@@ -20,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/internal/verify/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 // writesOf returns the writes in a file of conformance cases. Their keys get a prefix that changes with each
@@ -236,6 +237,44 @@ func TestUndo_RefusesATimeOfAStandbyThatHasLaterWrites(t *testing.T) {
 	// On a very slow machine, the write is more than 15 s after the target.
 	if !strings.Contains(fmt.Sprint(err), "history of a standby") && time.Since(before) < 10*time.Second {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
+	t.Parallel()
+	for _, runs := range []bool{false, true} {
+		source, old := startNode(t, 1), t.TempDir()
+		_, target := start(t, 1, 1)
+		f := follow(t, &standby.Follower{Source: source.db, Target: target})
+		f.await()
+		source.restart(func(*vegadb.Config) { // the node is stopped now
+			if err := os.CopyFS(old, os.DirFS(source.dir)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		run(t, source.db, words("SET", "lost", 1))
+		f.await()
+		if !runs {
+			f.stop()
+		}
+		// The copy gets a longer log before the follower sees it.
+		other := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, old, 1 })
+		db := connect(t, other.Addr())
+		for i := range 10 {
+			run(t, db, words("SET", i, 1))
+		}
+		vegadbtest.Stop(t, other)
+		source.restart(func(*vegadb.Config) {
+			if err := errors.Join(os.RemoveAll(source.dir), os.CopyFS(source.dir, os.DirFS(old))); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if !runs {
+			f = follow(t, &standby.Follower{Source: source.db, Target: target})
+		}
+		if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "has lost") {
+			t.Errorf("got %v", err)
+		}
 	}
 }
 

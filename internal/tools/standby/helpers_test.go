@@ -43,6 +43,7 @@ func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config))
 type node struct {
 	*vegadb.Node
 	db      *client.Client
+	dir     string
 	restart func(options ...func(*vegadb.Config))
 }
 
@@ -56,6 +57,7 @@ func startNode(t *testing.T, partitions int) *node {
 			c.InMemory, c.DataDir, c.Addr, c.Partitions, c.Fsync = false, dir, address, partitions, "never"
 		})...)
 	}
+	n.dir = dir
 	n.restart()
 	n.db = connect(t, address)
 	return n

@@ -50,7 +50,7 @@ func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
 		const both = "return redis.call('GET', 'a') .. redis.call('GET', 'b')"
 		for _, n := range to.Nodes() {
 			for _, line := range []string{
-				"SET a 5", "MSET a 5 b 5", "RENAME a b", "BLPOP l 1", "FLUSHALL", "SWAPDB 0 1", "FCALL put 1 a",
+				"SET a 5", "MSET a 5 b 5", "RENAME a b", "BLPOP l 1", "BLPOP empty 0", "FLUSHALL", "SWAPDB 0 1", "FCALL put 1 a",
 				"FUNCTION FLUSH", "EVAL redis.call('DEL','a','b') 0",
 			} {
 				expect(n.ProxyAddr(), "READONLY", strings.Fields(line))
@@ -68,6 +68,29 @@ func TestStandby_RefusesEveryWriteAndAnswersEveryRead(t *testing.T) {
 			t.Errorf("a native script has read %v", got)
 		}
 		f.awaitEqual()
+	}
+}
+
+func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		c, db := start(t, nodes, 2)
+		waiting, asking := dial(t, c.Nodes()[0].ProxyAddr()), dial(t, c.Nodes()[0].ProxyAddr())
+		reply := make(chan error, 1)
+		go func() {
+			_, err := waiting.Do("BLPOP", "empty", "0")
+			reply <- err
+		}()
+		eventually(t, func() error {
+			if v, err := asking.Do("INFO", "clients"); !strings.Contains(string(v.Bulk), "blocked_clients:1") {
+				return fmt.Errorf("nobody waits: %v", err)
+			}
+			_, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`))
+			return err
+		})
+		if err := <-reply; !strings.HasPrefix(fmt.Sprint(err), "READONLY") {
+			t.Errorf("%d nodes: %v", nodes, err)
+		}
 	}
 }
 

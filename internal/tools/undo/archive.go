@@ -49,10 +49,15 @@ const usualDelay = 5 * time.Second
 
 // LeftOut returns the time of the oldest write that a state from an archive lacks, although the archive has it and
 // the state has much later ones. That write waits for a transaction of which a part was never uploaded, or was
-// deleted. The result is zero if there is none.
+// deleted. It may also be the time of a split whose new partition has no objects. The result is zero if there is none.
 func (p *Plan) LeftOut(ctx context.Context) (oldest time.Time, err error) {
 	if p.past.archive == nil {
 		return oldest, nil
+	}
+	for child, ms := range p.splitAt {
+		if at := time.UnixMilli(ms); p.past.archive.Lacks(child) && (oldest.IsZero() || at.Before(oldest)) {
+			oldest = at
+		}
 	}
 	ends := byPartition(p.past.Ends)
 	for _, c := range p.Cut {

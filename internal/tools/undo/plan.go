@@ -44,9 +44,10 @@ type Plan struct {
 	// Unreadable has the errors of the bases that Write has replaced by others.
 	Unreadable []error
 
-	past   *Past
-	target Target
-	bases  map[int]history.Base // the other partitions begin with a split
+	past    *Past
+	target  Target
+	bases   map[int]history.Base // the other partitions begin with a split
+	splitAt map[int]int64        // the time of each split in the records, by the new partition; unix ms
 }
 
 // Plan finds the cut for a target. If the history does not reach it, the error is a *history.GapError.
@@ -123,6 +124,7 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 	var from history.Position
 	var latest int64
 	born := map[int]bool{}
+	p.splitAt = map[int]int64{}
 	for _, partition := range slices.Sorted(maps.Keys(p.bases)) {
 		b := p.bases[partition]
 		from = append(from, b.Cursor)
@@ -141,6 +143,7 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 		latest = max(latest, t.Time())
 		if split := t.Parts[0].Split; split.At != 0 {
 			born[split.Into] = true
+			p.splitAt[split.Into] = t.Time()
 		}
 		return nil
 	})
