@@ -36,6 +36,9 @@ func ChannelKind(sharded bool) pubsub.Kind {
 // CheckLeaders tells the engine and the clients with caches when this node has lost a partition. It could
 // learn of changes late from then on.
 func (s *Shared) CheckLeaders() {
+	if !s.HasNode() {
+		return
+	}
 	s.Engine.LeadersChanged()
 	if !s.Local.Clustered() {
 		return
