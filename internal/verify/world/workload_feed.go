@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -80,11 +81,16 @@ func (l *feed) readCommands(ctx context.Context) error {
 			if len(own) == 0 {
 				continue
 			}
-			value := string(own[0].Args[2])
-			if len(own) != len(l.keys) || seen[value] {
-				return fmt.Errorf("it has %d of the writes of %s; a repetition: %v", len(own), value, seen[value])
+			writes := map[string]int{} // a batch may also have an earlier MSET, whose client has given up
+			for _, c := range own {
+				writes[string(c.Args[2])]++
 			}
-			seen[value] = true
+			for _, value := range slices.Sorted(maps.Keys(writes)) {
+				if writes[value] != len(l.keys) || seen[value] {
+					return fmt.Errorf("it has %d of the writes of %s; a repetition: %v", writes[value], value, seen[value])
+				}
+				seen[value] = true
+			}
 			if l.rng.IntN(5) == 0 {
 				break
 			}
