@@ -34,7 +34,8 @@ func (n *Node) groupOf(m snapshot.Meta) (*replica.Group, error) {
 }
 
 func (n *Node) baseOf(m snapshot.Meta, g *replica.Group) history.Base {
-	b := history.Base{Time: max(m.Stamp, g.State().Stamp), Holder: n.Holder()}
+	// Not m.Stamp: that stands still while a batch is pending, but writes to other keys go on.
+	b := history.Base{Time: g.Stamp(), Holder: n.Holder()}
 	b.Cursor = history.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: history.BatchID(g.Passed())}
 	for _, split := range g.Splits() {
 		b.Children = append(b.Children, split.Into)

@@ -92,6 +92,23 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 	c.holdEverywhere(map[string]string{inSnapshot: "new", inLog: "new"})
 }
 
+func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
+	t.Parallel()
+	c := startParticipants(t)
+	c.mustParticipate(1, setting(1, c.nthKey(1, 0), 0, 1, 2))
+	prepared := c.leader(1).Now()
+	eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
+	c.put(c.nthKey(1, 1), "later")
+	base, err := c.leader(1).OpenBase(t.Context(), 1, c.leader(1).partitions[1].State().Index)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer base.File.Close()
+	if base.Time <= prepared {
+		t.Errorf("the base has the time %d, but also a write from after %d", base.Time, prepared)
+	}
+}
+
 func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 	t.Parallel()
 	c := startParticipants(t)
