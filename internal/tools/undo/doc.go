@@ -25,6 +25,7 @@
 //   - It has no write with a log time after the target. Writes to different partitions within the last
 //     moments before it may be in another order than in real time, by as much as the leaders' clocks differ,
 //     or as long as a transaction has waited for a partition.
+//     After a clock was set back, a time may have occurred twice. The state is then that of either moment.
 //   - The state before a flush or a swap has exactly the writes before it.
 //   - A gap between a base and the target is an error. Write then leaves no backup.
 //   - Instead of a base that cannot be read, Write takes that of another replica, or an older one.

@@ -184,42 +184,62 @@ const baseMargin = 1000
 var errFound = errors.New("the search has ended")
 
 // lookBeyond continues a merge after the cut, while a base could have a part of a later transaction. It returns
-// the partitions with such a base. In a cluster, the ids of batches limit the search. A single node has none, but
-// it applies all parts at once, and so before it writes a base with one of them.
+// the partitions with such a base. In a cluster, the ids of batches limit the search. A single node has no ids, and
+// its clock may have gone back. So a partition is read to its end, unless it shows a batch of a cluster.
 func (p *Plan) lookBeyond(ctx context.Context, m *history.Merger, now int64) (late []int, err error) {
 	var newest history.BatchID
-	var horizon int64
+	var horizon int64 // by a right clock, no base has a part of a later transaction
 	for _, b := range p.bases {
-		horizon = max(horizon, b.Created+baseMargin)
+		if b.Index > 0 {
+			horizon = max(horizon, b.Created+baseMargin)
+		}
 		if b.Passed.Compare(newest) > 0 {
 			newest = b.Passed
 		}
 	}
+	if horizon == 0 || len(p.past.Ends) == 1 {
+		return nil, nil
+	}
 	open := map[int]history.BatchID{} // the batch that a partition has to pass
+	withoutID := map[int]bool{}       // the partitions that may still be in their time on a single node
 	cut := byPartition(p.Cut)
 	for _, end := range p.past.Ends {
 		last := slices.MinFunc([]history.BatchID{newest, end.Passed}, history.BatchID.Compare)
-		if cut[end.Partition].Passed.Compare(last) < 0 {
+		passed := cut[end.Partition].Passed
+		if passed.Compare(last) < 0 {
 			open[end.Partition] = last
 		}
+		if passed == (history.BatchID{}) {
+			withoutID[end.Partition] = true
+		}
 	}
-	if len(open) == 0 && now > horizon {
+	if len(open) == 0 && len(withoutID) == 0 {
 		return nil, nil
 	}
 	err = history.Drain(ctx, p.past.Source, m, func(t *history.Transaction) error {
-		for _, member := range t.Parts[0].Batch.Members {
+		now = t.Time()
+		batch := &t.Parts[0].Batch
+		for _, member := range batch.Members {
 			isMember := func(part history.Part) bool { return part.Partition == member.Partition }
 			if !slices.ContainsFunc(t.Parts, isMember) {
 				late = append(late, member.Partition)
-			} else if t.Parts[0].Batch.ID.Compare(open[member.Partition]) >= 0 {
+				continue
+			}
+			if batch.ID.Compare(open[member.Partition]) >= 0 {
 				delete(open, member.Partition)
 			}
+			if batch.ID != (history.BatchID{}) {
+				delete(withoutID, member.Partition)
+			}
 		}
-		if late != nil || len(open) == 0 && t.Time() > horizon {
+		if late != nil || len(open) == 0 && len(withoutID) == 0 {
 			return errFound
 		}
 		return nil
 	})
+	if _, gap := errors.AsType[*history.GapError](err); gap && len(open) == 0 && now > horizon {
+		err = nil // a later gap must not prevent a restore
+	}
 	if err == errFound {
 		err = nil
 	}
