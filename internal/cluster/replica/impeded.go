@@ -12,9 +12,13 @@ import (
 // network drops large packets. Raft sees only the heartbeats. So a leader whose oldest entry makes
 // no progress steps down, and no replica of its node starts an election until a pause is over. Each
 // further failure doubles the pause (exponential backoff).
+//
+// The fault may have been with a follower, such as a stalled disk. Then all nodes of a majority can be in a
+// pause at once. So a replica does stand for election if its group has found no other leader for a while.
 
 const (
 	impededMs    = 3000 // without progress, and more for large entries: see slowestBytesPerMs
+	leaderlessMs = 3000 // how long the other replicas have for an election during a pause
 	firstPauseMs = 10_000
 	lastPauseMs  = 300_000
 )
@@ -32,6 +36,11 @@ func (h *Host) Impeded() bool { return h.now < h.impediment.until }
 // checkCommitProgress makes a leader step down if it cannot commit. It is called with each tick.
 func (r *Raft) checkCommitProgress() {
 	h := r.host
+	if r.lead != 0 {
+		r.leaderlessSince = 0
+	} else if r.leaderlessSince == 0 {
+		r.leaderlessSince = h.now
+	}
 	if r.role != raft.StateLeader || r.commit != r.committed || r.log.last() <= r.commit {
 		r.committed, r.progressed = r.commit, h.now
 		return
@@ -72,5 +81,8 @@ func (h *Host) beginPause() {
 
 // abstains reports whether a message would make this replica the leader during the pause.
 func (r *Raft) abstains(m *raftpb.Message) bool {
-	return m.GetType() == raftpb.MsgPreVote && r.host.Impeded()
+	if m.GetType() != raftpb.MsgPreVote || !r.host.Impeded() {
+		return false
+	}
+	return r.leaderlessSince == 0 || r.host.now-r.leaderlessSince < leaderlessMs
 }

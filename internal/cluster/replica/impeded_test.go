@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,6 +14,8 @@ func (b *byHand) deafen(ms int64) {
 		b.beat()
 	}
 }
+
+func isPreVote(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgPreVote }
 
 func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
@@ -31,16 +34,24 @@ func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testin
 		if !b.status().Leads {
 			t.Fatal("it gives up too early")
 		}
-		b.deafen(impededMs)
+		for end := b.now + impededMs; b.status().Leads && b.now < end; {
+			b.deafen(50)
+		}
 		if b.status().Leads || !b.h.Impeded() {
 			t.Fatal("it leads on, and nothing can be committed")
 		}
 		b.out = nil
-		b.deafen(pause - 2*impededMs)
-		for _, m := range b.out {
-			if m.GetType() == raftpb.MsgPreVote {
-				t.Fatalf("it stands for election within its pause of %d ms", pause)
-			}
+		b.deafen(leaderlessMs - 100)
+		if slices.ContainsFunc(b.out, isPreVote) {
+			t.Fatal("it stands for election before the others had their chance")
+		}
+		b.deafen(leaderlessMs)
+		if !slices.ContainsFunc(b.out, isPreVote) {
+			t.Fatal("nobody else leads, but it does not stand for election")
+		}
+		b.deafen(pause - 2*leaderlessMs - 500)
+		if !b.h.Impeded() {
+			t.Fatalf("a pause of %d ms ends early", pause)
 		}
 		b.deafen(4 * impededMs)
 		if b.h.Impeded() {

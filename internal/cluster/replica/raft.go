@@ -154,6 +154,8 @@ type Raft struct {
 	// The commit index at the last check, and the time of its last change: see impeded.go.
 	committed  uint64
 	progressed int64
+	// leaderlessSince is the time of the first tick without a known leader; 0: there is one.
+	leaderlessSince int64
 	// unknownReplicas has the nodes of senders that are not in this replica's configuration, so
 	// that they can get an answer.
 	unknownReplicas map[uint64]ring.NodeID
