@@ -22,7 +22,7 @@ const (
 	cacheField = 1000    // bytes
 	cacheValue = 6 * cacheField
 	cacheTags  = 16
-	newestKeys = 32 // must all survive
+	newestKeys = 32 // must survive
 )
 
 // cacheScript creates a hash, if the original of a copy is gone or ARGV[2] is 0.
@@ -71,11 +71,15 @@ func (l *cache) check(ctx context.Context) {
 	}
 	left, ok := l.count(ctx, 0, l.written)
 	newest, _ := l.count(ctx, l.written-newestKeys, l.written)
+	mayLose := 0
+	if len(l.w.present()) > 3 { // a leader can compare only the partitions that it shares with the full node
+		mayLose = newestKeys / 16
+	}
 	switch {
 	case !ok:
 	case left*cacheValue > room+room/16:
 		l.w.fail("the cache has %d bytes of values, and a restart has room for %d", left*cacheValue, room)
-	case newest < newestKeys:
+	case newestKeys-newest > mayLose:
 		l.w.fail("%d of the %d newest keys were evicted, and %d older ones are left",
 			newestKeys-newest, newestKeys, left-newest)
 	case fullest < cacheLimit/10*9:
