@@ -277,14 +277,7 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 	w.awaitUploads()
 	child := len(w.open().Ends)
 	w.refuse(fmt.Sprintf("p%05d", child))
-	w.eventually(func() error {
-		topology, err := w.db.Topology(t.Context())
-		if err != nil || len(topology.Partitions) > child {
-			return err
-		}
-		_, err = w.db.Admin(t.Context(), []byte(`{"op":"split","partition":0,"force":true}`))
-		return fmt.Errorf("no split: %v", err)
-	})
+	w.splitInto(child)
 	w.eventually(func() error {
 		if err := w.problems(); !strings.Contains(fmt.Sprint(err), fmt.Sprint("partition ", child)) {
 			return fmt.Errorf("the problems are: %v", err)
@@ -295,6 +288,39 @@ func TestReader_NamesAChildWithoutObjects(t *testing.T) {
 	if must(plan.LeftOut(t.Context())).IsZero() {
 		t.Error("a restore does not say that it may lack writes")
 	}
+}
+
+func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
+	w := newWorld(t)
+	w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
+	w.write("before")
+	const child = 2
+	w.splitInto(child)
+	w.inject(func(path string) error {
+		if strings.Contains(path, "p00002") && strings.HasSuffix(path, ".snap") {
+			return errDown
+		}
+		return nil
+	})
+	w.set("archive", place)
+	w.eventually(func() error {
+		if len(w.files(0, ".base")) == 0 {
+			return errors.New("the parent has no base")
+		}
+		return nil
+	})
+	w.awaitError("upload a base of partition 2")
+	for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); { // one round of each partition
+		w.awaitStatus(func(s *wire.ArchiveStatus) bool {
+			if s.Whole {
+				t.Fatal("the status calls an archive whole that cannot be restored")
+			}
+			return true
+		})
+	}
+	w.heal()
+	w.awaitUploads()
+	w.expect(undo.Latest(), "before")
 }
 
 func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {

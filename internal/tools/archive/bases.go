@@ -50,15 +50,21 @@ func (u *uploader) lacksBase() bool {
 	return lacks
 }
 
+// isChildWithoutBase reports whether the partition began with a split, and has no base yet. Until it has one, its
+// parent's bases from after the split are useless, and the parent may have no others.
+func (u *uploader) isChildWithoutBase() bool {
+	return u.bases.newest.at == 0 && u.partition >= u.marker.Partitions
+}
+
 // wantsBase returns the lowest index of a snapshot that is worth an upload; 0: none is.
 func (u *uploader) wantsBase() (atLeast uint64) {
 	if floor, lacks := u.floor(); lacks {
 		return floor
 	}
-	base := u.bases.newest
-	if base.at == 0 && u.partition >= u.marker.Partitions { // until then, its parent's new bases are useless
+	if u.isChildWithoutBase() {
 		return u.chapters[0].start
 	}
+	base := u.bases.newest
 	age := time.Duration(u.node.Now()-max(base.at, u.marker.Begun.UnixMilli())) * time.Millisecond
 	_, keep := u.node.ArchiveSettings()
 	if u.cursor > base.file.index && age >= min(keep/2, maxBaseAge) {

@@ -132,6 +132,19 @@ func (w *world) set(key, value string) {
 	w.eventually(func() error { return w.trySet(key, value) })
 }
 
+// splitInto splits partition 0. child is the number of the new partition.
+func (w *world) splitInto(child int) {
+	w.Helper()
+	w.eventually(func() error {
+		topology, err := w.db.Topology(w.Context())
+		if err != nil || len(topology.Partitions) > child {
+			return err
+		}
+		_, err = w.db.Admin(w.Context(), []byte(`{"op":"split","partition":0,"force":true}`))
+		return fmt.Errorf("no split: %v", err)
+	})
+}
+
 // awaitStatus waits for a status of the archive.
 func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
 	w.Helper()

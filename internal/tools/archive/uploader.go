@@ -68,10 +68,11 @@ func (u *uploader) round() (done bool, err error) {
 
 // advance notes that the archive has the records before a time. They count only if they have a base.
 func (u *uploader) advance(since int64) {
-	whole := !u.lacksBase()
+	usable := !u.lacksBase()
+	whole := usable && !u.isChildWithoutBase()
 	u.update(u.partition, func(p *progress) {
 		p.whole = whole
-		if whole {
+		if usable {
 			p.since = since
 		}
 	})
