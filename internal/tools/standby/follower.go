@@ -98,6 +98,20 @@ func (f *Follower) Run(ctx context.Context) error {
 	if err := f.begin(ctx, t); err != nil {
 		return err
 	}
+	err := f.followUntilError(ctx, t)
+	// After a switch, the old source may change before the promotion is seen here. The advice to copy anew would
+	// then delete the data of the cluster that takes the writes.
+	if err == errPromoted || ctx.Err() == nil && f.checkPromoted(ctx, t) == errPromoted {
+		return nil
+	}
+	if !errors.Is(err, ErrNeedsCopy) && (errors.Is(err, client.ErrCompacted) || errors.Is(err, client.ErrTooLarge)) {
+		return fmt.Errorf("%w: %w", ErrNeedsCopy, err)
+	}
+	return err
+}
+
+// followUntilError applies the history and the functions, and reports the progress.
+func (f *Follower) followUntilError(ctx context.Context, t *target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var others sync.WaitGroup
 	others.Go(func() { cancel(f.report(ctx)) })
@@ -109,32 +123,30 @@ func (f *Follower) Run(ctx context.Context) error {
 	}
 	cancel(err)
 	others.Wait()
-	switch err = context.Cause(ctx); {
-	case err == errPromoted:
-		return nil
-	case errors.Is(err, ErrNeedsCopy):
-		return err
-	case errors.Is(err, client.ErrCompacted), errors.Is(err, client.ErrTooLarge):
-		return fmt.Errorf("%w: %w", ErrNeedsCopy, err)
-	}
-	return err
+	return context.Cause(ctx)
 }
 
 // report tells the standby how far it is, until it is promoted.
 func (f *Follower) report(ctx context.Context) error {
 	t := f.newTarget()
 	for timeutil.Sleep(ctx, reportEvery) {
-		reply, err := admin(ctx, f.Target, wire.AdminRequest{CompleteMs: f.completeMs.Load()})
-		if err == nil && reply.Standby == nil {
-			if err = t.load(ctx); err == nil && t.state == (state{}) {
-				return errPromoted
-			}
-		}
-		if err != nil && !passes(err) {
+		if err := f.checkPromoted(ctx, t); err != nil && !passes(err) {
 			return err
 		}
 	}
 	return ctx.Err()
+}
+
+// checkPromoted sends one report. It returns errPromoted if the standby takes writes.
+func (f *Follower) checkPromoted(ctx context.Context, t *target) error {
+	reply, err := admin(ctx, f.Target, wire.AdminRequest{CompleteMs: f.completeMs.Load()})
+	if err != nil || reply.Standby != nil {
+		return err
+	}
+	if err := t.load(ctx); err != nil || t.state != (state{}) {
+		return err
+	}
+	return errPromoted
 }
 
 // stream applies the history after one state.

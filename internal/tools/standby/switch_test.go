@@ -190,6 +190,28 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 	}
 }
 
+func TestSwitch_TheOldFollowerEndsWellIfItsSourceIsReplacedAtOnce(t *testing.T) {
+	t.Parallel()
+	_, source := start(t, 1, 4)
+	_, target := start(t, 1, 1)
+	run(t, source, words("SET", "k", 1))
+	for range 2 { // there and back
+		f := follow(t, &standby.Follower{Source: source, Target: target, Replace: true})
+		f.await()
+		eventually(t, func() error {
+			_, err := standby.Switch(t.Context(), source, target, time.Minute)
+			return err
+		})
+		back := follow(t, &standby.Follower{Source: target, Target: source, Replace: true})
+		if err := f.result(); err != nil {
+			t.Error(err)
+		}
+		back.awaitEqual()
+		back.stop()
+		source, target = target, source
+	}
+}
+
 func promoted(f *following) bool {
 	select {
 	case <-f.ended:
