@@ -84,7 +84,9 @@ var steps = map[string]step{
 	"Restore":           {before: func(p *player) { p.startOther("other", "10.1.0.1") }},
 	"A standby cluster": {before: func(p *player) { p.startOther("standby", "10.1.0.2") }},
 	"After the loss of a site": {before: func(p *player) { p.w.kill("standby") }, after: func(p *player) {
-		p.sh(operator, "until grep -q promoted follow.log && grep -q promoted back.log; do sleep 0.1; done")
+		for _, log := range []string{"follow.log", "back.log"} {
+			p.sh(operator, "timeout 30 sh -c 'until grep -q promoted "+log+"; do sleep 0.1; done' || { tail "+log+"; false; }")
+		}
 		p.sh(operator, "test $(vega-client exists key-1 key-2000 city | tr -dc 0-9) = 2")
 	}},
 	"Check and repair": {

@@ -70,8 +70,8 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 	out.WriteString(strings.Join(lines, "\n") + "\n\n")
 	var rows [][]cell
 	for _, e := range events {
-		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command,
-			orElse(resp.OneLine([]byte(e.User)), "–"), orElse(resp.OneLine([]byte(e.Client)), "–")))
+		user, from := resp.OneLine([]byte(orElse(e.User, "–"))), resp.OneLine([]byte(orElse(e.Client, "–")))
+		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {
 		out.WriteString("  no flushes or swaps\n")

@@ -125,6 +125,7 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	if v, err := db.Get(t.Context(), "cart:1"); err != nil || string(v) != "new" {
 		t.Errorf("%q, %v", v, err)
 	}
+	p.Wait(`document.querySelector('.value').textContent.includes('· 3 B')`) // the buttons are drawn anew, too
 	p.Click(".value .danger")
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")
