@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	mathrand "math/rand" // what vfs takes
 	"math/rand/v2"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -145,6 +147,45 @@ func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 		t.Error("the log was never shortened: the test proves nothing")
 	}
 	closeNode(t, n)
+}
+
+// TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded: the log is replayed from its start. Counters
+// that had been loaded before the damage was found would count twice.
+func TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded(t *testing.T) {
+	disk := vfs.NewMem()
+	options := smallOptions(disk, wal.Always)
+	options.Partitions = 1
+	n := open(t, options)
+	const counters = 1000
+	rng := newRand(t)
+	filler := make([]byte, 4<<10) // random, so that the compressed snapshot has several blocks
+	for i := range counters {
+		key := fmt.Sprint("counter", i)
+		m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
+		m.add(n, key, func(d []byte) []byte { return command.AppendIncr(d, []byte(key), 1, command.IncrOp{}) })
+		if err := write(t, n, m); err != nil {
+			t.Fatal(err)
+		}
+		for j := range filler {
+			filler[j] = byte(rng.Uint32())
+		}
+		mustPut(t, n, fmt.Sprint("filler", i), string(filler))
+	}
+	want := contents(n)
+	snapshotNow(t, n)
+	closeNode(t, n)
+	for _, path := range files(t, disk, "snapshots", ".snap") {
+		damage(t, disk, path)
+	}
+
+	n = open(t, options)
+	defer closeNode(t, n)
+	if len(files(t, disk, "snapshots", ".bad")) == 0 {
+		t.Fatal("no snapshot was set aside: the test proves nothing")
+	}
+	if got := contents(n); got != want {
+		t.Errorf("the data differs; %d of %d counters are 2", strings.Count(got, "=2\n"), counters)
+	}
 }
 
 func isNewest(t *testing.T, disk vfs.FS, path string) bool {

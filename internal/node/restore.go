@@ -71,7 +71,8 @@ func (r *restorer) loadSnapshots(ctx context.Context) ([]snapshot.Loaded, error)
 }
 
 // openForLoad empties the partition's table, sets its size for the snapshot, and returns a function that
-// stores entries. If a snapshot proves to be damaged during loading, it is called again for an older one.
+// stores entries. If a snapshot proves to be damaged during loading, it is called again, for an older
+// one or for none.
 func (r *restorer) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 	p := int(m.Group) - 1
 	if p < 0 { // the meta group has no entries, only a state

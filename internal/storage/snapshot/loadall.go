@@ -26,8 +26,8 @@ type LoadOptions struct {
 	Partitions uint32
 	// Open is called by a worker before the first entry of a file, with the group's state and the exact
 	// number of entries. If that file proves damaged, Open is called again for the same group: the entries
-	// so far are then invalid, and Open must empty or replace the table. There are never two calls for one
-	// group at the same time.
+	// so far are then invalid, and Open must empty or replace the table. If there is no older file, that call
+	// has a Meta with nothing but the group. There are never two calls for one group at the same time.
 	Open func(Meta) (Sink, error)
 	// Progress, if not nil, is called with the number of bytes read and the total. The total grows if a
 	// file proves damaged. There are never two calls at the same time.
@@ -166,12 +166,17 @@ func newLoader(fs vfs.FS, dir string, groups []uint32, o LoadOptions) (*loader, 
 
 // group loads the newest usable candidate of p.
 func (l *loader) group(ctx context.Context, p *plan) error {
+	opened := false
+	open := func(m Meta) (Sink, error) {
+		opened = true
+		return l.o.Open(m)
+	}
 	for i, c := range p.files {
 		if i > 0 {
 			l.progress(0, c.Bytes)
 		}
 		left := c.Bytes
-		meta, err := load(ctx, l.fs, c.Path, l.check, l.o.Open, func(n int64) {
+		meta, err := load(ctx, l.fs, c.Path, l.check, open, func(n int64) {
 			left -= n
 			l.progress(n, 0)
 		}, l.helpersFor(c.Bytes))
@@ -196,7 +201,12 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 		p.Problems = append(p.Problems, problem)
 		p.Bad = max(p.Bad, c.Index)
 	}
-	return nil
+	if !opened {
+		return nil
+	}
+	// The log is replayed from its start, which must not find the first blocks of a damaged file.
+	_, err := l.o.Open(Meta{Group: p.Group})
+	return err
 }
 
 // helpersFor returns the number of goroutines that a file of this size gets beside its reader.
