@@ -92,9 +92,10 @@ func (w *worker) peerView() *reconfig.View {
 	c := w.n.cluster
 	return &reconfig.View{
 		Progress: w.host.Progress, Declines: c.declinesLeadership(), PeerDeclines: c.peerDeclinesLeadership,
-		Heard:   func(node ring.NodeID) bool { return !c.peers.silent(node) },
-		Damaged: c.peers.isDamaged,
-		Empty:   w.isEmpty,
+		Heard:     func(node ring.NodeID) bool { return !c.peers.silent(node) },
+		Damaged:   c.peers.isDamaged,
+		Empty:     w.isEmpty,
+		Splitting: func(group uint32) bool { return group > 0 && c.meta.view.Load().Splits(int(group)-1) },
 	}
 }
 

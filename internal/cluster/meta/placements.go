@@ -57,7 +57,7 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	if pl == nil {
 		return false, refuse(Invalid, "there is no group %d", t.Group)
 	}
-	if t.Group > 0 && (pl.Splitting() || s.splits(int(t.Group-1))) {
+	if t.Group > 0 && (pl.Splitting() || s.Splits(int(t.Group-1))) {
 		return false, refuse(NotNow, "partition %d is being split", t.Group-1)
 	}
 	if t.Revision != pl.Revision || t.ActualIndex != pl.ActualIndex {

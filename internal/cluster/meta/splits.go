@@ -36,7 +36,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 		return false, refuse(Invalid, "there is no partition %d", c.Partition)
 	}
 	from := &s.Placements[c.Partition]
-	if !from.Settled() || s.splits(c.Partition) {
+	if !from.Settled() || s.Splits(c.Partition) {
 		return false, refuse(NotNow,
 			"partition %d is moving or being split: try again when that has ended", c.Partition)
 	}
@@ -102,8 +102,8 @@ const minSplitReplicas = 2
 // Splitting reports whether the partition is reserved for a split that has not happened yet.
 func (p *Placement) Splitting() bool { return p.From != nil && len(p.Actual) == 0 }
 
-// splits reports whether a partition is being split.
-func (s *State) splits(partition int) bool {
+// Splits reports whether a partition is being split.
+func (s *State) Splits(partition int) bool {
 	return slices.ContainsFunc(s.Placements, func(p Placement) bool {
 		return p.Splitting() && p.From.Partition == partition
 	})

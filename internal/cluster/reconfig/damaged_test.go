@@ -5,6 +5,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/replica"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // hurt has the nodes of these replicas say that they are damaged.
@@ -67,4 +68,24 @@ func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
 	s = newScene([]int{1, 2, 3})
 	s.st.Group, s.v.Damaged = 0, func(uint32, replica.Replica) bool { return true }
 	s.wants(t, "the meta group is none of this", Action{})
+}
+
+func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
+	splitting := false
+	silent := func(s *scene) *scene {
+		s.pl.Target, s.pl.Revision = target(1, 2, 4), 4
+		s.v.Heard = func(n ring.NodeID) bool { return n != node(4) }
+		s.v.Splitting = func(uint32) bool { return splitting }
+		return s
+	}
+	s := silent(newScene([]int{1, 2}, 4))
+	s.progress(4).Active, s.progress(4).CaughtUp = false, false
+	s.wants(t, "without a split, the learner may return", Action{})
+	splitting = true
+	s.wants(t, "the learner is removed", change(replica.Change{Remove: []uint64{4}}))
+
+	s = silent(newScene([]int{1, 2}))
+	s.wants(t, "it is not added again", Action{})
+	s.v.Heard = func(ring.NodeID) bool { return true }
+	s.wants(t, "until its node answers", change(replica.Change{Add: []replica.Replica{{ID: 4, Node: node(4)}}}))
 }

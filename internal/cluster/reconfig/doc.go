@@ -5,7 +5,8 @@
 // replica.
 //
 // A replica that its own node reports as damaged is removed at once (damaged.go). The meta group then gives
-// the replica in the target a new id, and it is added like any other.
+// the replica in the target a new id, and it is added like any other. While a split is reserved, a silent node
+// gets no learner, because the split would wait for it.
 //
 // All state that must survive a crash is in the group's configuration and in the meta state, so the next
 // leader can continue. The state of a Mover only prevents repeated requests, and too many moves at the same

@@ -75,6 +75,8 @@ type View struct {
 	Damaged func(group uint32, r replica.Replica) bool
 	// Empty reports whether a group is a partition without keys. nil: none is.
 	Empty func(group uint32) bool
+	// Splitting reports whether a group is a partition with a reserved split. nil: none is.
+	Splitting func(group uint32) bool
 }
 
 // Action is the next step. The zero Action means that there is nothing to do.
@@ -164,8 +166,14 @@ func (m *Mover) next(
 	st *replica.Status, pl *meta.Placement, v *View, now time.Time,
 ) (c replica.Change, lost uint64, wait bool) {
 	have := st.Conf.Replicas()
+	for _, r := range have {
+		if r.Role == replica.Learner && blocksSplit(st.Group, r.Node, v) {
+			return replica.Change{Remove: []uint64{r.ID}}, 0, false
+		}
+	}
 	for _, t := range pl.Target {
-		if !slices.ContainsFunc(have, func(r replica.Replica) bool { return r.ID == t.ID }) {
+		missing := !slices.ContainsFunc(have, func(r replica.Replica) bool { return r.ID == t.ID })
+		if missing && !blocksSplit(st.Group, t.Node, v) {
 			c.Add = append(c.Add, replica.Replica{ID: t.ID, Node: t.Node})
 		}
 	}
@@ -206,6 +214,13 @@ func (m *Mover) next(
 		}
 	}
 	return c, 0, false
+}
+
+// blocksSplit reports whether a learner on a node would stop a split for as long as the node is away.
+// A group with a learner does not split, and its target does not change before the split has ended.
+// Such a learner replaces a damaged replica.
+func blocksSplit(group uint32, node ring.NodeID, v *View) bool {
+	return v.Splitting != nil && !v.Heard(node) && v.Splitting(group)
 }
 
 // isRebalancing reports whether a move can wait without a risk: the group has the desired number of voters, and
