@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/verify/world/runner"
 )
 
+// progressEvery is the number of seeds between two lines of progress: a few minutes on two cores.
+const progressEvery = 500
+
 func main() {
 	failed, err := run(os.Args[1:])
 	if err != nil {
@@ -59,6 +62,10 @@ func runSeeds(ctx context.Context, p *runner.Program, o options) (failed bool, e
 		fmt.Fprint(os.Stderr, r.Report)
 		if r.Failed() && !o.keepGoing {
 			break
+		}
+		if total.Seeds%progressEvery == 0 {
+			fmt.Fprintf(os.Stderr, "%d seeds after %v, %d failed\n",
+				total.Seeds, time.Since(began).Round(time.Second), total.Failed)
 		}
 	}
 	if o.json {
