@@ -221,6 +221,7 @@ func (n *Node) openCluster() error {
 		Admit:         c.admitPeer,
 		Refused:       c.refusedByPeer,
 		WrongCluster:  c.peerOfAnotherCluster,
+		Connected:     n.greetPeer,
 		Lost:          c.framesLost,
 		ManyPeers:     c.relay.large.Load,
 		// Do not use Options.MaxRecordBytes, because the leader may allow larger records.

@@ -107,7 +107,7 @@ func (c *cluster) broadcastLeaders() {
 	c.relay.report(l.broadcast[1:])
 }
 
-// sendLeaders sends the groups that this node leads to a peer that has connected. On the worker.
+// sendLeaders sends the groups that this node leads to a peer with a new connection. On the worker.
 func (c *cluster) sendLeaders(to ring.NodeID) {
 	view := c.meta.view.Load()
 	if view == nil || view.Member(to) == nil {
@@ -152,12 +152,21 @@ func (c *cluster) leadersFrame(view *meta.State) []byte {
 	return frame
 }
 
+// senderAddress returns the peer address in a frame of leaders. It returns false if the frame is malformed.
+func senderAddress(b []byte) (string, bool) {
+	if len(b) < 2 || len(b) < 2+int(b[1]) || (len(b)-2-int(b[1]))%leaderBytes != 0 {
+		return "", false
+	}
+	return string(b[2 : 2+int(b[1])]), true
+}
+
 // receiveLeaders processes a frame of leaders. It returns false if the frame is malformed or outdated.
 func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
-	if len(b) < 2 || len(b) < 2+int(b[1]) || (len(b)-2-int(b[1]))%leaderBytes != 0 {
+	addr, ok := senderAddress(b)
+	if !ok {
 		return false
 	}
-	groups := 2 + int(b[1]) // start of the groups
+	groups := 2 + len(addr) // start of the groups
 	var sequence uint64     // older nodes send none
 	if len(b) > groups && binary.LittleEndian.Uint32(b[groups:]) == sequenceGroup {
 		sequence = binary.LittleEndian.Uint64(b[groups+4:])
@@ -172,7 +181,7 @@ func (c *cluster) receiveLeaders(from ring.NodeID, b []byte) bool {
 	if !c.peers.setNewerFlags(from, sequence, flags) {
 		return false
 	}
-	c.peers.setAddr(from, string(b[2:groups]))
+	c.peers.setAddr(from, addr)
 	if b[0]&leadersOverMemory != 0 {
 		c.evictor.notify()
 	}

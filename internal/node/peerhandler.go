@@ -19,7 +19,16 @@ type peerHandler Node
 func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 	n := (*Node)(h)
 	n.cluster.peers.recordContact(from)
-	if !n.ready.Load() && !n.joining.Load() || len(frame) == 0 {
+	if len(frame) == 0 {
+		return
+	}
+	if !n.ready.Load() && !n.joining.Load() {
+		// A peer that has moved sends its address once per connection, so it must not be dropped.
+		if frame[0] == kindLeaders {
+			if addr, ok := senderAddress(frame[1:]); ok {
+				n.cluster.peers.setAddr(from, addr)
+			}
+		}
 		return
 	}
 	switch frame[0] {
@@ -42,6 +51,12 @@ func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 func (h *peerHandler) PeerUp(node ring.NodeID, boot uint64) {
 	n := (*Node)(h)
 	n.cluster.peers.connected(node, boot)
+	n.greetPeer(node)
+}
+
+// greetPeer sends this node's frame of leaders after a connection in either direction was made. The frame
+// has this node's address, without which a peer cannot connect to a node that has moved.
+func (n *Node) greetPeer(node ring.NodeID) {
 	if n.ready.Load() {
 		n.worker.do(func() { n.cluster.sendLeaders(node) })
 	}

@@ -81,6 +81,9 @@ func (n *Node) start() {
 	n.wg.Go(n.sweeper.run)
 	n.wg.Go(n.evictor.run)
 	n.wg.Go(n.maintainMemory)
+	if n.cluster != nil {
+		n.worker.do(n.cluster.broadcastLeaders) // for the peers that greetPeer had to pass over during the load
+	}
 	if n.dir != nil {
 		n.wg.Go(func() { n.snapshots.run(n.stop) })
 		n.wg.Go(n.snapshots.writeSideloaded)

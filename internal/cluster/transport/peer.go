@@ -71,6 +71,9 @@ func (p *peer) run(ctx context.Context) {
 		if err == nil {
 			p.version.Store(uint32(a.version))
 			p.up(addr)
+			if t.options.Connected != nil {
+				t.options.Connected(p.node)
+			}
 			end := p.startUrgent(ctx, addr)
 			err = p.stream(ctx, c, &p.queue)
 			end()

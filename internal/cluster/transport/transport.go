@@ -73,6 +73,9 @@ type Options struct {
 	Refused func(err *RefusedError)
 	// WrongCluster, if not nil, is called when a node of another cluster expects one of its own nodes here.
 	WrongCluster func(cluster, expected ring.NodeID)
+	// Connected, if not nil, is called when a connection to a node is ready to carry frames. The call comes
+	// from a goroutine of the transport.
+	Connected func(node ring.NodeID)
 	// Lost, if not nil, is called when accepted frames for a node were lost, or may have been. The call
 	// comes from a goroutine of the transport.
 	Lost func(node ring.NodeID)

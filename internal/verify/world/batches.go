@@ -16,6 +16,9 @@ type batches struct {
 	w     *World
 	all   []*batch // in the order of their first PREPARE
 	byID  map[txn.ID]*batch
+	// early has the partitions that prepared a batch while they had one replica. A crash can undo that, so
+	// they count as votes, but nobody waits for them to finish.
+	early map[txn.ID][]int
 	traps []trap
 	// coordinator is the last node that has led partition 0 when it applied an entry; nil: none.
 	coordinator *machine
@@ -29,7 +32,13 @@ type batch struct {
 	prepared, committed, aborted []int
 }
 
-func (b *batch) pending() bool { return len(b.prepared) > len(b.committed)+len(b.aborted) }
+func (b *batch) pending() bool {
+	return slices.ContainsFunc(b.prepared, func(partition int) bool { return !b.finishedIn(partition) })
+}
+
+func (b *batch) finishedIn(partition int) bool {
+	return slices.Contains(b.committed, partition) || slices.Contains(b.aborted, partition)
+}
 
 // messageOf returns the PREPARE, FINISH or FENCE in an entry, or nil.
 func messageOf(entry []byte) txn.Message {
@@ -60,6 +69,21 @@ func (v *batches) applied(g *replica.Group, m txn.Message, before *replica.Locks
 	}
 }
 
+// appliedEarly is called when the only replica of a group has applied a message.
+func (v *batches) appliedEarly(g *replica.Group, m txn.Message) {
+	prepare, ok := m.(*txn.Prepare)
+	if locks := g.Locks(); ok && locks != nil && locks.ID == prepare.ID {
+		v.early[prepare.ID] = append(v.early[prepare.ID], int(g.ID())-1)
+	}
+}
+
+// votes returns the partitions that have prepared a batch.
+func (v *batches) votes(b *batch) []int {
+	partitions := slices.Concat(b.prepared, v.early[b.id])
+	slices.Sort(partitions)
+	return slices.Compact(partitions)
+}
+
 func (v *batches) prepared(m *txn.Prepare, partition int) {
 	b := v.byID[m.ID]
 	if b == nil {
@@ -80,7 +104,7 @@ func (v *batches) prepared(m *txn.Prepare, partition int) {
 
 func (v *batches) finished(m *txn.Finish, partition int) {
 	b := v.byID[m.ID]
-	if slices.Contains(b.committed, partition) || slices.Contains(b.aborted, partition) {
+	if b.finishedIn(partition) {
 		return
 	}
 	outcome := "aborted"
@@ -89,9 +113,10 @@ func (v *batches) finished(m *txn.Finish, partition int) {
 	} else {
 		b.aborted = append(b.aborted, partition)
 	}
-	if len(b.committed) > 0 && (len(b.aborted) > 0 || len(b.prepared) < b.participants) {
+	votes := v.votes(b)
+	if len(b.committed) > 0 && (len(b.aborted) > 0 || len(votes) < b.participants) {
 		v.w.fail("batch %v of %d partitions is prepared in %v, committed in %v and aborted in %v",
-			b.id, b.participants, b.prepared, b.committed, b.aborted)
+			b.id, b.participants, votes, b.committed, b.aborted)
 	}
 	if m.Epoch > m.ID.Epoch {
 		outcome += " by a successor"

@@ -49,7 +49,7 @@ func newWitness(w *World) *witness {
 		replicas: map[*store.Table]*replica.Group{},
 		owners:   map[*store.Table]seeded.Machine{},
 		open:     map[*replica.Group]*watched{},
-		batches:  batches{w: w, byID: map[txn.ID]*batch{}},
+		batches:  batches{w: w, byID: map[txn.ID]*batch{}, early: map[txn.ID][]int{}},
 	}
 }
 
@@ -76,7 +76,11 @@ func (v *witness) Applies(
 	v.open[g] = o
 	v.reachSplitSteps(g, entry)
 	m := messageOf(entry)
-	if m == nil || e.early {
+	if m == nil {
+		return o
+	}
+	if e.early {
+		o.applied = func() { v.batches.appliedEarly(g, m) }
 		return o
 	}
 	// Only the leader has an answer to a coordinator's message. All replicas must agree on the pending batch.
