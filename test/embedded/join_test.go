@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/server/admin"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -173,27 +174,61 @@ func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 			seed = nodes[0].PeerAddr()
 		}
 	}
-	whole := func() {
-		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-			c := nodes[2].Facts().Cluster
-			if c != nil && c.Partitions.WithoutLeader+c.Partitions.Degraded == 0 && len(c.Members) == len(nodes) && c.Raft.Followers > 0 && everyMemberAt(c, nodes) {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("the cluster is not whole: %+v", c)
-			}
-		}
-	}
 	start()
-	whole()
+	awaitWhole(t, nodes)
 	var stops sync.WaitGroup
 	for _, node := range nodes {
 		stops.Go(func() { vegadbtest.Stop(t, node) })
 	}
 	stops.Wait()
 	start()
-	whole()
+	awaitWhole(t, nodes)
+}
+
+// Two of three nodes start again, and one of them has moved. Only its own word can tell the other one where it is.
+func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing.T) {
+	t.Parallel()
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	nodes := make([]*vegadb.Node, len(dirs))
+	seed := ""
+	for i, dir := range dirs {
+		nodes[i] = vegadbtest.Start(t, onDisk(dir, seed))
+		seed = nodes[0].PeerAddr()
+	}
+	awaitWhole(t, nodes)
+	var stops sync.WaitGroup
+	for _, node := range nodes {
+		stops.Go(func() { vegadbtest.Stop(t, node) })
+	}
+	stops.Wait()
+
+	vegadbtest.Start(t, onDisk(dirs[2], ""))
+	time.Sleep(time.Second) // what it sends at its start is lost
+	stayed := vegadbtest.Start(t, onDisk(dirs[0], ""), func(c *vegadb.Config) { c.PeerAddr = seed })
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+	defer cancel()
+	db, err := client.Open(ctx, client.Options{Addresses: []string{stayed.Addr()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.Put(ctx, "k", []byte("v")); err != nil {
+		t.Fatalf("the two nodes have no majority: %v", err)
+	}
+}
+
+// awaitWhole waits until all nodes are members at their present addresses, and have their replicas.
+func awaitWhole(t *testing.T, nodes []*vegadb.Node) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		c := nodes[2].Facts().Cluster
+		if c != nil && c.Partitions.WithoutLeader+c.Partitions.Degraded == 0 && len(c.Members) == len(nodes) && c.Raft.Followers > 0 && everyMemberAt(c, nodes) {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the cluster is not whole: %+v", c)
+		}
+	}
 }
 
 // everyMemberAt reports whether the members are known to be up where the nodes are.
