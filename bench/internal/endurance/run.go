@@ -38,13 +38,17 @@ type Result struct {
 
 // serverArgs make an hour see what a day of smaller load would: logs that are given up and
 // snapshots that replace them. With larger values allowed, segments would be raised to hold one.
-func serverArgs() []string {
-	return []string{"--log-segment-bytes", "8MiB", "--snapshot-log-bytes", "16MiB", "--max-value-bytes", "1MiB"}
+// The history has its full length within the first third of the run, so that its trimming is tested too.
+func serverArgs(run time.Duration) []string {
+	return []string{
+		"--log-segment-bytes", "8MiB", "--snapshot-log-bytes", "16MiB", "--max-value-bytes", "1MiB",
+		"--history", max(run/12, time.Minute).String(),
+	}
 }
 
 // Run runs it. It stops at the first thing that must not happen to the cluster, with what is known so far.
 func Run(ctx context.Context, o Options) (r *Result, err error) {
-	kind := peer.VegaCluster{Program: o.Server, Args: serverArgs()}.WithPartitions(12)
+	kind := peer.VegaCluster{Program: o.Server, Args: serverArgs(o.For)}.WithPartitions(12)
 	cluster, err := kind.Start(ctx, o.Dir)
 	if err != nil {
 		return nil, err
