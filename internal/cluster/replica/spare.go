@@ -18,6 +18,8 @@ import (
 const (
 	// maxSpareBytes ends the delay. The cost of larger frames is that of their bytes.
 	maxSpareBytes = 64 << 10
+	// maxKeptSpareBytes limits the buffer that is kept for the next frame, after a follower has caught up.
+	maxKeptSpareBytes = 4 * maxSpareBytes
 	// noSpareMs is how long a group has no spare after a message of the coordinator, which reads the keys of
 	// its next batch from its own replica.
 	noSpareMs = 1000
@@ -67,6 +69,9 @@ func (s spareAppends) release(node ring.NodeID, now int64, fx *Effects) {
 	if f := s[node]; f != nil && len(f.messages) > 0 {
 		fx.put(node, append(fx.out(node), f.messages...))
 		f.messages = f.messages[:0]
+		if cap(f.messages) > maxKeptSpareBytes {
+			f.messages = nil
+		}
 		f.sentAt = now
 	}
 }

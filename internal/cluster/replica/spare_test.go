@@ -100,3 +100,33 @@ func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
 	g.write("w")
 	g.expectEntries("a second later", 2, 1)
 }
+
+func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.leadWithSpare()
+	for range 2 * maxKeptSpareBytes / (maxSpareBytes / 2) {
+		b.h.Propose(testGroup, putEntry("k", strings.Repeat("v", maxSpareBytes/2)), nil, false)
+	}
+	b.work()
+	if kept := cap(b.h.spare[nodeID(3)].messages); kept > maxKeptSpareBytes {
+		t.Errorf("a buffer of %d bytes is kept", kept)
+	}
+}
+
+// A follower that was paused answers all heartbeats of that time at once.
+func TestLeader_ProbesOnceForManyAnswersToHeartbeats(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	term := b.lead()
+	b.acksOf(2, 3)
+	b.h.Unreachable(nodeID(3))
+	for range 5 {
+		b.write("v")
+		b.acksOf(2)
+	}
+	b.sent(raftpb.MsgApp)
+	for range 50 {
+		b.hear(newMessage(raftpb.MsgHeartbeatResp, 3, term))
+	}
+	b.work()
+	b.expectEntries("after the pause", 0, 5)
+}

@@ -13,9 +13,9 @@ import (
 
 // batches is what the witness knows of the batches of transactions across partitions.
 type batches struct {
-	w     *World
-	all   []*batch // in the order of their first PREPARE
-	byID  map[txn.ID]*batch
+	w    *World
+	all  []*batch // in the order of their first PREPARE
+	byID map[txn.ID]*batch
 	// early has the partitions that prepared a batch while they had one replica. A crash can undo that, so
 	// they count as votes, but nobody waits for them to finish.
 	early map[txn.ID][]int
