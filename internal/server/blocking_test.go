@@ -478,3 +478,29 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 	mover.hears("a")
 	watcher.asks("WATCH {t}to\r\n"+transaction, "+OK", "+OK", "+QUEUED", "*1", "$-1")
 }
+
+// The element is kept for an earlier client, whose pop is lost. So the list was never empty.
+func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
+	h, p := clustered(t, harnessOptions{})
+	first, second, pusher := h.connect(), h.connect(), h.connect()
+	first.input("BLPOP a 0\r\n")
+	pusher.input("RPUSH a 1\r\n")
+	p.commit(1)
+	pusher.ready()
+	first.ready() // it has proposed to remove the element
+
+	got := second.input("BLPOP a 0.01\r\n")
+	h.await("a reply or an attempt of the second client", func() bool {
+		got += second.ready()
+		_, writes := p.waiting()
+		return got != "" || writes == 2
+	})
+	if got != "" {
+		t.Fatalf("%q, although the list has an element", got)
+	}
+	p.fail(node.ErrUnknownOutcome)
+	p.commit(1)
+	if got := words(second.ready()); got != "*2 a 1" {
+		t.Errorf("%q, want the element", got)
+	}
+}

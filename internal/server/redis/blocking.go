@@ -34,6 +34,11 @@ type blocked struct {
 	// the keys. So it is repeated, and the timeout must not claim meanwhile that they are empty.
 	attempted [][]byte
 	repeat    bool
+	// foundNothing is set when an attempt has found the keys empty. A waiter's own look does not prove that:
+	// it may see a pop that is not durable, or leave an element to an earlier waiter that never takes it. So
+	// without such an attempt, the timeout makes one, and sets isLastAttempt.
+	foundNothing  bool
+	isLastAttempt bool
 
 	events atomic.Uint32        // events that the session has not handled yet
 	event  session.PendingReply // passes them to the session's goroutine
@@ -129,6 +134,12 @@ func (b *blocked) handleEvents() {
 		events &^= eventLate
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventLate) })
 	}
+	if events&eventLate != 0 && !b.foundNothing && !b.attempting {
+		events &^= eventLate
+		b.isLastAttempt = true
+		b.attempted = b.args
+		b.repeat = true
+	}
 	switch {
 	case b.over:
 	case b.attempting:
@@ -141,8 +152,7 @@ func (b *blocked) handleEvents() {
 		s.conn.Closing = true
 		b.end(false)
 	case events&eventLate != 0:
-		b.pending.Buf.NullArray()
-		b.end(false)
+		b.timeOut()
 	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
 		if b.backend != s.conn.Backend { // the node has joined a cluster
@@ -233,7 +243,10 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
+	case b.isLastAttempt && (request.IsNull(reply.W.Buf) || request.CountError(reply.W.Buf) != 0):
+		b.timeOut() // as in Redis, a key that has got another type meanwhile counts as empty
 	case request.IsNull(reply.W.Buf):
+		b.foundNothing = true
 		return true
 	default:
 		b.pending.Buf.Buf = append(b.pending.Buf.Buf, reply.W.Buf...)
@@ -260,6 +273,11 @@ func (b *blocked) beginWaiting() {
 	case s.shared.Draining():
 		b.signal(eventStopped)
 	}
+}
+
+func (b *blocked) timeOut() {
+	b.pending.Buf.NullArray()
+	b.end(false)
 }
 
 func (b *blocked) fail(err error) {
