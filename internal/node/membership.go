@@ -312,6 +312,10 @@ func sameMember(m *meta.Member, d *meta.Describe) bool {
 // removedRetryRounds is how many rounds a removed node waits before it announces itself again: one minute.
 const removedRetryRounds = 300
 
+// conflictGraceMs is how long after its start a node expects conflicts with its own earlier process, which
+// the cluster still counts as up.
+const conflictGraceMs = 5 * silentMs
+
 // announce sends the present addresses of this node to the cluster. It calls a different member
 // each time, because after a change of address this node may not know the leader. It returns true
 // if this node is no longer a member.
@@ -336,6 +340,8 @@ func (s *membership) announce(d meta.Describe, round int) (removed bool) {
 		s.contact.removed.Store(true)
 		s.logger.Error("this node is not a member of its cluster any more: stop it; "+
 			"it can come back with a new data directory and --join", "said", v.Text)
+	case !v.OK && time.Since(s.peers.began).Milliseconds() < conflictGraceMs:
+		s.logger.Debug("the cluster does not accept this node's addresses yet", "said", v.Text)
 	case !v.OK:
 		s.logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
 	}

@@ -23,7 +23,7 @@ func (h *peerHandler) Frame(from ring.NodeID, frame []byte) {
 		return
 	}
 	if !n.ready.Load() && !n.joining.Load() {
-		// A peer that has moved sends its address once per connection, so it must not be dropped.
+		// A peer that has moved and finds no leader may repeat its address only after many seconds.
 		if frame[0] == kindLeaders {
 			if addr, ok := senderAddress(frame[1:]); ok {
 				n.cluster.peers.setAddr(from, addr)

@@ -32,7 +32,7 @@ func onDisk(dir, join string) func(*vegadb.Config) {
 func refused(t *testing.T, options ...func(*vegadb.Config)) string {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+	cfg.Addr, cfg.AdminAddr, cfg.DataDir = "127.0.0.1:0", "", t.TempDir()
 	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	for _, option := range options {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -166,7 +167,7 @@ func (l *replay) check(ctx context.Context) {
 
 // compare returns an error unless the tables have the entries of a scan. Keys that may have expired do not count.
 func (l *replay) compare(want map[string]client.Entry) (err error) {
-	for number := range len(l.tables) {
+	for _, number := range slices.Sorted(maps.Keys(l.tables)) { // splits may arrive in any order
 		table := l.tables[number]
 		for _, key := range slices.CompactFunc(keysOf(table), bytes.Equal) {
 			withEntry(table, key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
