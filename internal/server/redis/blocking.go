@@ -34,9 +34,8 @@ type blocked struct {
 	// the keys. So it is repeated, and the timeout must not claim meanwhile that they are empty.
 	attempted [][]byte
 	repeat    bool
-	// foundNothing is set when an attempt has found the keys empty. A waiter's own look does not prove that:
-	// it may see a pop that is not durable, or leave an element to an earlier waiter that never takes it. So
-	// without such an attempt, the timeout makes one, and sets isLastAttempt.
+	// Only an attempt proves that the keys were empty: a waiter may see a pop that is not durable, or leave an
+	// element to an earlier waiter that never takes it. So the timeout makes a last attempt if none found nothing.
 	foundNothing  bool
 	isLastAttempt bool
 
@@ -152,7 +151,8 @@ func (b *blocked) handleEvents() {
 		s.conn.Closing = true
 		b.end(false)
 	case events&eventLate != 0:
-		b.timeOut()
+		b.pending.Buf.NullArray()
+		b.end(false)
 	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
 		if b.backend != s.conn.Backend { // the node has joined a cluster
@@ -244,7 +244,8 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	case reply.Err != nil:
 		b.fail(reply.Err)
 	case b.isLastAttempt && (request.IsNull(reply.W.Buf) || request.CountError(reply.W.Buf) != 0):
-		b.timeOut() // as in Redis, a key that has got another type meanwhile counts as empty
+		b.pending.Buf.NullArray() // as in Redis, a key that has got another type meanwhile counts as empty
+		b.end(false)
 	case request.IsNull(reply.W.Buf):
 		b.foundNothing = true
 		return true
@@ -273,11 +274,6 @@ func (b *blocked) beginWaiting() {
 	case s.shared.Draining():
 		b.signal(eventStopped)
 	}
-}
-
-func (b *blocked) timeOut() {
-	b.pending.Buf.NullArray()
-	b.end(false)
 }
 
 func (b *blocked) fail(err error) {
