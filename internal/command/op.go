@@ -256,6 +256,11 @@ func AppendTime(dst []byte, now int64) []byte {
 // AppendStore appends an op that replaces key by a value of any kind. value is what
 // store.Collection.AppendTo returns, or a string.
 func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []byte {
+	return append(AppendStoreHead(dst, key, kind, len(value), expireAt), value...)
+}
+
+// AppendStoreHead appends what AppendStore puts before a value with this many bytes.
+func AppendStoreHead(dst, key []byte, kind uint8, valueBytes int, expireAt int64) []byte {
 	flags := OpFlags(0)
 	if expireAt != 0 {
 		flags = hasExpiry
@@ -265,7 +270,7 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 	}
 	dst = appendKey(dst, opStore, flags, key)
 	dst = append(appendExpiry(dst, expireAt), kind)
-	return AppendBytes(dst, value)
+	return binary.AppendUvarint(dst, uint64(valueBytes))
 }
 
 // AppendOnce appends an op that changes nothing. Nothing of the entry is executed if the group has

@@ -39,13 +39,21 @@ func CheckHeader(r io.ReaderAt, partition int) error {
 }
 
 // AppendBlockHead appends the part of a block before its records, which are results of Record.Append.
-// head has no Records. The caller writes records next.
-func AppendBlockHead(dst []byte, head Page, records []byte) []byte {
+// head has no Records. The records may be cut into any parts, which the caller writes next.
+func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
+	const stepBytes = 1 << 20 // the runtime cannot interrupt crc32, so a garbage collection would stop all until its end
 	at := len(dst)
 	dst = head.Append(append(dst, make([]byte, blockHeaderBytes)...))
 	fields := dst[at+blockHeaderBytes:]
-	binary.LittleEndian.PutUint32(dst[at:], uint32(len(fields)+len(records)))
-	binary.LittleEndian.PutUint32(dst[at+4:], crc32.Update(crc32.Checksum(fields, castagnoli), castagnoli, records))
+	size, checksum := len(fields), crc32.Checksum(fields, castagnoli)
+	for _, part := range parts {
+		size += len(part)
+		for step := range slices.Chunk(part, stepBytes) {
+			checksum = crc32.Update(checksum, castagnoli, step)
+		}
+	}
+	binary.LittleEndian.PutUint32(dst[at:], uint32(size))
+	binary.LittleEndian.PutUint32(dst[at+4:], checksum)
 	return dst
 }
 

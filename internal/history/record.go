@@ -80,6 +80,11 @@ func (r *Record) IsEvent() bool { return r.AllKeys || r.Flushed != 0 }
 
 // Append appends the encoding.
 func (r *Record) Append(dst []byte) []byte {
+	return append(r.AppendHead(dst, len(r.Ops)), r.Ops...)
+}
+
+// AppendHead appends what Append puts before ops with this many bytes. It ignores r.Ops.
+func (r *Record) AppendHead(dst []byte, opsBytes int) []byte {
 	flagsAt := len(dst)
 	dst = binary.AppendUvarint(append(dst, 0), r.Index)
 	dst = binary.AppendUvarint(dst, uint64(r.Time))
@@ -105,7 +110,7 @@ func (r *Record) Append(dst []byte) []byte {
 		dst[flagsAt] |= hasFlushed
 		dst = appendNumbers(dst, uint64(r.Flushed))
 	}
-	return appendBytes(dst, r.Ops)
+	return binary.AppendUvarint(dst, uint64(opsBytes))
 }
 
 func (d *decoder) record() (r Record) {

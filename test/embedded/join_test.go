@@ -203,7 +203,7 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 	stops.Wait()
 
 	vegadbtest.Start(t, onDisk(dirs[2], ""))
-	time.Sleep(time.Second) // what it sends at its start is lost
+	time.Sleep(time.Second) // until the network has dropped the frames that it sends at its start
 	stayed := vegadbtest.Start(t, onDisk(dirs[0], ""), func(c *vegadb.Config) { c.PeerAddr = seed })
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 	defer cancel()

@@ -159,19 +159,32 @@ func (t *Track) release(b *block) {
 	*b = block{}
 }
 
-// encode returns the record.
-func (l *largeRecord) encode() ([]byte, error) {
+// encode returns the record in parts. It neither joins them nor lets a buffer grow: the runtime cannot
+// interrupt a copy, so a garbage collection would stop the whole node until its end.
+func (l *largeRecord) encode() (parts [][]byte, err error) {
 	defer closeTaken(&l.effects)
-	var bytes int64
-	ops := l.effects.Ops
-	for _, t := range slices.Backward(l.effects.Taken) {
-		if bytes += t.Value.MaxBytes(); bytes > maxTakenBytes {
+	parts = [][]byte{nil} // for the head, which needs the size of the others
+	var inMemory int64
+	ops, done := l.effects.Ops, 0
+	for _, t := range l.effects.Taken {
+		if inMemory += t.Value.MaxBytes(); inMemory > maxTakenBytes {
 			return nil, errTooLarge
 		}
-		ops = slices.Insert(ops, t.At, command.AppendStore(nil, t.Key, t.Kind, t.Value.AppendValue(nil), t.ExpireAt)...)
+		value := t.Value.AppendValue(make([]byte, 0, t.Value.MaxBytes()))
+		head := command.AppendStoreHead(nil, t.Key, t.Kind, len(value), t.ExpireAt)
+		parts = append(parts, ops[done:t.At], head, value)
+		done = t.At
 	}
-	l.record.Ops = ops
-	return l.record.Append(nil), nil
+	parts = append(parts, ops[done:])
+	parts[0] = l.record.AppendHead(nil, totalBytes(parts))
+	return parts, nil
+}
+
+func totalBytes(parts [][]byte) (n int) {
+	for _, part := range parts {
+		n += len(part)
+	}
+	return n
 }
 
 func closeTaken(e *command.Effects) {
@@ -183,15 +196,15 @@ func closeTaken(e *command.Effects) {
 
 // write appends a block to the newest file, or to a new one. t.io is held.
 func (t *Track) write(b *block) (err error) {
-	r, records := t.r, b.records
+	r, parts := t.r, [][]byte{b.records}
 	if b.large != nil {
-		if records, err = b.large.encode(); err != nil {
+		if parts, err = b.large.encode(); err != nil {
 			return err
 		}
 	}
 	r.grown.Store(true)
 	// The next trim makes room. Until then, the files may have twice their share.
-	if r.onDisk.Load()+diskBytes(int64(len(records))+1) > 2*r.limit.Load() {
+	if r.onDisk.Load()+diskBytes(int64(totalBytes(parts))+1) > 2*r.limit.Load() {
 		return errNoRoom
 	}
 	f := t.fileFor(b)
@@ -200,15 +213,15 @@ func (t *Track) write(b *block) (err error) {
 		head = history.AppendHeader(head, t.partition)
 	}
 	at := f.size + int64(len(head))
-	head = history.AppendBlockHead(head, history.Page{After: b.after, Last: b.last}, records)
-	if err := r.writeAt(f, head, records); err != nil {
+	head = history.AppendBlockHead(head, history.Page{After: b.after, Last: b.last}, parts...)
+	if err := r.writeAt(f, head, parts); err != nil {
 		f.closed = true
 		if f.size == 0 {
 			_ = t.remove(f) // the next start tries again
 		}
 		return err
 	}
-	size := f.size + int64(len(head)+len(records))
+	size := f.size + int64(len(head)+totalBytes(parts))
 	r.onDisk.Add(diskBytes(size) - diskBytes(f.size))
 	f.addMark(mark{b.after, at})
 	f.size = size
@@ -233,7 +246,7 @@ func (t *Track) fileFor(b *block) *file {
 }
 
 // writeAt appends to a file. No file stays open, because a node may have hundreds of partitions.
-func (r *Recorder) writeAt(f *file, head, records []byte) (err error) {
+func (r *Recorder) writeAt(f *file, head []byte, parts [][]byte) (err error) {
 	open := r.o.FS.OpenReadWrite
 	if f.size == 0 {
 		if err := r.makeDir(); err != nil {
@@ -245,12 +258,17 @@ func (r *Recorder) writeAt(f *file, head, records []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	if len(records) < chargeBytes { // one call is cheaper than two
-		head, records = append(head, records...), nil
+	for len(parts) > 0 && len(parts[0]) < chargeBytes { // one call is cheaper than two
+		head = append(head, parts[0]...)
+		parts = parts[1:]
 	}
 	_, err = out.WriteAt(head, f.size)
-	if err == nil && len(records) > 0 {
-		_, err = out.WriteAt(records, f.size+int64(len(head)))
+	at := f.size + int64(len(head))
+	for _, part := range parts {
+		if err == nil && len(part) > 0 {
+			_, err = out.WriteAt(part, at)
+			at += int64(len(part))
+		}
 	}
 	if err != nil {
 		_ = out.Truncate(f.size) // only to free the space: readers end at the file's last index

@@ -1,0 +1,82 @@
+package recorder
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/history"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// largeHash returns a hash with so many fields, which has not been closed.
+func (g *rig) largeHash(name string, fields int) *store.Held {
+	hash := g.table.Hash([]byte(name))
+	stripe := g.table.Stripe(hash)
+	stripe.Lock()
+	defer stripe.Unlock()
+	var c store.Collection
+	c.Open(stripe, hash, []byte(name), store.KindHash, false)
+	for i := range fields {
+		c.Set(fmt.Appendf(nil, "%s%d", name, i), bytes.Repeat([]byte("v"), 100))
+	}
+	c.Close(store.Meta{Kind: store.KindHash})
+	var e store.Entry
+	stripe.Find(hash, []byte(name), &e)
+	return store.Hold(&e)
+}
+
+func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	var entry, want []byte
+	put := func(value []byte) {
+		entry = command.AppendPut(entry, key, value, command.PutOp{})
+		want = command.AppendPut(want, key, value, command.PutOp{})
+	}
+	take := func(number uint64, name string, fields int) {
+		value := g.largeHash(name, fields)
+		t.Cleanup(value.Close)
+		g.table.Offer(number, value)
+		entry = command.AppendTake(entry, []byte(name), store.KindHash, number, 0)
+		want = command.AppendStore(want, []byte(name), store.KindHash, value.AppendValue(nil), 0)
+	}
+	entry = command.Begin(nil)
+	put([]byte("before"))
+	take(1, "a", 20_000) // several steps of the checksum
+	take(2, "b", 1000)
+	put(make([]byte, 5000))
+	take(3, "c", 1000)
+	put([]byte("after"))
+	command.SetCount(entry, 6)
+	command.SetStamp(entry, g.now)
+	if err := g.track.Apply(g.group, g.table, &Entry{Index: 1, Term: 1, Payload: entry}, nil); err != nil {
+		t.Fatal(err)
+	}
+	g.track.Flush()
+	g.put(1, key)
+	g.track.Seal(t.Context())
+
+	g.expect(Range{0, 2})
+	page, _, err := g.track.Read(0)
+	if err != nil || !bytes.Equal(page.Records[0].Ops, want) {
+		t.Fatalf("the record differs from the ops of its entry (%v)", err)
+	}
+}
+
+// A copy of a huge value stops all clients if a garbage collection begins meanwhile.
+func TestEncode_DoesNotCopyATakenValue(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	value := g.largeHash("a", 50_000)
+	limit := uint64(value.MaxBytes()) * 5 / 4
+	large := largeRecord{history.Record{Index: 1}, command.Effects{Taken: []command.Taken{{Value: value, Key: key, Kind: store.KindHash}}}}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := large.encode()
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > limit {
+		t.Errorf("allocated %d bytes, want at most %d (%v)", allocated, limit, err)
+	}
+}
