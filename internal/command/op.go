@@ -152,10 +152,7 @@ type IncrOp struct {
 
 // AppendPut appends an op that sets the value of key.
 func AppendPut(dst, key, value []byte, o PutOp) []byte {
-	flags := o.Flags &^ hasExpiry
-	if o.ExpireAt != 0 {
-		flags |= hasExpiry
-	}
+	flags := (o.Flags &^ hasExpiry) | expiryFlag(o.ExpireAt)
 	dst = appendKey(dst, opPut, flags, key)
 	dst = appendExpiry(dst, o.ExpireAt)
 	if flags&IfVersion != 0 {
@@ -175,11 +172,7 @@ func AppendDelete(dst, key []byte, o DeleteOp) []byte {
 
 // AppendIncr appends an op that adds delta to the integer at key. An absent key counts as 0.
 func AppendIncr(dst, key []byte, delta int64, o IncrOp) []byte {
-	var flags OpFlags
-	if o.ExpireAt != 0 {
-		flags = hasExpiry
-	}
-	dst = appendKey(dst, opIncr, flags, key)
+	dst = appendKey(dst, opIncr, expiryFlag(o.ExpireAt), key)
 	return appendNumber(appendExpiry(dst, o.ExpireAt), delta)
 }
 
@@ -261,10 +254,7 @@ func AppendStore(dst, key []byte, kind uint8, value []byte, expireAt int64) []by
 
 // AppendStoreHead appends what AppendStore puts before a value with this many bytes.
 func AppendStoreHead(dst, key []byte, kind uint8, valueBytes int, expireAt int64) []byte {
-	flags := OpFlags(0)
-	if expireAt != 0 {
-		flags = hasExpiry
-	}
+	flags := expiryFlag(expireAt)
 	if kind == store.KindStream {
 		flags |= storeCompact
 	}
@@ -293,6 +283,13 @@ func AppendOnce(dst []byte, s Session, reply []byte) []byte {
 func appendKey(dst []byte, code byte, flags OpFlags, key []byte) []byte {
 	dst = append(dst, code, byte(flags))
 	return AppendBytes(dst, key)
+}
+
+func expiryFlag(at int64) OpFlags {
+	if at == 0 {
+		return 0
+	}
+	return hasExpiry
 }
 
 func appendExpiry(dst []byte, at int64) []byte {

@@ -16,11 +16,7 @@ func AppendLend(dst, key []byte, number uint64) []byte {
 // AppendTake appends an op that replaces key by a sideloaded value, which the table must have been
 // offered (store.Table.Offer). The entry needs SetSideload.
 func AppendTake(dst, key []byte, kind uint8, number uint64, expireAt int64) []byte {
-	flags := OpFlags(0)
-	if expireAt != 0 {
-		flags = hasExpiry
-	}
-	dst = appendExpiry(appendKey(dst, opTake, flags, key), expireAt)
+	dst = appendExpiry(appendKey(dst, opTake, expiryFlag(expireAt), key), expireAt)
 	return appendNumber(append(dst, kind), int64(number))
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -502,5 +503,25 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	p.commit(1)
 	if got := words(second.ready()); got != "*2 a 1" {
 		t.Errorf("%q, want the element", got)
+	}
+}
+
+func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
+	c, other := h.connect(), h.connect()
+	id := strings.Trim(c.send("CLIENT ID\r\n"), ":\r\n")
+	got := c.input("BLMOVE a b LEFT RIGHT 0\r\n")
+	for i := 0; !strings.HasPrefix(other.send(fmt.Sprintf("SET k%d %010000d\r\n", i, 0)), "-OOM"); i++ {
+		if i == 1000 {
+			t.Fatal("the memory does not run out")
+		}
+	}
+	other.send("CLIENT UNBLOCK " + id + " TIMEOUT\r\n")
+	h.await("the reply", func() bool {
+		got += c.ready()
+		return got != ""
+	})
+	if got != "*-1\r\n" {
+		t.Errorf("%q, want null", got)
 	}
 }

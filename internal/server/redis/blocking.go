@@ -12,9 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// blocked is a command such as BLPOP that waits until one of its keys has something for it. The steps
-// are the same with both backends: see request.Waiter. Only the session's goroutine uses the fields,
-// except events. spec and args never change.
+// blocked is a command such as BLPOP that waits until one of its keys has something for it (see
+// request.Waiter). Only the session's goroutine uses the fields, except events, and spec and args, which never change.
 type blocked struct {
 	s       *frontEnd
 	spec    *command.Spec
@@ -101,8 +100,7 @@ func (b *blocked) signal(event uint32) {
 	}
 }
 
-// signalBlocked passes an event to the session's blocked command. It returns false if there is none. It
-// is safe for concurrent use.
+// signalBlocked calls signal for the session's blocked command. It returns false if there is none.
 func (s *frontEnd) signalBlocked(event uint32) bool {
 	b := s.blocked.Load()
 	if b != nil {
@@ -127,7 +125,6 @@ func (s *Service) keysOfBlockedClients() (all, streams int) {
 func (b *blocked) handleEvents() {
 	events := b.events.Swap(0) | b.postponed
 	b.postponed = 0
-	s := b.s
 	b.pending.Began = time.Now() // the time of waiting is not the command's
 	if b.repeat && !b.over && events&eventLate != 0 {
 		events &^= eventLate
@@ -148,14 +145,14 @@ func (b *blocked) handleEvents() {
 	case events&eventStopped != 0: // a driver that stops reading also reports a hang-up
 		b.fail(errStopsBlocking)
 	case events&eventHungUp != 0: // as in Redis, there is no reply, and later input is not executed
-		s.conn.Closing = true
+		b.s.conn.Closing = true
 		b.end(false)
 	case events&eventLate != 0:
 		b.pending.Buf.NullArray()
 		b.end(false)
 	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
-		if b.backend != s.conn.Backend { // the node has joined a cluster
+		if b.backend != b.s.conn.Backend { // the node has joined a cluster
 			b.waiter.Leave(false)
 			b.join()
 		}
@@ -174,8 +171,7 @@ func (b *blocked) admit(args [][]byte) bool {
 	if err == nil {
 		return true
 	}
-	status, _ := request.StatusOf(err)
-	if status == wire.Unavailable || request.RESPError(err) == request.ErrTryAgain {
+	if status, _ := request.StatusOf(err); status == wire.Unavailable || request.RESPError(err) == request.ErrTryAgain {
 		err = errNoLongerHere
 	}
 	b.fail(err)
@@ -208,8 +204,7 @@ func (b *blocked) next() (args [][]byte, refusal []byte) {
 	return b.attempted, refusal
 }
 
-// attempt executes the admitted request. It returns true if it has found nothing, and may be repeated
-// at once.
+// attempt executes the admitted request. It returns true if it has found nothing and may be repeated now.
 func (b *blocked) attempt() (again bool) {
 	s := b.s
 	if tracked := noteOf(b.pending).tracked; tracked != nil {
@@ -276,8 +271,13 @@ func (b *blocked) beginWaiting() {
 	}
 }
 
+// fail ends the command with an error. As in Redis, a lack of memory or rights does not spoil a timeout.
 func (b *blocked) fail(err error) {
-	b.pending.Reply.Err = err
+	if code := request.RESPError(err).Code; b.isLastAttempt && (code == "OOM" || code == "NOPERM") {
+		b.pending.Buf.NullArray()
+	} else {
+		b.pending.Reply.Err = err
+	}
 	b.end(false)
 }
 
