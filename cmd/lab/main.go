@@ -70,5 +70,8 @@ func serve(ctx context.Context, l net.Listener, dir string, out io.Writer) error
 		return err
 	}
 	close(built)
+	if ctx.Err() == nil {
+		fmt.Fprintln(out, "the simulator is ready")
+	}
 	return <-served
 }

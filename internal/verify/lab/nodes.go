@@ -19,7 +19,8 @@ type nodeView struct {
 	applied   uint64            // last index that this process has applied
 	saved     uint64            // last index that it has reported to the leader
 	round     uint64            // its last ReadIndex round for a client's read
-	seeks     string            // phase of its election: "pre" or "vote"; "": none
+	seeks     string            // phase of its election: "pre", "vote", or "again" for a later vote; "": none
+	seeksIn   uint64            // the term of that election
 	yields    uint64            // term of the leader that it has handed over to
 	inherited uint64            // end of its log when it became the leader
 	succeeds  uint64            // term that it leads by a leader transfer

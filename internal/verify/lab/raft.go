@@ -116,10 +116,17 @@ func (t *narrator) tellReadIndex(a *Arrow) {
 // wouldVote is the sentence for a pre-vote.
 const wouldVote = "%s has heard no leader for a while. Before it disturbs anybody, it asks: **would** you vote for me?"
 
-// tellElection adds an election, but only the first of several failed ones.
+// tellElection adds an election, but only the first two of several failed ones.
 func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
-	before := n.seeks
-	if before == how {
+	before, termBefore := n.seeks, n.seeksIn
+	n.seeksIn = term
+	if before == "vote" && how == "vote" && term > termBefore {
+		n.seeks = "again"
+		t.detail(0, "odd", "raft campaign",
+			"%s has not won, and begins **term %d**. Each further attempt raises its term again.", nodeName(n.at), term)
+		return
+	}
+	if before == how || before == "again" && how == "vote" {
 		return
 	}
 	n.seeks = how

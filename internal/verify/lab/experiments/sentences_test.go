@@ -170,6 +170,10 @@ var meanings = map[string]func(s said) bool{
 	`It begins term (\d+), and asks for votes`: func(s said) bool {
 		return s.sent(anyone, anyone, "vote for me in term "+s.groups[1], s.now())
 	},
+	`Node (\d) has not won, and begins term (\d+)`: func(s said) bool {
+		return s.nodeBefore().Role != "leader" && s.sent(s.who(1), anyone, "vote for me in term "+s.groups[2], s.now())
+	},
+	`Each further attempt raises its term again`: explains,
 	`Node (\d) has the votes of a majority`: func(s said) bool {
 		return s.arrived(anyone, s.who(1), "yes", until(s.at))
 	},

@@ -70,6 +70,7 @@ export class Diagram {
     this.edges.push(Math.max(end + 30, (this.edges.at(-1) ?? 0) + 30));
     for (const f of folds) this.fold(f);
     for (const s of story.spans) this.span(s);
+    this.lastLabels = new Map(); // of each sender and direction
     for (const a of arrows) this.arrow(a);
     for (const m of marks) this.mark(m);
   }
@@ -124,8 +125,12 @@ export class Diagram {
       else el('path', { d: 'M0 0L-8 -4L-8 4Z', class: 'head', transform: `translate(${ex} ${y2}) rotate(${Math.atan2(y2 - y1, ex - sx) * 180 / Math.PI})` }, g);
     });
     if (!a.text || !people && a.lost) return;
-    // Beside the person. Between nodes: what one says to many stands beside the receiver, and answers beside the sender. There they are apart.
-    const there = a.from >= firstPerson || ['saved', 'yes', 'no', 'prepared', 'carried out', 'never seen'].includes(a.text);
+    // A label stands beside the person, or beside the node that speaks. What a node says to many is written once.
+    const side = `${a.from} ${dir}`, last = this.lastLabels.get(side);
+    const crowded = !people && last && y1 - last.y < 12;
+    if (crowded && last.text === a.text) return;
+    if (!people && !crowded) this.lastLabels.set(side, { y: y1, text: a.text });
+    const there = people ? a.from >= firstPerson : !crowded;
     const [own, other] = there ? [x1, this.x(a.to)] : [this.x(a.to), x1];
     const lx = a.lost ? ex + dir * 14 : own + Math.sign(other - own) * (this.gap / 2 + (this.narrow && people ? 14 : 0));
     const ly = y1 + (y2 - y1) * (a.lost ? 1 : (lx - sx) / (ex - sx)) - (a.lost ? -4 : 7);
