@@ -37,13 +37,13 @@ func TestStatus_SaysWhatIsWrong(t *testing.T) {
 			[]string{"is unavailable", "2 partitions without a leader: 2, 5", "6 partitions with fewer live replicas than wanted: 0–1, 3–4, 6–7", "node 91bc77aa (10.0.0.3:8342) is down"}},
 		{"two nodes are down", func(st *wire.ClusterStatus) { st.Nodes[1].State, st.Nodes[2].State = wire.NodeDown, wire.NodeDown },
 			[]string{"is unavailable", "8 partitions without a majority of replicas: 0–7"}},
-		{"a leader is missing", func(st *wire.ClusterStatus) { st.Partitions[4].Leader = "" }, []string{"is unavailable", "1 partition without a leader: 4"}},
+		{"a leader is missing", func(st *wire.ClusterStatus) { st.Partitions[4].Leader = "" }, []string{"is unavailable", "1 partition without a leader: number 4"}},
 		{"a copy is behind", func(st *wire.ClusterStatus) {
 			st.Partitions[4].Replicas[1].State, st.Partitions[4].Replicas[1].Match = "snapshot", 17
 		},
-			[]string{"is degraded", "1 partition with a replica that is catching up: 4"}},
+			[]string{"is degraded", "1 partition with a replica that is catching up: number 4"}},
 		{"a copy is missing", func(st *wire.ClusterStatus) { st.Partitions[7].Replicas = st.Partitions[7].Replicas[:2] },
-			[]string{"is degraded", "1 partition with fewer live replicas than wanted: 7"}},
+			[]string{"is degraded", "1 partition with fewer live replicas than wanted: number 7"}},
 		{"the meta group has no leader", func(st *wire.ClusterStatus) { st.Meta.Leader = "" }, []string{"is degraded", "the meta group has no leader", "led by nobody"}},
 	} {
 		st := threeNodes()
@@ -363,7 +363,7 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 	})
 	w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced: 6 replicas moved", "")
 	f.change(func(f *fakeCluster) { f.status.Partitions[1].Leader = "" })
-	w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: 1")
+	w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: number 1")
 }
 
 func TestSettings_AreListedReadAndSet(t *testing.T) {

@@ -89,19 +89,27 @@ func (h *Health) judgePartitions(v *View) {
 	}
 	if len(minority) > 0 {
 		h.because(Unavailable, "%s without a majority of replicas: %s",
-			CountOf(len(minority), "partition"), Ranges(minority))
+			CountOf(len(minority), "partition"), partitionNumbers(minority))
 	}
 	if len(leaderless) > 0 {
-		h.because(Unavailable, "%s without a leader: %s", CountOf(len(leaderless), "partition"), Ranges(leaderless))
+		h.because(Unavailable, "%s without a leader: %s", CountOf(len(leaderless), "partition"), partitionNumbers(leaderless))
 	}
 	if len(fewer) > 0 {
 		h.because(Degraded, "%s with fewer live replicas than wanted: %s",
-			CountOf(len(fewer), "partition"), Ranges(fewer))
+			CountOf(len(fewer), "partition"), partitionNumbers(fewer))
 	}
 	if len(behind) > 0 {
 		h.because(Degraded, "%s with a replica that is catching up: %s",
-			CountOf(len(behind), "partition"), Ranges(behind))
+			CountOf(len(behind), "partition"), partitionNumbers(behind))
 	}
+}
+
+// partitionNumbers is Ranges, but a single number does not look like a count.
+func partitionNumbers(numbers []int) string {
+	if len(numbers) == 1 {
+		return "number " + Ranges(numbers)
+	}
+	return Ranges(numbers)
 }
 
 func (h *Health) judgeNodes(v *View) {

@@ -55,11 +55,11 @@ func (c *Console) permit(user *auth.User, db int, args [][]byte, withOthers bool
 	if err := user.Permit(spec, stored, db); err != nil {
 		return err
 	}
-	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
-		return errReadOnly
-	}
 	if needsSession(spec) || withOthers && spec.Flags&command.FlagNoAuth != 0 { // AUTH and RESET change the user
 		return errNeedsSession
+	}
+	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
+		return errReadOnly
 	}
 	return nil
 }

@@ -150,6 +150,7 @@ func TestConsole_CommandsHaveTheRightsOfTheUserAndOfTheSetting(t *testing.T) {
 		{config.ConsoleWrite, "ann", "SELECT 1", "(error) the commands here always use database 0"},
 		{config.ConsoleWrite, "ann", "SUBSCRIBE news", "(error) each command here has a connection of its own"},
 		{config.ConsoleWrite, "ann", "MONITOR", "(error) each command here has a connection of its own"},
+		{config.ConsoleRead, "ann", "MONITOR", "(error) each command here has a connection of its own"},
 		{config.ConsoleRead, "ann", "FLUSHALL", readOnly},
 		{config.ConsoleRead, "ann", "SHUTDOWN", readOnly},
 		{config.ConsoleRead, "ann", "BGSAVE", readOnly},

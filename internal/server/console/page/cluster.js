@@ -106,7 +106,7 @@ function drawDifferences() {
   const list = [...cluster.differences ?? []], jumps = cluster.nodes.some(n => n.clock_jumps);
   if (jumps) list.push({ name: 'clock jumps since the start', values: Object.fromEntries(cluster.nodes.map(n => [n.id, n.clock_jumps ?? 0])) });
   renew(differences, h('h2', {}, 'Differences between nodes'), table(['', ...cluster.nodes.map(n => n.short)], list.map(d => [d.name, ...cluster.nodes.map(n => d.values[n.id] ?? '–')]),
-    { empty: 'None: all nodes have the same version and settings, and no clock has jumped.' }));
+    { empty: 'None: all nodes that answer have the same version and settings, and none of their clocks has jumped.' }));
 }
 
 // drawMore has the settings and users of all nodes, which only administrators may see.

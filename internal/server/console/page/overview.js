@@ -8,12 +8,15 @@ const pair = (key, names) => s => names.map((name, i) => ({ name, color: `c${i +
 const line = (name, color, key) => s => [{ name, color, values: s.map(x => x[key]) }];
 const per = v => `${rate(v)}/s`;
 
+// What clients send to connect and to find their way says nothing about a program, so it counts as 'others'.
+const unnamed = new Set(['others', 'vega|proxy', 'native.PING', 'native.TOPOLOGY']);
+
 // byCommand shows the commands with the highest rates in the visible time; the others are added up.
 const byCommand = (key, colors) => samples => {
   const sums = {};
   for (const s of samples) for (const [name, v] of Object.entries(s[key])) sums[name] = (sums[name] ?? 0) + v;
-  const names = Object.keys(sums).filter(name => name !== 'others').sort((a, b) => sums[b] - sums[a] || a.localeCompare(b));
-  const rest = [...names.slice(colors.length), ...sums.others ? ['others'] : []]; // the nodes add up rare commands
+  const names = Object.keys(sums).filter(name => !unnamed.has(name)).sort((a, b) => sums[b] - sums[a] || a.localeCompare(b));
+  const rest = [...names.slice(colors.length), ...[...unnamed].filter(name => sums[name])]; // the nodes add up rare commands
   const lines = names.slice(0, colors.length).map((name, i) => ({ name, color: colors[i], values: samples.map(s => s[key][name] ?? 0) }));
   if (rest.length) lines.push({ name: 'others', color: 'c6', values: samples.map(s => total(rest.map(name => s[key][name] ?? 0))) });
   return lines.length ? lines : [{ name: 'none', color: 'c6', values: samples.map(() => 0) }];
