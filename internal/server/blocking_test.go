@@ -525,3 +525,21 @@ func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
 		t.Errorf("%q, want null", got)
 	}
 }
+
+func TestBLPop_TimesOutAlthoughTheUserHasLostTheKeyMeanwhile(t *testing.T) {
+	h := newHarness(t, harnessOptions{})
+	root, c := h.connect(), h.connect()
+	root.send("ACL SETUSER bob on nopass ~a +@all\r\n")
+	c.send("AUTH bob any\r\n")
+	id := strings.Trim(c.send("CLIENT ID\r\n"), ":\r\n")
+	got := c.input("BLPOP a 0\r\n")
+	root.send("ACL SETUSER bob resetkeys\r\n")
+	root.send("CLIENT UNBLOCK " + id + " TIMEOUT\r\n")
+	h.await("the reply", func() bool {
+		got += c.ready()
+		return got != ""
+	})
+	if got != "*-1\r\n" {
+		t.Errorf("%q, want null", got)
+	}
+}
