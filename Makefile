@@ -250,7 +250,7 @@ sim-short: ## 200 simulated clusters with assertions, as CI does it; each commit
 	$(GO) run ./internal/verify/world/cmd -tags invariants -from $(FIRST_SEED) -seeds 200 -workers 2
 
 .PHONY: sim-scale
-sim-scale: ## 100 simulated nodes with 1,000 partitions through joins, the loss of a zone and drains, and their idle cost beside that of 10 (minutes, 6 GiB)
+sim-scale: ## 100 simulated nodes with 1,000 partitions through joins, the loss of a zone and drains, and their idle cost beside that of 10 (minutes, up to 14 GiB)
 	$(GO) test -count=1 -timeout 0 -v -tags scale ./internal/verify/world/runner -run '^TestScale_'
 
 .PHONY: soak

@@ -22,7 +22,7 @@ func main() {
 	flag.Parse()
 	if c.Scale {
 		debug.SetGCPercent(100)
-		debug.SetMemoryLimit(6 << 30) // the environment is fixed, so GOMEMLIMIT has no effect
+		debug.SetMemoryLimit(14 << 30) // the environment is fixed, so GOMEMLIMIT has no effect
 	}
 	r := world.Run(c)
 	if c.Verbose || r.Failed() {
