@@ -450,7 +450,11 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 		changes := leastRole(spec) > auth.Read && !slices.Contains(inspecting, spec.Name)
 		for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
 			append([]string{"VEGA", "AS", "write", "0"}, inScript(args)...)} {
-			if reply := console(request); changes && !strings.Contains(reply, "the console only reads") {
+			refusal := "the console only reads"
+			if request[0] == "monitor" { // no mode allows it
+				refusal = "a connection of its own"
+			}
+			if reply := console(request); changes && !strings.Contains(reply, refusal) {
 				t.Errorf("%q: %s", request, reply)
 			}
 		}
