@@ -14,6 +14,8 @@ export function el(name, attrs, parent, text) {
   return e;
 }
 
+const isPill = m => ['value', 'same', 'locked', 'asked', 'reply', 'timeout', 'odd', 'call', 'leads', 'start', 'down'].includes(m.kind);
+
 // shorter fits the text of a message between two lanes of a phone.
 const shorter = text => text.replace('would you vote for me?', 'would you?').replace(/^vote for me.*/, 'vote for me').replace(/^(.{6}).{2,}( #\d+)$/, '$1…$2');
 
@@ -133,7 +135,10 @@ export class Diagram {
     const there = people ? a.from >= firstPerson : !crowded;
     const [own, other] = there ? [x1, this.x(a.to)] : [this.x(a.to), x1];
     const lx = a.lost ? ex + dir * 14 : own + Math.sign(other - own) * (this.gap / 2 + (this.narrow && people ? 14 : 0));
-    const ly = y1 + (y2 - y1) * (a.lost ? 1 : (lx - sx) / (ex - sx)) - (a.lost ? -4 : 7);
+    let ly = y1 + (y2 - y1) * (a.lost ? 1 : (lx - sx) / (ex - sx)) - (a.lost ? -4 : 7);
+    // On a phone, the sender's last pill can reach under the label, which then stands below its arrow.
+    const inTheWay = m => m.lane === a.from && m.t <= a.t && isPill(m) && ly - this.at(m.t) < 22;
+    if (this.narrow && !people && this.story.marks.some(inTheWay)) ly += 19;
     this.add(a.t, y1, y2, 2, g => {
       g.setAttribute('class', `label ${a.kind} ${a.lost ? `lost ${dir < 0 ? 'left' : 'right'}` : ''}`);
       el('text', { x: lx, y: ly }, g, this.narrow && !people ? shorter(a.text) : a.text);
@@ -141,7 +146,7 @@ export class Diagram {
   }
 
   mark(m) {
-    const y = this.at(m.t), pill = ['value', 'same', 'locked', 'asked', 'reply', 'timeout', 'odd', 'call', 'leads', 'start', 'down'].includes(m.kind);
+    const y = this.at(m.t), pill = isPill(m);
     const aside = this.narrow && !pill && m.lane < firstPerson && m.lane !== this.story.leader;
     const text = aside ? '' : this.narrow && ['value', 'same'].includes(m.kind) ? m.text.replace(/.* = /, '= ') : m.text ?? '';
     this.add(m.t, y - 11, y + 11, 2, g => {
