@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,14 +44,16 @@ const (
 
 func newLoad(o Options, c *client.Client, addrs []string) *load {
 	redis.SetLogger(silent{}) // it reports every attempt to reach a node that is meant to be down
-	// It would give up after so many attempts, which may be milliseconds: the time is to end them,
-	// as it does the Go client's. And it asks who leads once a minute, or when a node says MOVED;
-	// one that is gone says nothing.
 	return &load{o: o, client: c, redis: redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs:                      addrs,
-		DisableIdentity:            true,
-		MaxRedirects:               10_000,
+		Addrs:           addrs,
+		DisableIdentity: true,
+		// Only the deadline ends a call, as in the Go client.
+		MaxRedirects: 10_000,
+		// A dead node sends no MOVED, and the default is a minute.
 		ClusterStateReloadInterval: 2 * time.Second,
+		// With the default dialer, a call skips an address that it has failed to dial, even if
+		// that node has restarted and leads again.
+		Dialer: new(net.Dialer).DialContext,
 	})}
 }
 
@@ -117,14 +120,22 @@ func (l *load) call(ctx context.Context, rng *rand.Rand) (err error) {
 	case n < 89:
 		err = l.page(ctx)
 	case n < 95:
-		err = l.redis.Set(ctx, key, value(rng), 0).Err()
+		err = redisError(l.redis.Set(ctx, key, value(rng), 0))
 	default:
-		err = l.redis.Get(ctx, key).Err()
+		err = redisError(l.redis.Get(ctx, key))
 	}
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, redis.Nil) {
 		return nil
 	}
 	return err
+}
+
+// redisError returns the error of a command, with the names of the command and of its client.
+func redisError(cmd redis.Cmder) error {
+	if err := cmd.Err(); err != nil {
+		return fmt.Errorf("go-redis: %s: %w", cmd.Name(), err)
+	}
+	return nil
 }
 
 func (l *load) batch(ctx context.Context, rng *rand.Rand) error {
