@@ -56,7 +56,10 @@ func (n *Node) endHistoryRecovery() (err error) {
 		return nil
 	}
 	for _, p := range n.present() {
-		p.track() // also an empty partition has a history
+		// Also an empty partition has a history. But a node that has joined begins without replicas.
+		if n.dir.Joined.IsZero() {
+			p.track()
+		}
 		if _, raft := n.recovered[groupID(p.Number)].Raft(); !raft && !n.dir.Clustered() {
 			err = errors.Join(err, p.track().Rewind(p.group.State().Index))
 		}

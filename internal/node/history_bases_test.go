@@ -37,3 +37,21 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 		t.Errorf("the history claims to reach back to %v", since)
 	}
 }
+
+func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
+	c := &peers{t: t, history: time.Hour}
+	for range 4 {
+		c.add(wal.Never)
+		c.settled(min(len(c.nodes), 3))
+	}
+	n := c.add(wal.Never)
+	eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
+		spans := newestSpans(n.recorder.Load().Inventory().Spans)
+		for _, p := range n.present() {
+			if _, listed := spans[p.Number]; listed != (p.mode.Load() == modeRaft) {
+				return false
+			}
+		}
+		return len(spans) > 0 && len(spans) < len(n.present())
+	})
+}

@@ -35,6 +35,8 @@ type peers struct {
 	version uint8
 	// beforeDrop is ClusterOptions.BeforeDrop of the nodes that are added.
 	beforeDrop func(context.Context)
+	// history is Options.History of the nodes that are added.
+	history time.Duration
 }
 
 func peerOptions(fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
@@ -61,6 +63,7 @@ func (c *peers) add(policy wal.SyncPolicy) *Node {
 		o.Partitions = 0
 	}
 	o.Cluster.NewestVersion, o.Cluster.BeforeDrop = c.version, c.beforeDrop
+	o.History, o.HistoryDiskPercent = c.history, 50
 	i := len(c.nodes)
 	c.disks, c.hooks, c.opts = append(c.disks, disk), append(c.hooks, hook), append(c.opts, o)
 	c.nodes = append(c.nodes, nil)

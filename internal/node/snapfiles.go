@@ -211,7 +211,8 @@ func (f *snapshotFiles) drop(p *Partition) error {
 	p.mu.Lock()
 	p.reset()
 	p.mu.Unlock()
-	p.track().Seal(context.Background()) // readers that lag may need it, because the new replica begins later
+	// Readers that lag may need the history, if there is one, because the new replica begins later.
+	p.history.Load().Seal(context.Background())
 	f.truncating.Lock()
 	defer f.truncating.Unlock()
 	group := groupID(p.Number)
