@@ -68,13 +68,17 @@ func FileSystem(dir string) string {
 	return fmt.Sprintf("file system %#x", fs.Type)
 }
 
-// Commit names the repository's commit, with "-dirty" when files differ from it.
+// Commit names the repository's commit, with "-dirty" when files differ from it. The documentation
+// does not count, because each measurement writes its results there.
 func Commit(repository string) string {
-	cmd := exec.Command("git", "describe", "--always", "--dirty", "--exclude", "*")
-	cmd.Dir = repository
-	out, err := cmd.Output()
+	out, err := exec.Command("git", "-C", repository, "rev-parse", "--short", "HEAD").Output()
 	if err != nil {
 		return "unknown"
 	}
-	return strings.TrimSpace(string(out))
+	name := strings.TrimSpace(string(out))
+	diff := exec.Command("git", "-C", repository, "diff", "--quiet", "HEAD", "--", ":!docs", ":!README.md")
+	if diff.Run() != nil {
+		return name + "-dirty"
+	}
+	return name
 }
