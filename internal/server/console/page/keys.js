@@ -10,7 +10,7 @@ import { sizeOf, Value } from './value.js';
 // stepsMost limits the requests of one search, of which each takes up to 0.3 s.
 const stepsMost = 30;
 let keys = [], cursor = '0', turn = 0, query;
-const pattern = h('input', { type: 'search', placeholder: 'Beginning of the key, or user:*:cart', 'aria-label': 'Beginning or pattern of the key', autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
+const pattern = h('input', { type: 'search', placeholder: 'Prefix, or user:*:cart', 'aria-label': 'Beginning or pattern of the key', autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
 const type = h('select', { 'aria-label': 'Type', onchange: () => search() }), database = databases(() => search());
 const list = h('div', { class: 'card list' }), value = h('div', { class: 'card value' }), status = h('p', { class: 'none', role: 'status' });
 
