@@ -76,7 +76,7 @@ func (u *User) permitBySelectors(spec *command.Spec, args [][]byte, db int) erro
 		u = &User{}
 	}
 	for ; u != nil; u = u.also {
-		if u.all || spec.Flags&command.FlagNoAuth != 0 {
+		if u.all || spec.CheckedAs().Flags&command.FlagNoAuth != 0 {
 			continue
 		}
 		if r := u.refusal(spec, args, db); r.reason != permitted {

@@ -30,6 +30,7 @@ func vegaCommands() []*command.Spec {
 			{
 				Name: "proxy", Arity: 2, Flags: flags | command.FlagNoScript | command.FlagNoMulti,
 				Categories: "connection", Since: "7.2.0", Complexity: "O(1)",
+				RightsOf: "hello", // it changes the route of commands, and none of the user's rights
 				Summary: "Lets this connection behave like one to the proxy port from now on: " +
 					"it has all data of the cluster, and never gets MOVED.",
 			},
