@@ -84,6 +84,9 @@ func (a *app) connect(ctx context.Context) error {
 	return err
 }
 
+// printBytes is the part of a reply after which Ctrl-C can stop the printing to a terminal.
+const printBytes = 64 << 10
+
 // exchange sends a command on a connection, and prints all that the server sends for it.
 func (a *app) exchange(ctx context.Context, r *remote, words []string) error {
 	defer context.AfterFunc(ctx, r.abort)()
@@ -127,8 +130,13 @@ func (a *app) exchange(ctx context.Context, r *remote, words []string) error {
 				fmt.Fprintln(a.env.Err, a.errStyle().dim("Reading messages. Ctrl-C stops it."))
 			}
 		}
-		if _, err := a.env.Out.Write(a.formatReply(spec, &reply)); err != nil {
-			return err
+		for part := range slices.Chunk(a.formatReply(spec, &reply), printBytes) {
+			if _, err := a.env.Out.Write(part); err != nil {
+				return err
+			}
+			if a.env.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
+				return a.lost(ctx, r, spec, ctx.Err())
+			}
 		}
 	}
 	return nil

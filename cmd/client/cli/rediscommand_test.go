@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
 func TestRedisCommands_AllOfTheTableReachTheServer(t *testing.T) {
@@ -43,7 +44,26 @@ func TestRedisCommands_RunFromAScript(t *testing.T) {
 	w.run(t, "--json", "incr", "user").want(t, exitError, "", `~{"error":{"exit":1,"status":"WRONGTYPE"`)
 	w.run(t, "put", "k", "v").want(t, exitError, "", "~did you mean set?")
 	w.run(t, "hget", "--help").want(t, exitOK, "~HGET key field", "")
+	w.run(t, "config", "get", "--help").want(t, exitOK, "~CONFIG GET", "")
+	w.run(t, "set", "k", "--help").want(t, exitUsage, "", "~write -- before the command")
 	w.run(t, "-h").want(t, exitOK, "~Usage:", "")
+}
+
+func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
+	addresses := vegadbtest.StartCluster(t, 3).Addrs()
+	for _, address := range addresses {
+		admin := world{flags: []string{"--addr", address, "--timeout", "1m"}}
+		admin.run(t, "mset", "a:1", "x", "b:1", "y").want(t, exitOK, "OK\n", "")
+		admin.run(t, "acl", "setuser", "al", "on", ">pw", "~a:*", "+@read").want(t, exitOK, "OK\n", "")
+		w := world{flags: append(admin.flags, "--user", "al"), env: map[string]string{"VEGA_PASSWORD": "pw"}}
+		w.run(t, "keys", "*").want(t, exitOK, "a:1\n", "")
+		w.run(t, "get", "a:1").want(t, exitOK, "x\n", "")
+		for _, forbidden := range [][]string{{"get", "b:1"}, {"del", "a:1"}} {
+			if r := w.run(t, forbidden...); !strings.Contains(r.err, "NOPERM") {
+				t.Errorf("%v at %s: %+v", forbidden, address, r)
+			}
+		}
+	}
 }
 
 // servesAllData checks that one node of a cluster stands for all, in all databases.
@@ -127,5 +147,24 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 				t.Errorf("%q: %q, want %q", c.reply, got, want)
 			}
 		}
+	}
+}
+
+func TestReplies_InterruptStopsALongOneAtATerminal(t *testing.T) {
+	w := serve(t)
+	w.run(t, "set", "big", strings.Repeat("x", 10*printBytes)).want(t, exitOK, "OK\n", "")
+	w.terminal = true
+	ctx, interrupt := context.WithCancel(t.Context())
+	output, out := io.Pipe()
+	code := make(chan int, 1)
+	go func() {
+		defer out.Close()
+		code <- Run(ctx, w.build(out, io.Discard, []string{"get", "big"}))
+	}()
+	_, _ = output.Read(make([]byte, 1)) // the printing has begun
+	interrupt()
+	rest, _ := io.ReadAll(output)
+	if got := <-code; got != exitInterrupted || len(rest) > printBytes {
+		t.Errorf("exit code %d after %d more bytes", got, len(rest))
 	}
 }

@@ -137,6 +137,13 @@ func subcommand(parent *cobra.Command, name string) *cobra.Command {
 	return nil
 }
 
+// asksForHelp reports whether words are only the name of a Redis command and --help. SET k --help may
+// come from a script that wants to store this value, so it must not succeed without a write.
+func asksForHelp(words []string) bool {
+	_, length := specOf(words)
+	return slices.Equal(words[length:], []string{"--help"})
+}
+
 // forCobra prepares a command line. It puts "--" before a Redis command, so that the -1 of LRANGE k 0 -1
 // is no flag, and it writes the program's own commands in lower case.
 func forCobra(root *cobra.Command, args []string) ([]string, error) {
@@ -167,12 +174,12 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 			c = subcommand(c, words[i+1])
 		}
 		return args, nil
-	case len(words) <= 3 && words[len(words)-1] == "--help":
+	case asksForHelp(words):
 		return slices.Concat(before, []string{"help"}, words[:len(words)-1]), nil
 	}
 	for _, word := range words[1:] { // DEL k --addr other:8342 must not delete three keys here
 		name, _, _ := strings.Cut(word, "=")
-		if strings.HasPrefix(name, "--") && flags.Lookup(name[2:]) != nil {
+		if name == "--help" || strings.HasPrefix(name, "--") && flags.Lookup(name[2:]) != nil {
 			return nil, usagef("write %s before the command; if it is an argument, write -- before the command", name)
 		}
 	}
