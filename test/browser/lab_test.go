@@ -140,7 +140,7 @@ func TestLab_FaultCanBeClicked(t *testing.T) {
 	p := Open(t, laboratory+"#/free")
 	p.Click("[data-fault] button")
 	Value[any](p, "document.querySelector('#free').retry.value = 'no'")
-	p.Click("[data-break='1']")
+	p.Click(".card.n1:has([data-break]) h2")
 	p.Click("#menu [value=replies]")
 	p.Wait("!!window.lab.shows")
 	p.Wait("[...document.querySelectorAll('#diagram .mark')].some(e => e.textContent === 'unknown')")

@@ -161,7 +161,7 @@ function node(s, terms) {
   const cells = snapshot + (s.log ?? []).map(c => `<i class="${c.is}" title="${states[c.is]}">${escape(c.text).replace(/^(.*) (#\d+)$/, '<b>$1</b> $2')}</i>`).join('');
   const about = s.about ? escape(s.about) : [roles[s.role], terms && !['down', 'member', 'spare'].includes(s.role) && `<span>term ${s.term}</span>`].filter(Boolean).join(' <span>·</span> ');
   return `<div class="card ${s.role} n${s.n}"><h2>node ${s.n}</h2><small>${about || '&nbsp;'}</small><p class="big ${s.value.length > 7 ? 'long' : ''}">${['down', 'spare'].includes(s.role) ? '–' : escape(s.value || '–')}</p>
-    ${s.role === 'member' ? '<p class="log">partitions</p>' : `<p class="log" aria-label="newest log entries">${cells || (s.role === 'down' ? 'disk: empty' : 'log: empty')}</p>`}
+    ${s.role === 'member' ? `<p class="log">${s.value === '1' ? 'partition' : 'partitions'}</p>` : `<p class="log" aria-label="newest log entries">${cells || (s.role === 'down' ? 'disk: empty' : 'log: empty')}</p>`}
     ${onBreak ? `<button data-break="${s.n}" aria-label="Break something at node ${s.n}">break…</button>` : ''}</div>`;
 }
 
@@ -215,8 +215,9 @@ $('diagram').onclick = e => {
   if (node) breakAt(node, i);
   else if (i >= 0) { pause(); go(i); }
 };
-$('cards').onpointerdown = e => { if (e.target.dataset.break) pause(); }; // or else the next step may replace the button during the click
-$('cards').onclick = e => { if (e.target.dataset.break) breakAt(Number(e.target.dataset.break), step); };
+const breakable = e => Number(e.target.closest('.card')?.querySelector('[data-break]')?.dataset.break);
+$('cards').onpointerdown = e => { if (breakable(e)) pause(); }; // or else the next step may replace the button during the click
+$('cards').onclick = e => { if (breakable(e)) breakAt(breakable(e), step); };
 
 // breakAt offers a fault that begins just before a step.
 function breakAt(node, i) {
