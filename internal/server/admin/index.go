@@ -117,7 +117,7 @@ func promiseOf(f *Facts) string {
 
 func groupsText(r *Raft) string {
 	text := fmt.Sprintf("leads %d of its %s (partitions and meta group); follows in %d",
-		r.Leaders, countOf(uint64(r.Leaders+r.Followers+r.Learners), "group"), r.Followers)
+		r.Leaders, countOf(uint64(r.Leaders+r.Followers+r.Learners+r.Leaderless), "group"), r.Followers)
 	if r.Learners > 0 {
 		text += fmt.Sprintf(", learns in %d", r.Learners)
 	}

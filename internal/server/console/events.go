@@ -47,7 +47,8 @@ func (e *eventFinder) look(f *admin.Facts, now time.Time) {
 	}
 	won, members := f.Cluster.Raft.ElectionsWon, map[string]string{}
 	if won > e.won {
-		add(eventElection, "won %s", status.CountOf(int(won-e.won), "election"))
+		add(eventElection, "won %s (each partition and the meta group elect their own leader)",
+			status.CountOf(int(won-e.won), "election"))
 	}
 	if e.members != nil && f.Node.Partitions > e.partitions {
 		add(eventSplit, "the cluster has %d partitions, after %s",

@@ -196,3 +196,12 @@ func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestConsole_AnotherPageBeginsAtItsTop(t *testing.T) {
+	p := browser.Open(t, page(node(t), "commands"))
+	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
+	browser.Value[any](p, `document.body.style.minHeight = '5000px', scrollTo(0, 1000), scrollY`)
+	p.Wait(`scrollY > 0`)
+	browser.Value[any](p, `location.hash = '#/overview'`)
+	p.Wait(`!document.getElementById('overview').hidden && scrollY === 0`)
+}

@@ -16,7 +16,9 @@ let shown, leave;
 function route() {
   if (!state.live) return; // the pages need the user's rights
   const [, name, ...rest] = location.hash.split('/');
-  shown = names.includes(name) ? name : 'overview';
+  const next = names.includes(name) ? name : 'overview';
+  if (next !== shown) scrollTo(0, 0);
+  shown = next;
   leave?.();
   for (const n of names) $(n).hidden = n !== shown;
   document.querySelectorAll('#nav a').forEach((a, i) => names[i] === shown ? a.setAttribute('aria-current', 'page') : a.removeAttribute('aria-current'));

@@ -31,7 +31,7 @@ const charts = [
   new Chart({ title: 'CPU', of: 'busiest node', note: 'Of the server\'s process; 100 % is one core', unit: percent, series: line('process', 'c1', 'cpu') }),
   new Chart({ title: 'Free disk', of: 'fullest node', note: 'On the disk of the data directory', unit: bytes, base: 1024, least: 1 << 20, series: line('free', 'c3', 'free_disk') }),
   new Chart({ title: 'Fsync', of: 'slowest node', note: 'Time until the disk has the log', unit: seconds, series: pair('fsync', ['p50', 'p99']), log: true }),
-  new Chart({ title: 'Replication lag', of: 'worst node', note: 'Log entries that the slowest follower lacks, and that a node has not applied yet', unit: count, least: 10,
+  new Chart({ title: 'Replication lag', of: 'worst live node', note: 'Log entries that the slowest follower lacks, and that a node has not applied yet', unit: count, least: 10,
     series: s => ['slowest follower', 'not applied'].map((name, i) => ({ name, color: `c${i + 1}`, values: s.map(x => x.lag[i]) })) }),
   new Chart({ title: 'Evictions', note: 'Keys that leave at the memory limit, as the setting eviction says, or because they expire. Without that setting, writes are refused', unit: per,
     series: s => [line('evicted', 'c2', 'evicted'), line('expired', 'c1', 'expired'), line('refused writes', 'c4', 'refused')].flatMap(f => f(s)) }),
@@ -99,6 +99,6 @@ function drawEvents() {
     if (e.kind === 'command') return [h('code', {}, e.text.replace('|', ' ').replace('native.admin', 'cluster'), e.subject && ` ${e.subject}`), e.user ? ` by user ${e.user}` : '', h('small', {}, e.remote ? ` from ${e.remote}` : '', ` at node ${nameOf(e.node)}`)];
     return ['start', 'election'].includes(e.kind) ? `node ${nameOf(e.node)} ${e.text}` : e.text;
   };
-  renew(events, h('h2', { title: 'Each node remembers the last ones since its start' }, 'Events ', h('small', {}, 'commands are listed also if they fail')),
+  renew(events, h('h2', { title: 'Each node remembers the last ones since its start' }, 'Events ', h('small', {}, 'permitted commands, also if they fail')),
     h('ol', { tabindex: 0, 'aria-label': 'Events' }, state.events.map(e => h('li', { class: e.kind === 'down' && 'bad' }, h('time', {}, moment(e.t)), h('span', {}, text(e))))));
 }

@@ -39,7 +39,8 @@ export class Value {
         : Summary && table(['property', '#value'], pairs(await this.run(Summary, this.key)).map(row => row.map(readable)));
       put(this.root, h('h2', {}, this.name),
         h('p', { class: 'none' }, `${type} · ${sizeOf(k)} · about ${bytes(memory ?? 0)} of memory · ${ttl < 0 ? 'does not expire' : `expires in ${span(ttl / 1000)}`}`),
-        body, type === 'stream' && await this.groups(), mayWrite() && this.buttons(ttl));
+        body, type === 'stream' && await this.groups(), mayWrite() ? this.buttons(ttl)
+          : h('p', { class: 'none' }, 'Editing needs a user who may write, and the node’s setting ', h('code', {}, '--console write'), '.'));
     } catch (error) {
       put(this.root, h('h2', {}, this.name), h('p', { class: 'bad' }, error.message));
     }
