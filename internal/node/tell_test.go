@@ -27,6 +27,8 @@ func TestNotification_WaitersAreToldWithoutLocks(t *testing.T) {
 	t.Parallel()
 	c := startPeers(t, 1, wal.EverySec)
 	n := c.nodes[0]
+	// Otherwise the worker would soon convert the partition to a Raft group.
+	n.worker.doAndWait(func() { n.worker.lastMaintained = time.Now().Add(time.Hour) })
 	n.clustered.Store(true)
 	for what, submit := range map[string]func(p *Partition, entry []byte, w Waiter) (uint64, error){
 		"one": func(p *Partition, entry []byte, w Waiter) (uint64, error) { return n.Submit(p, n.Now(), entry, w) },
