@@ -99,6 +99,9 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Ent
 		return at.end()
 	}
 	mixed := g.header().databases&^wanted != 0
+	// A database with a few keys comes in one page, as in Redis: the homes of a segment that fits into
+	// the page are free. The work stays bounded, because each such segment uses up some of n.
+	fits := f.Database != database.All && int(g.header().count) <= *n
 	var refs [homeMost]uint32
 	for home := homeOf(cell, at.shift, s.homes); home < s.homes; home++ {
 		if at.homeStart(home, s.homes) >= until {
@@ -112,7 +115,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Ent
 		}
 		if mixed {
 			f.Skipped++
-		} else {
+		} else if !fits {
 			*homes--
 		}
 		// The cursor points into the middle of a home if segments were merged since the last call. The
