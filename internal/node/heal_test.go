@@ -260,6 +260,24 @@ func (c *peers) keyOf(partition int) string {
 	}
 }
 
+// lastInLog is the highest index of a group in the log on a disk; 0: the log has no entry of it.
+func lastInLog(t *testing.T, disk *vfs.Mem, dir string, group uint32) (last uint64) {
+	t.Helper()
+	log, err := wal.Open(wal.Options{FS: disk.CrashClone(nil), Dir: dir}, func(r wal.Record) error {
+		if r.Group == group {
+			last = max(last, r.Index)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := log.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return last
+}
+
 // TestHeal_DamageThatMostReplicasHaveGivesNothingUp: two of three nodes have lost the same partition. Nobody gives
 // up what he had promised, whatever the log is shortened by meanwhile; the other partitions are served; and with the
 // files of one of them put right everything is there again.
@@ -288,11 +306,19 @@ func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 			}
 		}
 	}
-	roll(1, 2)
+	// The entries of a damaged replica hold the log, so none may be in it. A change of leader adds some at any time.
+	logDir := c.nodes[1].dir.LogDir()
+	eventually(t, "node 1 stops without an entry of the group in its log", func() bool {
+		roll(1, 2)
+		c.stop(1)
+		if lastInLog(t, c.disks[1], logDir, group) == 0 {
+			return true
+		}
+		c.start(1)
+		return false
+	})
+	c.stop(2)
 	good := map[string][]byte{}
-	for _, i := range []int{1, 2} {
-		c.stop(i)
-	}
 	for _, path := range snapshotsOf(t, c.disks[1], group) {
 		good[path] = readFile(t, c.disks[1], path)
 	}
