@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -25,24 +26,28 @@ func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	}
 }
 
-// A page of SCAN compares a bounded number of bytes, whatever COUNT says.
+// A page of SCAN compares a bounded number of bytes, whatever COUNT says. With many partitions, none of
+// them has enough keys to end a page.
 func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 	const keys, length = 300, 50 << 10
-	h := newHarness(t, harnessOptions{})
-	for i := range keys {
-		h.preload(fmt.Sprintf("%s%03d", strings.Repeat("a", length), i), 1)
-	}
-	c := h.connect()
-	cursor, pages := "0", 0
-	for ; pages == 0 || cursor != "0"; pages++ {
-		reply := c.send("SCAN " + cursor + " MATCH a*a COUNT 10000\r\n")
-		if strings.Contains(reply, "aaa") {
-			t.Fatal("a key matches that ends with a digit")
+	for _, partitions := range []int{1, 256} {
+		h := newHarness(t, harnessOptions{settings: func(s *config.Server) { s.Partitions = partitions }})
+		for i := range keys {
+			h.preload(fmt.Sprintf("%s%03d", strings.Repeat("a", length), i), 1)
 		}
-		cursor = scanReply.FindStringSubmatch(reply)[1]
-	}
-	if least := keys * length / (2 * request.ScanPageBytes); pages < least {
-		t.Errorf("%d pages for %d bytes of keys, want at least %d", pages, keys*length, least)
+		c := h.connect()
+		cursor, pages := "0", 0
+		for ; pages == 0 || cursor != "0"; pages++ {
+			reply := c.send("SCAN " + cursor + " MATCH a*a COUNT 10000\r\n")
+			if strings.Contains(reply, "aaa") {
+				t.Fatal("a key matches that ends with a digit")
+			}
+			cursor = scanReply.FindStringSubmatch(reply)[1]
+		}
+		if least := keys * length / (2 * request.ScanPageBytes); pages < least {
+			t.Errorf("%d partitions: %d pages for %d bytes of keys, want at least %d",
+				partitions, pages, keys*length, least)
+		}
 	}
 }
 

@@ -62,7 +62,7 @@ func (d *Dataset) cursorAfter(partition int) uint64 {
 	return uint64(partition+1) << request.CursorBits
 }
 
-// Scan is scanPartition for all partitions for which includes returns true. An entry that exists during
+// Scan is ScanPartition for all partitions for which includes returns true. An entry that exists during
 // the whole scan is visited at least once.
 func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes func(*node.Partition) bool,
 	visit func(*store.Entry),
@@ -81,9 +81,11 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 	scanPartition func(cursor uint64, limit int, visit func(*store.Entry)) uint64,
 ) uint64 {
 	const mostPartitions = 256 // in one call, if they are empty
-	visited, mostSkipped := 0, only.Skipped+store.MaxSkipped
+	mostSkipped := only.Skipped + store.MaxSkipped
+	var visited, keyBytes int
 	counted := func(entry *store.Entry) {
 		visited++
+		keyBytes += len(entry.Key)
 		visit(entry)
 	}
 	for range mostPartitions {
@@ -91,7 +93,8 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 			return 0
 		}
 		cursor = scanPartition(cursor, limit-visited, counted)
-		if cursor == 0 || cursor&innerMask != 0 || visited >= limit || only.Skipped >= mostSkipped {
+		enough := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || only.Skipped >= mostSkipped
+		if cursor == 0 || cursor&innerMask != 0 || enough {
 			break
 		}
 	}

@@ -110,10 +110,10 @@ func (m *Mirror) Scan() (more bool) {
 	}
 	const atOnce = mirrorBytes / mirrorAtOnce
 	for left := mirrorEntries; left > 0 && bytes < mirrorBytes && !m.Scanned(); left -= atOnce {
-		entries, homes := atOnce, mirrorEntries
+		step := scanBudget{entries: atOnce, homes: mirrorEntries, keyBytes: mirrorBytes}
 		s := m.from.Stripe(m.cursor << hashRest)
 		s.Lock()
-		m.cursor = s.shard.scanSegment(&all, m.cursor, 1<<cellBits, &entries, &homes, &e, visit)
+		m.cursor = s.shard.scanSegment(&all, m.cursor, 1<<cellBits, &step, &e, visit)
 		s.Unlock()
 	}
 	return !m.Scanned()

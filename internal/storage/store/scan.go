@@ -13,9 +13,9 @@ import (
 // last is visited exactly once. A key that is created or deleted meanwhile is visited at most once for each
 // time it exists.
 //
-// A call visits about n entries, or skips a bounded number of empty homes. fn runs under the stripe's lock:
-// it must not call the table, and e is valid until fn returns. Scan skips entries that have expired by the
-// log's time, as Find does.
+// A call visits about n entries. It ends earlier after about MaxScannedKeyBytes of keys, or a bounded number
+// of empty homes. fn runs under the stripe's lock: it must not call the table, and e is valid until fn
+// returns. Scan skips entries that have expired by the log's time, as Find does.
 func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	return t.ScanOnly(&Filter{Database: database.All}, cursor, n, fn)
 }
@@ -31,18 +31,29 @@ type Filter struct {
 // MaxSkipped is about how much Filter.Skipped grows in one call of ScanOnly, at most.
 const MaxSkipped = 8192
 
+// MaxScannedKeyBytes is the total length of keys at which one call of Scan or ScanOnly ends. Callers
+// copy and compare the keys, so a number of entries alone does not limit their work.
+const MaxScannedKeyBytes = 256 << 10
+
+// scanBudget is the work that one call of a scan may still do.
+type scanBudget struct {
+	entries, homes, keyBytes int
+}
+
+func (b *scanBudget) spent() bool { return b.entries <= 0 || b.homes <= 0 || b.keyBytes <= 0 }
+
 // ScanOnly is Scan for the entries that pass a filter. Other entries do not count towards n, and
 // segments without an entry of the database are not read.
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor &= 1<<cellBits - 1
 	n = max(n, 1)
-	homes := 4*n + 64
+	left := scanBudget{entries: n, homes: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
 	var e Entry // once per call: fn makes it escape
-	for most := f.Skipped + MaxSkipped; n > 0 && homes > 0 && f.Skipped < most; {
+	for most := f.Skipped + MaxSkipped; !left.spent() && f.Skipped < most; {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(f, cursor, 1<<cellBits, &n, &homes, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, 1<<cellBits, &left, &e, live)
 		s.Unlock()
 		if cursor >= 1<<cellBits {
 			return 0
@@ -56,12 +67,12 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)) (next uint64) {
 	until := (cursor + unit - 1) &^ (unit - 1)
 	live := t.unexpired(fn)
-	n, homes := math.MaxInt, math.MaxInt
+	left := scanBudget{entries: math.MaxInt, homes: math.MaxInt, keyBytes: math.MaxInt}
 	var e Entry
 	for cursor < until {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(f, cursor, until, &n, &homes, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, until, &left, &e, live)
 		s.Unlock()
 	}
 	return until & (1<<cellBits - 1)
@@ -77,9 +88,9 @@ func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 	}
 }
 
-// scanSegment continues the scan in one segment until the segment ends or a budget is used up. It
+// scanSegment continues the scan in one segment until the segment ends or the budget is spent. It
 // visits no entry from the cell until on.
-func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Entry, fn func(e *Entry)) uint64 {
+func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
 	g, at, ok := s.segmentAt(cell)
 	wanted := ^uint16(0)
 	if f.Database != database.All {
@@ -91,7 +102,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Ent
 		}
 	}
 	if !ok || g.header().count == 0 {
-		*homes--
+		left.homes--
 		return at.end()
 	}
 	if g.header().databases&wanted == 0 {
@@ -100,14 +111,14 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Ent
 	}
 	mixed := g.header().databases&^wanted != 0
 	// A database with a few keys comes in one page, as in Redis: the homes of a segment that fits into
-	// the page are free. The work stays bounded, because each such segment uses up some of n.
-	fits := f.Database != database.All && int(g.header().count) <= *n
+	// the page are free. The work stays bounded, because each such segment has entries, which count.
+	fits := f.Database != database.All && int(g.header().count) <= left.entries
 	var refs [homeMost]uint32
 	for home := homeOf(cell, at.shift, s.homes); home < s.homes; home++ {
 		if at.homeStart(home, s.homes) >= until {
 			return until
 		}
-		if *n <= 0 || *homes <= 0 {
+		if left.spent() {
 			if mutant.On(mutant.SkippingScan) { // bug: the page ends after a home that was not visited
 				home++
 			}
@@ -116,7 +127,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Ent
 		if mixed {
 			f.Skipped++
 		} else if !fits {
-			*homes--
+			left.homes--
 		}
 		// The cursor points into the middle of a home if segments were merged since the last call. The
 		// first entries of this home were then visited already.
@@ -132,8 +143,9 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, n, homes *int, e *Ent
 			}
 			s.entry(s.block(ref), e)
 			s.layout.show(e)
+			left.entries--
+			left.keyBytes -= len(e.Key)
 			fn(e)
-			*n--
 		}
 	}
 	return at.end()
