@@ -20,12 +20,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// tryPut writes at whoever leads, and returns what came of it. Like a client it tries again while leadership moves.
+// tryPut writes at the leader, and returns the result. Like a client, it tries again while leadership moves.
+// A node whose disk is full gives up its leaderships, so a write that is under way can have an unknown outcome.
 func (c *peers) tryPut(key, value string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		err := c.putOnce(key, value)
 		var elsewhere *NotLeaderError
-		if moves := errors.As(err, &elsewhere) || errors.Is(err, ErrNoLeader) || errors.Is(err, wal.ErrBusy); !moves || time.Now().After(deadline) {
+		moves := errors.As(err, &elsewhere) || errors.Is(err, ErrNoLeader) || errors.Is(err, ErrUnknownOutcome)
+		if !moves && !errors.Is(err, wal.ErrBusy) || time.Now().After(deadline) {
 			return err
 		}
 	}
