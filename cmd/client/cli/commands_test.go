@@ -99,6 +99,7 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		{"load cannot be limited to database 3", []string{"-n", "3", "load", "x"}},
 		{"no command \"gte\"; did you mean get?", []string{"help", "gte"}},
 		{"DUMP in capitals", []string{"dump", "user:1"}},
+		{"DUMP in capitals", []string{"-n", "2", "dump", "user:1"}},
 		{"KEY is missing", []string{"cas"}},
 		{`unexpected argument "b"`, []string{"changes", "a", "b"}},
 		{"unknown flag: --nope", []string{"--nope", "get", "k"}},

@@ -33,11 +33,13 @@ may not be in it. For the state of one moment, use cluster backup: each partitio
   vega-client dump users.csv --prefix user:
   vega-client dump - --format tsv | sort
   vega-client dump dump.rdb           # then start redis-server in this folder`,
-		Args: exactly("FILE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		Args: cobra.MatchAll(exactly("FILE"), func(cmd *cobra.Command, args []string) error {
 			if !strings.ContainsAny(args[0], `./\`) && args[0] != "-" && !cmd.Flags().Changed("format") {
 				return usagef("write ./%s for a file, or DUMP in capitals for the Redis command", args[0])
 			}
+			return nil
+		}),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			f, err := dumpFormat(format, args[0])
 			if err != nil {
 				return err
