@@ -27,7 +27,7 @@ func Open(t *testing.T, url string) *Page {
 	if err := chromedp.Do(ctx); err != nil { // starts the browser, which ends with this context
 		t.Fatalf("no browser: %v (make test-browser installs one)", err)
 	}
-	p.do(chromedp.EmulateViewport(1366, 768))
+	p.Resize(1366, 768)
 	go func() {
 		for m, err := range chromedp.Console(ctx) {
 			if err != nil {
@@ -49,6 +49,12 @@ func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 	if err := chromedp.Do(ctx, a); err != nil {
 		p.t.Fatal(err)
 	}
+}
+
+// Resize sets the size of the window, in CSS pixels.
+func (p *Page) Resize(width, height int64) {
+	p.t.Helper()
+	p.do(chromedp.EmulateViewport(width, height))
 }
 
 // Go opens another address.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/prakashpandey/vegadb/internal/verify/lab"
@@ -178,7 +177,7 @@ func TestLab_RingShowsTheMoves(t *testing.T) {
 
 func TestLab_PhoneShowsLabelsAndBeginsAtTheTitle(t *testing.T) {
 	p := Open(t, laboratory+"#/1")
-	p.do(chromedp.EmulateViewport(390, 844))
+	p.Resize(390, 844)
 	p.Click("[data-guess]")
 	toTheEnd(p, 1, "0,0")
 	p.Wait("scrollY > 0 && [...document.querySelectorAll('.label.raft')].some(e => e.textContent === 'still leader?')")
@@ -186,9 +185,20 @@ func TestLab_PhoneShowsLabelsAndBeginsAtTheTitle(t *testing.T) {
 	p.Wait("document.title.startsWith('How old') && scrollY === 0")
 }
 
+// The verdict is inserted above the picture, which the reader is still watching.
+func TestLab_PhoneKeepsThePictureInViewAtTheVerdict(t *testing.T) {
+	const inView = "Math.abs(document.getElementById('stage').getBoundingClientRect().top) < 2"
+	p := Open(t, laboratory+"#/3")
+	p.Resize(390, 844)
+	p.Click("[data-guess]")
+	p.Wait("window.lab.shows && " + inView)
+	toTheEnd(p, 3, "0,0")
+	p.Wait(inView)
+}
+
 func TestLab_PhoneShowsNoLabelOverAMark(t *testing.T) {
 	p := Open(t, laboratory+"#/13")
-	p.do(chromedp.EmulateViewport(390, 3000))
+	p.Resize(390, 3000)
 	p.Click("[data-guess]")
 	toTheEnd(p, 13, "0,0")
 	p.Wait("[...document.querySelectorAll('.label')].some(e => e.textContent === 'FENCE')")

@@ -7,11 +7,11 @@ func hashing() *Experiment {
 		Number: 11, Slug: "11-hashing", Topic: "Consistent hashing",
 		Title: "One more node. How much has to move?",
 		Hello: "Ana's shop keeps its orders in 12 **partitions**, on three nodes.",
-		Intro: "The shop grows, and Ana adds **a fourth node**, which is to hold its share of the partitions. " +
+		Intro: "The shop grows, and Ana adds **one more node**, which is to hold its share of the partitions. " +
 			"A partition that moves has to be copied over the network, and that takes time.",
 		Suppose: "Suppose that nodes and partitions have places on a **ring**, and that each partition " +
 			"belongs to the next node, clockwise. VegaDB refines this rule.",
-		Question: "How many of the 12 partitions move?",
+		Question: "Three nodes become four. How many of the 12 partitions move?",
 		Options:  []string{"none", "2 to 4", "8 to 10", "all 12"},
 		Answer:   "2 to 4",
 		Corner:   "A partition's node follows from",
@@ -19,7 +19,7 @@ func hashing() *Experiment {
 			"a **ring** of hashes", "a ring, with even shares", "its number, modulo the number of nodes",
 		},
 		Tags: []Tag{Textbook, Product, Textbook},
-		Cols: []string{"a 4th node joins", "a 5th node joins"},
+		Cols: []string{"from 3 nodes to 4", "from 4 nodes to 5"},
 		Run:  lab.Order{Placement: &lab.Placement{Partitions: 12}},
 		Turn: func(o *lab.Order, row, col int) {
 			o.Placement.Nodes = 3 + col

@@ -118,7 +118,7 @@ function end() {
   done = opened = true;
   shown = (shown ?? 0) + 1;
   remember(exp.number, dial, story.found);
-  write();
+  stage.keepInView(write);
   const own = notes.querySelector('#own');
   pack(exp.orders[dial[0]][dial[1]]).then(order => { own.href = `#/s/${order}`; });
   figures.story = story;

@@ -61,6 +61,13 @@ export function show(of, { order, from = 0, note, onEnd, fast, recorded }) {
   if (calm) go(Infinity); else play();
 }
 
+// keepInView calls a function that changes the notes. On a phone they are above the picture, and would push it away from its reader.
+export function keepInView(change) {
+  const top = () => $('stage').getBoundingClientRect().top, before = top();
+  change();
+  if (small() && before < innerHeight / 2) scrollBy(0, top() - before);
+}
+
 // picture is the whole diagram as it is now, for the pages of docs/learn.
 figures.picture = () => {
   diagram.render(0, diagram.height);
