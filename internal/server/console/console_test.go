@@ -254,6 +254,31 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 	}
 }
 
+func TestConsole_LongKeysAreFoundInSmallerSteps(t *testing.T) {
+	const keys, length = 120, 50 << 10
+	b := start(t, config.ConsoleWrite)
+	b.run(fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('SET', string.rep('k', %d) .. i, 'v') end" 0`, keys, length))
+	found := 0
+	for cursor := ""; cursor != "0"; {
+		var reply struct {
+			Keys   []console.Key
+			Cursor string
+		}
+		body := b.want(200, "POST", "/console/keys", `{"cursor":"`+cursor+`"}`)
+		if err := json.Unmarshal([]byte(body), &reply); err != nil {
+			t.Fatal(err)
+		}
+		if size := len(reply.Keys) * length; size > 4<<20 {
+			t.Errorf("%d bytes of keys at once", size)
+		}
+		found += len(reply.Keys)
+		cursor = reply.Cursor
+	}
+	if found != keys {
+		t.Errorf("found %d of %d keys", found, keys)
+	}
+}
+
 func TestConsole_KeysAreFoundByType(t *testing.T) {
 	b := start(t, config.ConsoleWrite)
 	for kind, c := range map[string]struct{ write, size string }{

@@ -21,6 +21,9 @@ const (
 	searchFor = 300 * time.Millisecond
 	// scanLeast and scanMost limit the number of keys that one SCAN visits.
 	scanLeast, scanMost = 100, 12_800
+	// scanReplyBytes limits the reply to one SCAN. A node ends a page after about 1 MiB of keys, and
+	// a proxy may join two pages.
+	scanReplyBytes = 4 << 20
 )
 
 // Key describes one key of the browser.
@@ -68,14 +71,17 @@ func (c *Console) mayRead(w http.ResponseWriter) bool {
 	return true
 }
 
-// search scans until it has found enough keys, or for a limited time.
+// search scans until it has found enough keys, by number or by bytes, or for a limited time.
 func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor string, err error) {
+	defer cn.reader.SetBudget(maxReplyBytes)
 	began, visits := c.opts.Clock(), scanLeast
+	foundBytes := 0
 	for cursor = max(r.Cursor, "0"); ; {
 		args := words("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(visits))
 		if r.Type != "" {
 			args = append(args, words("TYPE", r.Type)...)
 		}
+		cn.reader.SetBudget(scanReplyBytes)
 		answer, err := cn.ask(args...)
 		if err == nil && len(answer.items) != 2 {
 			err = errReply
@@ -90,9 +96,11 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 		}
 		for _, item := range batch {
 			found = append(found, item.text)
+			foundBytes += len(item.text)
 		}
 		cursor = string(answer.items[0].text)
-		if cursor == "0" || len(found) >= keysWanted || c.opts.Clock().Sub(began) > searchFor {
+		enough := len(found) >= keysWanted || foundBytes >= maxReplyBytes
+		if cursor == "0" || enough || c.opts.Clock().Sub(began) > searchFor {
 			return found, cursor, nil
 		}
 		visits = min(2*visits, scanMost)

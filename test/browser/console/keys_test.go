@@ -108,6 +108,28 @@ func TestConsole_MemoryIsShownByPrefixAndASampleIsCalledOne(t *testing.T) {
 	p.Wait(`document.querySelector('.value h2')?.textContent === 'big'`)
 }
 
+func TestConsole_LongKeyPushesNoColumnOutOfView(t *testing.T) {
+	n := node(t)
+	run(t, n, `redis.call('SET', 'session:' .. string.rep('0123456789', 30), 'v', 'EX', 1000)
+		redis.call('JSON.SET', 'document', '$', '1')
+		redis.call('HSET', 'user', 'name', 'Ann')`)
+	p := browser.Open(t, page(n, "keys"))
+	p.Wait(`document.querySelectorAll('.list .link').length === 3`)
+	for _, width := range []int64{1366, 390} {
+		p.Resize(width, 800)
+		p.Wait(fmt.Sprintf(`innerWidth === %d &&
+			(e => e.scrollWidth <= e.clientWidth)(document.querySelector('.list .wide'))`, width))
+	}
+}
+
+func TestConsole_HashShowsWhenItsFieldsExpire(t *testing.T) {
+	n := node(t)
+	run(t, n, `redis.call('HSET', 'user', 'name', 'Ann', 'token', 'x')
+		redis.call('HEXPIRE', 'user', 9000, 'FIELDS', 1, 'token')`)
+	p := browser.Open(t, page(n, "keys/0/user"))
+	p.Wait(`/^name Ann –,token x 2 h/.test(` + elements + `.sort().join())`)
+}
+
 // run executes a script, at the node's proxy port, as a client would.
 func run(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()

@@ -1,8 +1,10 @@
 // How the page reads and edits the elements of each type.
 //
 //   read(run, key, { at, reverse, size, filter })  returns { rows, next }. at and next are positions; undefined is the first page, or no further one.
+//                                                  It also returns columns, if this page has more than the usual ones.
 //   add, edit, remove                              return a command. fields are the inputs of add; edited is the column that edit changes.
-import { pairs } from './redis.js';
+import { span } from './format.js';
+import { pairs, raw } from './redis.js';
 
 // unlessChanged is a script that executes a command only if an element still has the value that the page shows.
 // ARGV: the command that reads it, its argument, the value; then the command that writes, without its key.
@@ -24,7 +26,12 @@ const page = (rows, size, next) => ({ rows: rows.slice(0, size), next: rows.leng
 export const collections = {
   hash: {
     columns: ['field', 'value'], filters: true, fields: ['field', 'value'], edited: 1,
-    read: scan('HSCAN', pairs),
+    async read(run, key, options) {
+      const found = await scan('HSCAN', pairs)(run, key, options), fields = found.rows.map(([field]) => field);
+      const ttls = fields.length ? await run('HPTTL', key, 'FIELDS', fields.length, ...fields) : [];
+      if (ttls.every(ttl => ttl < 0)) return found;
+      return { ...found, columns: ['field', 'value', '#expires in'], rows: found.rows.map((row, i) => [...row, raw(ttls[i] < 0 ? '–' : span(ttls[i] / 1000))]) };
+    },
     add: (key, field, value) => ['HSETNX', key, field, value],
     edit: (key, [field, old], value) => guarded(key, 'HGET', field, old, 'HSET', value),
     remove: (key, [field]) => ['HDEL', key, field],

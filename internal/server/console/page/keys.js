@@ -56,10 +56,12 @@ async function further() {
   }
 }
 
+const brief = name => name.length > 200 ? `${name.slice(0, 200)}…` : name;
+
 function draw(note) {
   status.textContent = note ?? counted(keys.length, 'key') + (cursor === '0' ? '' : ' so far');
   const rows = keys.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
-    .map(k => [h('button', { class: 'link', onclick: () => look(k) }, k.name), k.type, k.ttl < 0 ? '–' : span(k.ttl / 1000), sizeOf(k)]);
+    .map(k => [h('button', { class: 'link', title: brief(k.name), onclick: () => look(k) }, brief(k.name)), k.type, k.ttl < 0 ? '–' : span(k.ttl / 1000), sizeOf(k)]);
   const scrolled = list.querySelector('.wide')?.scrollTop ?? 0;
   put(list, table(['key', 'type', '#expires in', '#size'], rows, { empty: note ? '' : cursor === '0' ? 'No key matches.' : 'No match yet: there are more keys to search.' }),
     h('div', { class: 'foot' }, status, h('span', { class: 'buttons' },

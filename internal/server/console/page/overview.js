@@ -99,6 +99,6 @@ function drawEvents() {
     if (e.kind === 'command') return [h('code', {}, e.text.replace('|', ' ').replace('native.admin', 'cluster'), e.subject && ` ${e.subject}`), e.user ? ` by user ${e.user}` : '', h('small', {}, e.remote ? ` from ${e.remote}` : '', ` at node ${nameOf(e.node)}`)];
     return ['start', 'election'].includes(e.kind) ? `node ${nameOf(e.node)} ${e.text}` : e.text;
   };
-  renew(events, h('h2', { title: 'Each node remembers the last ones since its start' }, 'Events ', h('small', {}, 'permitted commands, also if they fail')),
+  renew(events, h('h2', { title: 'Each node remembers the last ones since its start. A command is listed if it was permitted, also if it then failed' }, 'Events ', h('small', {}, 'of nodes and administrators')),
     h('ol', { tabindex: 0, 'aria-label': 'Events' }, state.events.map(e => h('li', { class: e.kind === 'down' && 'bad' }, h('time', {}, moment(e.t)), h('span', {}, text(e))))));
 }

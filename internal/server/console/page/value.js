@@ -90,7 +90,7 @@ export class Value {
 
   async elements(kind) {
     this.reverse ??= kind.reverse ?? false;
-    const { rows, next } = await this.read(kind);
+    const { rows, next, columns = kind.columns } = await this.read(kind);
     const go = places => { this.places = places; this.load(); };
     const filter = h('input', { type: 'search', value: this.filter, placeholder: `Pattern of the ${kind.columns[0]}`, 'aria-label': `Pattern of the ${kind.columns[0]}` });
     const cell = v => Array.isArray(v) ? pairs(v).map(([field, value]) => h('div', {}, `${readable(field)}: `, shown(value))) : shown(v);
@@ -104,7 +104,7 @@ export class Value {
         h('span', { class: 'buttons pages' },
           h('button', { disabled: this.places.length === 1, onclick: () => go(this.places.slice(0, -1)) }, 'Previous'), `page ${this.places.length}`,
           h('button', { disabled: next === undefined, onclick: () => go([...this.places, next]) }, 'Next'))),
-      h('div', { class: 'elements' }, table([...kind.columns, ...mayWrite() ? [''] : []], rows.map(row => [...row.map(cell), ...mayWrite() ? [actions(row)] : []]),
+      h('div', { class: 'elements' }, table([...columns, ...mayWrite() ? [''] : []], rows.map(row => [...row.map(cell), ...mayWrite() ? [actions(row)] : []]),
         { empty: next === undefined ? 'No element here.' : 'No match in this part: try the next page.' })),
       mayWrite() && this.adder(kind),
     ];
