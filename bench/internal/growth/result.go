@@ -32,6 +32,8 @@ type Step struct {
 	To         float64 `json:"to"`
 	Partitions int     `json:"partitions"`
 	Leaders    int     `json:"leaders"` // nodes that lead a partition
+	// Gathered is set if the cluster keeps the leaders together, because many writes cross partitions.
+	Gathered bool `json:"gathered"`
 	// Least and Most are the data of the emptiest and of the fullest node, as shares of the mean.
 	Least float64 `json:"least"`
 	Most  float64 `json:"most"`
@@ -39,6 +41,7 @@ type Step struct {
 
 func (s *Step) describe(status *peer.VegaStatus, now float64) {
 	s.To, s.Partitions = now, len(status.Partitions)
+	s.Gathered = status.Transactions.LeadersTogether
 	var data []float64
 	var sum float64
 	for _, n := range status.Nodes {
@@ -89,7 +92,7 @@ func (r *Result) Faults() (faults []string) {
 	add(r.Check.Full, "the check has ended early, because its history was full: use a lower rate")
 	add(r.unsuccessful() > 0, "%d requests have failed, or have an unknown outcome", r.unsuccessful())
 	add(r.KeysLeft != r.Keys, "%d of %d keys are left", r.KeysLeft, r.Keys)
-	add(top.Leaders != top.Nodes, "only %d of %d nodes lead a partition", top.Leaders, top.Nodes)
+	add(top.Leaders != top.Nodes && !top.Gathered, "only %d of %d nodes lead a partition", top.Leaders, top.Nodes)
 	add(top.Least < leastShare || top.Most > mostShare,
 		"the %d nodes have %.2f to %.2f times the mean of the data", top.Nodes, top.Least, top.Most)
 	return faults
@@ -107,8 +110,12 @@ func (r *Result) Markdown() string {
 				slowest = max(slowest, sample.SlowestMs)
 			}
 		}
-		fmt.Fprintf(&b, "| %d | %.0f s | %d | %d | %.2f–%.2f | %s ms |\n",
-			s.Nodes, s.To-s.From, s.Partitions, s.Leaders, s.Least, s.Most, stats.Format(slowest))
+		leaders := fmt.Sprint(s.Leaders)
+		if s.Gathered {
+			leaders += " (gathered)"
+		}
+		fmt.Fprintf(&b, "| %d | %.0f s | %d | %s | %.2f–%.2f | %s ms |\n",
+			s.Nodes, s.To-s.From, s.Partitions, leaders, s.Least, s.Most, stats.Format(slowest))
 	}
 	fmt.Fprintf(&b, "\nThe history of %s operations and %s transactions is %s. Failed or unknown requests: %d.\n",
 		status.Thousands(int64(r.Check.Single.Ops)), status.Thousands(r.Check.Transactions.Total().OK),

@@ -112,6 +112,10 @@ type VegaStatus struct {
 	Waiting    int `json:"moves_waiting"` // to move when others have
 	Splits     struct{ Waiting int }
 	Partitions []VegaPartition
+
+	Transactions struct {
+		LeadersTogether bool `json:"leaders_together"`
+	}
 }
 
 // VegaNode is one node of it.
