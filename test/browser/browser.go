@@ -2,6 +2,8 @@ package browser
 
 import (
 	"context"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +17,8 @@ const patience = time.Minute
 type Page struct {
 	t   *testing.T
 	ctx context.Context
+
+	refusalsExpected atomic.Bool
 }
 
 // Open starts a browser, with a window of a laptop's size, and opens an address. Errors that the
@@ -33,6 +37,9 @@ func Open(t *testing.T, url string) *Page {
 			if err != nil {
 				return
 			}
+			if p.refusalsExpected.Load() && strings.Contains(m.Text, "status of 403") {
+				continue
+			}
 			if m.Type == chromedp.ConsoleError || m.Type == chromedp.ConsoleException {
 				t.Errorf("the page logs an error: %s (%s:%d)", m.Text, m.URL, m.Line)
 			}
@@ -50,6 +57,10 @@ func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 		p.t.Fatal(err)
 	}
 }
+
+// ExpectRefusals lets the test pass although the server answers later requests with 403 Forbidden,
+// which the browser logs as an error.
+func (p *Page) ExpectRefusals() { p.refusalsExpected.Store(true) }
 
 // Resize sets the size of the window, in CSS pixels.
 func (p *Page) Resize(width, height int64) {

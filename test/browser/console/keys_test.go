@@ -130,6 +130,18 @@ func TestConsole_HashShowsWhenItsFieldsExpire(t *testing.T) {
 	p.Wait(`/^name Ann –,token x 2 h/.test(` + elements + `.sort().join())`)
 }
 
+func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
+	n := node(t)
+	run(t, n, `redis.call('HSET', 'user', 'name', 'Ann')`)
+	if reply := send(t, n.ProxyAddr(), "ACL", "SETUSER", "default", "-hpttl"); reply[0] == '-' {
+		t.Fatal(reply)
+	}
+	p := browser.Open(t, "about:blank")
+	p.ExpectRefusals()
+	p.Go(page(n, "keys/0/user"))
+	p.Wait(elements + `.join() === 'name Ann'`)
+}
+
 // run executes a script, at the node's proxy port, as a client would.
 func run(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()

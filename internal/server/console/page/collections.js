@@ -28,7 +28,8 @@ export const collections = {
     columns: ['field', 'value'], filters: true, fields: ['field', 'value'], edited: 1,
     async read(run, key, options) {
       const found = await scan('HSCAN', pairs)(run, key, options), fields = found.rows.map(([field]) => field);
-      const ttls = fields.length ? await run('HPTTL', key, 'FIELDS', fields.length, ...fields) : [];
+      // A user who may not run HPTTL still sees the fields.
+      const ttls = fields.length ? await run('HPTTL', key, 'FIELDS', fields.length, ...fields).catch(() => []) : [];
       if (ttls.every(ttl => ttl < 0)) return found;
       return { ...found, columns: ['field', 'value', '#expires in'], rows: found.rows.map((row, i) => [...row, raw(ttls[i] < 0 ? '–' : span(ttls[i] / 1000))]) };
     },
