@@ -39,6 +39,9 @@ func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 	} else if info, err := os.Stat(place); err == nil && info.IsDir() {
 		dir, isFile = backup.Local(vfs.OS(), place), false
 	}
+	if isFile && rdb.HasAppendOnlyName(name) {
+		return node.ImportSource{}, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
+	}
 	if isFile {
 		f, err := dir.Open(name)
 		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
@@ -51,7 +54,7 @@ func (c *Config) openImport(ctx context.Context) (node.ImportSource, error) {
 		if from, err := c.importArchive(ctx, dir); !errors.Is(err, archive.ErrNoArchive) {
 			return from, err
 		}
-		err = fmt.Errorf("not a snapshot file, and %w; vega-client load reads append-only directories", err)
+		err = fmt.Errorf("not a snapshot file, and %w; %w", err, rdb.ErrAppendOnly)
 	}
 	if err != nil {
 		return node.ImportSource{}, err

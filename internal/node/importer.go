@@ -185,9 +185,6 @@ func (i *importer) readRDB(ctx context.Context, f snapshot.File) (keys int, err 
 	if err == nil {
 		err = r.CheckEnd()
 	}
-	if errors.Is(err, rdb.ErrCommandsFollow) {
-		err = fmt.Errorf("%w; nothing was imported: start without --import, and use vega-client load", err)
-	}
 	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
 		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)
 	}
@@ -197,10 +194,6 @@ func (i *importer) readRDB(ctx context.Context, f snapshot.File) (keys int, err 
 	i.libraries = r.Libraries
 	for _, what := range r.LeftOut {
 		i.logger.Warn("not imported", "file", i.file, "what", what)
-	}
-	if r.IsBase() {
-		i.logger.Warn("this file is only the base of an append-only directory: vega-client load DIR also "+
-			"loads the later writes", "file", i.file)
 	}
 	return keys, nil
 }

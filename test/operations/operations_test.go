@@ -50,7 +50,7 @@ var steps = map[string]step{
 	}},
 	"Look at it": {before: func(p *player) {
 		p.sh(operator, p.loginToCluster())
-		p.sh(operator, "vega-client cluster status --wait && seq 2000 | sed 's/.*/key-&\tvalue/' | vega-client load - --format tsv")
+		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --prefix key-")
 		p.w.learnIDs()
 	}},
 	"Shrink": {before: func(p *player) {

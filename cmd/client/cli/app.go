@@ -22,17 +22,15 @@ type Env struct {
 	// Whether each stream is a terminal.
 	InTerminal, OutTerminal, ErrTerminal bool
 	Getenv                               func(string) string
-	// Width and Height return the size of the terminal in characters.
-	Width, Height func() int
-	Now           func() time.Time
+	// Width returns the width of the terminal in characters.
+	Width func() int
+	Now   func() time.Time
 	// Seed returns a random number. It is used if the user gives no seed.
 	Seed func() uint64
 	// ReadPassword reads a password from the terminal without showing it.
 	ReadPassword func(prompt string) (string, error)
 	// NewLineEditor returns a line editor for the shell.
 	NewLineEditor func(aids typingAids) lineEditor
-	// Keys returns the keys that the user presses, without showing them, until it is closed.
-	Keys func() (io.ReadCloser, error)
 	// Interruptible returns a context that ends when the user presses Ctrl-C.
 	Interruptible func(context.Context) (context.Context, context.CancelFunc)
 }

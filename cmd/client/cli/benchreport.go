@@ -91,20 +91,23 @@ func errorsOf(p *workload.PhaseReport, s style) string {
 }
 
 func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
-	heads := []string{"latency", "requests", "mean", "p50", "p90", "p99", "p99.9", "p99.99", "max"}
+	columns := []column{{head: "latency", left: true}}
+	for head := range strings.FieldsSeq("requests mean p50 p90 p99 p99.9 p99.99 max") {
+		columns = append(columns, column{head: head})
+	}
 	list := p.Kinds
 	if len(list) > 1 {
 		list = append(list[:len(list):len(list)], p.All)
 	}
-	var rows [][]string
+	var rows [][]cell
 	for _, l := range list {
 		row := []string{l.Kind, status.Thousands(l.Ops)}
 		for _, us := range []float64{l.Mean, l.P50, l.P90, l.P99, l.P999, l.P9999, l.Max} {
 			row = append(row, milliseconds(us))
 		}
-		rows = append(rows, row)
+		rows = append(rows, plainCells(row...))
 	}
-	writeRows(out, heads, rows, s)
+	drawTable(out, s, math.MaxInt, columns, rows)
 }
 
 // milliseconds formats microseconds as milliseconds with three significant digits.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
 func (a *app) changesCommand() *cobra.Command {
@@ -117,8 +116,8 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 			shorten(resp.OneLine(value), max(a.env.Width()-len(c.Key)-12, 20)))
 	default:
 		line := append([]byte(c.Type.String()), '\t')
-		line = append(loader.AppendEscaped(line, []byte(c.Key)), '\t')
-		_, err = a.env.Out.Write(append(loader.AppendEscaped(line, value), '\n'))
+		line = append(appendEscaped(line, []byte(c.Key)), '\t')
+		_, err = a.env.Out.Write(append(appendEscaped(line, value), '\n'))
 	}
 	if err != nil {
 		return errors.Join(errors.New("the changes cannot be printed"), err)

@@ -26,7 +26,6 @@ that answers. The user needs the role admin.
 
 A NODE is an id, the first digits of an id, or an address of the node (host:port).`,
 		Example: `  vega-client cluster status
-  vega-client cluster watch
   vega-client cluster drain 3f2a --wait
   vega-client cluster backup /backups/2030-01-31`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -38,7 +37,7 @@ A NODE is an id, the first digits of an id, or an address of the node (host:port
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	for _, c := range []*cobra.Command{
-		a.clusterStatusCommand(), a.clusterNodesCommand(), a.clusterPartitionsCommand(), a.clusterWatchCommand(),
+		a.clusterStatusCommand(), a.clusterNodesCommand(), a.clusterPartitionsCommand(),
 		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterSplitCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),

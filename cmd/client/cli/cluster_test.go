@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
 	"io"
 	"os"
@@ -168,7 +167,7 @@ func TestCluster_NodeIsNamedByPrefixOrAddress(t *testing.T) {
 func TestCluster_ChangesAreAskedForAndSaid(t *testing.T) {
 	f, w := newFakeCluster(t)
 	w.run(t, "cluster", "drain", "91").want(t, exitOK, "91bc77aa (10.0.0.3:8342) is being drained\n", "~warning: without it there are 2 nodes: each partition will have 2 replicas instead of 3\n"+
-		"to watch it: vega-client cluster watch; to wait until it is empty: vega-client cluster drain 91bc77aa --wait\n")
+		"to see the progress: vega-client cluster status; to wait until it is empty: vega-client cluster drain 91bc77aa --wait\n")
 	w.run(t, "cluster", "drain", "91").want(t, exitOK, "~was being drained already", "~warning")
 	w.run(t, "cluster", "undrain", "91").want(t, exitOK, "~may hold replicas again", "")
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
@@ -394,25 +393,6 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 	w.run(t, "cluster", "users", "--set", "-").want(t, exitError, "", "~is empty")
 }
 
-func TestWatch_PrintsLinesToAPipe(t *testing.T) {
-	f, w := newFakeCluster(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	f.change(func(f *fakeCluster) {
-		f.look = func(f *fakeCluster) {
-			if f.status.Nodes[2].State = wire.NodeDown; f.looks == 3 {
-				cancel()
-			}
-		}
-	})
-	var out, errOut strings.Builder
-	if code := Run(ctx, w.build(&out, &errOut, []string{"cluster", "watch", "--interval", "100ms"})); code != exitInterrupted {
-		t.Errorf("exit code %d", code)
-	}
-	if lines := strings.Count(out.String(), " epoch 12 unavailable: 2 partitions without a leader: 2, 5; "); lines < 2 {
-		t.Errorf("%s%s", out.String(), errOut.String())
-	}
-}
-
 // keyboardOf gives the keys of keys, then waits for Close.
 type keyboardOf struct {
 	*io.PipeReader
@@ -422,30 +402,6 @@ type keyboardOf struct {
 func (k *keyboardOf) Close() error {
 	k.closed.Store(true)
 	return k.PipeReader.Close()
-}
-
-func TestWatch_TakesTheScreenAndGivesItBack(t *testing.T) {
-	f, w := newFakeCluster(t)
-	r, typed := io.Pipe()
-	keys := &keyboardOf{PipeReader: r}
-	w.terminal, w.keys = true, keys
-	f.change(func(f *fakeCluster) {
-		f.look = func(f *fakeCluster) {
-			if f.looks == 3 {
-				go func() { _, _ = typed.Write([]byte("xq")) }()
-			}
-		}
-	})
-	run := w.run(t, "cluster", "watch", "--interval", "100ms")
-	run.want(t, exitOK, "~"+screenEnter, "")
-	if !strings.HasSuffix(run.out, screenLeave) || !strings.Contains(run.out, "q quits") || !keys.closed.Load() {
-		t.Errorf("%q", run.out)
-	}
-	for line := range strings.SplitSeq(run.out, "\r\n") {
-		if strings.Contains(line, "\n") {
-			t.Errorf("a line feed without a carriage return: %q", line)
-		}
-	}
 }
 
 func TestCluster_ReportsUsageErrors(t *testing.T) {
@@ -458,7 +414,6 @@ func TestCluster_ReportsUsageErrors(t *testing.T) {
 		{"NODE is missing", []string{"drain"}},
 		{"PARTITION \"x\" is not the number", []string{"transfer", "x", "y"}},
 		{"NODE is missing", []string{"transfer", "1"}},
-		{"--interval must be at least", []string{"watch", "--interval", "1ms"}},
 		{"unexpected argument", []string{"settings", "a", "b", "c"}},
 		{"--within is the time limit", []string{"rebalance", "--within", "1s"}},
 		{"--within is the time limit", []string{"remove", "91", "--within", "1s"}},

@@ -25,11 +25,11 @@ func someData(t *testing.T, w world) {
 	t.Helper()
 	var lines strings.Builder
 	for i := range 1000 {
-		lines.WriteString("key-" + strconv.Itoa(i) + "\t" + strings.Repeat("v", i%300) + "\n")
+		lines.WriteString(jsonLine("key-"+strconv.Itoa(i), strings.Repeat("v", i%300)))
 	}
 	in := w
 	in.stdin = lines.String()
-	in.run(t, "load", "-", "--format", "tsv").want(t, exitOK, "", "~loaded 1,000 records")
+	in.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~loaded 1,000 records")
 	w.run(t, "set", "bytes\x00\xff", "\xfe\r\n\",\t").want(t, exitOK, "~\n", "")
 	w.run(t, "set", "short", "lived", "EX", "3590").want(t, exitOK, "~\n", "")
 	w.run(t, "set", "dying", "soon", "PX", "300").want(t, exitOK, "~\n", "")

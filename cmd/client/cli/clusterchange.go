@@ -67,7 +67,7 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 // sayHowToWait prints how to watch the progress, and the command that waits for the end.
 func (a *app) sayHowToWait(until, command string) {
 	if !a.json {
-		fmt.Fprintf(a.env.Err, "to watch it: vega-client cluster watch; to wait until %s: vega-client cluster %s\n",
+		fmt.Fprintf(a.env.Err, "to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s\n",
 			until, command)
 	}
 }

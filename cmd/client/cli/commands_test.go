@@ -39,7 +39,6 @@ func commandsToAPipe(t *testing.T, w world) {
 	w.run(t, "ttl", "greeting").want(t, exitOK, "~35", "")
 	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry now has version "+now)
 	w.run(t, "cas", "fresh", "7", "z").want(t, exitCondition, "", "~the key does not exist")
-	w.run(t, "stats").want(t, exitOK, "~partitions", "")
 	w.run(t, "version").want(t, exitOK, "~vega-client ", "")
 }
 
@@ -50,7 +49,6 @@ func TestCommands_PrintJSON(t *testing.T) {
 	w.run(t, "scan", "--keys-only", "--json").want(t, exitOK, `{"key":"k"}`+"\n", "")
 	w.run(t, "--json", "cas", "\xff", "0", "\xfe").want(t, exitOK, `~{"key_base64":"/w=="`, "")
 	w.run(t, "--json", "scan").want(t, exitOK, `~{"key_base64":"/w==","value_base64":"/g=="`, "")
-	w.run(t, "--json", "stats").want(t, exitOK, `~"partitions":`, "")
 	w.run(t, "--json", "cas").want(t, exitUsage, "", `~"exit":2,"status":"USAGE"`)
 }
 
@@ -181,7 +179,7 @@ func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
 	from.run(t, "set", "text", "größe ☃")
 	from.run(t, "set", "bytes\x00\xff", "\xfe\r\n\",\t")
 	from.run(t, "set", "short", "lived", "EX", "3590")
-	for _, name := range []string{"a.jsonl", "a.jsonl.gz", "a.tsv", "a.csv.zst"} {
+	for _, name := range []string{"a.jsonl", "a.jsonl.gz", "a.jsonl.zst", "a.rdb"} {
 		file := filepath.Join(dir, name)
 		from.run(t, "dump", file).want(t, exitOK, "", "~dumped 3 entries to ")
 		to := serve(t)
@@ -191,23 +189,23 @@ func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
 		to.run(t, "ttl", "short").want(t, exitOK, "~35", "")
 	}
 	from.run(t, "dump", "-", "--prefix", "te").want(t, exitOK, `{"key":"text","value":"größe ☃","version":1}`+"\n", "~dumped 1 entry ")
-	from.run(t, "--json", "dump", filepath.Join(dir, "b.csv")).want(t, exitOK, `~"dumped":3`, "")
-	from.run(t, "dump", filepath.Join(dir, "no", "such.csv")).want(t, exitError, "", "~no such file")
+	from.run(t, "--json", "dump", filepath.Join(dir, "b.jsonl")).want(t, exitOK, `~"dumped":3`, "")
+	from.run(t, "dump", filepath.Join(dir, "no", "such.jsonl")).want(t, exitError, "", "~no such file")
 }
 
 func TestLoad_NamesBadLines(t *testing.T) {
 	w := serve(t)
-	w.stdin = "a\t1\nbad\nc\t3\n"
-	w.run(t, "load", "-", "--format", "tsv").want(t, exitError, "", "~-:2: has 1 columns")
-	w.run(t, "load", "-", "--format", "tsv", "--on-error", "skip").want(t, exitOK, "", "~skipped -:2: has 1 columns")
+	w.stdin = jsonLine("a", "1") + "bad\n" + jsonLine("c", "3")
+	w.run(t, "load", "-", "--format", "jsonl").want(t, exitError, "", "~-:2: not a JSON object")
+	w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, "", "~skipped -:2: not a JSON object")
 	w.run(t, "get", "c").want(t, exitOK, "3\n", "")
-	w.run(t, "--json", "load", "-", "--format", "tsv", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
+	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
 	w.stdin = strings.Repeat("bad\n", 50)
-	if r := w.run(t, "load", "-", "--format", "tsv", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted, but not printed") {
+	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted, but not printed") {
 		t.Errorf("%s", r.err)
 	}
-	w.stdin = "big\t" + strings.Repeat("x", 2<<20) + "\nsmall\t1\n" // the node's limit is 1 MiB
-	r := w.run(t, "load", "-", "--format", "tsv", "--on-error", "skip")
+	w.stdin = jsonLine("big", strings.Repeat("x", 2<<20)) + jsonLine("small", "1") // the node's limit is 1 MiB
+	r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip")
 	r.want(t, exitOK, "", "~loaded 1 record ")
 	r.want(t, exitOK, "", "~skipped -:1: TOO_LARGE")
 	w.run(t, "load", "/no/such/file").want(t, exitError, "", "~no such file")

@@ -23,15 +23,15 @@ func (a *app) dumpCommand() *cobra.Command {
 		Use:   "dump FILE",
 		Short: "Write entries to a file",
 		Long: `Write all entries, or those with a prefix, to FILE. The format is JSONL (one object per line
-with key, value, version and expiry), TSV, CSV, or RDB, which Redis and Valkey load as their snapshot.
-Hashes, lists and other types need JSONL or RDB. It follows from the file's name or from
---format. If the name ends in .gz or .zst, the file is compressed. FILE - is standard output.
+with key, value, version and expiry) or RDB, which Redis and Valkey load as their snapshot.
+It follows from the file's name or from --format. If the name ends in .gz or .zst, the file
+is compressed. FILE - is standard output.
 
 The file appears only when it is complete. Entries that are written during the dump may or
 may not be in it. For the state of one moment, use cluster backup: each partition in it is the state of one moment.`,
 		Example: `  vega-client dump backup.jsonl.gz
-  vega-client dump users.csv --prefix user:
-  vega-client dump - --format tsv | sort
+  vega-client dump users.jsonl --prefix user:
+  vega-client dump - | jq -r .key
   vega-client dump dump.rdb           # then start redis-server in this folder`,
 		Args: cobra.MatchAll(exactly("FILE"), func(cmd *cobra.Command, args []string) error {
 			if !strings.ContainsAny(args[0], `./\`) && args[0] != "-" && !cmd.Flags().Changed("format") {
@@ -51,7 +51,7 @@ may not be in it. For the state of one moment, use cluster backup: each partitio
 		},
 	}
 	cmd.Flags().StringVar(&format, "format", "auto",
-		"`FORMAT`: jsonl, rdb, valkey (rdb for Valkey 9), tsv or csv; auto: by the file's name")
+		"`FORMAT`: jsonl, rdb or valkey (rdb for Valkey 9); auto: by the file's name")
 	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
 	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries")
 	return cmd
@@ -60,17 +60,17 @@ may not be in it. For the state of one moment, use cluster backup: each partitio
 // dumpFormat returns the format for a file. The default is JSONL, which stores everything.
 func dumpFormat(name, file string) (loader.Format, error) {
 	f, err := loader.ParseFormat(name)
+	if f == loader.Auto {
+		f, err = loader.DetectFormat(file)
+	}
 	if err != nil {
 		return f, &usageError{err: err}
-	}
-	if f == loader.Auto {
-		f = loader.DetectFormat(file)
 	}
 	switch f {
 	case loader.Auto:
 		f = loader.JSONL
 	case loader.Lines:
-		return f, usagef("plain lines cannot hold values: use a .jsonl, .tsv or .csv file, or --format")
+		return f, usagef("plain lines cannot hold values: use a .jsonl or .rdb file, or --format")
 	}
 	return f, nil
 }

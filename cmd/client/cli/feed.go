@@ -13,7 +13,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
 // printFeed prints the transactions of the whole cluster. limit is their number; 0: no limit.
@@ -88,7 +87,7 @@ func (a *app) printTransaction(t *client.Transaction, n int) error {
 		if !a.env.OutTerminal {
 			out = fmt.Appendf(out, "%d\t%s", n, db)
 			for _, arg := range c.Args {
-				out = loader.AppendEscaped(append(out, '\t'), arg)
+				out = appendEscaped(append(out, '\t'), arg)
 			}
 			out = append(out, '\n')
 			continue

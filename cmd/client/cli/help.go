@@ -115,7 +115,9 @@ func usageOf(spec *command.Spec) string {
 // similarCommands returns a hint for a word that is no command.
 func (s *session) similarCommands(word string) string {
 	word = strings.ToLower(word)
-	usual := map[string]string{"put": "set", "delete": "del", "rm": "del", "count": "dbsize", "snapshot": "bgsave"}
+	usual := map[string]string{
+		"put": "set", "delete": "del", "rm": "del", "count": "dbsize", "snapshot": "bgsave", "stats": "info",
+	}
 	names := &cobra.Command{SuggestionsMinimumDistance: 1}
 	for _, name := range s.firstWords() {
 		names.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})

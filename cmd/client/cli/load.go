@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -19,11 +20,11 @@ const loadConnections = 4
 
 // loadFlags are the flags of load.
 type loadFlags struct {
-	format, header, onError string
-	reader                  loader.Options
-	load                    loader.LoadOptions
-	ttl                     ttlFlag
-	ifAbsent                bool
+	format, onError string
+	reader          loader.Options
+	load            loader.LoadOptions
+	ttl             ttlFlag
+	ifAbsent        bool
 }
 
 func (a *app) loadCommand() *cobra.Command {
@@ -31,25 +32,22 @@ func (a *app) loadCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "load FILE...",
 		Short: "Store the records of files",
-		Long: `Store records from files. The formats are JSONL, TSV and CSV, snapshots of Redis and Valkey
-(RDB) with all their types, their append-only directories, and plain lines: each line is a key,
-and its line number is the value. Compressed files (gzip, zstd) are detected. FILE - is standard input.
+		Long: `Store records from files. The formats are JSONL, snapshots of Redis and Valkey (RDB) with all
+their types, and plain lines: each line is a key, and its line number is the value. Compressed
+files (gzip, zstd) are detected. FILE - is standard input. Append-only files are refused: load
+the snapshot of a BGSAVE, or use follow.
 
-In TSV and CSV, a first row with the columns key and value is a header. Without one, the first
-column is the key and the second the value. --key-column and --value-column select other
-columns by name or number. For JSONL they name fields, and --value-column . stores the whole
-line.
+--key-column and --value-column select other fields of JSONL than key and value.
+--value-column . stores the whole line.
 
 Records are stored in batches, several at the same time. If a batch is interrupted, for example
 because the server restarts, it is stored again; this is safe. If a load ends with an error, it says
-with which --skip it can continue. Append-only files need no --skip: the same command continues.`,
+with which --skip it can continue.`,
 		Example: `  vega-client load backup.jsonl.gz
   vega-client load /var/lib/redis/dump.rdb
-  vega-client load /var/lib/redis/appendonlydir
   vega-client load /usr/share/dict/words --prefix word: --format lines
-  vega-client load users.csv --key-column email --value-column name --on-error skip
   vega-client load events.jsonl --key-column id --value-column . --ttl 7d
-  generate | vega-client load - --format tsv`,
+  generate | vega-client load - --format jsonl`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("FILE is missing; - is standard input")
@@ -65,12 +63,6 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 				if err := localPaths(name); err != nil && name != "-" {
 					return err
 				}
-				if isAppendOnly(name, l.reader.Format) {
-					if err := a.loadAppendOnly(cmd.Context(), name, &l); err != nil {
-						return err
-					}
-					continue
-				}
 				if err := a.loadFile(cmd.Context(), name, &l); err != nil {
 					return err
 				}
@@ -80,12 +72,9 @@ with which --skip it can continue. Append-only files need no --skip: the same co
 	}
 	f := cmd.Flags()
 	f.StringVar(&l.format, "format", "auto",
-		"`FORMAT`: jsonl, rdb, tsv, csv or lines; auto: by the file's first bytes and its name")
-	f.StringVar(&l.reader.KeyColumn, "key-column", "",
-		"`COLUMN` of the key: its name in the header, or its number from 1")
-	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`COLUMN` of the value; . is the whole line of JSONL")
-	f.StringVar(&l.header, "header", "auto", "whether the first row of TSV and CSV names the columns: `auto|yes|no`")
-	f.BoolVar(&l.reader.Raw, "raw", false, `TSV without escapes: a backslash has no special meaning`)
+		"`FORMAT`: jsonl, rdb or lines; auto: by the file's first bytes and its name")
+	f.StringVar(&l.reader.KeyColumn, "key-column", "", "`FIELD` of JSONL with the key")
+	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`FIELD` of JSONL with the value; . is the whole line")
 	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "plain lines: store empty values instead of line numbers")
 	f.StringVar(&l.load.Prefix, "prefix", "", "put `PREFIX` before every key")
 	f.Var(&l.ttl, "ttl", "let records without an expiry expire after `TTL`")
@@ -105,12 +94,6 @@ func (l *loadFlags) complete() error {
 		return &usageError{err: err}
 	}
 	l.reader.Format = f
-	switch h := loader.HeaderMode(l.header); h {
-	case loader.HeaderAuto, loader.HeaderYes, loader.HeaderNo:
-		l.reader.Header = h
-	default:
-		return usagef("--header %s: use auto, yes or no", l.header)
-	}
 	switch l.onError {
 	case "stop":
 	case "skip":
@@ -125,6 +108,22 @@ func (l *loadFlags) complete() error {
 	return nil
 }
 
+// checkInput refuses a file that must not be loaded. It returns the size, or 0 for a pipe.
+func checkInput(file *os.File) (size int64, err error) {
+	info, err := file.Stat()
+	switch {
+	case err != nil:
+		return 0, err
+	case info.IsDir():
+		return 0, fmt.Errorf("this is a directory. A backup needs cluster restore, and %w", rdb.ErrAppendOnly)
+	case !info.Mode().IsRegular():
+		return 0, nil
+	case loader.CommandsFollow(file, info.Size()):
+		return 0, rdb.ErrAppendOnly
+	}
+	return info.Size(), nil
+}
+
 func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	source, size := io.Reader(nil), int64(0)
 	if name != "-" {
@@ -133,8 +132,9 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 			return err
 		}
 		defer file.Close()
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			size = info.Size()
+		size, err = checkInput(file)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 		source = file
 	} else if a.session.shell {
@@ -171,25 +171,20 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	sumErr := a.loadSummary(name, in.Format, &p, a.env.Now().Sub(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to continue there: --skip %d", sure)
-		if errors.Is(err, loader.ErrCutOff) {
+		if errors.Is(err, rdb.ErrCutOff) {
 			advice = "VegaDB has only a part of the data: load a complete copy of the file"
 		}
-		if errors.Is(err, loader.ErrDamaged) {
+		if errors.Is(err, rdb.ErrDamaged) {
 			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
 		}
-		if errors.Is(err, loader.ErrCommandsFollow) {
-			advice = "VegaDB has only the snapshot: write the file to a disk without compression, " +
-				"as NAME.aof, and load that into an empty VegaDB"
+		if errors.Is(err, rdb.ErrAppendOnly) {
+			advice = "the loaded keys lack the later writes: delete them"
 		}
 		return &loader.PartialError{Err: err, Advice: advice}
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
 		for _, what := range snapshot.LeftOut() {
 			fmt.Fprintln(a.env.Err, "left out:", what)
-		}
-		if snapshot.IsBase() {
-			fmt.Fprintln(a.env.Err, name,
-				"is only the base of an append-only directory: load the directory to get the later writes")
 		}
 		err = a.loadFunctions(ctx, snapshot.Libraries(), !l.ifAbsent)
 	}

@@ -46,3 +46,26 @@ func jsonKey(key string) (name, value string) {
 	}
 	return "key_base64", base64.StdEncoding.EncodeToString([]byte(key))
 }
+
+// appendEscaped appends b as a field of a line with tabs. It escapes only control characters, backslashes and
+// bytes that are not UTF-8, so that text stays readable.
+func appendEscaped(dst, b []byte) []byte {
+	text := utf8.Valid(b)
+	for _, c := range b {
+		switch {
+		case c == '\t':
+			dst = append(dst, '\\', 't')
+		case c == '\n':
+			dst = append(dst, '\\', 'n')
+		case c == '\r':
+			dst = append(dst, '\\', 'r')
+		case c == '\\':
+			dst = append(dst, '\\', '\\')
+		case c < ' ' || c == 0x7F || (c >= utf8.RuneSelf && !text):
+			dst = fmt.Appendf(dst, `\x%02x`, c)
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return dst
+}

@@ -78,7 +78,7 @@ the lines of standard input as commands.`,
 			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.promoteCommand(),
 			a.leadCommand(), a.benchCommand(), a.checkCommand(),
 		},
-		groupServer: {a.clusterCommand(), a.statsCommand(), a.versionCommand(), a.licensesCommand()},
+		groupServer: {a.clusterCommand(), a.versionCommand(), a.licensesCommand()},
 	} {
 		for _, c := range commands {
 			c.GroupID = group

@@ -150,13 +150,13 @@ func (w *entryWriter) writeOne(e *client.Entry) error {
 	}
 	w.escaped = w.escaped[:0]
 	if w.keys {
-		w.escaped = loader.AppendEscaped(w.escaped, []byte(e.Key))
+		w.escaped = appendEscaped(w.escaped, []byte(e.Key))
 	}
 	if w.keys && w.values {
 		w.escaped = append(w.escaped, '\t')
 	}
 	if w.values {
-		w.escaped = loader.AppendEscaped(w.escaped, value)
+		w.escaped = appendEscaped(w.escaped, value)
 	}
 	w.escaped = append(w.escaped, '\n')
 	_, err := w.out.Write(w.escaped)

@@ -11,33 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/version"
 )
 
-func (a *app) statsCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "stats",
-		Short: "Print the server's statistics",
-		Long: `Print the server's statistics: memory, log, snapshots, connections, commands. With --json, the
-output is the server's JSON.`,
-		Example: `  vega-client stats
-  vega-client --json stats | jq .`,
-		Args: exactly(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			db, err := a.db(cmd.Context())
-			if err != nil {
-				return err
-			}
-			stats, err := db.Stats(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if a.json {
-				_, err := fmt.Fprintf(a.env.Out, "%s\n", stats)
-				return err
-			}
-			return printStats(a.env.Out, stats, a.outStyle())
-		},
-	}
-}
-
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Opcodes between the keys of a file.
@@ -62,8 +63,6 @@ type Reader struct {
 	// LeftOut describes the data of modules outside of keys that was skipped so far, such as the
 	// definitions of a search index.
 	LeftOut []string
-	// Facts are what the file says about itself, such as "redis-ver".
-	Facts map[string]string
 
 	Version int
 	Valkey  bool // the file was written by Valkey
@@ -80,7 +79,7 @@ type Reader struct {
 
 // NewReader returns a reader after it has read the signature. It may read more of in than the snapshot.
 func NewReader(in io.Reader) (*Reader, error) {
-	r := &Reader{in: in, Facts: map[string]string{}}
+	r := &Reader{in: in}
 	r.d.more = r.more
 	head := r.d.take(9)
 	redis, valkey := bytes.HasPrefix(head, []byte("REDIS")), bytes.HasPrefix(head, []byte("VALKEY"))
@@ -96,6 +95,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	switch {
 	case r.d.err != nil && !errors.Is(r.d.err, ErrCutOff):
 		return nil, r.d.err
+	case bytes.IndexAny(head, "*#") == 0, bytes.HasPrefix(head, []byte("file ")): // commands, or a manifest
+		return nil, ErrAppendOnly
 	case !redis && !valkey || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
 	case version > newest:
@@ -142,11 +143,20 @@ func (r *Reader) at() int64 { return r.before + int64(len(r.buf)-len(r.d.b)) }
 // Rest returns what was read behind the end of the snapshot.
 func (r *Reader) Rest() []byte { return r.d.b }
 
-// ErrCommandsFollow is the error for a snapshot that is only the beginning of an append-only file.
-var ErrCommandsFollow = errors.New("commands follow the snapshot: this is an append-only file")
+// ErrAppendOnly is the error for an append-only file, and for each file of an append-only directory. A snapshot
+// among them lacks the later writes. Its header has a mark, so a Reader refuses it before the first key.
+var ErrAppendOnly = errors.New("append-only files are not supported: start Redis on them, " +
+	"and then load the dump.rdb of a BGSAVE, or use vega-client follow")
+
+// HasAppendOnlyName reports whether a file is named like an append-only file, or like the snapshot in an
+// append-only directory. It recognizes files whose content does not tell, such as empty or damaged ones.
+func HasAppendOnlyName(name string) bool {
+	name = strings.TrimSuffix(strings.TrimSuffix(name, ".gz"), ".zst")
+	return strings.HasSuffix(name, ".aof") || strings.HasSuffix(name, ".base.rdb")
+}
 
 // CheckEnd returns an error if the input continues behind the snapshot, for example
-// ErrCommandsFollow. Call it after Next has returned false without an error.
+// ErrAppendOnly. Call it after Next has returned false without an error.
 func (r *Reader) CheckEnd() error {
 	end := r.at()
 	rest, err := io.ReadAll(io.LimitReader(io.MultiReader(bytes.NewReader(r.Rest()), r.in), markBytes+1))
@@ -155,7 +165,7 @@ func (r *Reader) CheckEnd() error {
 	case len(rest) == 0, isMark(rest):
 		return nil
 	case rest[0] == '*' || rest[0] == '#':
-		err = ErrCommandsFollow
+		err = ErrAppendOnly
 	default:
 		err = fmt.Errorf("unknown data follows the end of the snapshot: %.16q", rest)
 	}
@@ -169,10 +179,6 @@ const markBytes = 40
 func isMark(b []byte) bool {
 	return len(b) == markBytes && len(bytes.Trim(b, "0123456789abcdef")) == 0
 }
-
-// IsBase reports whether the snapshot is the first file of an append-only directory, whose other
-// files have the later writes.
-func (r *Reader) IsBase() bool { return r.Facts["aof-base"] == "1" }
 
 // Err returns the error that has ended the reading, with its place in the file, or nil.
 func (r *Reader) Err() error { return r.err }
@@ -281,7 +287,10 @@ func (r *Reader) between(code uint8) error {
 	switch code {
 	case opFact:
 		name := string(d.text())
-		r.Facts[name] = string(d.text())
+		value := string(d.text())
+		if (name == "aof-base" || name == "aof-preamble") && value == "1" { // the second: before Redis 7
+			return ErrAppendOnly
+		}
 	case opDatabase:
 		r.Database = int(min(d.length(), math.MaxInt32))
 	case opSizes:

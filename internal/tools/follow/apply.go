@@ -2,6 +2,7 @@ package follow
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/types"
@@ -307,4 +309,17 @@ func (f *Follower) unitFailed(x *failure) error {
 		}
 	}
 	return nil
+}
+
+// isRefusal reports whether VegaDB has replied with an error.
+func isRefusal(err error) bool {
+	_, refused := errors.AsType[resp.ServerError](err)
+	return refused
+}
+
+// isRepetition reports whether a FUNCTION command has failed only because an interrupted Run has
+// executed it already.
+func isRepetition(err error) bool {
+	return isRefusal(err) && slices.ContainsFunc([]string{"already exists", "Library not found"},
+		func(text string) bool { return strings.Contains(err.Error(), text) })
 }

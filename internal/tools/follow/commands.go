@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -30,9 +29,6 @@ func (r *request) flushes() bool { return r.is("flushall") || r.is("flushdb") }
 func (r *request) standsAlone() bool {
 	return r.flushes() || r.is("swapdb") || r.is("function") || r.is("script")
 }
-
-// start returns the first words, for messages.
-func (r *request) start() [][]byte { return r.args[:min(len(r.args), 10)] }
 
 // changesNoData reports whether VegaDB has the same data with and without the command.
 func (r *request) changesNoData() bool {
@@ -73,25 +69,19 @@ type unit struct {
 // commands reads units from the old server's stream. They are views into blocks of memory that are
 // never written again, because a unit may be needed after its reply.
 type commands struct {
-	in       input
+	in       *spool
 	parser   resp.Parser
 	block    []byte // received, and not parsed yet; its capacity has room for more
 	slab     [][]byte
 	open     []request // since MULTI
 	offset   int64     // after the last command
 	database int
-	strict   bool // only arrays and comments are accepted, as in an append-only file
-}
-
-// input is where commands come from: a spool, or a file.
-type input interface {
-	readWithin(p []byte, wait time.Duration) (int, error)
 }
 
 const blockBytes = 256 << 10
 
 // newCommands begins at an offset. first is what was already read from in.
-func newCommands(in input, first []byte, offset int64, db int) *commands {
+func newCommands(in *spool, first []byte, offset int64, db int) *commands {
 	c := &commands{in: in, offset: offset, database: db}
 	c.parser.Limits = resp.DefaultLimits()
 	c.parser.Limits.MaxArgs = math.MaxInt32 // as in Redis; MaxQuery limits the memory
@@ -124,9 +114,6 @@ func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 
 func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 	for {
-		if c.strict && len(c.block) > 0 && c.block[0] != '*' && c.block[0] != '#' {
-			return r, false, fmt.Errorf("%w: %.16q at offset %d of the commands", errNoCommand, c.block, c.offset)
-		}
 		before := len(c.slab)
 		args, n, err := c.parser.Next(c.block, c.slab)
 		switch {
@@ -158,8 +145,6 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 		return r, true, nil
 	}
 }
-
-var errNoCommand = errors.New("the file is damaged, or compressed, or no append-only file")
 
 // errDatabase ends following: VegaDB has no place for the keys.
 type errDatabase struct{ name string }

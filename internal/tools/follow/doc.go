@@ -33,12 +33,6 @@
 //     [Omission]. The state names or counts all omissions up to
 //     its offset, and [Switch] refuses because of them.
 //
-// # Append-only files
-//
-// A [Replay] executes the same stream of commands from files. It also keeps its state in a key of
-// VegaDB. But no old server can repair a key, so each command must be executed exactly once: the
-// commands and the new state are written in one transaction (replay_state.go).
-//
 // # Goroutines
 //
 // Run has its own, which owns the Follower. Beside it, one reads from the old server (spool.fill),

@@ -154,8 +154,10 @@ func expiryOf(r *request) (at int64, replaces bool) {
 	case r.is("hpexpireat"):
 		return -number(2), false
 	case r.is("hsetex"):
-		if i := expiryArgument(r); i > 0 {
-			return -number(i), false
+		for i := 2; i < len(r.args) && !resp.EqualFold(r.args[i], "fields"); i++ {
+			if resp.EqualFold(r.args[i], "pxat") { // servers convert all other forms
+				return -number(i + 1), false
+			}
 		}
 		return -1, false
 	case r.is("hexpireat"), r.is("hpexpire"), r.is("hexpire"), r.is("hgetex"):

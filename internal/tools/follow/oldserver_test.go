@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,7 +27,7 @@ import (
 // its stream contains.
 type oldServer struct {
 	redis.Server
-	data *replayRig
+	data *rig
 
 	mu       sync.Mutex // guards the following
 	stream   []byte
@@ -53,9 +54,9 @@ func startOld(t *testing.T) *oldServer {
 	return o
 }
 
-func startVega(t *testing.T, options ...func(*vegadb.Config)) *replayRig {
+func startVega(t *testing.T, options ...func(*vegadb.Config)) *rig {
 	small := func(c *vegadb.Config) { c.Partitions, c.InMemory = 2, true }
-	return newReplayRig(t, vegadbtest.Start(t, append(options, small)...).Addr())
+	return newRig(t, vegadbtest.Start(t, append(options, small)...).Addr())
 }
 
 // write executes commands and sends them to the replica.
@@ -187,13 +188,13 @@ func encodeReply(v *resp.Value) string {
 
 // move is a VegaDB that follows an oldServer.
 type move struct {
-	*replayRig
+	*rig
 	source redis.Server
 	stop   func()
 }
 
 func startMove(t *testing.T, source redis.Server, options ...func(*vegadb.Config)) *move {
-	m := &move{replayRig: startVega(t, options...), source: source}
+	m := &move{rig: startVega(t, options...), source: source}
 	m.follow()
 	return m
 }
@@ -270,4 +271,52 @@ func (m *move) expectEqual() {
 	if err != nil || len(r.Differences) > 0 || r.Keys == 0 {
 		m.Errorf("%+v, %v", r, err)
 	}
+}
+
+// rig is a VegaDB with its clients.
+type rig struct {
+	*testing.T
+	address string
+	db      *client.Client
+	conn    *redis.Conn
+}
+
+func newRig(t *testing.T, address string) *rig {
+	r := &rig{T: t, address: address}
+	var err error
+	r.db, err = client.Open(t.Context(), client.Options{Addresses: []string{address}})
+	r.must(err)
+	t.Cleanup(func() { r.db.Close() })
+	r.conn, err = (&redis.Server{Address: address}).Dial(t.Context())
+	r.must(err)
+	return r
+}
+
+func (r *rig) must(err error) {
+	if r.Helper(); err != nil {
+		r.Fatal(err)
+	}
+}
+
+// expect takes commands and their replies in turn.
+func (r *rig) expect(pairs ...string) {
+	r.Helper()
+	for pair := range slices.Chunk(pairs, 2) {
+		if got, err := r.conn.Do(strings.Fields(pair[0])...); err != nil || got.Describe() != pair[1] {
+			r.Fatalf("%s: %s, %v; not %s", pair[0], got.Describe(), err, pair[1])
+		}
+	}
+}
+
+// encode returns commands as a replica gets them.
+func encode(lines []string) string {
+	var b strings.Builder
+	for _, line := range lines {
+		words := strings.Fields(line)
+		fmt.Fprintf(&b, "*%d\r\n", len(words))
+		for _, w := range words {
+			fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), strings.NewReplacer("·", "  ", "¶", "\n\n").Replace(w)) // both have two bytes
+		}
+	}
+	return b.String()
 }

@@ -84,27 +84,3 @@ func (r *request) adaptStreamOptions() {
 		r.inexact = byID && references
 	}
 }
-
-// expireScript has the arguments time, GT or LT, and fields.
-const expireScript = `for i = 3, #ARGV do
-  if redis.call('HPEXPIRETIME', KEYS[1], 'FIELDS', 1, ARGV[i])[1] > 0 then
-    redis.call('HPEXPIREAT', KEYS[1], ARGV[1], ARGV[2], 'FIELDS', 1, ARGV[i])
-  end
-end`
-
-// emulate returns a script for HPEXPIREAT with two conditions, which only Valkey has, and any other
-// command as it is. A Replay needs that, because it cannot fetch keys.
-func emulate(args [][]byte) [][]byte {
-	if len(args) < 7 || !resp.EqualFold(args[0], "hpexpireat") || !resp.EqualFold(args[5], "fields") {
-		return args
-	}
-	xx, other := args[3], args[4]
-	if resp.EqualFold(other, "xx") {
-		xx, other = other, xx
-	}
-	n, _ := resp.ParseInt(args[6])
-	if fields := args[7:]; resp.EqualFold(xx, "xx") && n == int64(len(fields)) {
-		return append([][]byte{[]byte("EVAL"), []byte(expireScript), []byte("1"), args[1], args[2], other}, fields...)
-	}
-	return args
-}

@@ -191,7 +191,7 @@ func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	t.Parallel()
 	old, vega := startOld(t), startVega(t)
-	for _, side := range []*replayRig{old.data, vega} {
+	for _, side := range []*rig{old.data, vega} {
 		side.expect("XADD s 1-1 f v", `$"1-1"`, "XGROUP CREATE s g 0", `+"OK"`)
 		_, err := side.conn.Do(strings.Fields("XCLAIM s g a 0 1-1 TIME 5 RETRYCOUNT 1 FORCE LASTID 1-1")...)
 		side.must(err)
@@ -202,17 +202,20 @@ func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	vega.expect("XADD six 1-1 f v", `$"1-1"`, "XGROUP CREATE six g 1-1 ENTRIESREAD 1", `+"OK"`, "XDEL six 1-1", ":1")
 	old.write("SET six placeholder")
 	old.answerWith("DUMP six", bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
-	m := move{replayRig: vega, source: old.Server}
+	m := move{rig: vega, source: old.Server}
 	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
 
-func TestReplay_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
+func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	t.Parallel()
 	future := time.Now().Add(time.Hour).UnixMilli()
-	r := newReplayRig(t, startVega(t).address, encode([]string{
+	old := startOld(t)
+	r := startMove(t, old.Server)
+	// The old server has only the hash, so the other keys cannot be repaired from there.
+	old.writeAs([]string{"HSET h lasting 1 expiring 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 expiring", future)},
 		"SET k old", "SET k new IFNE x", "SET k newer IFDNE 0000000000000000",
 		"XADD s IDMP p i 1-1 f v", "XADD s IDMP p i * f v", "XADD s IDMPAUTO p MAXLEN = 9 LIMIT 5 2-1 f v",
 		"XCFGSET s IDMP-DURATION 5",
@@ -222,8 +225,9 @@ func TestReplay_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 		"ZINTERSTORE i 2 a b AGGREGATE COUNT",
 		"HSET h lasting 1 expiring 1", fmt.Sprintf("HPEXPIREAT h %d FIELDS 1 expiring", future+1),
 		fmt.Sprintf("HPEXPIREAT h %d XX LT FIELDS 2 lasting expiring", future),
-	}))
-	r.must(r.run())
+	)
+	_, err := r.switchOver(true) // waits for all commands
+	r.must(err)
 	r.expect("GET k", `$"newer"`, "XLEN s", ":2", "ZSCORE u x", `$"5"`, "ZSCORE u y", `$"2"`, "ZSCORE i x", `$"2"`,
 		"ZCARD i", ":1", "XADD t IDMP p i * f v", `$"9000000000000-1"`, "XADD t IDMPAUTO p * f v", `$"9000000000000-2"`)
 	times, err := r.conn.Do(strings.Fields("HPEXPIRETIME h FIELDS 2 lasting expiring")...)

@@ -19,19 +19,20 @@ var (
 	manifestHead = regexp.MustCompile(`^file .+ seq \d+ type [bhi]`)
 )
 
-// detect chooses the format of a file. A signature counts more than the extension of the name.
+// detect chooses the format of a file, unless the options name one.
+// A signature counts more than the extension of the name.
 // Every file can be read as lines, so detect refuses files for which that is surely a mistake.
-func detect(name string, head []byte) (Format, error) {
-	switch byName := DetectFormat(name); {
+func detect(o Options, head []byte) (Format, error) {
+	byName, err := DetectFormat(o.Name)
+	switch {
+	case commandsHead.Match(head), manifestHead.Match(head), rdb.HasAppendOnlyName(o.Name):
+		return Auto, rdb.ErrAppendOnly
+	case o.Format != "" && o.Format != Auto:
+		return o.Format, nil
 	case snapshotHead.Match(head):
 		return RDB, nil
-	case commandsHead.Match(head):
-		return Auto, errors.New(
-			"this is an append-only file: write it to a disk without compression, and load that file")
-	case manifestHead.Match(head):
-		return Auto, errors.New("this is the manifest of an append-only directory: load the directory")
-	case byName != Auto:
-		return byName, nil
+	case err != nil || byName != Auto:
+		return byName, err
 	case bytes.HasPrefix(head, []byte("{")):
 		return JSONL, nil
 	case bytes.IndexByte(head, 0) >= 0:
@@ -40,15 +41,9 @@ func detect(name string, head []byte) (Format, error) {
 	return Lines, nil
 }
 
-// IsAppendOnly reports whether a file of so many bytes has the commands of an append-only file, at
-// its beginning or behind a snapshot. It does not decompress. If it misses the commands, an Input
-// ends with ErrCommandsFollow.
-func IsAppendOnly(file io.ReaderAt, size int64) bool {
-	head := make([]byte, headBytes)
-	n, _ := file.ReadAt(head, 0) // an Input reports errors
-	if !snapshotHead.Match(head[:n]) {
-		return commandsHead.Match(head[:n])
-	}
+// CommandsFollow reports whether a file of so many bytes has commands behind a snapshot. Redis and Valkey
+// mark such a file in its header. Without that mark, an Input finds the commands only after all keys.
+func CommandsFollow(file io.ReaderAt, size int64) bool {
 	// A snapshot ends with 0xFF and a checksum. This spares reading most snapshots twice.
 	var end [9]byte
 	_, err := file.ReadAt(end[:], size-int64(len(end)))
@@ -61,5 +56,5 @@ func IsAppendOnly(file io.ReaderAt, size int64) bool {
 	}
 	for r.Next() {
 	}
-	return r.Err() == nil && errors.Is(r.CheckEnd(), rdb.ErrCommandsFollow)
+	return r.Err() == nil && errors.Is(r.CheckEnd(), rdb.ErrAppendOnly)
 }

@@ -1,7 +1,7 @@
 // Package loader imports and exports data. It reads and writes the file formats of `vega-client load` and
 // `vega-client dump`.
 //
-//	in, err := loader.NewInput(file, loader.Options{Name: "users.csv"})
+//	in, err := loader.NewInput(file, loader.Options{Name: "users.jsonl"})
 //	err = loader.Load(ctx, in, loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry}, &progress)
 //
 // # Formats
@@ -10,17 +10,11 @@
 //	        Bytes that are not UTF-8 are written as "key_base64" and "value_base64".
 //	        When reading, "ttl_ms" is accepted as well, and a value that is not a
 //	        string keeps its JSON text.
-//	tsv     a header line, then columns separated by tabs. A backslash escapes:
-//	        \t \n \r \\ and \xHH for any byte.
-//	csv     RFC 4180 with a header line. Line breaks inside quotes are kept as
-//	        they are. If a record is not UTF-8, it has "base64" in the
-//	        column encoding, and both key and value are in base64.
 //	lines   one key per line; the value is the line's number, or empty.
 //
 //	rdb     a snapshot file of Redis or Valkey (package rdb). Keys of database n > 0 keep it.
 //
-// jsonl and rdb hold values of all types (typed.go). In tsv and csv all values are byte strings; a
-// column "value_type" is refused.
+// jsonl and rdb hold values of all types (typed.go). CSV, TSV and Redis's append-only files are refused.
 //
 // A byte order mark at the start is ignored. Lines end with LF or CR LF. Input compressed with gzip or zstd
 // is detected by its first bytes.

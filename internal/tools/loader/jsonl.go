@@ -3,6 +3,7 @@ package loader
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
@@ -34,16 +35,9 @@ type jsonlReader struct {
 func newJSONLReader(r io.Reader, o Options) *jsonlReader {
 	j := &jsonlReader{lines: newLineReader(r, o.Name, o.MaxRecordBytes)}
 	if o.KeyColumn != "" || o.ValueColumn != "" {
-		j.keyColumn, j.valueColumn = orDefault(o.KeyColumn, "key"), orDefault(o.ValueColumn, "value")
+		j.keyColumn, j.valueColumn = cmp.Or(o.KeyColumn, "key"), cmp.Or(o.ValueColumn, "value")
 	}
 	return j
-}
-
-func orDefault(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
 }
 
 func (j *jsonlReader) Read(r *Record) error {

@@ -67,6 +67,12 @@ func manyLines(n int) string {
 	return b.String()
 }
 
+const thirdIsBad = `{"key":"a","value":"1"}
+{"key":"b","value":"2"}
+bad
+{"key":"c","value":"3"}
+`
+
 func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 	m := newMemory()
 	p, err := loadText(t, manyLines(1003), Lines, m, func(o *LoadOptions) { o.Prefix = "p:" })
@@ -80,7 +86,7 @@ func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 
 func TestLoad_StopsAtABadLineWithAllBeforeItStored(t *testing.T) {
 	m := newMemory()
-	_, err := loadText(t, "a\t1\nb\t2\nbad\nc\t3\n", TSV, m, nil)
+	_, err := loadText(t, thirdIsBad, JSONL, m, nil)
 	var bad *LineError
 	if !errors.As(err, &bad) || bad.Line != 3 || bad.File != "f" {
 		t.Fatalf("got %v", err)
@@ -99,7 +105,7 @@ func TestLoad_SkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
 		return nil
 	}
 	var named []string
-	p, err := loadText(t, "a\t1\nb\t2\nbad\nc\t3\n", TSV, m, func(o *LoadOptions) {
+	p, err := loadText(t, thirdIsBad, JSONL, m, func(o *LoadOptions) {
 		o.SkipBad = true
 		o.Concurrency = 1
 		o.OnBad = func(err error) { named = append(named, err.Error()) }
@@ -108,7 +114,7 @@ func TestLoad_SkipsBadLinesAndRefusedRecordsAndNamesThem(t *testing.T) {
 		t.Fatalf("%v, %v, %d bad, %d loaded", err, m.values, p.Bad.Load(), p.Loaded.Load())
 	}
 	all := strings.Join(named, "\n")
-	if !strings.Contains(all, "f:2: not today") || !strings.Contains(all, "f:3: has 1 columns") {
+	if !strings.Contains(all, "f:2: not today") || !strings.Contains(all, "f:3: not a JSON object") {
 		t.Fatal(all)
 	}
 }
@@ -147,8 +153,11 @@ func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 
 func TestLoad_SettlesExpiry(t *testing.T) {
 	m := newMemory()
-	text := "key\tvalue\texpire_at_ms\tttl_ms\n" + "past\t1\t999\t\n" + "future\t1\t5000\t\n" + "own\t1\t\t70\n" + "none\t1\t\t\n"
-	p, err := loadText(t, text, TSV, m, func(o *LoadOptions) { o.TTL = time.Second })
+	text := `{"key":"past","value":"1","expire_at_ms":999}
+{"key":"future","value":"1","expire_at_ms":5000}
+{"key":"own","value":"1","ttl_ms":70}
+{"key":"none","value":"1"}`
+	p, err := loadText(t, text, JSONL, m, func(o *LoadOptions) { o.TTL = time.Second })
 	if err != nil {
 		t.Fatal(err)
 	}

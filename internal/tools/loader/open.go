@@ -46,13 +46,10 @@ func NewInput(src io.Reader, o Options) (*Input, error) {
 	if head, _ := plain.Peek(3); bytes.Equal(head, []byte("\xEF\xBB\xBF")) {
 		_, _ = plain.Discard(3) // byte order mark, written by some editors
 	}
-	in.Format = o.Format
-	if in.Format == "" || in.Format == Auto {
-		head, _ := plain.Peek(headBytes)
-		in.Format, err = detect(o.Name, head)
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("%s: %w", o.Name, err), in.Close())
-		}
+	head, _ := plain.Peek(headBytes)
+	in.Format, err = detect(o, head)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", o.Name, err), in.Close())
 	}
 	in.Reader, err = newReader(plain, in.Format, o)
 	return in, err
@@ -62,16 +59,12 @@ func newReader(plain io.Reader, f Format, o Options) (Reader, error) {
 	switch f {
 	case JSONL:
 		return newJSONLReader(plain, o), nil
-	case TSV:
-		return &tsvReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), o: o}, nil
-	case CSV:
-		return &csvReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), o: o}, nil
 	case RDB, Valkey:
 		return &RDBReader{in: plain, whole: true}, nil
 	case Lines:
 		return &plainReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), empty: o.EmptyValues}, nil
 	}
-	return nil, fmt.Errorf("cannot read the format %q: use jsonl, tsv, csv, lines or rdb", f)
+	return nil, fmt.Errorf("cannot read the format %q: use jsonl, lines or rdb", f)
 }
 
 func (in *Input) decompress(r *bufio.Reader) (*bufio.Reader, error) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
 // Output is a file being written. It gets its final name only when it is complete, so that an interrupted
@@ -84,4 +86,17 @@ func (o *Output) Abort() error {
 		return nil
 	}
 	return errors.Join(o.file.Close(), os.Remove(o.file.Name()))
+}
+
+// NewWriter returns a writer for format f, which must not be Auto or Lines.
+func NewWriter(w io.Writer, f Format) (Writer, error) {
+	switch f {
+	case JSONL:
+		return newJSONLWriter(w), nil
+	case RDB:
+		return rdbWriter{rdb.NewWriter(w)}, nil
+	case Valkey:
+		return rdbWriter{rdb.NewValkeyWriter(w)}, nil
+	}
+	return nil, fmt.Errorf("cannot write the format %q: use jsonl or rdb", f)
 }

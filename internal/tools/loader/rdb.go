@@ -1,24 +1,13 @@
 package loader
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
-
-// ErrCutOff is the error for a snapshot file without its end.
-var ErrCutOff = rdb.ErrCutOff
-
-// ErrDamaged is the error for a snapshot file whose checksum is wrong.
-var ErrDamaged = rdb.ErrDamaged
-
-// ErrCommandsFollow is the error of an Input whose snapshot begins an append-only file.
-var ErrCommandsFollow = rdb.ErrCommandsFollow
 
 // RDBReader reads a snapshot file of Redis or Valkey.
 type RDBReader struct {
@@ -37,12 +26,6 @@ func (r *RDBReader) Libraries() [][]byte { return r.file.Libraries }
 
 // LeftOut describes the data of modules that was skipped so far.
 func (r *RDBReader) LeftOut() []string { return r.file.LeftOut }
-
-// IsBase reports whether the snapshot is the first file of an append-only directory.
-func (r *RDBReader) IsBase() bool { return r.file.IsBase() }
-
-// Rest returns everything that follows the snapshot, after Read has returned io.EOF.
-func (r *RDBReader) Rest() io.Reader { return io.MultiReader(bytes.NewReader(r.file.Rest()), r.in) }
 
 // Ahead returns what was read behind the snapshot.
 func (r *RDBReader) Ahead() []byte { return r.file.Rest() }
@@ -116,6 +99,3 @@ func (o *Output) OldestRedis() string {
 }
 
 func (w rdbWriter) Flush() error { return w.w.Close() }
-
-// errTyped refuses values that a format cannot hold.
-var errTyped = errors.New("this format has only byte strings: use jsonl or rdb for hashes, lists and other types")

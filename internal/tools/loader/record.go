@@ -45,8 +45,6 @@ type Format string
 const (
 	Auto  Format = "auto"
 	JSONL Format = "jsonl"
-	TSV   Format = "tsv"
-	CSV   Format = "csv"
 	Lines Format = "lines"
 	RDB   Format = "rdb"
 	// Valkey is RDB for Valkey 9 and later, which does not load hashes whose fields expire from
@@ -54,46 +52,39 @@ const (
 	Valkey Format = "valkey"
 )
 
-// ParseFormat returns the format with the name s.
+// errTable refuses CSV and TSV. Read as plain lines, each whole row would become a key.
+var errTable = errors.New(
+	`CSV and TSV are not supported: use JSONL, with a line such as {"key":"k","value":"v"} for each record`)
+
+// ParseFormat returns the format with the name or extension s.
 func ParseFormat(s string) (Format, error) {
 	switch f := Format(strings.ToLower(s)); f {
-	case Auto, JSONL, TSV, CSV, Lines, RDB, Valkey:
+	case Auto, JSONL, Lines, RDB, Valkey:
 		return f, nil
 	case "ndjson", "json":
 		return JSONL, nil
-	case "txt", "plain":
+	case "txt", "plain", "lst", "words":
 		return Lines, nil
+	case "csv", "tsv", "tab":
+		return "", errTable
 	}
-	return "", fmt.Errorf("unknown format %q: use auto, jsonl, tsv, csv, lines, rdb or valkey", s)
+	return "", fmt.Errorf("unknown format %q: use auto, jsonl, lines, rdb or valkey", s)
 }
 
 // DetectFormat returns the format for the extension of name, after removing .gz or .zst. It returns Auto if
 // the extension is unknown.
-func DetectFormat(name string) Format {
+func DetectFormat(name string) (Format, error) {
 	base := strings.ToLower(filepath.Base(name))
 	base = strings.TrimSuffix(strings.TrimSuffix(base, ".gz"), ".zst")
-	switch filepath.Ext(base) {
-	case ".jsonl", ".ndjson", ".json":
-		return JSONL
-	case ".tsv", ".tab":
-		return TSV
-	case ".csv":
-		return CSV
-	case ".rdb":
-		return RDB
-	case ".txt", ".lst", ".words":
-		return Lines
+	f, err := ParseFormat(strings.TrimPrefix(filepath.Ext(base), "."))
+	if err != nil && !errors.Is(err, errTable) {
+		return Auto, nil
 	}
-	return Auto
+	return f, err
 }
 
 // ErrTooLong is wrapped by the LineError of a line or record above the limit.
 var ErrTooLong = errors.New("longer than the limit")
-
-// errValueType refuses a record whose value is not a byte string. Loaded as one, it would be damaged.
-func errValueType(name []byte) error {
-	return fmt.Errorf("%s is %s, a type that this program does not know: use a newer version", columnValueType, name)
-}
 
 // LineError is the error of one line or record of the input. The reader can continue with the next one.
 type LineError struct {
@@ -134,14 +125,9 @@ type Writer interface {
 type Options struct {
 	Name   string // for messages
 	Format Format
-	// KeyColumn and ValueColumn choose the columns of TSV and CSV (by name in the header, or by number from
-	// 1) and the fields of JSONL. Empty means "key" and "value" if the header has these names, otherwise 1
-	// and 2. For JSONL, a ValueColumn of "." means the whole line.
+	// KeyColumn and ValueColumn choose the fields of JSONL. Empty means "key" and "value". A ValueColumn
+	// of "." means the whole line.
 	KeyColumn, ValueColumn string
-	// Header determines whether the first row of TSV and CSV contains the column names.
-	Header HeaderMode
-	// Raw disables escapes in TSV: a backslash is an ordinary character.
-	Raw bool
 	// EmptyValues stores empty values for the format lines, instead of line numbers.
 	EmptyValues bool
 	// MaxRecordBytes is the maximum size of a line or record; 0: DefaultMaxRecordBytes.
@@ -150,14 +136,3 @@ type Options struct {
 
 // DefaultMaxRecordBytes has room for a value of 64 MiB in base64 and its key.
 const DefaultMaxRecordBytes = 96 << 20
-
-// HeaderMode determines whether the first row contains the column names.
-type HeaderMode string
-
-// The header modes. HeaderAuto treats the first row as a header if it contains the chosen column names, or
-// "key" and "value".
-const (
-	HeaderAuto HeaderMode = "auto"
-	HeaderYes  HeaderMode = "yes"
-	HeaderNo   HeaderMode = "no"
-)

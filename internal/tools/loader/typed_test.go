@@ -83,9 +83,6 @@ func TestTypedValues_WhatJSONCannotHoldIsAPayload(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	if err := (&tsvWriter{}).Write(&Record{Typed: true}); err == nil {
-		t.Error("a set in TSV")
-	}
 }
 
 func TestDescribe_ShowsTheElements(t *testing.T) {

@@ -85,7 +85,7 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 // setsInAFile is the number of data sets that share the files of one server.
 const setsInAFile = 500
 
-// TestFiles_RandomDataMovesByFiles lets real servers write snapshots and append-only files of generated data sets, loads both into VegaDB, and
+// TestFiles_RandomDataMovesByFiles lets real servers write snapshots of generated data sets, loads them into VegaDB, and
 // starts a real server on VegaDB's dump.
 func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
@@ -158,18 +158,24 @@ func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 
 // moveByFiles returns the number of keys that have moved.
 func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
-	for _, file := range []string{save(t, old.Conn), filepath.Join(old.dir, "appendonlydir")} {
-		if !strings.HasSuffix(file, ".rdb") { // servers do not log all counters of consumer groups
-			old.Do("DEBUG", "LOADAOF")
+	vega := vegadbtest.Start(t).Addr()
+	appendOnly, err := filepath.Glob(filepath.Join(old.dir, "appendonlydir", "*"))
+	if len(appendOnly) == 0 {
+		t.Fatal("no append-only files:", err)
+	}
+	for _, file := range appendOnly { // through a pipe, so that only the content tells
+		out, err := exec.Command("sh", "-c", `"$0" load --addr "$1" - <"$2"`, clustertest.Client(t), vega, file).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "BGSAVE") || realredis.Dial(t, vega).Do("DBSIZE") != ":0\r\n" {
+			t.Errorf("%s is not refused: %s", file, out)
 		}
-		vega := vegadbtest.Start(t).Addr()
-		vegaClient(t, "load", "--addr", vega, file)
-		keys = compareAll(t, filepath.Base(file), old.address, vega)
-		back := startOld(t, program, dumpFor(t, program, vega), "--sanitize-dump-payload", "yes")
-		compareAll(t, filepath.Base(file)+" and back", vega, back.address)
-		if reply := back.Do("FCALL", "seven", "0"); reply != ":7\r\n" {
-			t.Errorf("the function of %s: %s", filepath.Base(file), reply)
-		}
+	}
+	file := save(t, old.Conn)
+	vegaClient(t, "load", "--addr", vega, file)
+	keys = compareAll(t, filepath.Base(file), old.address, vega)
+	back := startOld(t, program, dumpFor(t, program, vega), "--sanitize-dump-payload", "yes")
+	compareAll(t, filepath.Base(file)+" and back", vega, back.address)
+	if reply := back.Do("FCALL", "seven", "0"); reply != ":7\r\n" {
+		t.Errorf("the function of %s: %s", filepath.Base(file), reply)
 	}
 	return keys
 }
