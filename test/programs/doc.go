@@ -36,6 +36,6 @@
 // ioredis and phpredis send transactions. It then compares BullMQ's rate on a default cluster, also
 // after growth, with that on one partition.
 //
-// make bench-peers ROWS=jobs and make bench-cluster ROWS=cluster-jobs run the same producers and
+// make bench-peers ROWS=jobs,cluster-jobs runs the same producers and
 // workers without failures, and compare jobs per second.
 package main

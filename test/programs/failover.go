@@ -15,9 +15,9 @@ import (
 // goQueue is the first argument with which this command is a producer or a worker of asynq.
 const goQueue = "go-queue"
 
-// patience is how long the queues may run no accepted job before the rest counts as lost. A job
+// jobTimeout is how long the queues may run no accepted job before the rest counts as lost. A job
 // whose worker lost its connection runs again after a minute with bullmq, after two with asynq.
-const patience = 150 * time.Second
+const jobTimeout = 150 * time.Second
 
 // queue is a library's jobs in a failover test.
 type queue struct {
@@ -65,7 +65,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 		return 0, err
 	}
 	group, err := start(ctx, o, dir)
-	defer group.stop()
+	defer func() { err = errors.Join(err, group.stop(dir)) }()
 	if err != nil {
 		return 0, err
 	}
@@ -193,7 +193,7 @@ func awaitAccepted(ctx context.Context, queues []*queue, jobs int) {
 // waitForJobs waits until all accepted jobs have run, or none has for too long.
 func waitForJobs(queues []*queue) error {
 	last, since := -1, time.Now()
-	for time.Since(since) < patience {
+	for time.Since(since) < jobTimeout {
 		missing := 0
 		for _, q := range queues {
 			_, lost, _, err := q.count()

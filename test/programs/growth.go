@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
 const (
@@ -21,59 +24,32 @@ const (
 
 // growingCluster is a cluster that gets its nodes one by one.
 type growingCluster struct {
-	o     options
-	dir   string
-	args  []string // of each node
-	nodes []*node
+	*clustertest.Cluster
+	o   options
+	dir string // for the clients
 }
 
-// withCluster calls use with a new cluster of so many nodes.
-func withCluster(ctx context.Context, o options, nodes int, args []string, use func(*growingCluster) error) error {
+// withCluster calls use with a new cluster of so many nodes. 0 partitions is the default of the servers.
+func withCluster(ctx context.Context, o options, nodes, partitions int, use func(*growingCluster) error) error {
 	dir, err := os.MkdirTemp("", "vegadb-growth-")
 	if err != nil {
 		return err
 	}
-	c := &growingCluster{o: o, dir: dir, args: args}
-	if err = c.grow(ctx, nodes); err == nil {
-		err = use(c)
+	c, err := o.open(ctx, clustertest.Options{Nodes: nodes, Partitions: partitions})
+	if err != nil {
+		return err
 	}
-	for _, n := range c.nodes {
-		n.kill()
-	}
+	err = use(&growingCluster{c, o, dir})
+	err = errors.Join(err, saveLogsAndClose(c, dir))
 	if err != nil {
 		return fmt.Errorf("%w; logs: %s", err, dir)
 	}
 	return os.RemoveAll(dir)
 }
 
-// grow adds nodes until there are so many, and waits for the replicas.
-func (c *growingCluster) grow(ctx context.Context, nodes int) error {
-	for len(c.nodes) < nodes {
-		n := &node{program: filepath.Join(c.o.tools, "vega-server"), dir: filepath.Join(c.dir, fmt.Sprint(len(c.nodes)))}
-		if err := n.address(); err != nil {
-			return err
-		}
-		n.args = append([]string{
-			"--addr", n.data, "--proxy-addr", n.proxy, "--peer-addr", n.peer, "--admin-addr", "", "--data-dir", n.dir,
-			"--cluster-secret-file", filepath.Join(c.dir, "secret"),
-		}, c.args...)
-		if len(c.nodes) > 0 {
-			n.args = append(n.args, "--join", c.nodes[0].peer)
-		}
-		c.nodes = append(c.nodes, n)
-		if err := n.start(ctx); err != nil {
-			return err
-		}
-	}
-	_, err := (&server{nodes: c.nodes}).settle(ctx)
-	return err
-}
-
 func (c *growingCluster) partitions(ctx context.Context) int {
-	s := connect(cluster, c.nodes[0].data)
-	defer s.client.Close()
-	info, _ := s.client.Do(ctx, "VEGA", "INFO").Text() // after an error, the result is 0
-	return number(info, "partitions")
+	s, _ := c.Status(ctx) // after an error, the result is 0
+	return len(s.Partitions)
 }
 
 // growth runs the named checks, or all, on clusters that grow.
@@ -84,7 +60,7 @@ func growth(ctx context.Context, o options) (err error) {
 		if wanted(name) {
 			script := filepath.Join(o.tools, language, name+"-growth"+suffix)
 			q := &queue{name: name, command: append(interpreters(o.tools)[language], script)}
-			err = errors.Join(err, withCluster(ctx, o, 1, nil, func(c *growingCluster) error { return c.outgrow(ctx, q) }))
+			err = errors.Join(err, withCluster(ctx, o, 1, 0, func(c *growingCluster) error { return c.outgrow(ctx, q) }))
 		}
 	}
 	if wanted("bullmq") {
@@ -98,7 +74,7 @@ func (c *growingCluster) outgrow(ctx context.Context, q *queue) error {
 	q.dir = c.dir
 	clients := map[string]*exec.Cmd{}
 	for _, role := range []string{"first", "second"} {
-		cmd, err := q.start(c.o, c.nodes[0].data, role)
+		cmd, err := q.start(c.o, c.Node(1).Addr, role)
 		if err != nil {
 			return err
 		}
@@ -108,14 +84,13 @@ func (c *growingCluster) outgrow(ctx context.Context, q *queue) error {
 	if err := wait(ctx, q.name, q.works); err != nil {
 		return err
 	}
-	if err := c.grow(ctx, grownNodes); err != nil {
+	if err := c.Grow(ctx, grownNodes); err != nil {
 		return err
 	}
 	// The clients' requests cross every border, so the cluster would not split for balance.
-	force := exec.CommandContext(ctx, filepath.Join(c.o.tools, "vega-client"), "--addr", c.nodes[0].data,
-		"cluster", "settings", "partitions-per-node", "1")
-	if output, err := force.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, output)
+	force := wire.AdminRequest{Op: wire.AdminSettings, Key: "partitions-per-node", Value: "1"}
+	if err := c.Command(ctx, force, nil); err != nil {
+		return err
 	}
 	time.Sleep(splitsDecided)
 	partitions := c.partitions(ctx)
@@ -139,18 +114,18 @@ func (c *growingCluster) outgrow(ctx context.Context, q *queue) error {
 // compareQueueRates prints the rates of BullMQ without hash tags, at the proxy port of the first node.
 func compareQueueRates(ctx context.Context, o options) error {
 	cases := []struct {
-		name  string
-		args  []string
-		nodes int
-		rates []float64
+		name       string
+		partitions int
+		nodes      int
+		rates      []float64
 	}{
-		{name: "three nodes, --partitions 1", args: []string{"--partitions", "1"}, nodes: replicas},
+		{name: "three nodes, --partitions 1", partitions: 1, nodes: replicas},
 		{name: "three nodes, default settings", nodes: replicas},
 		{name: "grown to five under load", nodes: grownNodes},
 	}
 	for range growthRounds {
 		for i := range cases {
-			err := withCluster(ctx, o, replicas, cases[i].args, func(c *growingCluster) error {
+			err := withCluster(ctx, o, replicas, cases[i].partitions, func(c *growingCluster) error {
 				rate, err := c.queueRate(ctx, cases[i].nodes)
 				cases[i].rates = append(cases[i].rates, rate)
 				fmt.Printf("bullmq   %-30s %6.0f jobs/s, partitions: %d\n", cases[i].name, rate, c.partitions(ctx))
@@ -176,11 +151,11 @@ func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, err
 		return 0, err
 	}
 	q := queues[slices.IndexFunc(queues, func(q *queue) bool { return q.name == "bullmq" })]
-	return q.rate(ctx, c.o, c.nodes[0].proxy, func() error {
-		if nodes == len(c.nodes) {
+	return q.rate(ctx, c.o, c.Node(1).Proxy, func() error {
+		if nodes == len(c.Nodes()) {
 			return nil
 		}
 		defer time.Sleep(splitsDecided)
-		return c.grow(ctx, nodes)
+		return c.Grow(ctx, nodes)
 	})
 }

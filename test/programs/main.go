@@ -92,17 +92,12 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	return withServers(ctx, o, func(servers ...*server) error { return runPrograms(ctx, o, programs, servers) })
+}
+
+// runPrograms runs each program on each server, and compares the results with those in the docs.
+func runPrograms(ctx context.Context, o options, programs []program, servers []*server) error {
 	recorded, err := readRecord()
-	if err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp("", "vegadb-programs-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	servers, stop, err := start(ctx, o, dir)
-	defer stop()
 	if err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func (p *program) runOn(ctx context.Context, s *server, o options) (r result, er
 		s = s.clusterMode
 	}
 	restart := func() error { return nil }
-	if o.kill && s.nodes != nil {
+	if o.kill && s.cluster != nil {
 		if restart, err = s.killLeader(ctx); err != nil {
 			return r, err
 		}

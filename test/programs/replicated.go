@@ -15,13 +15,19 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
 // replicated is a group of nodes that survives the loss of one: VegaDB, or Redis with a replica and Sentinel.
 type replicated struct {
-	name   string
-	nodes  []*node
-	stop   func()
+	name  string
+	nodes []*node
+
+	cluster *clustertest.Cluster // nil: Redis
+	daemons []*clustertest.Daemon
+
 	leader func(context.Context) string // data address; "": nobody knows
 	target func() string                // where clients connect
 	spared *node                        // is never killed; nil: none
@@ -29,6 +35,31 @@ type replicated struct {
 
 	mu   sync.Mutex
 	down *node // guarded by mu
+}
+
+// node is a server of a group.
+type node struct {
+	clustertest.Process
+	data, proxy string // addresses
+}
+
+// stop ends all servers. Their logs stay in dir.
+func (g *replicated) stop(dir string) error {
+	for _, d := range slices.Backward(g.daemons) {
+		d.Kill()
+	}
+	if g.cluster == nil {
+		return nil
+	}
+	return saveLogsAndClose(g.cluster, dir)
+}
+
+// version returns a field of the first node's INFO.
+func (g *replicated) version(ctx context.Context, field string) (string, error) {
+	c := redis.NewClient(&redis.Options{Addr: g.nodes[0].data})
+	defer c.Close()
+	info, err := c.InfoMap(ctx, "server").Result()
+	return info["Server"][field], err
 }
 
 // groups are the kinds of groups by name.
@@ -42,13 +73,16 @@ var groups = map[string]func(ctx context.Context, o options, dir string) (*repli
 
 // startVegaDB starts the cluster of the options. Clients use the proxy port of any running node.
 func startVegaDB(ctx context.Context, o options, dir string) (*replicated, error) {
-	servers, stop, err := start(ctx, o, dir)
-	g := &replicated{stop: stop}
+	c, err := o.open(ctx, clustertest.Options{Nodes: o.nodes, Partitions: o.partitions, Dir: dir})
+	g := &replicated{cluster: c}
 	if err != nil {
 		return g, err
 	}
-	info, err := servers[1].client.InfoMap(ctx, "server").Result()
-	g.name, g.nodes = "VegaDB "+info["Server"]["vegadb_version"]+", proxy ports", servers[1].nodes
+	for _, n := range c.Nodes() {
+		g.nodes = append(g.nodes, &node{n, n.Addr, n.Proxy})
+	}
+	version, err := g.version(ctx, "vegadb_version")
+	g.name = "VegaDB " + version + ", proxy ports"
 	g.leader = func(ctx context.Context) string {
 		c := redis.NewClient(&redis.Options{Addr: g.running().data})
 		defer c.Close()
@@ -81,76 +115,52 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	if err != nil {
 		return g, err
 	}
-	router := &node{program: filepath.Join(o.tools, "vega-router"), dir: filepath.Join(dir, "router")}
-	if err := router.address(); err != nil {
+	router, err := clustertest.NewDaemon(dir)
+	if err != nil {
 		return g, err
 	}
-	router.args = []string{
-		"--addr", router.data, "--admin-addr", "", "--cluster",
+	router.Command = []string{
+		filepath.Join(o.tools, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
 		g.nodes[0].data + "," + g.nodes[1].data + "," + g.nodes[2].data,
 	}
-	stop := g.stop
-	g.stop = func() {
-		router.kill()
-		stop()
-	}
+	g.daemons = append(g.daemons, router)
 	g.name = strings.Replace(g.name, "proxy ports", "router", 1)
-	g.target = func() string { return router.data }
-	return g, router.start(ctx)
+	g.target = func() string { return router.Addr }
+	return g, router.Start(ctx)
 }
 
 // startRedis starts a Redis with a replica, and a Sentinel that makes the replica the master when
 // the master does not answer for a second. Clients use the master that Sentinel names.
 func startRedis(ctx context.Context, o options, dir string) (*replicated, error) {
-	var all []*node
-	g := &replicated{stop: func() {
-		for _, n := range slices.Backward(all) {
-			n.kill()
-		}
-	}}
-	write := func(name, config string) (*node, error) {
-		n := &node{program: o.redis, dir: filepath.Join(dir, name)}
-		if err := n.address(); err != nil {
-			return nil, err
-		}
-		_, port, _ := net.SplitHostPort(n.data)
-		file := filepath.Join(n.dir, "redis.conf")
-		n.args = []string{file}
-		if err := os.Mkdir(n.dir, 0o700); err != nil {
-			return nil, err
-		}
-		return n, os.WriteFile(file,
-			fmt.Appendf(nil, "bind 127.0.0.1\nport %s\ndir %s\n%s", port, n.dir, config), 0o600)
-	}
-	var master string // its host and port, as Redis writes them
-	for i := range 2 {
-		config := "appendonly yes\nappendfsync always\n"
-		if i > 0 {
-			config += "replicaof " + master + "\n"
-		}
-		n, err := write(fmt.Sprint("redis", i), config)
+	g := new(replicated)
+	const synced = "appendonly yes\nappendfsync always\n"
+	var sentinel *clustertest.Daemon
+	for _, config := range []string{
+		synced,
+		synced + "replicaof MASTER\n",
+		"sentinel monitor queue MASTER 1\nsentinel down-after-milliseconds queue 1000\n" +
+			"sentinel failover-timeout queue 3000\n",
+	} {
+		d, err := clustertest.NewDaemon(dir)
 		if err != nil {
 			return g, err
 		}
-		if i == 0 {
-			host, port, _ := net.SplitHostPort(n.data)
-			master = host + " " + port
+		g.daemons = append(g.daemons, d)
+		file := filepath.Join(d.Dir, "redis.conf") // a failover rewrites it
+		d.Command = []string{o.redis, file}
+		if strings.HasPrefix(config, "sentinel") {
+			sentinel = d
+			d.Command = append(d.Command, "--sentinel")
+		} else {
+			g.nodes = append(g.nodes, &node{Process: d, data: d.Addr})
 		}
-		g.nodes = append(g.nodes, n)
-	}
-	sentinel, err := write("sentinel", "sentinel monitor queue "+master+
-		" 1\nsentinel down-after-milliseconds queue 1000\nsentinel failover-timeout queue 3000\n")
-	if err != nil {
-		return g, err
-	}
-	sentinel.args = append(sentinel.args, "--sentinel")
-	all = append(slices.Clone(g.nodes), sentinel)
-	for _, n := range all {
-		if err := n.start(ctx); err != nil {
+		config = strings.Replace(config, "MASTER", fmt.Sprint("127.0.0.1 ", g.daemons[0].Port), 1)
+		text := fmt.Appendf(nil, "bind 127.0.0.1\nport %d\ndir %s\n%s", d.Port, d.Dir, config)
+		if err := errors.Join(os.WriteFile(file, text, 0o600), d.Start(ctx)); err != nil {
 			return g, err
 		}
 	}
-	watch := redis.NewSentinelClient(&redis.Options{Addr: sentinel.data})
+	watch := redis.NewSentinelClient(&redis.Options{Addr: sentinel.Addr})
 	g.leader = func(ctx context.Context) string {
 		addr, err := watch.GetMasterAddrByName(ctx, "queue").Result()
 		if err != nil {
@@ -159,10 +169,8 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 		return net.JoinHostPort(addr[0], addr[1])
 	}
 	g.target = func() string { return g.leader(ctx) }
-	c := redis.NewClient(&redis.Options{Addr: g.nodes[0].data})
-	defer c.Close()
-	info, err := c.InfoMap(ctx, "server").Result()
-	g.name = "Redis " + info["Server"]["redis_version"]
+	version, err := g.version(ctx, "redis_version")
+	g.name = "Redis " + version
 	return g, err
 }
 
@@ -222,9 +230,9 @@ func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leade
 		g.down = victim
 		g.mu.Unlock()
 		fmt.Fprintf(log, "%s kill %s, leader %s\n", time.Now().UTC().Format(time.StampMilli), victim.data, leader)
-		victim.kill()
+		victim.Kill()
 		time.Sleep(downTime)
-		if err := victim.start(context.WithoutCancel(ctx)); err != nil {
+		if err := startAgain(victim); err != nil {
 			return kills, leaders, err
 		}
 		g.mu.Lock()
@@ -236,10 +244,7 @@ func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leade
 				return kills, leaders, err
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(upTime):
-		}
+		timeutil.Sleep(ctx, upTime)
 	}
 	return kills, leaders, nil
 }

@@ -71,6 +71,16 @@ func (s *Server) Dial(ctx context.Context) (*Conn, error) {
 	return c, nil
 }
 
+// Do sends one command on a new connection, and returns its reply as Conn.Do does.
+func (s *Server) Do(ctx context.Context, args ...string) (resp.Value, error) {
+	c, err := s.Dial(ctx)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer c.Close()
+	return c.Do(args...)
+}
+
 // Close ends the connection.
 func (c *Conn) Close() error {
 	c.end()

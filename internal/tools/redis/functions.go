@@ -4,11 +4,6 @@ import "context"
 
 // DumpFunctions returns the server's function libraries, as FUNCTION DUMP does.
 func (s *Server) DumpFunctions(ctx context.Context) ([]byte, error) {
-	c, err := s.Dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	all, err := c.Do("FUNCTION", "DUMP")
+	all, err := s.Do(ctx, "FUNCTION", "DUMP")
 	return all.Bulk, err
 }

@@ -14,46 +14,12 @@ import (
 
 // Ask sends one request to this node over a new connection and returns its reply. Unlike a client, it
 // follows no redirection and repeats nothing. An error means that there was no reply.
-func (n *Node) Ask(ctx context.Context, req wire.Request) (wire.Response, error) {
-	r, err := n.ask(ctx, req)
+func (n *Node) Ask(ctx context.Context, req wire.Request) (r wire.Response, err error) {
+	err = n.Flood(ctx, 1, func(int) wire.Request { return req }, func(_ int, reply wire.Response) { r = reply })
 	if err != nil {
 		return r, fmt.Errorf("%s, asked for %s: %w", n, req.Op.Name(), err)
 	}
 	return r, nil
-}
-
-func (n *Node) ask(ctx context.Context, req wire.Request) (wire.Response, error) {
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", n.Addr)
-	if err != nil {
-		return wire.Response{}, err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	hello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: "clustertest"}
-	hello.Features = wire.FeatureSlots // else a cluster with a split refuses it
-	req.ID = 1
-	if _, err := conn.Write(req.Append(hello.Append(nil))); err != nil {
-		return wire.Response{}, err
-	}
-	in := reader{conn: conn}
-	payload, err := in.next(wire.ParseHello)
-	if err != nil {
-		return wire.Response{}, err
-	}
-	var theirs wire.ServerHello
-	if err := theirs.Decode(payload); err != nil {
-		return wire.Response{}, err
-	}
-	if theirs.Status != wire.OK {
-		return wire.Response{Status: theirs.Status}, nil
-	}
-	frame, err := in.next(func(b []byte) ([]byte, int, error) { return wire.ParseFrame(b, maxReply) })
-	if err != nil {
-		return wire.Response{}, err
-	}
-	var reply wire.Response
-	return reply, reply.Decode(frame)
 }
 
 // maxReply is the maximum size of a reply, in bytes.

@@ -3,13 +3,14 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,7 +37,12 @@ type Options struct {
 	// path of the nodes' program, for example of an older release; default: built from the present sources
 	Server string
 
-	Args []string // additional flags for every node; the last of several equal flags counts
+	Args   []string // additional flags for every node; the last of several equal flags counts
+	Prefix []string // a command that runs each server, such as strace with its flags
+	Dir    string   // where the cluster creates its directory; default: among the temporary files
+	// ServerDefaults leaves the sizes of files, and Replicas and Partitions unless they are set, to the servers.
+	ServerDefaults bool
+	Standalone     bool // the only node has no peer port
 }
 
 // readyWithin limits the start of a cluster, stopWithin its end. The machine may be busy.
@@ -49,12 +55,8 @@ const (
 type Cluster struct {
 	Network Network
 
-	t       testing.TB
 	options Options
-	binary  string
 	dir     string
-	sockets string // directory of the sockets for Faulty servers; empty: none so far
-	http    *http.Client
 	began   time.Time
 
 	mu     sync.Mutex
@@ -62,62 +64,85 @@ type Cluster struct {
 	events []string // guarded by mu
 }
 
-// Start starts a cluster and waits until it is ready. The cluster ends with the test.
+// Start is Open for a test. The cluster ends with the test.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	c, err := newCluster(t, o)
+	if o.Network == Namespaces {
+		need(t, "network namespaces", canUseNamespaces())
+	}
+	if o.DiskBytes > 0 {
+		need(t, "a file system for each node", canMount())
+	}
+	c, err := Open(t.Context(), o)
 	if err != nil {
 		t.Fatalf("clustertest: %v", err)
 	}
-	t.Cleanup(c.close)
-	ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
-	defer cancel()
-	for range c.options.Nodes {
-		if _, err := c.Add(ctx); err != nil {
-			t.Fatalf("clustertest: %v", err)
+	t.Cleanup(func() {
+		report := c.Report()
+		if err := c.Close(); err != nil {
+			t.Errorf("clustertest: %v", err)
 		}
-	}
-	if c.options.Nodes > 1 {
-		if err := c.WaitSettled(ctx); err != nil {
-			t.Fatalf("clustertest: the cluster does not settle: %v", err)
+		if t.Failed() {
+			t.Log(report)
 		}
-	}
-	c.Event("the cluster is ready")
+	})
 	return c
 }
 
-func newCluster(t testing.TB, o Options) (*Cluster, error) {
-	if o.Nodes == 0 {
-		o.Nodes = 1
-	}
-	if o.Replicas == 0 {
-		o.Replicas = min(3, o.Nodes)
-	}
-	if o.Partitions == 0 {
-		o.Partitions = 8
-	}
-	if o.Fsync == "" {
-		o.Fsync = "always"
-	}
-	built := builtServer
-	if o.Faulty {
-		built = builtFaulty
-	}
-	binary := o.Server
-	if binary == "" {
-		var err error
-		if binary, err = built(); err != nil {
-			return nil, err
-		}
-	}
-	network, err := newNetwork(t, o.Network)
+// Open starts a cluster and waits until it has settled. The caller closes it.
+func Open(ctx context.Context, o Options) (*Cluster, error) {
+	c, err := newCluster(o)
 	if err != nil {
 		return nil, err
 	}
-	return &Cluster{
-		Network: network, t: t, options: o, binary: binary, dir: t.TempDir(), began: time.Now(),
-		http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
-	}, nil
+	if err := c.Grow(ctx, max(o.Nodes, 1)); err != nil {
+		err = fmt.Errorf("%w\n%s", err, c.Report())
+		return nil, errors.Join(err, c.Close())
+	}
+	c.Event("the cluster is ready")
+	return c, nil
+}
+
+func newCluster(o Options) (c *Cluster, err error) {
+	if !o.ServerDefaults {
+		o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes), 1)
+		o.Partitions = cmp.Or(o.Partitions, 8)
+		// Small files, so that short tests include new segments and snapshots.
+		small := strings.Fields("--log-segment-bytes 4MiB --max-value-bytes 1MiB --snapshot-log-bytes 1MiB")
+		o.Args = append(small, o.Args...)
+	}
+	switch {
+	case o.Server != "":
+	case o.Faulty:
+		o.Server, err = builtFaulty()
+	default:
+		o.Server, err = builtServer()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c = &Cluster{options: o, began: time.Now()}
+	c.Network, err = newNetwork(o.Network)
+	if err != nil {
+		return nil, err
+	}
+	c.dir, err = os.MkdirTemp(o.Dir, "vegadb-") // a short name, because it contains sockets
+	return c, err
+}
+
+// Grow adds nodes until there are so many, and waits until the cluster has settled.
+func (c *Cluster) Grow(ctx context.Context, nodes int) error {
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
+	for len(c.Nodes()) < nodes {
+		if _, err := c.Add(ctx); err != nil {
+			return err
+		}
+	}
+	if nodes == 1 {
+		return nil
+	}
+	return c.WaitSettled(ctx)
 }
 
 // Add starts one more node, which joins the cluster, and waits until it is ready.
@@ -131,7 +156,7 @@ func (c *Cluster) Add(ctx context.Context) (*Node, error) {
 }
 
 func (c *Cluster) newNode() (*Node, error) {
-	n := &Node{Number: len(c.Nodes()) + 1, cluster: c, binary: c.binary}
+	n := &Node{Number: len(c.Nodes()) + 1, cluster: c, binary: c.options.Server}
 	n.dir = filepath.Join(c.dir, fmt.Sprintf("node-%d", n.Number))
 	if err := os.Mkdir(n.dir, 0o700); err != nil {
 		return nil, err
@@ -139,7 +164,7 @@ func (c *Cluster) newNode() (*Node, error) {
 	n.dataDir = filepath.Join(n.dir, "data")
 	if c.options.DiskBytes > 0 {
 		var err error
-		n.disk, err = newDisk(c.t, n.dir, c.options.DiskBytes)
+		n.disk, err = newDisk(n.dir, c.options.DiskBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -159,33 +184,38 @@ func (c *Cluster) newNode() (*Node, error) {
 
 // address chooses the node's ports and flags.
 func (c *Cluster) address(n *Node) error {
-	first := testports.Take(c.t, 4)
+	first, release, err := testports.Claim(4)
+	if err != nil {
+		return err
+	}
+	n.releasePorts = release
 	at := func(i int) string { return net.JoinHostPort(c.Network.host(n.Number), strconv.Itoa(first+i)) }
 	n.Addr = at(0)
 	n.Admin = at(1)
 	n.Peer = at(2)
 	n.Proxy = at(3) // the default
-	n.args = []string{
-		"--addr", n.Addr, "--admin-addr", n.Admin, "--data-dir", n.dataDir, "--fsync", c.options.Fsync,
-		"--peer-addr", n.Peer, "--replicas", strconv.Itoa(c.options.Replicas),
-		"--partitions", strconv.Itoa(c.options.Partitions),
-		// Small files, so that short tests include new segments and snapshots.
-		"--log-segment-bytes", "4MiB", "--max-value-bytes", "1MiB", "--snapshot-log-bytes", "1MiB",
+	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
+	if !slices.Contains(c.options.Args, "--in-memory") {
+		n.args = append(n.args, "--data-dir", n.dataDir, "--fsync", cmp.Or(c.options.Fsync, "always"))
 	}
+	if c.options.Partitions > 0 {
+		n.args = append(n.args, "--partitions", strconv.Itoa(c.options.Partitions))
+	}
+	if !c.options.Standalone {
+		err = c.join(n)
+	}
+	n.args = append(n.args, c.options.Args...)
+	return err
+}
+
+// join adds the flags with which the nodes find each other.
+func (c *Cluster) join(n *Node) error {
+	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
 	if c.options.Network == Direct {
 		n.args = append(n.args, "--cluster-secret-file", filepath.Join(c.dir, "cluster.secret"))
 	} else { // proxies read who calls; namespaces keep strangers out
 		n.args = append(n.args, "--allow-no-auth")
 	}
-	if err := c.join(n); err != nil {
-		return err
-	}
-	n.args = append(n.args, c.options.Args...)
-	return nil
-}
-
-// join adds the flags with which the nodes find each other.
-func (c *Cluster) join(n *Node) error {
 	advertised, err := c.Network.advertise(n)
 	if err != nil {
 		return err
@@ -222,51 +252,35 @@ func (c *Cluster) Event(format string, args ...any) {
 	c.events = append(c.events, fmt.Sprintf("%9.3f s  %s", time.Since(c.began).Seconds(), fmt.Sprintf(format, args...)))
 }
 
-// close stops all processes by their process ids, and prints information about a failed test.
-func (c *Cluster) close() {
-	nodes := c.Nodes()
-	for _, n := range nodes {
+// Close kills all nodes and deletes their files. A node that has ended without a request is an error.
+func (c *Cluster) Close() (err error) {
+	for _, n := range c.Nodes() {
 		if how, ended := n.endedByItself(); ended {
-			c.t.Errorf("clustertest: %s has ended by itself: %s", n, how)
+			err = errors.Join(err, fmt.Errorf("%s has ended by itself: %s\n%s", n, how, n.Log(logLines)))
 		}
-	}
-	for _, n := range nodes {
 		if n.disk != nil {
-			if err := n.disk.thaw(); err != nil { // a process on a frozen disk cannot be killed
-				c.t.Errorf("clustertest: %s: thaw: %v", n, err)
-			}
+			err = errors.Join(err, n.disk.thaw()) // a process on a frozen disk cannot be killed
 		}
 		n.Kill()
 		if n.commander != nil {
 			n.commander.Close() // an error would be about a socket that goes anyhow
 		}
-	}
-	os.RemoveAll(c.sockets)
-	c.Network.close()
-	c.http.CloseIdleConnections()
-	c.explain(nodes)
-	for _, n := range nodes {
 		if n.disk != nil {
-			if err := n.disk.close(); err != nil {
-				c.t.Errorf("clustertest: %s: %v", n, err)
-			}
+			err = errors.Join(err, n.disk.close())
 		}
+		defer n.releasePorts() // only when no node calls them any more
 	}
+	c.Network.close()
+	return errors.Join(err, os.RemoveAll(c.dir))
 }
 
-// explain prints the events with their times and, for a failed test, the end of each server's log.
-func (c *Cluster) explain(nodes []*Node) {
-	const lines = 40
-	if !c.t.Failed() && !testing.Verbose() {
-		return
-	}
+// Report returns the events with their times, and the end of each server's log. Call it before Close.
+func (c *Cluster) Report() string {
 	c.mu.Lock()
-	c.t.Logf("what happened:\n%s", strings.Join(c.events, "\n"))
-	c.mu.Unlock()
-	if !c.t.Failed() {
-		return
+	defer c.mu.Unlock()
+	text := "what happened:\n" + strings.Join(c.events, "\n")
+	for _, n := range c.nodes {
+		text += fmt.Sprintf("\nthe end of what %s has printed:\n%s", n, n.Log(logLines))
 	}
-	for _, n := range nodes {
-		c.t.Logf("the end of what %s has printed:\n%s", n, n.Log(lines))
-	}
+	return text
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"testing"
 	"time"
 )
 
@@ -28,8 +27,7 @@ type disk struct {
 const mountPrefix = "vegadb-disk-"
 
 // newDisk creates and mounts a file system of about this size.
-func newDisk(t testing.TB, under string, size int64) (*disk, error) {
-	need(t, "a file system for each node", canMount())
+func newDisk(under string, size int64) (*disk, error) {
 	sweepMounts()
 	d := &disk{
 		image: filepath.Join(under, "disk.img"),

@@ -4,16 +4,14 @@ package clustertest
 
 import (
 	"errors"
-	"testing"
 	"time"
 )
 
 type disk struct{ dir string }
 
-func newDisk(t testing.TB, under string, size int64) (*disk, error) {
-	need(t, "a file system for each node", errors.New("only on Linux"))
-	return nil, nil
-}
+func canMount() error { return errors.New("only on Linux") }
+
+func newDisk(string, int64) (*disk, error) { return nil, canMount() }
 
 func (*disk) fill() error                { return nil }
 func (*disk) free() error                { return nil }

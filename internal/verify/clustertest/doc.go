@@ -9,10 +9,12 @@
 // and checks the history with package history. There are also smaller functions: Node has Kill, Terminate,
 // Pause, Resume and Start; Cluster has Client and Leader; Network has Block and Unblock.
 //
+// A program that is no test calls Open and Close instead of Start. Daemon starts other servers, such as Redis.
+//
 // # Processes
 //
 // The server is built once per test binary from the present source tree, with the assertions of package
-// invariants if the test has them. Each node has its own data directory, ports and log file in the test's
+// invariants if the test has them. Each node has its own data directory, ports and log file in a
 // temporary directory. A server process ends with the test binary. On Linux this holds even if the test
 // panics or is killed (PR_SET_PDEATHSIG). If a server ends without a request, the test fails. After a
 // failure the test prints the end of the logs, and the faults with their times.

@@ -19,14 +19,7 @@ func (c *Cluster) command(n *Node) error {
 	if !c.options.Faulty {
 		return nil
 	}
-	if c.sockets == "" { // not in the test's directory, because that path may be too long for a socket
-		var err error
-		c.sockets, err = os.MkdirTemp("", "vegadb-")
-		if err != nil {
-			return err
-		}
-	}
-	n.socket = filepath.Join(c.sockets, fmt.Sprint(n.Number))
+	n.socket = filepath.Join(n.dir, "orders")
 	var err error
 	n.commander, err = faultfs.Listen(n.socket)
 	return err
@@ -93,7 +86,7 @@ func PowerCutOfAll(down time.Duration) Fault {
 func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal func(context.Context) error, err error) {
 	c.Event("power cut: %v", nodes)
 	for _, n := range nodes {
-		n.current(true).signal(killed)
+		n.current(true).Signal(killed)
 	}
 	for _, n := range nodes {
 		err = errors.Join(err, n.CutPower(rng))

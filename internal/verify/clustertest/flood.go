@@ -4,27 +4,15 @@ package clustertest
 
 import (
 	"context"
-	"fmt"
 	"net"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // Flood sends requests to this node over one connection, without waiting for replies, and calls reply for
-// each reply. request returns the i-th request, with the ID i.
+// each reply. request returns the i-th request, with the ID i. If the node refuses the connection,
+// the refusal is the only reply.
 func (n *Node) Flood(
-	ctx context.Context,
-	count int,
-	request func(i int) wire.Request,
-	reply func(i int, r wire.Response),
-) error {
-	if err := n.flood(ctx, count, request, reply); err != nil {
-		return fmt.Errorf("%s, flooded: %w", n, err)
-	}
-	return nil
-}
-
-func (n *Node) flood(
 	ctx context.Context,
 	count int,
 	request func(i int) wire.Request,
@@ -48,6 +36,7 @@ func (n *Node) flood(
 
 func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 	hello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: "clustertest"}
+	hello.Features = wire.FeatureSlots // else a cluster with a split refuses it
 	out := hello.Append(nil)
 	for i := range count {
 		r := request(i)
@@ -62,8 +51,17 @@ func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 
 func receive(conn net.Conn, count int, reply func(i int, r wire.Response)) error {
 	in := reader{conn: conn}
-	if _, err := in.next(wire.ParseHello); err != nil {
+	payload, err := in.next(wire.ParseHello)
+	if err != nil {
 		return err
+	}
+	var hello wire.ServerHello
+	if err := hello.Decode(payload); err != nil {
+		return err
+	}
+	if hello.Status != wire.OK {
+		reply(0, wire.Response{Status: hello.Status})
+		return nil
 	}
 	for range count {
 		frame, err := in.next(func(b []byte) ([]byte, int, error) { return wire.ParseFrame(b, maxReply) })

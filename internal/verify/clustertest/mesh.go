@@ -12,6 +12,8 @@ import (
 
 // mesh is a network of proxies: one listener for each node, in front of its peer port.
 type mesh struct {
+	direct // the nodes are on loopback
+
 	mu        sync.Mutex
 	nodes     map[int]*Node         // guarded by mu
 	ids       map[string]int        // nodes by id; guarded by mu
@@ -27,10 +29,6 @@ func newMesh() *mesh {
 	return &mesh{nodes: map[int]*Node{}, ids: map[string]int{}, links: map[[2]int]*link{},
 		conns: map[net.Conn]struct{}{}, relays: map[*relay]struct{}{}}
 }
-
-func (m *mesh) prepare(int) error    { return nil }
-func (m *mesh) host(int) string      { return "127.0.0.1" }
-func (m *mesh) enter(*Node) []string { return nil }
 
 // advertise opens the proxy of a node and returns its address.
 func (m *mesh) advertise(n *Node) (string, error) {

@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"testing"
-	"time"
 )
 
 // namespaces is a network in which each node has its own network namespace. A bridge in the test's
@@ -22,6 +20,7 @@ import (
 // To block a direction, the sender gets a wrong hardware address for the receiver. Its packets are then
 // lost without an error.
 type namespaces struct {
+	direct // for the faults that it does not have
 	bridge string
 	subnet int // S
 
@@ -32,8 +31,7 @@ type namespaces struct {
 // nowhere is a hardware address that no interface has.
 const nowhere = "02:00:00:00:ff:ff"
 
-func newNamespaces(t testing.TB) (*namespaces, error) {
-	need(t, "network namespaces", canUseNamespaces())
+func newNamespaces() (*namespaces, error) {
 	sweepNamespaces()
 	n := &namespaces{bridge: fmt.Sprintf("vg%x%c", os.Getpid(), 'a'+rand.IntN(26)), nodes: map[int]string{}}
 	used, err := exec.Command("ip", "-4", "-o", "address").Output()
@@ -62,8 +60,8 @@ func canUseNamespaces() error {
 // IP runs the command ip once for each argument.
 func IP(commands ...string) error {
 	for _, c := range commands {
-		if out, err := exec.Command("ip", strings.Fields(c)...).CombinedOutput(); err != nil {
-			return fmt.Errorf("ip %s: %w: %s", c, err, strings.TrimSpace(string(out)))
+		if err := command("ip", strings.Fields(c)...); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -72,8 +70,6 @@ func IP(commands ...string) error {
 func (n *namespaces) address(last int) string  { return fmt.Sprintf("198.18.%d.%d", n.subnet, last) }
 func (n *namespaces) host(node int) string     { return n.address(10 + node) }
 func (n *namespaces) hardware(node int) string { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
-
-func (n *namespaces) advertise(*Node) (string, error) { return "", nil }
 
 // enter returns the command prefix that runs another command in the node's namespace.
 func (n *namespaces) enter(node *Node) []string {
@@ -110,11 +106,6 @@ func (n *namespaces) neighbour(from, to int, hardware string) error {
 	n.mu.Unlock()
 	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + hardware + " dev eth0 nud permanent")
 }
-
-func (n *namespaces) Reset(int, int) error                    { return errNoFaults }
-func (n *namespaces) Slow(int, int, time.Duration, int) error { return errNoFaults }
-func (n *namespaces) Swallow(int, int, int) error             { return errNoFaults }
-func (n *namespaces) Shuffle(int, int, bool) (int, error)     { return 0, errNoFaults }
 
 func (n *namespaces) close() {
 	n.mu.Lock()

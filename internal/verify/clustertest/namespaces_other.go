@@ -4,10 +4,8 @@ package clustertest
 
 import (
 	"errors"
-	"testing"
 )
 
-func newNamespaces(t testing.TB) (Network, error) {
-	need(t, "network namespaces", errors.New("this system has none"))
-	return nil, nil
-}
+func canUseNamespaces() error { return errors.New("only on Linux") }
+
+func newNamespaces() (Network, error) { return nil, canUseNamespaces() }

@@ -47,7 +47,8 @@ func echoIfAsked() {
 
 func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	t.Parallel()
-	ns, err := newNamespaces(t)
+	need(t, "network namespaces", canUseNamespaces())
+	ns, err := newNamespaces()
 	if err != nil {
 		t.Fatal(err)
 	}

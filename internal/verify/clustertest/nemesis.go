@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // Fault is a fault of a cluster that lasts for a while.
@@ -43,7 +45,7 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
 		calm = 500 * time.Millisecond
 	}
 	for n.Count == 0 || struck < n.Count {
-		if !wait(ctx, around(rng, calm)) {
+		if !timeutil.Sleep(ctx, around(rng, calm)) {
 			return struck, nil
 		}
 		if err := n.strike(ctx, c, n.Faults[rng.IntN(len(n.Faults))], rng); err != nil {
@@ -61,7 +63,7 @@ func (n Nemesis) strike(ctx context.Context, c *Cluster, f Fault, rng *rand.Rand
 		err = nil // it was interrupted
 	}
 	if err == nil {
-		wait(ctx, around(rng, f.For))
+		timeutil.Sleep(ctx, around(rng, f.For))
 	}
 	if heal != nil {
 		within, cancel := context.WithTimeout(context.WithoutCancel(ctx), healWithin)
@@ -134,11 +136,11 @@ func Stutter(pick Pick, during, each time.Duration) Fault {
 			if err := n.Pause(); err != nil {
 				return err
 			}
-			wait(ctx, each)
+			timeutil.Sleep(ctx, each)
 			if err := n.Resume(); err != nil {
 				return err
 			}
-			wait(ctx, each)
+			timeutil.Sleep(ctx, each)
 		}
 		return nil
 	}, func(*Node, context.Context) error { return nil })

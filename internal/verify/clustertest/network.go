@@ -4,7 +4,6 @@ package clustertest
 
 import (
 	"errors"
-	"testing"
 	"time"
 )
 
@@ -49,12 +48,12 @@ type Network interface {
 var errNoFaults = errors.New("this kind of network has no such fault")
 
 // newNetwork creates the network. The cluster closes it.
-func newNetwork(t testing.TB, kind NetworkKind) (Network, error) {
+func newNetwork(kind NetworkKind) (Network, error) {
 	switch kind {
 	case Proxied:
 		return newMesh(), nil
 	case Namespaces:
-		return newNamespaces(t)
+		return newNamespaces()
 	}
 	return direct{}, nil
 }

@@ -3,12 +3,13 @@
 package clustertest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -33,11 +34,13 @@ type Node struct {
 	disk    *disk // nil: no separate disk
 	args    []string
 
+	releasePorts func()
+
 	commander *faultfs.Commander // nil: built without package faultfs
 	socket    string             // the commander's
 
 	mu      sync.Mutex
-	process *process // present or last process; nil: none so far. guarded by mu
+	process *Program // present or last process; nil: none so far. guarded by mu
 	asked   bool     // the process was asked to end. guarded by mu
 	served  bool     // it has been ready before. guarded by mu
 	retired bool     // it was removed from the cluster and must not be started again. guarded by mu
@@ -64,20 +67,15 @@ func (n *Node) ID() (string, error) {
 func (n *Node) Launch() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.process != nil && !n.process.ended() {
+	if n.process != nil && !n.process.Ended() {
 		return fmt.Errorf("%s runs already", n)
 	}
-	output, err := os.OpenFile(n.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer output.Close() // the child has its own
-	command := append(n.cluster.Network.enter(n), n.binary)
+	command := slices.Concat(n.cluster.Network.enter(n), n.cluster.options.Prefix, []string{n.binary}, n.args)
 	var env []string
 	if n.commander != nil {
 		env = []string{faultfs.Variable + "=" + n.socket}
 	}
-	p, err := startProcess(append(command, n.args...), env, output)
+	p, err := startLogged(command, env, n.dir)
 	if err != nil {
 		return fmt.Errorf("%s: %w", n, err)
 	}
@@ -120,30 +118,37 @@ func (n *Node) WaitReady(ctx context.Context) error {
 func (n *Node) serves() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.served && n.process != nil && !n.process.ended()
+	return n.served && n.process != nil && !n.process.Ended()
 }
 
 func (n *Node) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+"/readyz", nil)
+	_, err := Fetch(ctx, n.Admin+"/readyz")
+	return err
+}
+
+// Fetch returns the page at an HTTP address such as "127.0.0.1:8343/metrics". A status other than 200 is an error.
+func Fetch(ctx context.Context, address string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address, nil)
 	if err != nil {
-		return Stop(err)
+		return nil, err
 	}
-	resp, err := n.cluster.http.Do(req)
+	req.Close = true // the server may be killed before the next request
+	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	resp.Body.Close()
+	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("/readyz: %s", resp.Status)
+		return nil, fmt.Errorf("%s: %s", address, resp.Status)
 	}
-	return nil
+	return io.ReadAll(resp.Body)
 }
 
 // current returns the process, or nil before the first start. If end is true, it marks the end of the
 // process as expected.
-func (n *Node) current(end bool) *process {
+func (n *Node) current(end bool) *Program {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = n.asked || end
@@ -153,16 +158,11 @@ func (n *Node) current(end bool) *process {
 // Running reports whether the process exists, paused or not.
 func (n *Node) Running() bool {
 	p := n.current(false)
-	return p != nil && !p.ended()
+	return p != nil && !p.Ended()
 }
 
 // Kill ends the process with SIGKILL and waits for its end.
-func (n *Node) Kill() {
-	if p := n.current(true); p != nil {
-		p.signal(killed) // an error means that it has already ended
-		<-p.done
-	}
-}
+func (n *Node) Kill() { n.current(true).kill() }
 
 // Retire kills the process of a node that was removed from the cluster.
 func (n *Node) Retire() {
@@ -188,7 +188,7 @@ func (n *Node) Terminate(ctx context.Context) error {
 	if p == nil {
 		return fmt.Errorf("%s has not been started", n)
 	}
-	if err := p.signal(syscall.SIGTERM); err != nil {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("%s: SIGTERM: %w", n, err)
 	}
 	select {
@@ -219,7 +219,7 @@ func (n *Node) signal(s syscall.Signal) error {
 	if p == nil {
 		return fmt.Errorf("%s has not been started", n)
 	}
-	if err := p.signal(s); err != nil {
+	if err := p.Signal(s); err != nil {
 		return fmt.Errorf("%s: %s: %w", n, s, err)
 	}
 	return nil
@@ -229,7 +229,7 @@ func (n *Node) signal(s syscall.Signal) error {
 func (n *Node) endedByItself() (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.process == nil || n.asked || !n.process.ended() {
+	if n.process == nil || n.asked || !n.process.Ended() {
 		return "", false
 	}
 	return fmt.Sprint(n.process.cmd.ProcessState), true
@@ -258,17 +258,8 @@ func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
 // Pid returns the process id of the present or last process.
 func (n *Node) Pid() int { return n.current(false).cmd.Process.Pid }
 
-func (n *Node) logPath() string { return filepath.Join(n.dir, "output.log") }
-
 // Log returns the last lines of the server's output, over all its runs.
-func (n *Node) Log(lines int) string {
-	text, err := os.ReadFile(n.logPath())
-	if err != nil {
-		return err.Error()
-	}
-	all := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-	return string(bytes.Join(all[max(0, len(all)-lines):], []byte("\n")))
-}
+func (n *Node) Log(lines int) string { return tailLog(n.dir, lines) }
 
 // FillDisk uses all free space on the node's separate disk.
 func (n *Node) FillDisk() error { return n.onDisk((*disk).fill) }

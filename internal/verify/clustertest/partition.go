@@ -7,6 +7,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // direction is the data from one node to another.
@@ -127,11 +129,11 @@ func Flap(pick Pick, during, each time.Duration) Fault {
 		defer cancel()
 		for ctx.Err() == nil {
 			heal, err := n.cluster.cut(between(n, n.cluster.except(n), true, true))
-			wait(ctx, each)
+			timeutil.Sleep(ctx, each)
 			if err := errors.Join(err, heal(ctx)); err != nil {
 				return err
 			}
-			wait(ctx, each)
+			timeutil.Sleep(ctx, each)
 		}
 		return nil
 	}, func(*Node, context.Context) error { return nil })
@@ -165,7 +167,7 @@ func Lossy(during, delay time.Duration) Fault {
 				if err != nil {
 					return calm, err
 				}
-				wait(ctx, around(rng, delay))
+				timeutil.Sleep(ctx, around(rng, delay))
 			}
 			return calm, nil
 		},

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // pollEvery is the pause between two attempts of Poll.
@@ -31,20 +33,8 @@ func Poll(ctx context.Context, try func() error) error {
 		if s, ok := errors.AsType[stopError](err); ok {
 			return s.error
 		}
-		if !wait(ctx, pollEvery) {
+		if !timeutil.Sleep(ctx, pollEvery) {
 			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		}
-	}
-}
-
-// wait waits for d. It returns false if ctx ended first.
-func wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -44,7 +45,7 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 	work.Go(func() { w.Run(ctx, rec, func(i int) history.Store { return stores[i%len(stores)] }) })
 	struck := c.strike(ctx, t, nemeses)
 	if !slices.ContainsFunc(nemeses, func(n Nemesis) bool { return n.Count == 0 }) {
-		for succeeded(rec) < enough && wait(ctx, 20*time.Millisecond) {
+		for succeeded(rec) < enough && timeutil.Sleep(ctx, 20*time.Millisecond) {
 		}
 		cancel()
 	}

@@ -1,6 +1,7 @@
 package testports
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -17,18 +18,26 @@ const (
 // one of them before the test has ended.
 func Take(t testing.TB, n int) (first int) {
 	t.Helper()
+	first, release, err := Claim(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	return first
+}
+
+// Claim is Take for a program that is no test. The ports are claimed until release is called.
+func Claim(n int) (first int, release func(), err error) {
 	blocks := (n + blockSize - 1) / blockSize
 	for range 1000 {
 		first = lowest + blockSize*rand.IntN((end-lowest)/blockSize-blocks+1)
 		release, ok := claim(first, blocks)
 		if ok && areFree(first, n) {
-			t.Cleanup(release)
-			return first
+			return first, release, nil
 		}
 		release()
 	}
-	t.Fatalf("found no %d free ports", n)
-	return 0
+	return 0, nil, fmt.Errorf("found no %d free ports", n)
 }
 
 // claim claims blocks of ports. Call release also if ok is false.
