@@ -65,7 +65,9 @@ sboms:
   - artifacts: binary
     documents: ["{{ .Binary }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
     cmd: go
-    args: [run, ../../scripts/sbom, $artifact, "{{ .Version }}", "{{ .Env.DATE }}", $document]
+    # Without a serial number and a time, the same program gives the same file.
+    args: [run, -trimpath, github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0, bin, -json, -std, -noserial, -notimestamp,
+      -version, "v{{ .Version }}", -output, $document, $artifact]
 
 checksum:
   name_template: SHA256SUMS
