@@ -188,7 +188,6 @@ programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on Veg
 programs-growth: ## ioredis, phpredis and bullmq while a cluster with default settings grows to five nodes (ARGS=bullmq: one of them)
 	./test/programs/install.sh $(PROGRAMS)
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
-	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-client ./cmd/client
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --growth --rate 5s $(ARGS)
 
 .PHONY: test-valkey
@@ -280,10 +279,6 @@ fuzz-short: ## every fuzz target for a moment (FUZZTIME=1s)
 fuzz: ## every fuzz target for TIME each (TIME=30s)
 	./scripts/fuzz.sh $(TIME)
 
-.PHONY: corpus
-corpus: ## add to testdata/fuzz the inputs that fuzzing has found on this machine and that reach more code
-	$(GO) run ./scripts/corpus
-
 .PHONY: licenses
 licenses: ## collect the licences of the libraries again, after a change of go.mod
 	$(GO) run ./scripts/licenses
@@ -293,36 +288,19 @@ bench: ## Go benchmarks of the hot paths (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./...
 
 .PHONY: bench-peers
-bench-peers: ## measure beside Redis, Valkey and memcached (ROWS=all ROUNDS=5 ARGS="--quick --update-docs")
-	$(GO) -C bench run ./cmd/peers --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
-
-.PHONY: bench-hits
-bench-hits: ## hit ratios of eviction beside Redis, at the same memory limit; three minutes
-	$(GO) -C bench run ./cmd/hits $(ARGS)
-
-.PHONY: bench-cluster
-bench-cluster: ## measure three nodes beside etcd and replicated Redis and Valkey, kills and a join (ROWS=all ROUNDS=5 ARGS="--quick --update-docs")
-	$(GO) -C bench run ./cmd/cluster --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
-
-.PHONY: bench-growth
-bench-growth: ## grow one node with a million keys to 20 and drain them to 3, under `vega-client check` (ARGS="--nodes 6 --keys 50000" or "--update-docs")
-	$(GO) -C bench run ./cmd/growth $(ARGS)
-
-.PHONY: bench-curves
-bench-curves: ## measure and draw throughput and latency by connections and by value size (CURVES=set,get ARGS="--rounds 3 --update-docs")
-	$(GO) -C bench run ./cmd/curves $(if $(CURVES),--curves '$(CURVES)') $(ARGS)
+bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=5 ARGS=--quick, --update-docs or "--against FILE")
+	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
 
 .PHONY: pgo
 pgo: ## record the CPU profile anew with which releases of vega-server are optimized (five minutes)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
-	$(GO) -C bench run ./cmd/peers --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \
-		--rows resp-p16,native,native-batch,fsync-always,hash,hashes,set,sorted-set,list,stream,commands,scripts,lua,many-keys && \
-	$(GO) -C bench run ./cmd/cluster --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 --rows redis-writes,linearizable-reads,limiter,queue,proxy && \
+	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \
+		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,proxy && \
 	$(GO) tool pprof -proto -output $(PGO) "$$dir"/*.pprof
 
 .PHONY: endurance
-endurance: ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N --update-docs")
+endurance: build ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N")
 	$(GO) -C bench run ./cmd/endurance $(ARGS)
 
 .PHONY: cover

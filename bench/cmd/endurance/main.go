@@ -1,115 +1,179 @@
-// Command endurance runs three nodes of VegaDB under mixed load and one trouble after the other,
-// checks what clients see, and looks whether memory, goroutines, file descriptors and disk stay bounded.
+// Command endurance runs three nodes of VegaDB under load, with one fault after the other.
 //
-//	make endurance                          an hour
-//	make endurance ARGS="--for 10m"         a look; too short to say much about leaks
-//	make endurance ARGS=--update-docs       and write table and plot into the docs
+//	make endurance                    an hour
+//	make endurance ARGS="--for 10m"   too short to say much about leaks
 //
-// Raw samples and the plot are kept in bench/results, and the nodes' logs as of the first failed
-// call. The exit code is 1 if a call failed, a history was not legal or something grew.
+// It fails if a call fails, if a history is not legal, or if a resource grows (usage.go).
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/signal"
-	"path/filepath"
+	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/bench/internal/endurance"
-	"github.com/prakashpandey/vegadb/bench/internal/peer"
-	"github.com/prakashpandey/vegadb/bench/internal/report"
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/prakashpandey/vegadb/bench/internal/adapter"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
 )
 
+// callTimeout is longer than a failover.
+const callTimeout = 10 * time.Second
+
+type options struct {
+	server, dir  string
+	length, rest time.Duration
+	rate         float64
+	entries      int64
+	seed         uint64
+}
+
 func main() {
+	var o options
+	flag.DurationVar(&o.length, "for", time.Hour, "how long")
+	flag.DurationVar(&o.rest, "rest", 20*time.Second, "average time between two faults")
+	flag.Float64Var(&o.rate, "rate", 1000, "keys per second of each of the three workloads")
+	flag.Int64Var(&o.entries, "entries", 100_000, "keys in use")
+	flag.Uint64Var(&o.seed, "seed", rand.Uint64()>>12, "of load and faults")
+	flag.StringVar(&o.server, "server", "../vega-server", "the vega-server to run")
+	flag.StringVar(&o.dir, "dir", "", "where the nodes keep their files (default: among the temporary files)")
+	flag.Parse()
+	log.Printf("%v with seed %d", o.length, o.seed)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx); err != nil {
-		fmt.Fprintf(os.Stderr, "endurance: %v\n", err)
-		os.Exit(1)
+	if err := run(ctx, o); err != nil {
+		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context) error {
-	o := endurance.Options{Log: func(format string, args ...any) { fmt.Printf(format+"\n", args...) }}
-	flag.DurationVar(&o.For, "for", time.Hour, "how long")
-	flag.Float64Var(&o.Rate, "rate", 1000, "calls per second")
-	flag.IntVar(&o.Entries, "entries", 100_000, "keys in use")
-	flag.DurationVar(&o.Rest, "rest", 20*time.Second, "between two troubles")
-	flag.DurationVar(&o.Every, "every", 5*time.Second, "between two samples")
-	flag.Uint64Var(&o.Seed, "seed", 0, "of load and trouble (default: random, printed)")
-	flag.StringVar(&o.Server, "server", "", "a vega-server to run (default: build one from the repository)")
-	repository := flag.String("repository", "..", "root of the repository")
-	updateDocs := flag.Bool("update-docs", false,
-		"write table and plot into docs/reliability.md and docs/endurance.svg")
-	flag.Parse()
-	for o.Seed == 0 {
-		o.Seed = rand.Uint64() >> 12
-	}
-	results, err := filepath.Abs(filepath.Join(*repository, "bench", "results"))
+func run(ctx context.Context, o options) (err error) {
+	// With small files, an hour has the snapshots and truncations of a day. The history reaches its full length
+	// within the first third of the run.
+	args := "--log-segment-bytes 8MiB --snapshot-log-bytes 16MiB --history " + max(o.length/12, time.Minute).String()
+	c, err := clustertest.Open(ctx, clustertest.Options{
+		Server: o.server, Dir: o.dir, Nodes: 3, Partitions: 12, Args: strings.Fields(args),
+	})
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(results, 0o755); err != nil {
-		return err
-	}
-	o.Dir, err = os.MkdirTemp(results, "endurance-")
+	defer func() {
+		if err != nil {
+			log.Print(c.Report())
+		}
+		err = errors.Join(err, c.Close())
+	}()
+	addrs := []string{c.Node(1).Addr, c.Node(2).Addr, c.Node(3).Addr}
+	db, err := client.Open(ctx, client.Options{Addresses: addrs, Timeout: callTimeout})
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(o.Dir)
-	if o.Server == "" {
-		o.Server = filepath.Join(o.Dir, "vega-server")
-		if err := peer.BuildServer(ctx, *repository, o.Server); err != nil {
+	defer db.Close()
+
+	all, ctx := errgroup.WithContext(ctx)
+	running, cancel := context.WithTimeout(ctx, o.length)
+	defer cancel()
+	all.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "read=60,update=39,scan=1", 1) })
+	all.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "update=1", 20) })
+	all.Go(func() error { return o.load(ctx, goRedis(addrs), "a", 1) })
+	all.Go(func() error { return check(running, db, o.seed) })
+	all.Go(func() error {
+		count, err := clustertest.Nemesis{Seed: o.seed, Calm: o.rest, Faults: faults()}.Run(running, c)
+		log.Printf("%d faults", count)
+		return err
+	})
+	used := watchUsage(running, c, o.length)
+	if err := all.Wait(); err != nil {
+		return err
+	}
+	return used.check(os.Stdout)
+}
+
+// load runs a workload at a steady rate. It ends at the first failed call, so that the logs still show the cause.
+func (o options) load(ctx context.Context, target workload.Target, mix string, batch int) error {
+	defer target.Close()
+	shares, err := workload.ParseMix(mix)
+	if err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	report, err := workload.Run(ctx, target, workload.Config{
+		Mix: shares, Batch: batch, Distribution: workload.Uniform, Records: o.entries,
+		ValueSizes: workload.Sizes{Min: 50, Max: 150}, Callers: 8, Rate: o.rate, Duration: o.length, Seed: o.seed,
+		Classify: func(err error) string {
+			fail(err)
+			return "failed"
+		},
+	})
+	if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+		return fmt.Errorf("workload %s: %w", mix, err)
+	}
+	log.Printf("workload %s: %d calls, none failed", mix, report.Run.All.Count)
+	return nil
+}
+
+// goRedis returns a client for Redis Cluster. The keys that it writes expire within a minute.
+func goRedis(addrs []string) workload.Target {
+	logging.Disable() // it reports every attempt to reach a node that is meant to be down
+	c := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: addrs,
+		// Only the deadline ends a call, as in the Go client.
+		MaxRedirects: 10_000,
+		// A dead node sends no MOVED, and the default is a minute.
+		ClusterStateReloadInterval: 2 * time.Second,
+		// With the default dialer, a call skips an address that it has failed to dial, even if
+		// that node has restarted and leads again.
+		Dialer: new(net.Dialer).DialContext,
+	})
+	do := func(ctx context.Context, ops []workload.Op) error {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		if op := ops[0]; op.Kind != workload.Read {
+			return c.Set(ctx, string(op.Key), op.Value, time.Second+rand.N(time.Minute)).Err()
+		}
+		if err := c.Get(ctx, string(ops[0].Key)).Err(); !errors.Is(err, redis.Nil) {
 			return err
 		}
+		return nil
 	}
-	o.Log("%v at %.0f calls per second, seed %d", o.For, o.Rate, o.Seed)
-	r, err := endurance.Run(ctx, o)
-	if r == nil {
-		return err
-	}
-	machine := report.ThisMachine(o.Dir)
-	machine.VegaDB = report.Commit(*repository)
-	err = errors.Join(err, keep(r, results))
-	fmt.Print("\n", r.Markdown())
-	if *updateDocs && err == nil {
-		err = publish(r, machine, *repository)
-	}
-	if err == nil && !r.Kept() {
-		err = errors.New("not everything was as it has to be: see above")
-	}
-	return err
+	return adapter.Target{Do: do, Release: func() { c.Close() }}
 }
 
-// keep writes the raw result and the plot.
-func keep(r *endurance.Result, dir string) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return err
+// check records and checks one history after the other, until ctx ends. Each spans several faults.
+func check(ctx context.Context, db *client.Client, seed uint64) error {
+	levels := [][]history.Level{
+		{history.Linearizable}, {history.Lease}, {history.Linearizable, history.Session, history.Bounded},
 	}
-	return errors.Join(os.WriteFile(filepath.Join(dir, "endurance.json"), append(text, '\n'), 0o644),
-		plot(r, filepath.Join(dir, "endurance.svg")))
-}
-
-func plot(r *endurance.Result, name string) error {
-	f, err := os.Create(name)
-	if err != nil {
-		return err
+	for i := 0; ctx.Err() == nil; i++ {
+		r, err := checker.Run(ctx, db, checker.Options{For: 90 * time.Second, Workload: history.Workload{
+			Seed: seed + uint64(i), Clients: 4, Pause: 20 * time.Millisecond, Timeout: callTimeout,
+			Levels: levels[i%len(levels)], Prefix: fmt.Sprintf("check:%d:", i),
+		}})
+		if err != nil && i > 0 && ctx.Err() != nil {
+			break // the time has ended before this history began
+		}
+		if err != nil {
+			return err
+		}
+		if r.Promised.Verdict != history.Legal || r.Unread > 0 {
+			return fmt.Errorf("%d keys cannot be read, and the history is %s", r.Unread, r.Promised)
+		}
+		log.Printf("%d operations are legal; the longest time without an answer was %v", r.Promised.Ops, r.Silence)
 	}
-	return errors.Join(r.WritePlot(f), f.Close())
-}
-
-func publish(r *endurance.Result, m report.Machine, repository string) error {
-	docs := filepath.Join(repository, "docs")
-	text := fmt.Sprintf("%s · %s\n\n%s\n![Memory, disk, goroutines and file descriptors of each node](endurance.svg)\n",
-		time.Now().UTC().Format(time.DateOnly), m, r.Markdown())
-	return errors.Join(
-		report.UpdateDocs(filepath.Join(docs, "reliability.md"), report.EndurancePlace, text),
-		plot(r, filepath.Join(docs, "endurance.svg")))
+	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/bench/internal/load"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 func free(t *testing.T) string {
@@ -28,24 +28,16 @@ func TestNode_ServesEtcdsClientUntilItIsToldToEnd(t *testing.T) {
 	go func() {
 		ended <- run(ctx, options{name: "a", dir: t.TempDir(), client: client, peer: peer, cluster: "a=http://" + peer})
 	}()
-	etcd, err := load.OpenEtcd([]string{client}, 2)
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{client}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	// The client waits until the node is there.
-	if err := load.FillLibrary(ctx, etcd, 0, 300, "v", 128); err != nil {
+	if _, err := etcd.Put(ctx, "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	if err := etcd.Set(ctx, load.Key(300), "v"); err != nil {
-		t.Error(err)
-	}
-	for _, i := range []uint64{0, 299, 300} {
-		if err := etcd.Get(ctx, load.Key(i)); err != nil {
-			t.Error(err)
-		}
-	}
-	if err := etcd.Get(ctx, load.Key(301)); err == nil {
-		t.Error("a key that was never set was found")
+	if reply, err := etcd.Get(ctx, "k"); err != nil || reply.Count != 1 {
+		t.Error(reply, err)
 	}
 	if err := etcd.Close(); err != nil {
 		t.Error(err)

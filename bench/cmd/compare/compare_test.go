@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestTableLine_JudgesTheMedianOfTheRatiosToTheBestPeer(t *testing.T) {
+	for _, c := range []struct {
+		metric  metric
+		targets targets
+		want    string
+	}{
+		{rate, targets{rate: {ratio: 1}}, "| 0.50 (0.25–3.00); 2.00 (1.00–3.00) | ≥ 1 × | **missed** |"},
+		{rate, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × | met |"},
+		{cpu, targets{cpu: {ratio: 1}}, "| 2.00 (1.00–3.00); 0.50 (0.25–3.00) | ≤ 1 × | **missed** |"},
+		{cpu, targets{cpu: {absolute: 2}}, "| ≤ 2 | met |"},
+		{cpu, targets{rate: {ratio: 1}}, "| – | – |"},
+	} {
+		r := result{test{targets: c.targets}, c.metric,
+			[]measured{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high", series{2, 1, 8}}}}
+		r.sortPeers()
+		if got := r.tableLine("row"); !strings.HasSuffix(got, c.want+"\n") {
+			t.Errorf("%swant the end %s", got, c.want)
+		}
+	}
+}
+
+func TestRunTest_BeginsEachRoundWithAnotherSide(t *testing.T) {
+	order := ""
+	counting := test{load: func(_ context.Context, _ *bench, s *side) (round, error) {
+		return func() ([]sample, error) {
+			order += s.name
+			return []sample{{rate, float64(len(order))}, {cpu, 1}}, nil
+		}, nil
+	}}
+	b, sides := bench{rounds: 2}, []*side{{name: "a"}, {name: "b"}}
+	first, err := b.runTest(t.Context(), counting, sides)
+	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
+		t.Fatal(order, first, err)
+	}
+	second, _ := b.runTest(t.Context(), counting, sides)
+	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values
+	if got := mean.String(); got != "3.95 (2.24–5.66)" { // √(1 × 5) and √(4 × 8)
+		t.Error(got)
+	}
+}
+
+func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
+	root := t.TempDir()
+	if _, err := output(t.Context(), "cp", "-r", "../../../docs", "../../../README.md", root); err != nil {
+		t.Fatal(err)
+	}
+	all := 0
+	for _, r := range allRows() {
+		var results []result
+		for _, test := range append(r.tests, r.mean) {
+			all += len(test.targets)
+			for _, m := range []metric{rate, cpu, seconds, bytesPerEntry} {
+				bad := map[bool]float64{true: 0.01, false: 1000}[m == rate]
+				results = append(results, result{test, m, []measured{{"ours", series{bad}}, {"peer", series{1}}}})
+			}
+		}
+		if err := updateDocs(root, r.name, "today", results); err != nil {
+			t.Error(err)
+		}
+	}
+	readme, _ := os.ReadFile(root + "/README.md")
+	counted := strings.Contains(string(readme), fmt.Sprintf(" 0 were met and %d missed", all))
+	if !counted || strings.Contains(string(readme), "Valkey "+valkeyRelease.version+": **") {
+		t.Errorf("%d targets:\n%s", all, readme)
+	}
+}
+
+func TestQueue_NoticesALostJob(t *testing.T) {
+	q := &queueTarget{addr: vegadbtest.Start(t).Addr(), prefix: "q:"}
+	defer q.Close()
+	cfg := records(1, 0)
+	cfg.Callers, cfg.Count = producers, 20
+	_, err := runWorkload(t.Context(), q, cfg)
+	if err == nil { // the next callers are workers
+		cfg.Count = 15
+		_, err = runWorkload(t.Context(), q, cfg)
+	}
+	if err != nil || len(q.finished) != 15 || q.checkJobs(t.Context()) != nil {
+		t.Fatal(q.finished, err)
+	}
+	c := q.clients[0]
+	c.Do(t.Context(), c.B().Lpop().Key("q:wait").Build())
+	if q.checkJobs(t.Context()) == nil {
+		t.Error("no error")
+	}
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// publish replaces the lines of a row in the docs.
+func (b *bench) publish(ctx context.Context, row string, results []result) error {
+	version, err := output(ctx, b.server, "version")
+	if err != nil {
+		return err
+	}
+	cpuInfo, err := os.ReadFile("/proc/cpuinfo")
+	if err != nil {
+		return err
+	}
+	_, model, _ := strings.Cut(string(cpuInfo), "model name\t: ")
+	model, _, _ = strings.Cut(model, "\n")
+	origin := fmt.Sprintf("%s · %d × %s · %s · %d rounds",
+		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), model, version, b.rounds)
+	return updateDocs(repository, row, origin, results)
+}
+
+// updateDocs writes the lines of a row, with a note about their origin, and its headlines.
+func updateDocs(root, row, origin string, results []result) error {
+	table, readme := root+"/docs/performance.md", root+"/README.md"
+	var lines string
+	for _, r := range results {
+		lines += r.tableLine(row)
+		if r.headline != "" && r.metric == results[0].metric {
+			if err := replaceLines(readme, "| "+r.headline+" |", r.readmeLine()); err != nil {
+				return err
+			}
+		}
+	}
+	note := "- `" + row + "`: "
+	err := errors.Join(replaceLines(table, "| `"+row+"` |", lines), replaceLines(table, note, note+origin+"\n"))
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(table)
+	if err != nil {
+		return err
+	}
+	return replaceLines(readme, "Of all our targets", fmt.Sprintf("Of all our targets, %d were met and %d missed.\n",
+		strings.Count(string(text), met), strings.Count(string(text), missed)))
+}
+
+// replaceLines replaces the first run of lines that begin with a prefix.
+func replaceLines(path, prefix, lines string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	at := regexp.MustCompile(`(?m)(^` + regexp.QuoteMeta(prefix) + `.*\n)+`).FindIndex(text)
+	if at == nil {
+		return fmt.Errorf("%s has no place for the result: add a line that begins with %q", path, prefix)
+	}
+	return os.WriteFile(path, slices.Replace(text, at[0], at[1], []byte(lines)...), 0o644)
+}

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+)
+
+// The loads that kill servers: for their memory from the start, for a restart, and for a failover.
+
+const manyEntries = 5_000_000
+
+// memory measures the whole resident memory of a server. Each round begins with a new process, because a server
+// does not give back all memory.
+func memory(ctx context.Context, b *bench, s *side) (round, error) {
+	server, entries := s.processes[0], b.scaled(manyEntries)
+	return func() ([]sample, error) {
+		server.Kill()
+		if err := server.Start(ctx); err != nil {
+			return nil, err
+		}
+		if _, err := s.fill(ctx, records(entries, valueBytes)); err != nil {
+			return nil, err
+		}
+		timeutil.Sleep(ctx, b.each) // tables finish their growth in the background
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", server.Pid()))
+		if err != nil {
+			return nil, err
+		}
+		var virtual, resident int // pages
+		_, err = fmt.Sscan(string(text), &virtual, &resident)
+		return []sample{{bytesPerEntry, float64(resident*os.Getpagesize()) / float64(entries)}}, err
+	}, nil
+}
+
+// restart measures the time from the start of a process until it answers with all its data. The snapshots are in
+// the page cache; a log that was written with direct I/O is not.
+func restart(ctx context.Context, b *bench, s *side) (round, error) {
+	server, entries := s.processes[0], b.scaled(manyEntries)
+	_, err := s.fill(ctx, records(entries, valueBytes))
+	if err == nil {
+		_, err = s.do(ctx, "SAVE")
+	}
+	return func() ([]sample, error) {
+		server.Kill()
+		began := time.Now()
+		if err := server.Start(ctx); err != nil {
+			return nil, err
+		}
+		size, err := s.do(ctx, "DBSIZE")
+		if err == nil && size.N != int64(entries) {
+			err = fmt.Errorf("%d of %d entries are there", size.N, entries)
+		}
+		return []sample{{seconds, time.Since(began).Seconds()}}, err
+	}, err
+}
+
+const manyPartitions = 12
+
+// failover kills one node after the other. It measures the longest time from a signal until each partition has
+// taken a write.
+func failover(ctx context.Context, b *bench, s *side) (round, error) {
+	keys := map[int]string{}
+	for i := 0; len(keys) < manyPartitions; i++ {
+		keys[s.cluster.PartitionOf(fmt.Sprint(i))] = fmt.Sprint(i)
+	}
+	return func() ([]sample, error) {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+		defer cancel()
+		db, err := s.cluster.OpenClient(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer db.Close()
+		var longest time.Duration
+		for kill := range b.scaled(12) {
+			victim, began := s.processes[kill%3], time.Now()
+			victim.Kill()
+			var writers errgroup.Group
+			for _, key := range keys {
+				writers.Go(func() error {
+					return clustertest.Poll(ctx, func() error {
+						_, err := db.Put(ctx, key, []byte("value"))
+						return err
+					})
+				})
+			}
+			err := writers.Wait()
+			longest = max(longest, time.Since(began))
+			if err := errors.Join(err, victim.Start(ctx), s.cluster.WaitSettled(ctx)); err != nil {
+				return nil, err
+			}
+		}
+		return []sample{{seconds, longest.Seconds()}}, nil
+	}, nil
+}

@@ -1,0 +1,248 @@
+// Command compare measures VegaDB beside Redis, Valkey and etcd on this machine, or beside another build.
+//
+//	make bench-peers                                   every row, five rounds
+//	make bench-peers ROWS=resp-p16,memory              some rows; ARGS=--list names them
+//	make bench-peers ARGS=--update-docs                and write the results into the docs
+//	make bench-peers ROWS=readme ARGS="--against FILE" the README's rows beside another vega-server
+//
+// A row (rows.go) starts the servers of each side (sides.go), and runs its tests on them. Each round of a test
+// begins with another side, so that a drift of the machine's speed affects all. The load comes from
+// valkey-benchmark (commands.go), or from package workload through a client library (libraries.go).
+// CPU time and memory come from the Linux kernel, in the same way for every server.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// bench is one run of the program.
+type bench struct {
+	rounds          int
+	each            time.Duration
+	quick           bool
+	server, against string
+	dir, libraries  string
+	profiles        string
+	updateDocs      bool
+
+	peers []product // Redis and Valkey, or the other build
+}
+
+// repository is the root of the repository: the program runs in the folder bench.
+const repository = ".."
+
+func main() {
+	var b bench
+	names := flag.String("rows", "all", "rows to run, separated by commas; or all, or readme")
+	list := flag.Bool("list", false, "list the rows and exit")
+	flag.IntVar(&b.rounds, "rounds", 5, "rounds of each test; each side runs once in a round")
+	flag.DurationVar(&b.each, "each", 3*time.Second, "how long one side runs in one round")
+	flag.BoolVar(&b.quick, "quick", false, "a tenth of the data and time: to try a row, not to quote it")
+	flag.StringVar(&b.server, "server", repository+"/vega-server", "the vega-server to measure")
+	flag.StringVar(&b.against, "against", "", "another vega-server instead of the peers; the same one shows the noise")
+	flag.StringVar(&b.dir, "dir", "results", "a folder on a disk, for the peers' programs and the servers' files")
+	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs", "where to install asynq and BullMQ")
+	flag.StringVar(&b.profiles, "server-profiles", "", "run no peers, and write CPU profiles into this folder")
+	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results into docs/performance.md and README.md")
+	flag.Parse()
+	if *list {
+		for _, r := range allRows() {
+			for _, t := range r.tests {
+				fmt.Printf("%-20s %s\n", r.name, t.work)
+			}
+		}
+		return
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := b.run(ctx, *names); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func (b *bench) run(ctx context.Context, names string) (failures error) {
+	rows, err := chooseRows(names)
+	if err != nil {
+		return err
+	}
+	if err := b.prepare(ctx); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		results, err := b.runRow(ctx, r)
+		for _, result := range results {
+			fmt.Print(result.tableLine(r.name))
+		}
+		if err == nil && b.updateDocs {
+			err = b.publish(ctx, r.name, results)
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil { // the other rows still run
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", r.name, err))
+		}
+	}
+	return failures
+}
+
+func chooseRows(names string) (chosen []row, err error) {
+	all := allRows()
+	switch names {
+	case "all":
+		return all, nil
+	case "readme":
+		return slices.DeleteFunc(all, func(r row) bool { return r.tests[0].headline == "" && r.mean.headline == "" }), nil
+	}
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(all, func(r row) bool { return r.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("there is no row %q: see --list", name)
+		}
+		chosen = append(chosen, all[i])
+	}
+	return chosen, nil
+}
+
+// prepare checks the options and installs the peers.
+func (b *bench) prepare(ctx context.Context) (err error) {
+	if b.rounds < 1 || b.each <= 0 {
+		return errors.New("--rounds and --each must be above zero")
+	}
+	if b.updateDocs && (b.quick || b.against != "" || b.profiles != "") {
+		return errors.New("--update-docs needs a full run: leave out --quick, --against and --server-profiles")
+	}
+	if b.quick {
+		b.each /= 10
+	}
+	for _, path := range []*string{&b.dir, &b.libraries} {
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	var disk unix.Statfs_t
+	if err := errors.Join(os.MkdirAll(b.dir, 0o755), unix.Statfs(b.dir, &disk)); err != nil {
+		return err
+	}
+	if disk.Type == unix.TMPFS_MAGIC {
+		return fmt.Errorf("%s is on tmpfs, where fsync costs nothing: choose another --dir", b.dir)
+	}
+	releases := []release{valkeyRelease} // it has valkey-benchmark
+	switch {
+	case b.profiles != "":
+		err = os.MkdirAll(b.profiles, 0o755)
+	case b.against != "":
+		b.peers = []product{b.vega("the other build", b.against)}
+	default:
+		releases = append(releases, redisRelease)
+		b.peers = []product{b.redis(redisRelease), b.redis(valkeyRelease)}
+	}
+	for _, r := range releases {
+		err = errors.Join(err, r.install(ctx, b.dir))
+	}
+	return err
+}
+
+// scaled returns an amount of data, or a tenth of it in a quick run.
+func (b *bench) scaled(n int) int {
+	if b.quick {
+		return max(n/10, 1)
+	}
+	return n
+}
+
+// runRow starts the servers of a row, and runs its tests.
+func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
+	products := []product{b.vega("VegaDB", b.server)}
+	if r.withEtcd && b.against == "" && b.profiles == "" {
+		products = append(products, b.etcd)
+	}
+	if !r.withoutRedis || b.against != "" {
+		products = append(products, b.peers...)
+	}
+	var sides []*side
+	for _, start := range products {
+		s := new(side)
+		defer func() { err = errors.Join(err, s.close()) }()
+		if err := start(ctx, r.setup, s); err != nil {
+			return nil, fmt.Errorf("start %s: %w", s.name, err)
+		}
+		if err := s.checkSyncDelay(ctx, r.setup.syncDelay); err != nil {
+			return nil, err
+		}
+		sides = append(sides, s)
+	}
+	for _, t := range r.tests {
+		measured, err := b.runTest(ctx, t, sides)
+		if err != nil {
+			return results, fmt.Errorf("%s: %w", t.work, err)
+		}
+		results = append(results, measured...)
+	}
+	if r.mean.work != "" {
+		results = append(results, geometricMeans(r.mean, results)...)
+	}
+	for i := range results {
+		if len(b.peers) < 2 { // the targets are about Redis, Valkey and etcd
+			results[i].targets = nil
+		}
+		if !r.withEtcd {
+			results[i].sortPeers()
+		}
+	}
+	return results, nil
+}
+
+// runTest measures each side once in each round. It returns a result for each metric.
+func (b *bench) runTest(ctx context.Context, t test, sides []*side) (results []result, err error) {
+	rounds := make([]round, len(sides))
+	for i, s := range sides {
+		rounds[i], err = t.load(ctx, b, s)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.name, err)
+		}
+	}
+	for first := range b.rounds {
+		for turn := range sides {
+			i := (first + turn) % len(sides)
+			runtime.GC() // one library must not pay for the garbage of another
+			samples, err := rounds[i]()
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", sides[i].name, err)
+			}
+			for j, sample := range samples {
+				if j == len(results) {
+					results = append(results, result{t, sample.metric, make([]measured, len(sides))})
+				}
+				m := &results[j].sides[i]
+				m.name = sides[i].name
+				m.values = append(m.values, sample.value)
+			}
+		}
+	}
+	return results, nil
+}
+
+// output runs a command, and returns what it has printed.
+func output(ctx context.Context, command ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%v: %w\n%s", command, err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}

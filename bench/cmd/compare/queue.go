@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"github.com/prakashpandey/vegadb/bench/internal/adapter"
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
+)
+
+// The scripts of a queue. KEYS[1] is the prefix of its keys.
+const (
+	addJob = `local id = redis.call('INCR', KEYS[1] .. 'id')
+redis.call('HSET', KEYS[1] .. id, 'data', cjson.encode({user = id, template = 'welcome'}), 'state', 'waiting')
+redis.call('LPUSH', KEYS[1] .. 'wait', id)
+return id`
+	takeJob = `local id = redis.call('RPOPLPUSH', KEYS[1] .. 'wait', KEYS[1] .. 'active')
+if not id then return 0 end
+redis.call('HSET', KEYS[1] .. id, 'state', 'active')
+redis.call('ZADD', KEYS[1] .. 'leases', id, id)
+return tonumber(id)`
+	finishJob = `redis.call('ZREM', KEYS[1] .. 'leases', ARGV[1])
+redis.call('DEL', KEYS[1] .. ARGV[1])
+redis.call('XADD', KEYS[1] .. 'events', 'MAXLEN', '~', 1000, '*', 'completed', ARGV[1])
+return redis.call('LREM', KEYS[1] .. 'active', -1, ARGV[1])`
+)
+
+// The callers of a queue. Its workers do nothing with a job.
+const producers, workers = 4, 16
+
+// queue is load from a job queue of three scripts. A job that is lost or doubled is an error.
+type queue struct {
+	port port
+	// shared gives the producers one connection and the workers another, as BullMQ does. Otherwise each
+	// has its own.
+	shared bool
+}
+
+func (q queue) load(ctx context.Context, b *bench, s *side) (round, error) {
+	cfg := records(1, 0)
+	cfg.Callers = producers + workers
+	cfg.Duration = b.each
+	return s.withCPU(func() (int64, float64, error) {
+		target := &queueTarget{queue: q, addr: s.addrs[q.port], prefix: fmt.Sprintf("{q}%d:", time.Now().UnixNano())}
+		defer target.Close()
+		run, err := runWorkload(ctx, target, cfg)
+		if err != nil {
+			return 0, 0, err
+		}
+		jobs := len(target.finished)
+		return int64(jobs), float64(jobs) / run.Seconds, target.checkJobs(ctx)
+	}), nil
+}
+
+// queueTarget is a workload.Target for one round. Its first callers are the producers.
+type queueTarget struct {
+	queue
+	addr, prefix string
+	callers      int
+	clients      []rueidis.Client
+
+	mu              sync.Mutex
+	added, finished []int64 // guarded by mu
+}
+
+func (q *queueTarget) Conn(context.Context) (workload.Conn, error) {
+	if !q.shared || q.callers == 0 || q.callers == producers {
+		c, err := rueidis.NewClient(rueidis.ClientOption{
+			InitAddress: []string{q.addr}, DisableCache: true, ForceSingleClient: true, PipelineMultiplex: -1,
+		})
+		if err != nil {
+			return nil, err
+		}
+		q.clients = append(q.clients, c)
+	}
+	c := q.clients[len(q.clients)-1]
+	caller := func(text string) func(job int64) (int64, error) {
+		script := rueidis.NewLuaScript(text)
+		return func(job int64) (int64, error) {
+			// With a context that can end, rueidis would pass each call through two more goroutines.
+			return script.Exec(context.Background(), c, []string{q.prefix}, []string{fmt.Sprint(job)}).AsInt64()
+		}
+	}
+	q.callers++
+	if q.callers <= producers {
+		add := caller(addJob)
+		return adapter.Conn(func(context.Context, []workload.Op) error {
+			job, err := add(0)
+			q.record(&q.added, job)
+			return err
+		}), nil
+	}
+	take, finish := caller(takeJob), caller(finishJob)
+	return adapter.Conn(func(context.Context, []workload.Op) error {
+		job, err := take(0)
+		if job == 0 {
+			return err
+		}
+		removed, err := finish(job)
+		if removed == 1 {
+			q.record(&q.finished, job)
+		}
+		return err
+	}), nil
+}
+
+func (q *queueTarget) record(jobs *[]int64, job int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	*jobs = append(*jobs, job)
+}
+
+// checkJobs returns an error unless each added job has finished once, or still waits.
+func (q *queueTarget) checkJobs(ctx context.Context) error {
+	c := q.clients[0]
+	waiting, err := c.Do(ctx, c.B().Lrange().Key(q.prefix+"wait").Start(0).Stop(-1).Build()).AsIntSlice()
+	found := slices.Concat(q.finished, waiting)
+	slices.Sort(found)
+	slices.Sort(q.added)
+	if err == nil && !slices.Equal(found, q.added) {
+		return errors.New("a job was lost or doubled")
+	}
+	return err
+}
+
+func (q *queueTarget) Close() error {
+	for _, c := range q.clients {
+		c.Close()
+	}
+	return nil
+}
+
+// jobs returns the load of a real library's producers and workers, which test/programs has.
+func jobs(library string, at port) load {
+	return func(ctx context.Context, b *bench, s *side) (round, error) {
+		const programs = repository + "/test/programs"
+		_, err := output(ctx, programs+"/install.sh", b.libraries)
+		if err == nil {
+			_, err = output(ctx, "go", "-C", programs, "build", "-o", b.dir+"/jobs")
+		}
+		return func() ([]sample, error) {
+			out, err := output(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
+				"--rate", b.each.String(), library)
+			if err != nil {
+				return nil, err
+			}
+			perSecond, err := strconv.ParseFloat(out, 64)
+			return []sample{{rate, perSecond}}, err
+		}, err
+	}
+}

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
+)
+
+// row is some tests on the same servers.
+type row struct {
+	name  string
+	setup setup
+	tests []test
+	mean  test // describes the geometric mean of the tests; without work, there is none
+
+	withEtcd     bool // etcd is a peer, too, and the targets are about it
+	withoutRedis bool
+}
+
+// test is one kind of work.
+type test struct {
+	work     string
+	load     load
+	targets  targets
+	headline string // names its first metric in the README; "": it is not there
+}
+
+// load prepares a side for a test, and returns the function that measures it once.
+type load func(context.Context, *bench, *side) (round, error)
+
+type round func() ([]sample, error)
+
+// allRows returns the rows in the order of the table.
+func allRows() []row {
+	return slices.Concat(oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows())
+}
+
+const (
+	getKey = "GET key:__rand_int__"
+	setKey = "SET key:__rand_int__ __data__"
+)
+
+func oneNodeRows() []row {
+	resp := func(text string, pipeline int) load {
+		return commands{text: text, fill: setKey, numbers: 1_000_000, connections: 50, pipeline: pipeline}.load
+	}
+	respRow := func(pipeline int, t targets, headline string) row {
+		work := fmt.Sprintf(", 50 connections, pipeline %d, in memory", pipeline)
+		return row{name: fmt.Sprint("resp-p", pipeline), tests: []test{
+			{"RESP GET" + work, resp(getKey, pipeline), t, headline},
+			{"RESP SET" + work, resp(setKey, pipeline), t, ""},
+		}}
+	}
+	nativeRow := func(name string, callers, batch int, t targets, headline string) row {
+		work := fmt.Sprintf(", %d goroutines, batches of %d: our client against rueidis on Redis", callers, batch)
+		return row{name: name, tests: []test{
+			{"GET" + work, calls{workload.Read, callers, batch, valueBytes}.load, t, headline},
+			{"SET" + work, calls{workload.Update, callers, batch, valueBytes}.load, t, ""},
+		}}
+	}
+	synced, level := setup{fsync: "always"}, targets{rate: {ratio: 1}}
+	return []row{
+		{name: "fsync-always", setup: synced, tests: []test{{
+			"RESP SET, 50 connections, no pipeline, fsync always", resp(setKey, 1),
+			targets{rate: {ratio: 1.15}, cpu: {ratio: 0.95}},
+			"one node: `SET`, on disk before the reply, 50 connections",
+		}}},
+		respRow(1, targets{rate: {ratio: 1}, cpu: {ratio: 1}}, "one node: `GET`, 50 connections"),
+		respRow(16, targets{rate: {ratio: 1.3}, cpu: {ratio: 0.7}}, "one node: `GET` in pipelines of 16"),
+		respRow(100, targets{cpu: {ratio: 0.35}}, ""),
+		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}, "one node: reads with the Go client, 1,000 goroutines"),
+		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}},
+			"one node: reads with the Go client, batches of 100"),
+		{name: "jobs", setup: synced, tests: []test{
+			{"asynq, every write synced", jobs("asynq", leaderData), level,
+				"one node: jobs through asynq, every write on disk"},
+			{"bullmq, every write synced", jobs("bullmq", leaderData), level,
+				"one node: jobs through BullMQ, every write on disk"},
+		}},
+		{name: "restart", setup: setup{snapshots: true}, tests: []test{{
+			"restart after kill -9 with 5,000,000 entries", restart,
+			targets{seconds: {ratio: 0.5}}, "one node: restart with 5 million keys",
+		}}},
+		{name: "memory", tests: []test{{
+			"5,000,000 entries of 16 B keys and 64 B values, in memory", memory,
+			targets{bytesPerEntry: {absolute: 108}}, "",
+		}}},
+	}
+}
+
+// typesRow has the common commands of each type. The reads use the data of the writes before them.
+func typesRow() row {
+	r := row{name: "types"}
+	add := func(work, text, fill string) {
+		c := commands{text: text, fill: fill, numbers: 100_000, connections: 4, pipeline: 100}
+		r.tests = append(r.tests, test{work: work + ", 4 connections, pipeline 100", load: c.load})
+	}
+	for _, t := range []struct{ name, write, read string }{
+		{"a large hash", "HSET hash __rand_int__ __data__", "HGET hash __rand_int__"},
+		{"small hashes", "HSET hash:__rand_int__ a 1 b 2 c 3 d 4 e 5", "HGET hash:__rand_int__ c"},
+		{"a set", "SADD set __rand_int__", "SISMEMBER set __rand_int__"},
+		{"a sorted set", "ZADD ranks __rand_int__ m:__rand_int__", "ZRANK ranks m:__rand_int__ ; ZRANGE ranks 500 509"},
+		{"a list", "RPUSH list __rand_int__", "LINDEX list 5000"},
+		{"a stream", "XADD stream * sensor __rand_int__", "XRANGE stream - + COUNT 10"},
+		{"10 strings", "MSET" + strings.Repeat(" key:__rand_int__ __data__", 10),
+			"MGET" + strings.Repeat(" key:__rand_int__", 10)},
+	} {
+		add("writes of "+t.name, t.write, t.write)
+		add("reads of "+t.name, t.read, "")
+	}
+	add("LPUSH, RPOPLPUSH and LPOP in turn", "LPUSH a __rand_int__ ; RPOPLPUSH a b ; LPOP b", "")
+	add("MULTI, 8 × SET and EXEC in turn", "MULTI"+strings.Repeat(" ; "+setKey, 8)+" ; EXEC", "")
+	return r
+}
+
+func clusterRows() []row {
+	twoReplicas := setup{fsync: "always", replicas: 2}
+	oneGroup := setup{fsync: "always", replicas: 1, partitions: 1}
+	manyGroups := setup{fsync: "always", replicas: 2, partitions: manyPartitions}
+	slowDisks := oneGroup
+	slowDisks.syncDelay = 20 * time.Millisecond
+
+	writes := calls{kind: workload.Update, callers: 1000, valueBytes: 100}
+	reads := calls{kind: workload.Read, callers: 1000, valueBytes: 100}
+	queues := []test{
+		{work: "a queue: two shared connections to a follower's proxy port", load: queue{followerProxy, true}.load},
+		{work: "a queue: 20 connections to the leader's proxy port", load: queue{leaderProxy, false}.load},
+	}
+	pipelined := func(text string, at port) load {
+		return commands{text: text, fill: setKey, connections: 4, pipeline: 50, port: at}.load
+	}
+	pipelines := []test{
+		{work: "SET at the leader's proxy port, 4 connections, pipeline 50", load: pipelined(setKey, leaderProxy)},
+		{work: "GET at the leader's proxy port, 4 connections, pipeline 50", load: pipelined(getKey, leaderProxy)},
+	}
+	return []row{
+		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
+			"quorum writes of 100 B, 1,000 callers, fsync always", writes.load, targets{rate: {ratio: 8}},
+			"three nodes: writes that a majority has on disk (Redis, Valkey: the primary alone)",
+		}}},
+		{name: "linearizable-reads", setup: twoReplicas, withEtcd: true, tests: []test{{
+			"linearizable reads (Redis and Valkey: from the primary), 1,000 callers", reads.load,
+			targets{rate: {ratio: 18}}, "three nodes: linearizable reads",
+		}}},
+		{name: "limiter", setup: oneGroup, tests: []test{{
+			"a token bucket at the leader's data port, 200 connections, no pipeline",
+			commands{script: limiterScript, text: "{limiter}:__rand_int__ 100", connections: 200, pipeline: 1}.load,
+			targets{rate: {ratio: 1.1}}, "three nodes: a rate limiter, 200 connections",
+		}}},
+		{name: "queue", setup: oneGroup, tests: queues, mean: test{
+			"a queue: geometric mean", nil, targets{rate: {ratio: 0.6}}, "three nodes: a job queue",
+		}},
+		{name: "queue-slow-disk", setup: slowDisks, tests: queues, mean: test{
+			"a queue, each sync 20 ms slower: geometric mean", nil, targets{rate: {ratio: 1}},
+			"three nodes: a job queue on slow disks",
+		}},
+		{name: "cluster-jobs", setup: oneGroup, tests: []test{
+			{work: "asynq, at the leader's proxy port", load: jobs("asynq", leaderProxy)},
+			{work: "bullmq, at the leader's proxy port", load: jobs("bullmq", leaderProxy)},
+		}},
+		{name: "proxy", setup: oneGroup, tests: []test{{
+			"LPUSH to one key at a follower's proxy port, one connection, pipeline 50",
+			commands{text: "LPUSH list __data__", connections: 1, pipeline: 50, port: followerProxy}.load,
+			targets{rate: {ratio: 0.45}}, "",
+		}, {
+			"GET at a follower's proxy port, 4 connections, pipeline 50", pipelined(getKey, followerProxy),
+			targets{cpu: {ratio: 4.5}}, "",
+		}}},
+		{name: "pipelines", setup: twoReplicas, tests: append([]test{
+			{work: "SET at the leader's data port, 4 connections, pipeline 50", load: pipelined(setKey, leaderData)},
+			{work: "GET at the leader's data port, 4 connections, pipeline 50", load: pipelined(getKey, leaderData)},
+		}, pipelines...)},
+		{name: "12-partitions", setup: manyGroups, tests: append([]test{
+			{work: "quorum writes of 100 B, 1,000 callers", load: writes.load},
+		}, pipelines...)},
+		{name: "failover", setup: manyGroups, withoutRedis: true, tests: []test{{
+			"node killed, 12 times: the longest time until each partition takes a write", failover,
+			targets{seconds: {absolute: 1.5}}, "",
+		}}},
+	}
+}

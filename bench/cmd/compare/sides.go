@@ -1,0 +1,284 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
+	"github.com/prakashpandey/vegadb/internal/verify/clustertest"
+)
+
+// setup says which servers a row needs. All sides acknowledge a write at the same moment, except that Redis
+// and Valkey do not wait for their replicas.
+type setup struct {
+	fsync string // "always"; "": nothing is written to disk
+	// snapshots makes the servers restart from a snapshot. Redis then has no append-only file, because it would
+	// load that instead. VegaDB has its log, and syncs it every second.
+	snapshots bool
+	// replicas is the number of Redis's replicas. Unless it is 0, VegaDB and etcd have three nodes.
+	replicas   int
+	partitions int           // of VegaDB; 0: its default
+	syncDelay  time.Duration // added to each sync
+}
+
+// prefix returns the command that makes a server's syncs slower.
+func (u setup) prefix() []string {
+	if u.syncDelay == 0 {
+		return nil
+	}
+	// With -D the server is our child, and strace ends with it.
+	return strings.Fields(fmt.Sprint("strace -D -f --seccomp-bpf -qq -o /dev/null -e signal=none -e trace=fdatasync ",
+		"-e inject=fdatasync:delay_enter=", u.syncDelay.Microseconds()))
+}
+
+// port says where the load enters a cluster of VegaDB. Redis gets all load at its primary.
+type port int
+
+const (
+	leaderData port = iota
+	leaderProxy
+	followerProxy
+)
+
+// side is the running servers of one product.
+type side struct {
+	name      string
+	addrs     [3]string // by port
+	processes []clustertest.Process
+	cluster   *clustertest.Cluster            // nil unless the product is VegaDB
+	library   func() (workload.Target, error) // connects with the product's fastest Go client
+	closers   []io.Closer
+}
+
+// product starts the servers of a side. The caller closes the side, also after an error.
+type product func(context.Context, setup, *side) error
+
+func (s *side) close() (err error) {
+	for _, c := range slices.Backward(s.closers) {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
+
+// do sends a command to the leader.
+func (s *side) do(ctx context.Context, args ...string) (resp.Value, error) {
+	return (&redis.Server{Address: s.addrs[leaderData], Timeout: 5 * time.Minute}).Do(ctx, args...)
+}
+
+// checkSyncDelay fails for a server that syncs with another system call than the delayed one.
+func (s *side) checkSyncDelay(ctx context.Context, delay time.Duration) error {
+	for i := 0; i < 3 && delay > 0; i++ { // the first write can be slow for other reasons
+		began := time.Now()
+		if _, err := s.do(ctx, "INCR", "delay"); err != nil {
+			return err
+		}
+		if took := time.Since(began); took < delay {
+			return fmt.Errorf("%s has synced a write in %v, although each sync takes %v longer", s.name, took, delay)
+		}
+	}
+	return nil
+}
+
+// cpuTime returns the user and system time of all servers.
+func (s *side) cpuTime() (sum time.Duration, err error) {
+	for _, p := range s.processes {
+		// The clock that clock_getcpuclockid(3) names. The times in /proc have steps of 10 ms.
+		var used unix.Timespec
+		err = errors.Join(err, unix.ClockGettime(int32(^p.Pid()<<3|2), &used))
+		sum += time.Duration(used.Nano())
+	}
+	return sum, err
+}
+
+// withCPU returns a round that runs work, and measures its rate and the servers' CPU time.
+func (s *side) withCPU(work func() (ops int64, perSecond float64, err error)) round {
+	return func() ([]sample, error) {
+		before, err := s.cpuTime()
+		if err != nil {
+			return nil, err
+		}
+		ops, perSecond, err := work()
+		if err != nil {
+			return nil, err
+		}
+		after, err := s.cpuTime()
+		return []sample{{rate, perSecond}, {cpu, float64((after - before).Microseconds()) / float64(ops)}}, err
+	}
+}
+
+// vega is a vega-server with its default settings, but without TLS between the nodes: the peers have none either.
+func (b *bench) vega(name, program string) product {
+	return func(ctx context.Context, u setup, s *side) error {
+		s.name = name
+		o := clustertest.Options{
+			Server: program, Dir: b.dir, Prefix: u.prefix(), ServerDefaults: true, Standalone: u.replicas == 0,
+			Partitions: u.partitions, Fsync: cmp.Or(u.fsync, "everysec"),
+			Args: []string{"--log-level=warn", "--debug-endpoints", "--cluster-secret-file=", "--allow-no-auth"},
+		}
+		if u.fsync == "" && !u.snapshots {
+			o.Args = append(o.Args, "--in-memory")
+		}
+		if !o.Standalone {
+			o.Nodes = 3
+		}
+		c, err := clustertest.Open(ctx, o)
+		if err != nil {
+			return err
+		}
+		s.cluster = c
+		s.closers = append(s.closers, c)
+		var addrs []string
+		for _, n := range c.Nodes() {
+			addrs = append(addrs, n.Addr)
+			s.processes = append(s.processes, n)
+			if b.profiles != "" {
+				go b.saveProfiles(ctx, n)
+			}
+		}
+		s.library = func() (workload.Target, error) {
+			db, err := client.Open(ctx, client.Options{Addresses: addrs})
+			if err == nil {
+				s.closers = append(s.closers, db)
+			}
+			return workload.Native{Client: db}, err
+		}
+		if o.Standalone {
+			s.addrs[leaderData] = addrs[0]
+			return nil
+		}
+		leader, err := c.Leader(ctx, 0)
+		if err == nil {
+			s.addrs = [...]string{leader.Addr, leader.Proxy, c.Others(leader)[0].Proxy}
+		}
+		return err
+	}
+}
+
+// saveProfiles writes a CPU profile of each second until the node ends.
+func (b *bench) saveProfiles(ctx context.Context, n *clustertest.Node) {
+	for second := 0; ; second++ {
+		profile, err := clustertest.Fetch(ctx, n.Admin+"/debug/pprof/profile?seconds=1")
+		if err != nil {
+			return
+		}
+		if err := os.WriteFile(fmt.Sprintf("%s/%d-%d.pprof", b.profiles, n.Pid(), second), profile, 0o644); err != nil {
+			log.Print(err)
+		}
+	}
+}
+
+// release is a version of Redis or Valkey. Its package has the name of its server.
+type release struct{ name, server, version string }
+
+var (
+	redisRelease  = release{"Redis", "redis-server", "8.8.0"}
+	valkeyRelease = release{"Valkey", "valkey-server", "9.1.0"}
+)
+
+func (r release) folder(dir string) string { return filepath.Join(dir, r.server+"-"+r.version) }
+
+func (r release) install(ctx context.Context, dir string) error {
+	_, err := os.Stat(r.folder(dir) + "/bin/" + r.server)
+	if err != nil {
+		_, err = output(ctx, "micromamba", "create", "-yq", "-p", r.folder(dir), "-c", "conda-forge", r.server+"="+r.version)
+	}
+	return err
+}
+
+// addDaemons gives the side servers that have no command yet.
+func (s *side) addDaemons(dir string, n int) (all []*clustertest.Daemon, err error) {
+	for range n {
+		d, err := clustertest.NewDaemon(dir)
+		if err != nil {
+			return nil, err
+		}
+		s.processes = append(s.processes, d)
+		s.closers = append(s.closers, d)
+		all = append(all, d)
+	}
+	return all, nil
+}
+
+// redis is a primary with its replicas. They never rewrite their logs or take snapshots by themselves, so they
+// do not pay for compaction during a run. VegaDB does.
+func (b *bench) redis(r release) product {
+	return func(ctx context.Context, u setup, s *side) error {
+		s.name = r.name + " " + r.version
+		servers, err := s.addDaemons(b.dir, 1+u.replicas)
+		if err != nil {
+			return err
+		}
+		primary := servers[0]
+		for _, d := range servers {
+			d.Command = append(u.prefix(), r.folder(b.dir)+"/bin/"+r.server,
+				"--bind", "127.0.0.1", "--port", fmt.Sprint(d.Port), "--dir", d.Dir, "--loglevel", "warning",
+				"--save", "", "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0")
+			if u.fsync != "" {
+				d.Command = append(d.Command, "--appendonly", "yes", "--appendfsync", u.fsync)
+			}
+			if d != primary {
+				d.Command = append(d.Command, "--replicaof", "127.0.0.1", fmt.Sprint(primary.Port))
+			}
+			if err := d.Start(ctx); err != nil {
+				return err
+			}
+		}
+		s.addrs = [...]string{primary.Addr, primary.Addr, primary.Addr}
+		s.library = func() (workload.Target, error) { return openRueidis(primary.Addr) }
+		return primary.Await(ctx, func() error {
+			info, err := s.do(ctx, "INFO", "replication")
+			if n := strings.Count(string(info.Bulk), "state=online"); err == nil && n != u.replicas {
+				return fmt.Errorf("%d of %d replicas follow the primary", n, u.replicas)
+			}
+			return err
+		})
+	}
+}
+
+// etcd is three processes of cmd/etcdnode.
+func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
+	s.name = "etcd"
+	program := filepath.Join(b.dir, "etcdnode")
+	if _, err := output(ctx, "go", "build", "-o", program, "./cmd/etcdnode"); err != nil {
+		return err
+	}
+	nodes, err := s.addDaemons(b.dir, 3)
+	if err != nil {
+		return err
+	}
+	var members, addrs []string
+	for i, d := range nodes {
+		name, peer := fmt.Sprint("node", i), fmt.Sprint("127.0.0.1:", d.Port+1)
+		d.Command = []string{program, "--name", name, "--data-dir", d.Dir, "--client", d.Addr, "--peer", peer}
+		members = append(members, name+"=http://"+peer)
+		addrs = append(addrs, d.Addr)
+	}
+	for _, d := range nodes {
+		d.Command = append(d.Command, "--cluster", strings.Join(members, ","))
+		if err := d.Launch(); err != nil {
+			return err
+		}
+	}
+	for _, d := range nodes {
+		err = errors.Join(err, d.Await(ctx, func() error {
+			_, err := clustertest.Fetch(ctx, d.Addr+"/health") // it makes a linearizable read
+			return err
+		}))
+	}
+	s.library = func() (workload.Target, error) { return openEtcd(addrs) }
+	return err
+}
